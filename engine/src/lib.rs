@@ -38,7 +38,7 @@
 //! ```
 //!
 //! [`Node`](replica::node::Node) and [`Client`](client::Client) are state machines without I/O, like the protocols;
-//! [`cluster`] gives them threads, clocks and transports. [`sim`] runs the same nodes in virtual time, injects faults, and
+//! [`cluster`] gives them threads, clocks and transports. [`sim`] runs the same ones in virtual time, injects faults, and
 //! checks every safety property.
 //!
 //! # Measuring one point

@@ -88,9 +88,9 @@ mutants! {
         found as "committed slots never change" | "state machine safety" | "leader completeness";
     R8: "a follower acknowledges its own log's end", seen in "CCF #6001",
         found as "leader completeness" | "committed slots never change" | "correct nodes are well-formed";
-    // The leader never sends what it believes to be there.
+    // The leader never sends what it believes to be there, and counts it as replicated.
     R9: "a hint of where logs may meet is taken for a match", seen in "CCF #5325",
-        found as "leader completeness" | "committed slots never change" | "liveness";
+        found as "leader completeness" | "committed slots never change" | "nothing acknowledged is lost" | "liveness";
     R10: "a conflicting tail is not truncated", seen in "Raft paper, figure 2",
         found as "log matching" | "leader completeness" | "committed slots never change";
     R11a: "a snapshot that comes late replaces newer state", seen in "hashicorp/raft #704",

@@ -311,7 +311,10 @@ impl Lane {
             self.target = known.unwrap_or(options.next_replica(from));
             self.trusted_at = now;
         }
-        let Some(flight) = self.flights.get_mut(sequence).filter(|flight| !flight.answered) else { return };
+        // A batch that waits to be sent again ignores what becomes of its other copies: each would be sent on, for ever if
+        // replicas redirect to each other.
+        let is_under_way = |flight: &&mut Flight| !flight.answered && !flight.refused;
+        let Some(flight) = self.flights.get_mut(sequence).filter(is_under_way) else { return };
         flight.redirects = flight.redirects.saturating_add(1);
         flight.refused = true;
         if (known.is_some() || is_stale) && flight.redirects <= MAX_REDIRECTS {

@@ -265,6 +265,11 @@ impl Client {
         self.lanes.iter_mut().for_each(|lane| lane.give_up(now, &mut self.shared));
     }
 
+    /// The number of batches in flight, including answered ones after the first that is not.
+    pub(crate) fn batches_in_flight(&self) -> usize {
+        self.lanes.iter().map(|lane| lane.flights.len()).sum()
+    }
+
     /// Takes the completed intervals, if any ended since the last call.
     pub(crate) fn take_past(&mut self) -> Option<Past> {
         if let Stage::Loading { recorder, .. } = &mut self.shared.stage { recorder.take_past() } else { None }
@@ -388,7 +393,7 @@ impl Client {
     }
 
     /// Sends a batch of at most `commands` commands to the next group in turn.
-    fn send_next(&mut self, now: Nanos, commands: usize) -> bool {
+    pub(crate) fn send_next(&mut self, now: Nanos, commands: usize) -> bool {
         let sent = !self.is_far_ahead(self.next) && self.send_batch(now, self.next, commands);
         if sent {
             self.next = (self.next + 1) % self.lanes.len();

@@ -33,6 +33,8 @@ pub struct CommandStream {
     zipf: Option<Zipf>,
     /// Consensus group that the keys belong to, and the number of groups.
     share: (u64, u64),
+    /// Share of the writes that remove their key.
+    deletes: f64,
     prng: Prng,
     /// Makes each batch either all reads or all writes; `reading` is the kind of the current one.
     apart: bool,
@@ -50,7 +52,21 @@ impl CommandStream {
     /// # Panics
     /// If there are no keys, or the exponent is negative or not finite.
     pub fn new(mix: Mix, seed: u64) -> Self {
-        Self { mix, zipf: zipf(mix, (0, 1)), share: (0, 1), prng: Prng::new(seed), apart: false, reading: false }
+        Self {
+            mix,
+            zipf: zipf(mix, (0, 1)),
+            share: (0, 1),
+            deletes: 0.0,
+            prng: Prng::new(seed),
+            apart: false,
+            reading: false,
+        }
+    }
+
+    /// Makes this share of the writes to a key-value store remove their key.
+    #[must_use]
+    pub fn with_deletes(self, deletes: f64) -> Self {
+        Self { deletes, ..self }
     }
 
     /// Creates the stream of one of `groups` consensus groups: key `k` belongs to group `k % groups`. Each group has the
@@ -109,6 +125,8 @@ impl CommandStream {
                 let reading = if self.apart { self.reading } else { self.prng.unit() < reads };
                 if reading {
                     KvCommand::Get(&key).write(chunk);
+                } else if self.deletes > 0.0 && self.prng.unit() < self.deletes {
+                    KvCommand::Delete(&key).write(chunk);
                 } else {
                     // Values differ, so that a read shows which write it saw.
                     let value = self.prng.next_u64().to_le_bytes();
@@ -207,6 +225,18 @@ mod tests {
         }
         assert!((2_800..3_200).contains(&reads), "{reads}");
         assert!(!kv(Keys::Uniform { count: 1 }, 1.0).begin_batch(), "through the log, unless they are kept apart");
+    }
+
+    #[test]
+    fn the_share_of_deletes_is_of_the_writes() {
+        let mut commands = kv(Keys::Uniform { count: 100 }, 0.5).with_deletes(0.25);
+        let mut deletes = 0;
+        for _ in 0..10_000 {
+            let mut chunk = BytesMut::new();
+            commands.write(&mut chunk);
+            deletes += i32::from(matches!(KvCommand::read(&chunk), Some(KvCommand::Delete(_))));
+        }
+        assert!((1_150..1_350).contains(&deletes), "{deletes}");
     }
 
     #[test]

@@ -1,21 +1,21 @@
-//! Simulated client. It sends several batches at a time for a few keys of the map, and misbehaves as real clients do: it
-//! retries at other replicas, sends twice, disappears and returns, or gives up.
+//! Simulated client: the [`client::Client`] that is measured, and its faults. Batches are sent twice, or to a replica that
+//! does not lead; the client disappears and returns, or gives up.
 //!
-//! When reads bypass the log, a batch has only reads or only writes, as in the measuring client.
-//!
-//! The client shares only the encoding with the measuring one. It has no schedule and measures no times, but records every
-//! operation from invocation to return.
+//! Every operation is recorded from invocation to return. The simulator decides when a batch is sent, because histories of
+//! too many concurrent operations cannot be checked.
 
-use std::collections::VecDeque;
+use std::ops::Range;
+use std::time::Duration;
 
-use bytes::{BufMut, BytesMut};
-use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, Prng, ReadMode, Slot};
+use quorumbench_protocols::{Frame, Nanos, NodeId, Prng, Recipients, Transmit};
 
 use super::checks::{Checks, Read, Violation};
-use crate::load::batch::{BatchHead, Writer};
+use crate::client::{self, Pace};
+use crate::load::batch::{BatchHead, Commands};
 use crate::load::request::Request;
-use crate::replica::machine::KvCommand;
-use crate::spec::ReadsMode;
+use crate::load::{CommandStream, KvCommand, Mix};
+use crate::measure::Window;
+use crate::spec::{Keys, ReadsMode};
 
 /// Behaviour of the clients.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,11 +32,11 @@ pub struct ClientOptions {
     pub reads: u64,
     /// Read mode.
     pub mode: ReadsMode,
-    /// Mean time between two turns of a client. In each turn it starts at most one new batch.
+    /// Mean time between two new batches of a client.
     pub interval_ns: u64,
     /// Maximum number of batches in flight.
     pub in_flight: usize,
-    /// Time after which an unanswered batch is first sent again.
+    /// Time after which an unanswered batch is sent again.
     pub resend_ns: u64,
     /// Percentage of batches that are sent twice.
     pub duplicates: u64,
@@ -67,7 +67,7 @@ pub struct Operation {
     pub stale: bool,
 }
 
-/// Returns the printable byte that stands for a key in commands.
+/// Returns the printable byte that stands for a key in histories.
 pub(super) const fn key_byte(key: u8) -> u8 {
     KEYS[key as usize]
 }
@@ -88,30 +88,31 @@ pub enum Command {
 #[derive(Debug)]
 pub(super) struct Client {
     id: NodeId,
+    measured: client::Client,
     replicas: u64,
     options: ClientOptions,
     prng: Prng,
-    /// Replica that the client considers the leader.
-    target: NodeId,
-    /// Batches from the first unanswered one on, by sequence.
-    flights: VecDeque<Flight>,
-    /// Sequence of the first batch in `flights`.
-    settled: u64,
-    /// Sequence of the last batch that goes through the log.
-    ordered: Option<u64>,
-    chunk: BytesMut,
-    values: u64,
+    /// True once the client has found the cluster.
+    loads: bool,
+    /// Range of the operations of each batch that was sent, by sequence.
+    batches: Vec<Range<usize>>,
+    /// Batches below this sequence were given up, unless they were answered.
+    given_up_below: u64,
     pub(super) operations: Vec<Operation>,
     /// Frames to send, with their recipients.
     pub(super) outbox: Vec<(NodeId, Frame)>,
     pub(super) duplicates: u64,
     /// The client sends and receives nothing before this time.
     pub(super) away_until: Nanos,
+    /// Time to start the next batch.
+    next_at: Nanos,
+    /// Time of the next planned turn; [`Nanos::NEVER`] if none is planned.
+    wake_at: Nanos,
     /// Number of new batches that it may still start.
-    pub(super) budget: u64,
-    /// True if it sometimes asks another replica than the leader it knows.
+    budget: u64,
+    /// True if frames sometimes go to another replica than the one that the client has chosen.
     strays: bool,
-    /// Percentage of turns in which it gives up all batches in flight.
+    /// Percentage of turns with a new batch in which it first gives up all batches in flight.
     gives_up: u64,
     /// Random numbers that decide when it gives up, and nothing else.
     whims: Prng,
@@ -119,42 +120,43 @@ pub(super) struct Client {
     pub(super) given_up: u64,
 }
 
-/// Maximum number of times that the wait between retries doubles.
-const MAX_DOUBLINGS: u32 = 3;
 const STRAYS_ONE_IN: u64 = 4;
-const STALE: Request = read_as(ReadMode::Stale);
-
-#[derive(Debug)]
-struct Flight {
-    body: Payload,
-    /// Type of the request: a submission to the log, or a read.
-    request: Request,
-    answered: bool,
-    retry_at: Nanos,
-    /// Number of retries. After each round of all replicas the wait doubles, up to a bound. It is randomised, so that
-    /// clients which lost the same leader do not return together.
-    retries: u32,
-    /// Range of its operations: the index of the first, and their number.
-    first: usize,
-    count: usize,
-}
+/// Share of the writes that remove their key.
+const DELETES: f64 = 0.125;
+/// No command is measured: this window is never reached.
+const NEVER: Window = Window { from: Nanos(u64::MAX / 2), until: Nanos(u64::MAX / 2 + 1) };
 
 impl Client {
-    pub(super) fn new(id: NodeId, replicas: usize, options: ClientOptions, prng: Prng) -> Self {
+    pub(super) fn new(id: NodeId, replicas: usize, anywhere: bool, options: ClientOptions, mut prng: Prng) -> Self {
+        let client_options = client::ClientOptions {
+            id,
+            replicas,
+            groups: 1,
+            batch_commands: options.commands as usize,
+            batch_bytes: u32::MAX as usize,
+            linger: Duration::ZERO,
+            resend: Duration::from_nanos(options.resend_ns),
+            in_flight_limit: usize::MAX,
+            reads: options.mode.beside_the_log(),
+            anywhere,
+        };
+        let keys = Keys::Uniform { count: options.keys };
+        let mix = Mix::Kv { payload: options.payload.max(size_of::<u64>()), reads: options.reads as f64 / 100.0, keys };
+        let commands = CommandStream::new(mix, prng.next_u64()).with_deletes(DELETES);
         Self {
             id,
+            measured: client::Client::new(client_options, commands),
             replicas: replicas as u64,
             prng,
-            target: NodeId(0),
-            flights: VecDeque::new(),
-            settled: 0,
-            ordered: None,
-            chunk: BytesMut::new(),
-            values: 0,
+            loads: false,
+            batches: Vec::new(),
+            given_up_below: 0,
             operations: Vec::new(),
             outbox: Vec::new(),
             duplicates: 0,
             away_until: Nanos::ZERO,
+            next_at: Nanos::ZERO,
+            wake_at: Nanos::ZERO,
             budget: u64::MAX,
             strays: options.mode != ReadsMode::Log,
             gives_up: 0,
@@ -169,214 +171,176 @@ impl Client {
         Self { gives_up, whims, ..self }
     }
 
-    /// Sets the replica that the client asks first.
-    pub(super) fn aimed_at(self, target: NodeId) -> Self {
-        Self { target, ..self }
+    /// Sets the replica that the client prefers, for protocols without a leader.
+    pub(super) fn at_home_at(self, home: NodeId) -> Self {
+        Self { measured: self.measured.at_home_at(home), ..self }
     }
 
-    /// Ends the client's faults: it is present for good, starts at most two more batches, gives up nothing, and always asks
-    /// the replica that it considers the leader. If it still strayed, it could do so after each redirection, and might never
-    /// reach the leader in bounded time.
+    /// Ends the client's faults: it is present for good, starts at most two more batches, gives up nothing, and its frames go
+    /// where it sends them.
     pub(super) fn stop_faults(&mut self) {
         (self.away_until, self.budget, self.strays, self.gives_up) = (Nanos::ZERO, 2, false, 0);
     }
 
-    /// Takes a turn: starts a batch, and retries those that are not answered. Returns the time of the next turn.
-    pub(super) fn turn(&mut self, now: Nanos, checks: &mut Checks) -> Nanos {
-        if now < self.away_until {
-            return self.away_until;
-        }
-        if self.gives_up > 0 && self.whims.below(100) < self.gives_up {
-            self.give_up();
-        }
-        if self.flights.len() < self.options.in_flight && self.budget > 0 {
-            self.budget -= 1;
-            self.begin(now, checks);
-        }
-        self.send_again(now);
-        now + 1 + self.prng.below(2 * self.options.interval_ns)
-    }
-
     /// Returns whether the client awaits no answer and will send nothing new.
     pub(super) fn is_done(&self) -> bool {
-        self.budget == 0 && self.flights.is_empty()
+        self.budget == 0 && self.in_flight() == 0
     }
 
-    /// Returns the number of unanswered batches.
+    /// Returns the number of batches in flight.
     pub(super) fn in_flight(&self) -> usize {
-        self.flights.iter().filter(|flight| !flight.answered).count()
+        self.measured.batches_in_flight()
     }
 
-    /// Gives up all batches in flight. The next batch tells the replicas, which no longer apply the abandoned ones after it.
-    fn give_up(&mut self) {
-        self.given_up += self.in_flight() as u64;
-        self.settled += self.flights.len() as u64;
-        self.flights.clear();
+    /// Takes a planned turn. Returns false if an earlier one has replaced it.
+    pub(super) fn on_wake(&mut self, now: Nanos, checks: &mut Checks) -> bool {
+        if now < self.wake_at {
+            return false;
+        }
+        self.wake_at = Nanos::NEVER;
+        if now >= self.away_until {
+            if now >= self.next_at {
+                self.begin(now);
+            }
+            self.turn(now, checks);
+        }
+        true
     }
 
-    fn begin(&mut self, now: Nanos, checks: &mut Checks) {
-        let sequence = self.settled + self.flights.len() as u64;
-        let first = self.operations.len();
-        let count = 1 + self.prng.below(self.options.commands) as usize;
-        let most =
-            BatchHead::BYTES + count * (BatchHead::PREFIX + KvCommand::OVERHEAD + 1 + self.options.payload.max(8));
-        if self.chunk.capacity() < most {
-            self.chunk = BytesMut::with_capacity(most.max(16 << 10));
+    /// Handles a frame from a replica.
+    pub(super) fn on_frame(&mut self, now: Nanos, frame: Frame, checks: &mut Checks) -> Result<(), Violation> {
+        if now >= self.away_until {
+            self.on_answer(now, &frame, checks)?;
+            self.measured.inbox.push(frame);
+            self.turn(now, checks);
         }
-        let beside = self.options.mode.beside_the_log();
-        let all_read = beside.is_some() && self.prng.below(100) < self.options.reads;
-        let read = beside.filter(|_| all_read);
-        let head = BatchHead::next(self.id.0, sequence, self.settled, self.ordered);
-        if read.is_none() {
-            self.ordered = Some(sequence);
-        }
-        let mut writer = Writer::new(&mut self.chunk, head);
-        for _ in 0..count {
-            let key = self.prng.below(self.options.keys) as u8;
-            let reads = if beside.is_some() { all_read } else { self.prng.below(100) < self.options.reads };
-            let command = if reads {
-                Command::Get(None)
-            } else if self.prng.below(8) == 0 {
-                Command::Delete
-            } else {
-                self.values += 1;
-                Command::Put(u64::from(self.id.0) << 40 | self.values)
-            };
-            let stale = read == Some(ReadMode::Stale);
-            self.operations.push(Operation { client: self.id.0, command, key, invoked: now, returned: None, stale });
-            let padding = self.options.payload.saturating_sub(8);
-            writer.command(|chunk| write(command, key, padding, chunk));
-        }
-        let body = Payload::from(writer.finish());
-        checks.on_invoke(self.id.0, sequence, read.map(|mode| Read { mode, body: body.clone() }));
-        let request = read.map_or(Request::Submit, read_as);
-        let retry_at = now + self.options.resend_ns;
-        let flight = Flight { body: body.clone(), request, answered: false, retry_at, retries: 0, first, count };
-        self.flights.push_back(flight);
-        if self.prng.below(100) < self.options.duplicates {
-            self.duplicates += 1;
-            let anyone = self.anyone();
-            self.send(anyone, request, body.clone());
-        }
-        self.ask(request, body);
+        Ok(())
     }
 
-    fn send_again(&mut self, now: Nanos) {
-        let mut due = Vec::new();
-        for flight in self.flights.iter_mut().filter(|flight| !flight.answered && flight.retry_at <= now) {
-            flight.retries += 1;
-            // A round of all replicas counts as one attempt, because some of them may be down.
-            let rounds = flight.retries.div_ceil(self.replicas as u32);
-            let wait = self.options.resend_ns << rounds.min(MAX_DOUBLINGS);
-            flight.retry_at = now + wait / 2 + self.prng.below(wait / 2 + 1);
-            due.push((flight.request, flight.body.clone()));
-        }
-        // An unanswered stale read says nothing of the leader.
-        let silent = due.iter().any(|&(request, _)| request != STALE);
-        for (request, body) in due {
-            self.ask(request, body);
-        }
-        if !silent {
-            return;
-        }
-        // The next attempt goes to another replica, and so over time to all of them.
-        self.target = NodeId((self.target.0 + 1) % self.replicas as u32);
+    /// Returns the time of the next turn, if it is to be planned.
+    pub(super) fn plan_wake(&mut self, now: Nanos) -> Option<Nanos> {
+        let next_at = if self.budget > 0 { self.next_at } else { Nanos::NEVER };
+        // Deadlines are met late. Otherwise most events would be retries while no node leads.
+        let deadline = self.measured.deadline().max(now + self.options.interval_ns);
+        let wake_at = next_at.min(deadline).max(self.away_until).max(now + 1);
+        (wake_at < self.wake_at).then(|| {
+            self.wake_at = wake_at;
+            wake_at
+        })
     }
 
-    /// Sends a request to the replica that the client considers the leader, and a stale read to any. If reads bypass the
-    /// log, a client sometimes strays to another replica until the faults end. Clients thus find a new leader soon, and keep
-    /// asking an old one.
-    fn ask(&mut self, request: Request, body: Payload) {
+    /// Starts a batch, if the client has found the cluster and not too many are in flight.
+    fn begin(&mut self, now: Nanos) {
+        self.next_at = now + 1 + self.prng.below(2 * self.options.interval_ns);
+        if self.gives_up > 0 && self.whims.below(100) < self.gives_up {
+            self.give_up(now);
+        }
+        if self.measured.ready() {
+            self.measured.start(Pace::Closed { outstanding: 0 }, NEVER, Nanos::NEVER);
+            self.loads = true;
+        }
+        if self.loads && self.budget > 0 && self.in_flight() < self.options.in_flight {
+            self.budget -= 1;
+            let commands = 1 + self.prng.below(self.options.commands) as usize;
+            self.measured.send_next(now, commands);
+        }
+    }
+
+    fn give_up(&mut self, now: Nanos) {
+        let sent = self.batches.len() as u64;
+        self.given_up += (self.given_up_below..sent).filter(|&sequence| !self.is_answered(sequence)).count() as u64;
+        self.given_up_below = sent;
+        self.measured.give_up(now);
+    }
+
+    fn turn(&mut self, now: Nanos, checks: &mut Checks) {
+        self.measured.turn(now);
+        let mut transmits = std::mem::take(self.measured.transmits());
+        transmits.drain(..).for_each(|transmit| self.on_transmit(now, transmit, checks));
+        *self.measured.transmits() = transmits;
+    }
+
+    /// Handles a frame that the client sends. A batch that was not seen before is an invocation.
+    fn on_transmit(&mut self, now: Nanos, Transmit { to, head, body }: Transmit, checks: &mut Checks) {
+        let Recipients::One(to) = to else { unreachable!("a client asks one replica at a time") };
+        let frame = Frame { head, body };
+        let batch = BatchHead::read(&frame.body).expect("clients send batches");
+        if batch.sequence == self.batches.len() as u64 {
+            self.on_invoke(now, &batch, &frame, checks);
+            if self.prng.below(100) < self.options.duplicates {
+                self.duplicates += 1;
+                let anyone = self.anyone();
+                self.outbox.push((anyone, frame.clone()));
+            }
+        }
         let strays = self.strays && self.prng.below(STRAYS_ONE_IN) == 0;
-        let to = if request == STALE || strays { self.anyone() } else { self.target };
-        self.send(to, request, body);
+        let to = if strays { self.anyone() } else { to };
+        self.outbox.push((to, frame));
     }
 
     fn anyone(&mut self) -> NodeId {
         NodeId(self.prng.below(self.replicas) as u32)
     }
 
-    fn send(&mut self, to: NodeId, request: Request, body: Payload) {
-        let head = Head { body_len: body.len() as u32, ..request.head(self.id) };
-        self.outbox.push((to, Frame { head, body }));
+    fn on_invoke(&mut self, now: Nanos, batch: &BatchHead, frame: &Frame, checks: &mut Checks) {
+        let mode = match Request::read(&frame.head) {
+            Some(Request::Read { mode, .. }) => Some(mode),
+            _ => None,
+        };
+        checks.on_invoke(self.id.0, batch.sequence, mode.map(|mode| Read { mode, body: frame.body.clone() }));
+        let first = self.operations.len();
+        let stale = self.options.mode == ReadsMode::Stale && mode.is_some();
+        let mut commands = Commands::new(batch, &frame.body);
+        while let Some((key, command)) = commands.next_command().map(parse) {
+            self.operations.push(Operation { client: self.id.0, command, key, invoked: now, returned: None, stale });
+        }
+        self.batches.push(first..self.operations.len());
     }
 
-    /// Handles a frame from a replica. Returns the number of batches that it answers for the first time.
-    pub(super) fn on_frame(&mut self, now: Nanos, frame: &Frame, checks: &mut Checks) -> Result<u64, Violation> {
-        if now < self.away_until {
-            return Ok(0);
-        }
+    fn is_answered(&self, sequence: u64) -> bool {
+        self.operations[self.batches[sequence as usize].clone()].iter().all(|operation| operation.returned.is_some())
+    }
+
+    /// Checks an answer, and records the results of the batches that it answers.
+    fn on_answer(&mut self, now: Nanos, frame: &Frame, checks: &mut Checks) -> Result<(), Violation> {
         match Request::read(&frame.head) {
-            Some(Request::Applied { first, batches, .. }) => {
-                self.target = frame.head.from;
-                (first..first + batches).try_fold(0, |sum, sequence| {
-                    let results = frame.body.pieces().concat();
-                    checks.on_reply(self.id.0, sequence, &results, now)?;
-                    Ok(sum + u64::from(self.settle(now, sequence, &results)))
-                })
-            }
+            Some(Request::Applied { first, batches, .. }) => (first..first + batches).try_for_each(|sequence| {
+                let results = frame.body.pieces().concat();
+                checks.on_reply(self.id.0, sequence, &results, now)?;
+                self.on_return(now, sequence, &results);
+                Ok(())
+            }),
             Some(Request::Served { sequence, slot }) => {
                 let results = frame.body.pieces().concat();
                 checks.on_served(self.id.0, sequence, &results, slot, now)?;
-                if self.options.mode != ReadsMode::Stale {
-                    // In ZAB this replica need not lead. Reads keep going to it until a write is redirected.
-                    self.target = frame.head.from;
-                }
-                Ok(u64::from(self.settle(now, sequence, &results)))
+                self.on_return(now, sequence, &results);
+                Ok(())
             }
-            Some(Request::Redirect { sequence, leader }) => {
-                let Some(leader) = leader else { return Ok(0) };
-                self.target = leader;
-                // The client retries in its next turn, not at once: two replicas may redirect to each other.
-                if let Some(flight) = self.flight(sequence) {
-                    flight.retry_at = now;
-                }
-                Ok(0)
-            }
-            _ => Ok(0),
+            _ => Ok(()),
         }
     }
 
-    fn flight(&mut self, sequence: u64) -> Option<&mut Flight> {
-        self.flights.get_mut(usize::try_from(sequence.checked_sub(self.settled)?).ok()?)
-    }
-
-    /// Records the results of a batch. Returns false if it was already answered.
-    fn settle(&mut self, now: Nanos, sequence: u64, results: &[u8]) -> bool {
-        let Some(flight) = self.flight(sequence).filter(|flight| !flight.answered) else { return false };
-        flight.answered = true;
-        let range = flight.first..flight.first + flight.count;
-        let mut results = results;
-        for operation in &mut self.operations[range] {
+    /// Records the results of a batch, unless it was answered before or given up.
+    fn on_return(&mut self, now: Nanos, sequence: u64, mut results: &[u8]) {
+        if sequence < self.given_up_below || self.is_answered(sequence) {
+            return;
+        }
+        for operation in &mut self.operations[self.batches[sequence as usize].clone()] {
             operation.returned = Some(now);
             let value = read(&mut results);
             if let Command::Get(found) = &mut operation.command {
                 *found = value;
             }
         }
-        while self.flights.front().is_some_and(|flight| flight.answered) {
-            self.flights.pop_front();
-            self.settled += 1;
-        }
-        true
     }
 }
 
-/// Returns a read request that requires no minimum slot. A replica that is behind therefore answers too, and the checker
-/// tests whether the result was once true. The further guarantees to clients are checked in measured runs.
-const fn read_as(mode: ReadMode) -> Request {
-    Request::Read { mode, least: Slot::ZERO }
-}
-
-fn write(command: Command, key: u8, padding: usize, chunk: &mut BytesMut) {
-    let key = &[key_byte(key)][..];
-    match command {
-        Command::Get(_) => KvCommand::Get(key).write(chunk),
-        Command::Delete => KvCommand::Delete(key).write(chunk),
-        Command::Put(value) => KvCommand::write_put(chunk, key, |chunk| {
-            chunk.put_u64_le(value);
-            chunk.put_bytes(0, padding);
-        }),
+/// Returns the key and the command that a client has encoded.
+fn parse(command: &[u8]) -> (u8, Command) {
+    match KvCommand::read(command).expect("clients send commands of the map") {
+        KvCommand::Get(key) => (key[0], Command::Get(None)),
+        KvCommand::Put(key, value) => (key[0], Command::Put(number(value).expect("values have eight bytes or more"))),
+        KvCommand::Delete(key) => (key[0], Command::Delete),
     }
 }
 
@@ -386,5 +350,9 @@ fn read(results: &mut &[u8]) -> Option<u64> {
     let len = u32::from_le_bytes([head[1], head[2], head[3], head[4]]) as usize;
     let (value, rest) = rest.split_at_checked(len)?;
     *results = rest;
+    number(value)
+}
+
+fn number(value: &[u8]) -> Option<u64> {
     value.first_chunk().map(|bytes| u64::from_le_bytes(*bytes))
 }

@@ -1,8 +1,8 @@
 //! Simulator, which checks the same code that is measured.
 //!
-//! A [`World`] runs the measured [`Node::turn`](crate::replica::node::Node::turn) in virtual time, under faults drawn from a
-//! seed, and checks every published safety property after each event ([`checks`]). The same seed gives the same bytes of
-//! output on every machine.
+//! A [`World`] runs the measured [`Node`](crate::replica::node::Node) and [`Client`](crate::client::Client) in virtual time,
+//! under faults drawn from a seed, and checks every published safety property after each event ([`checks`]). The same seed
+//! gives the same bytes of output on every machine.
 //!
 //! A seed draws a [`Scenario`]: a cluster, its clients, and its own subset of the [`Fault`]s. A scenario has two phases. In
 //! the first, anything may break and heal; this tests safety. In the second, a random majority is healed for good and the

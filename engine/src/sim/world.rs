@@ -15,7 +15,7 @@ use super::fault::{Fault, Injected};
 use super::members::MembershipHistory;
 use super::replica::{Lost, MAX_WAITING, Replica};
 use super::runner::Print;
-use super::subject::Subject;
+use super::subject::{Paper, Subject};
 use super::swarm::Scenario;
 use super::trace::{Line, Trace, What, state};
 use crate::load::batch::BatchHead;
@@ -104,13 +104,14 @@ impl<P: Subject> World<P> {
         let root = Prng::new(scenario.seed).fork(7);
         let (count, clients) = (scenario.nodes(), scenario.clients.count);
         let replica = |id: usize| replica(&scenario, id, &root);
+        let mode = scenario.clients.mode;
+        let anywhere = mode == ReadsMode::Stale || mode == ReadsMode::Index && P::PAPER == Paper::Zab;
         let client = |at: usize| {
             let id = NodeId((count + at) as u32);
+            let client = Client::new(id, count, anywhere, scenario.clients.clone(), root.fork(300 + at as u64))
+                .giving_up(scenario.gives_up(), root.fork(400 + at as u64));
             // Without a leader every replica may propose, so clients start at different ones and make them compete.
-            let target = NodeId(if P::LEADERLESS { (at % count) as u32 } else { 0 });
-            Client::new(id, count, scenario.clients.clone(), root.fork(300 + at as u64))
-                .aimed_at(target)
-                .giving_up(scenario.gives_up(), root.fork(400 + at as u64))
+            if P::LEADERLESS { client.at_home_at(NodeId((at % count) as u32)) } else { client }
         };
         let mut world = Self {
             now: Nanos::ZERO,
@@ -253,7 +254,9 @@ impl<P: Subject> World<P> {
         let at = to.0 as usize;
         if at >= self.replicas.len() {
             self.note(to, What::Frame(head));
-            self.clients[at - self.replicas.len()].on_frame(self.now, &frame, &mut self.checks)?;
+            let client = at - self.replicas.len();
+            self.clients[client].on_frame(self.now, frame, &mut self.checks)?;
+            self.after_client(client);
             return Ok(());
         }
         let replica = &mut self.replicas[at];
@@ -315,19 +318,28 @@ impl<P: Subject> World<P> {
 
     fn on_client(&mut self, at: usize) {
         let id = NodeId((self.replicas.len() + at) as u32);
-        let client = &mut self.clients[at];
-        let given_up = client.given_up;
-        let next = client.turn(self.now, &mut self.checks);
-        self.queue.push(next, Event::Client(at));
-        let mut outbox = std::mem::take(&mut client.outbox);
-        if client.given_up > given_up {
+        let given_up = self.clients[at].given_up;
+        if !self.clients[at].on_wake(self.now, &mut self.checks) {
+            return;
+        }
+        if self.clients[at].given_up > given_up {
             self.note(id, What::Fault(Fault::ClientGivesUp, id));
         }
+        self.after_client(at);
+        self.note(id, What::Looks);
+    }
+
+    /// Sends what a client has to send after its turn, and plans the next one.
+    fn after_client(&mut self, at: usize) {
+        let client = &mut self.clients[at];
+        if let Some(next) = client.plan_wake(self.now) {
+            self.queue.push(next, Event::Client(at));
+        }
+        let mut outbox = std::mem::take(&mut client.outbox);
         for (to, frame) in outbox.drain(..) {
             self.send(to, frame.head, frame.body);
         }
         self.clients[at].outbox = outbox;
-        self.note(id, What::Looks);
     }
 
     /// Lets a node take its turn: now, or as soon as it can.

@@ -41,11 +41,14 @@ struct Client {
     /// Lowest sequence that the client still waits for, according to its chosen batches. A batch below it is not applied if
     /// it is chosen later.
     settled: u64,
+    /// Last slot that it was told of.
+    told: usize,
 }
 
 #[derive(Debug, Default)]
 struct Batch {
-    /// Last slot that any client knew of when the batch was first sent; the batch must be in a later one.
+    /// Last slot that any client knew of when the batch was first sent; the batch must be in a later one. For a stale read,
+    /// the last slot that its own client knew of.
     after: usize,
     /// Slot in which it was first chosen, and the results that its client must receive.
     chosen: Option<(usize, Box<[u8]>)>,
@@ -136,8 +139,9 @@ impl Ledger {
     }
 
     pub(super) fn on_invoke(&mut self, client: u32, sequence: u64, read: Option<Read>) {
-        let after = self.acknowledged;
-        let batches = &mut self.clients[(client - self.first_client) as usize].batches;
+        let Client { batches, told, .. } = &mut self.clients[(client - self.first_client) as usize];
+        let is_stale = read.as_ref().is_some_and(|read| read.mode == ReadMode::Stale);
+        let after = if is_stale { *told } else { self.acknowledged };
         assert_eq!(batches.len() as u64, sequence, "a client counts its batches");
         batches.push(Batch { after, chosen: None, read, stored: PeerSet::EMPTY });
     }
@@ -231,6 +235,7 @@ impl Ledger {
             Some((slot, results)) if **results == *told => {
                 let slot = *slot;
                 self.acknowledged = self.acknowledged.max(slot);
+                self.on_told(client, slot);
                 Ok(())
             }
             Some((slot, results)) => {
@@ -262,7 +267,7 @@ impl Ledger {
             let detail = format!("{what}; no slot after {} is committed", self.chosen);
             return Err(Violation::new(property, detail));
         }
-        if slot < after && !stale {
+        if slot < after {
             let detail = format!("{what}; it was asked after slot {after} was answered");
             return Err(Violation::new(property, detail));
         }
@@ -272,11 +277,17 @@ impl Ledger {
             let detail = format!("{what}, namely {told:?}; one map in slot order answers {results:?} there");
             return Err(Violation::new(property, detail));
         }
-        // Stale reads do not oblige later reads to be as new.
+        // Stale reads do not oblige other clients' reads to be as new.
         if !stale {
             self.acknowledged = self.acknowledged.max(slot);
         }
+        self.on_told(client, slot);
         Ok(())
+    }
+
+    fn on_told(&mut self, client: u32, slot: usize) {
+        let told = &mut self.clients[(client - self.first_client) as usize].told;
+        *told = slot.max(*told);
     }
 
     pub(super) fn on_restart(&mut self, node: usize) {
@@ -373,12 +384,15 @@ mod tests {
     }
 
     #[test]
-    fn a_stale_read_may_be_old_and_binds_nobody() {
+    fn a_stale_read_may_be_old_but_not_older_than_what_its_client_was_told() {
         let mut ledger = written();
+        ledger.on_reply(1, 0, &[0, 0, 0, 0, 0], NOW).expect("it was put");
+        assert_eq!(served(&mut ledger, ReadMode::Stale, 0, ABSENT), Ok(()), "another client was told of the put");
         assert_eq!(served(&mut ledger, ReadMode::Stale, 2, NEW), Ok(()));
+        assert_eq!(served(&mut ledger, ReadMode::Stale, 1, OLD), Err(property::STALE_READS), "a read was known");
+        let mut ledger = written();
         ledger.on_reply(2, 0, &[0, 0, 0, 0, 0], NOW).expect("it was put");
-        assert_eq!(served(&mut ledger, ReadMode::Stale, 1, OLD), Ok(()));
-        assert_eq!(served(&mut ledger, ReadMode::Stale, 0, ABSENT), Ok(()));
+        assert_eq!(served(&mut ledger, ReadMode::Stale, 1, OLD), Err(property::STALE_READS), "its own put was known");
     }
 
     #[test]

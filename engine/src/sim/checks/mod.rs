@@ -31,7 +31,7 @@
 //! | replies do not contradict | a reply equals the map's answer at that place of the log | [`commands`] |
 //! | real-time order | a batch that was answered before another was sent comes before it | [`commands`] |
 //! | linearizable reads | a read that bypasses the log, as of a slot, returns the map's state there; the slot is no older than what clients knew when the read was sent | [`commands`] |
-//! | stale reads were once true | the same, except that the slot may be old: values are never uncommitted or invented | [`commands`] |
+//! | stale reads were once true | the same, except that the slot need only be as new as what this client knew | [`commands`] |
 //! | linearizability | some order of all operations explains all results of the clients | [`history`](super::history) |
 //! | linearizability is decided | the search ends within its limits; giving up is a failure | [`history`](super::history) |
 //! | correct nodes are well-formed | no node refuses another's frame, or its own records | the world |
@@ -137,7 +137,7 @@ pub mod property {
     pub const REAL_TIME_ORDER: &str = "real-time order";
     /// A read that bypasses the log is at least as new as everything known when it was sent.
     pub const LINEARIZABLE_READS: &str = "linearizable reads";
-    /// A stale read returns the map's state at a committed slot.
+    /// A stale read returns the map's state at a committed slot, no older than what its client was told before.
     pub const STALE_READS: &str = "stale reads were once true";
     /// Some linearization explains all results of the clients.
     pub const LINEARIZABILITY: &str = "linearizability";
