@@ -72,6 +72,17 @@ pub trait Protocol: Sized {
     fn kept(&self) -> LogSize {
         LogSize::default()
     }
+
+    /// The slots that this node has accepted and does not know to be committed, ascending, with their contents. A later
+    /// leader may replace them.
+    fn uncommitted(&self) -> Vec<(Slot, Payload)> {
+        Vec::new()
+    }
+
+    /// The voters and the learners. `None` while a change is not committed, and in a protocol whose members are fixed.
+    fn committed_members(&self) -> Option<(PeerSet, PeerSet)> {
+        None
+    }
 }
 
 /// The settings of a node, given when it is created.

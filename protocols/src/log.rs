@@ -95,6 +95,11 @@ impl SlotLog {
         (slot.0 + 1..=self.last().0).map(Slot)
     }
 
+    /// The slots after `slot`, with their contents.
+    pub(crate) fn bodies_after(&self, slot: Slot) -> Vec<(Slot, Payload)> {
+        self.after(slot).filter_map(|slot| Some((slot, self.get(slot)?.body.clone()))).collect()
+    }
+
     /// The entry in `slot`, if it is kept.
     pub fn get(&self, slot: Slot) -> Option<&Entry> {
         let index = slot.0.checked_sub(self.trimmed.0 + 1)?;

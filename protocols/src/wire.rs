@@ -282,6 +282,7 @@ impl Nanos {
 
 /// A set of node ids below 64, such as the voters or the recipients of a broadcast.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct PeerSet(u64);
 
 impl PeerSet {
@@ -323,7 +324,7 @@ impl PeerSet {
 
     /// Returns the set without the ids in `others`.
     #[must_use]
-    pub(crate) const fn minus(self, others: Self) -> Self {
+    pub const fn minus(self, others: Self) -> Self {
         Self(self.0 & !others.0)
     }
 

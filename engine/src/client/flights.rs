@@ -4,6 +4,8 @@ use std::collections::VecDeque;
 
 use quorumbench_protocols::{Nanos, Payload};
 
+use crate::measure::Ending;
+
 /// Batches from the first unanswered one on.
 #[derive(Debug, Default)]
 pub(super) struct Flights {
@@ -33,6 +35,8 @@ pub(super) struct Flight {
     pub(super) redirects: u8,
     /// The last copy was refused, so it will not be executed.
     pub(super) refused: bool,
+    /// The number of copies that were refused.
+    pub(super) refusals: u8,
     pub(super) copies: Copies,
     /// The index of the first command, counted over all commands of the client.
     first_command: u64,
@@ -61,9 +65,14 @@ impl Flight {
             retry_at,
             redirects: 0,
             refused: false,
+            refusals: 0,
             copies: Copies::One,
             first_command: 0,
         }
+    }
+
+    pub(super) fn ending(&self) -> Ending {
+        Ending { answered: self.answered, refused: self.refusals > 0, reads: self.reads }
     }
 }
 
@@ -98,9 +107,9 @@ impl Flights {
         self.batches.get_mut(sequence.checked_sub(self.settled)? as usize)
     }
 
-    /// The batches with their sequences.
-    pub(super) fn iter(&self) -> impl Iterator<Item = (u64, &Flight)> {
-        (self.settled..).zip(&self.batches)
+    /// The first batch, with the intended time of its first command.
+    pub(super) fn oldest(&self) -> Option<(&Flight, Nanos)> {
+        self.batches.front().map(|flight| (flight, self.intended.front().copied().unwrap_or(flight.sent)))
     }
 
     /// Drops answered batches, up to the first unanswered one.
@@ -115,9 +124,11 @@ impl Flights {
         }
     }
 
-    /// Gives up all batches.
-    pub(super) fn give_up(&mut self) {
-        self.batches.iter_mut().for_each(|flight| flight.answered = true);
+    /// Gives up the first batch.
+    pub(super) fn give_up_oldest(&mut self) {
+        if let Some(flight) = self.batches.front_mut() {
+            flight.answered = true;
+        }
         self.forget_settled();
     }
 

@@ -289,6 +289,9 @@ impl Lane {
             Stage::Loading { .. } if flight.commands == 0 => {}
             Stage::Loading { recorder, .. } => {
                 recorder.answered(now, flight.sent, flight.commands.into());
+                if shared.keeps_fates {
+                    recorder.ended(now, shared.options.id, flight.sent, flight.commands, flight.ending());
+                }
                 let (sent, held_ns) = (flight.sent, flight.held_ns);
                 self.flights.each_intended(sequence, |intended, commands| {
                     recorder.took_held(now, intended, sent, held_ns, commands);
@@ -316,6 +319,7 @@ impl Lane {
         let is_under_way = |flight: &&mut Flight| !flight.answered && !flight.refused;
         let Some(flight) = self.flights.get_mut(sequence).filter(is_under_way) else { return };
         flight.redirects = flight.redirects.saturating_add(1);
+        flight.refusals = flight.refusals.saturating_add(1);
         flight.refused = true;
         if (known.is_some() || is_stale) && flight.redirects <= MAX_REDIRECTS {
             flight.refused = false;
@@ -379,18 +383,45 @@ impl Lane {
 
     /// Gives up all batches in flight.
     pub(super) fn give_up(&mut self, now: Nanos, shared: &mut Shared) {
-        for (sequence, flight) in self.flights.iter().filter(|(_, flight)| !flight.answered) {
-            shared.in_flight -= flight.commands as usize;
-            let Stage::Loading { recorder, .. } = &mut shared.stage else { continue };
+        while !self.flights.is_empty() {
+            self.give_up_oldest(now, shared);
+        }
+    }
+
+    /// The time at which the oldest command in flight has waited for `timeout_ns`.
+    pub(super) fn expires_at(&self, timeout_ns: u64) -> Nanos {
+        self.flights.oldest().map_or(Nanos::NEVER, |(_, intended)| intended + timeout_ns)
+    }
+
+    /// Gives up the batches whose first command has waited for `timeout_ns`. They may never have been sent again, so a
+    /// leader that was silent for that long is given up too.
+    pub(super) fn expire(&mut self, now: Nanos, timeout_ns: u64, shared: &mut Shared) {
+        while self.expires_at(timeout_ns) <= now {
+            if now >= self.trusted_at + timeout_ns {
+                self.target = shared.options.next_replica(self.target);
+                self.trusted_at = now;
+            }
+            self.give_up_oldest(now, shared);
+        }
+    }
+
+    fn give_up_oldest(&mut self, now: Nanos, shared: &mut Shared) {
+        let Some((flight, _)) = self.flights.oldest() else { return };
+        debug_assert!(!flight.answered, "each turn forgets what is settled");
+        shared.in_flight -= flight.commands as usize;
+        if let Stage::Loading { recorder, .. } = &mut shared.stage {
             recorder.abandoned(now, flight.commands.into());
             if flight.copies != Copies::Unknown {
                 recorder.unknown(now, flight.commands);
             }
-            self.flights.each_intended(sequence, |intended, commands| {
+            if shared.keeps_fates {
+                recorder.ended(now, shared.options.id, flight.sent, flight.commands, flight.ending());
+            }
+            self.flights.each_intended(self.flights.settled(), |intended, commands| {
                 recorder.gave_up(now, intended, flight.sent, commands);
             });
         }
-        self.flights.give_up();
+        self.flights.give_up_oldest();
     }
 
     /// Removes the batches that are due to be sent again, in order. While answers arrive, batches after the last answered

@@ -51,6 +51,8 @@ pub struct Client {
     free_since: Option<Nanos>,
     /// Open loop: set if the last turn reached the limit in flight. Commands that have come due since then are late.
     full: bool,
+    /// The time after which a command is given up, if there is a limit.
+    timeout: Option<Duration>,
     /// Keep a timeline of the window.
     timeline: bool,
     /// Live counters of this client, if the run displays them.
@@ -69,6 +71,8 @@ struct Shared {
     in_flight: usize,
     /// The earliest time at which a batch may have to be sent again.
     retry_at: Nanos,
+    /// Record the fate of each batch in the timeline.
+    keeps_fates: bool,
 }
 
 /// A client's settings.
@@ -142,7 +146,16 @@ impl Client {
             inbox: Vec::new(),
             lanes,
             next: 0,
-            shared: Shared { options, full_batch, stage, transmits, in_flight: 0, retry_at: Nanos::NEVER },
+            shared: Shared {
+                options,
+                full_batch,
+                stage,
+                transmits,
+                in_flight: 0,
+                retry_at: Nanos::NEVER,
+                keeps_fates: false,
+            },
+            timeout: None,
             pool: Pool::new(chunk_bytes, CHUNKS),
             chunk: None,
             due: VecDeque::new(),
@@ -171,6 +184,18 @@ impl Client {
         self
     }
 
+    /// Gives up a batch once `timeout` has passed since its first command was meant to be sent. Its commands count as
+    /// unanswered, and whether they were executed stays unknown.
+    #[must_use]
+    pub fn with_timeout(self, timeout: Option<Duration>) -> Self {
+        Self { timeout, ..self }
+    }
+
+    /// Adds the fate of each batch to the timeline.
+    pub(crate) fn keep_fates(&mut self) {
+        self.shared.keeps_fates = true;
+    }
+
     /// Records every batch from now on. Call this before the first turn.
     pub fn keep_trace(&mut self) {
         self.lanes.iter_mut().for_each(|lane| lane.keep_trace(&self.shared.options));
@@ -193,6 +218,10 @@ impl Client {
 
     /// Processes all input, and sends the batches that are due.
     pub fn turn(&mut self, now: Nanos) {
+        // An answer that is taken after the limit is too late.
+        if let Some(timeout_ns) = self.timeout_ns() {
+            self.lanes.iter_mut().for_each(|lane| lane.expire(now, timeout_ns, &mut self.shared));
+        }
         let mut inbox = std::mem::take(&mut self.inbox);
         for frame in inbox.drain(..) {
             // Frames of an unknown group are ignored.
@@ -233,7 +262,8 @@ impl Client {
             Stage::Loading { give_up_at, .. } => give_up_at,
             Stage::Searching => Nanos::NEVER,
         };
-        due.min(self.shared.retry_at).min(give_up)
+        let expiry = self.timeout_ns().and_then(|limit| self.lanes.iter().map(|lane| lane.expires_at(limit)).min());
+        due.min(self.shared.retry_at).min(give_up).min(expiry.unwrap_or(Nanos::NEVER))
     }
 
     /// Frames to send after the last turn. The transport empties the list.
@@ -305,6 +335,12 @@ impl Client {
             give_up_unsent(&mut recorder, arrivals, window, now);
         }
         Some(*recorder)
+    }
+
+    /// The time limit of a command. The search for the cluster has none.
+    fn timeout_ns(&self) -> Option<u64> {
+        let is_loading = matches!(self.shared.stage, Stage::Loading { .. });
+        self.timeout.filter(|_| is_loading).map(|timeout| timeout.as_nanos() as u64)
     }
 
     /// The number of further commands that may be in flight.

@@ -126,7 +126,7 @@ fn config(point: &Point, id: NodeId, group: u16) -> Config {
     let cluster = &point.cluster;
     let voters = point.voters();
     Config {
-        observers: (voters..cluster.replicas).map(|id| NodeId(id as u32)).collect(),
+        observers: (voters..voters + cluster.observers).map(|id| NodeId(id as u32)).collect(),
         group,
         first_leader: point.first_leader(group).map(|id| NodeId(id as u32)),
         window: point.batch.window,
@@ -207,7 +207,7 @@ mod tests {
         let set = ["durability=page-cache".into(), "segment=64KiB".into(), path];
         let spec = Spec::parse("name = 'lives'", "lives.toml", &set).expect("a valid config");
         let point = &spec.points()[0];
-        let setup = NodeSetup::all(point, 1, RecordOptions { trace: false, timeline: true, live: false })[0];
+        let setup = NodeSetup::all(point, 1, RecordOptions { timeline: true, ..RecordOptions::default() })[0];
         let make =
             |life, reached: Option<&AppliedSlots>| ReplicaWithLog::make(setup, point, 7, life, reached).map(drop);
         let error = |made: io::Result<()>| made.expect_err("it is refused").to_string();

@@ -1,6 +1,6 @@
 //! Events while a point is measured.
 
-use quorumbench_protocols::{Nanos, NodeId};
+use quorumbench_protocols::{Nanos, NodeId, PeerSet};
 use serde::{Deserialize, Serialize};
 
 use crate::spec::FaultKind;
@@ -53,10 +53,24 @@ pub enum EventKind {
         /// Bytes received since the fault ended, frame heads included, for whatever purpose.
         bytes: u64,
     },
+    /// The cluster was split.
+    Split {
+        /// The replicas on this one's side.
+        side: PeerSet,
+    },
+    /// A split ended.
+    Joined,
+    /// A change of membership began, which adds or removes this replica.
+    Reconfiguring,
+    /// A change of membership is committed.
+    Reconfigured {
+        /// The new voters.
+        voters: PeerSet,
+    },
 }
 
 impl EventKind {
-    /// Returns the event that marks the start of a fault (`on`), or its end.
+    /// Returns the event that marks the start of a fault (`on`), or its end. Its sets of replicas are empty.
     pub(super) fn of_fault(kind: FaultKind, on: bool) -> Self {
         let [begins, ends] = match kind {
             FaultKind::Kill | FaultKind::Restart => [Self::Killed, Self::Restarted],
@@ -66,6 +80,8 @@ impl EventKind {
                 [Self::Slowed, Self::Recovered]
             }
             FaultKind::Transfer => [Self::Transfer; 2],
+            FaultKind::Split { .. } => [Self::Split { side: PeerSet::EMPTY }, Self::Joined],
+            FaultKind::Reconfigure { .. } => [Self::Reconfiguring, Self::Reconfigured { voters: PeerSet::EMPTY }],
         };
         if on { begins } else { ends }
     }
@@ -84,6 +100,10 @@ impl EventKind {
             Self::Slowed => "slowed",
             Self::Recovered => "recovered",
             Self::CaughtUp { .. } => "caught-up",
+            Self::Split { .. } => "split",
+            Self::Joined => "joined",
+            Self::Reconfiguring => "reconfiguring",
+            Self::Reconfigured { .. } => "reconfigured",
         }
     }
 }

@@ -32,6 +32,7 @@ pub(crate) mod link_model;
 mod links;
 mod log;
 pub(crate) mod loops;
+mod membership;
 mod node_report;
 mod orders;
 mod outcome;
@@ -42,6 +43,7 @@ mod report;
 mod running;
 mod setup;
 mod shared;
+mod sides;
 mod threads;
 mod virtual_time;
 
@@ -51,7 +53,8 @@ use control::{Begun, Control};
 pub use error::DriveError;
 pub use event::{Event, EventKind};
 use faults::FaultPlan;
-pub use faults::FaultReport;
+pub(crate) use faults::voters_up;
+pub use faults::{FaultReport, Side, SplitReport, VotersUp};
 pub use node_report::{Memory, Usage};
 pub use outcome::Outcome;
 use packets::Network;
@@ -128,7 +131,8 @@ pub fn measure_with(
     interrupted: &AtomicBool,
     progress: &mut dyn FnMut(Phase),
 ) -> Result<(Outcome, Trace), DriveError> {
-    let record = RecordOptions { trace: traced, timeline: !faults.is_empty(), live: live.is_some() };
+    let fates = faults.iter().any(|fault| matches!(fault.kind, FaultKind::Split { .. }));
+    let record = RecordOptions { trace: traced, timeline: !faults.is_empty(), fates, live: live.is_some() };
     if point.is_virtual() {
         return virtual_time::measure(point, run, seed, faults, record, interrupted, progress);
     }
@@ -250,5 +254,5 @@ type Until<'a> = dyn FnMut(&mut dyn Cluster) -> Result<Option<Nanos>, DriveError
 
 /// Returns how long clients wait for answers after the window: long enough for a resend to be answered.
 fn drain_limit_ns(point: &Point) -> u64 {
-    (2 * point.load.resend).max(Duration::from_secs(2)).as_nanos() as u64
+    (2 * point.load.resend).max(Duration::from_secs(2)).max(point.load.timeout.unwrap_or_default()).as_nanos() as u64
 }

@@ -1,14 +1,17 @@
 //! State shared between a replica's thread and the conductor: orders to the replica; its status, trace and statistics back.
 
 use std::collections::VecDeque;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 
-use quorumbench_protocols::{LogSize, Slot};
+use quorumbench_protocols::{LogSize, PeerSet, Slot};
 use serde::{Deserialize, Serialize};
 
+use super::membership::WantedVoters;
 use super::node_report::NodeReport;
+use super::sides::Sides;
 use crate::check::witness::ReplicaTrace;
+use crate::replica::rollback::Rollback;
 use crate::spec::FaultKind;
 
 /// An order from the conductor to a replica's thread.
@@ -28,6 +31,12 @@ pub(super) enum Order {
         /// True to begin, false to end.
         on: bool,
     },
+    /// Lose all frames from and to the other side.
+    Split(Sides),
+    /// End a split, and follow what is uncommitted.
+    Join,
+    /// Take the next step towards these voters.
+    Reconfigure(WantedVoters),
     /// Report when this slot is delivered. The other replicas had reached it when this one's fault ended.
     CatchUp {
         /// The slot.
@@ -70,36 +79,35 @@ pub(super) struct ReplicaStatus {
     pub(super) delivered: u64,
     /// Size of the log kept in memory.
     pub(super) kept: LogSize,
+    /// Commands that were uncommitted when the last split ended.
+    pub(super) rollback: Rollback,
+    /// The voters, if they can change and no change is under way.
+    pub(super) voters: Option<PeerSet>,
 }
 
 impl ReplicaStatus {
     /// Adds up the status of two groups.
     pub(super) fn plus(self, other: Self) -> Self {
         let kept = LogSize { slots: self.kept.slots + other.kept.slots, bytes: self.kept.bytes + other.kept.bytes };
-        Self { delivered: self.delivered + other.delivered, kept }
+        let rollback = Rollback {
+            uncommitted: self.rollback.uncommitted + other.rollback.uncommitted,
+            rolled_back: self.rollback.rolled_back + other.rollback.rolled_back,
+        };
+        Self { delivered: self.delivered + other.delivered, kept, rollback, voters: None }
     }
 }
 
-/// Latest [`ReplicaStatus`] of one replica, written by its thread each turn. The conductor reads each field separately, so
-/// they may be of different turns.
+/// Latest [`ReplicaStatus`] of one replica, written by its thread each turn.
 #[derive(Debug, Default)]
-pub(super) struct StatusSlot {
-    delivered: AtomicU64,
-    kept_slots: AtomicU64,
-    kept_bytes: AtomicU64,
-}
+pub(super) struct StatusSlot(Mutex<ReplicaStatus>);
 
 impl StatusSlot {
     pub(super) fn write(&self, status: ReplicaStatus) {
-        self.delivered.store(status.delivered, Ordering::Relaxed);
-        self.kept_slots.store(status.kept.slots, Ordering::Relaxed);
-        self.kept_bytes.store(status.kept.bytes, Ordering::Relaxed);
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = status;
     }
 
     pub(super) fn read(&self) -> ReplicaStatus {
-        let read = |number: &AtomicU64| number.load(Ordering::Relaxed);
-        let kept = LogSize { slots: read(&self.kept_slots), bytes: read(&self.kept_bytes) };
-        ReplicaStatus { delivered: read(&self.delivered), kept }
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

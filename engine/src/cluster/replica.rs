@@ -2,10 +2,12 @@
 
 use quorumbench_protocols::{Frame, Lsn, Nanos, NodeId, Protocol, Record, Transmit};
 
+use super::membership::WantedVoters;
 use super::orders::{AppliedSlots, ReplicaStatus};
 use crate::check::witness::ReplicaTrace;
 use crate::replica::machine::Machine;
 use crate::replica::node::{Node, NodeStats};
+use crate::replica::rollback::UncommittedTail;
 
 /// A [`Node`] of any protocol, or one for each consensus group. The driver calls it once a turn, so that dynamic dispatch
 /// costs about a nanosecond a batch of inputs; inside a turn all calls are static.
@@ -26,6 +28,12 @@ pub(super) trait Replica: Send {
     fn count_from(&mut self, applied_slots: &AppliedSlots);
     fn keep_trace(&mut self);
     fn take_traces(&mut self) -> Vec<ReplicaTrace>;
+
+    /// Asks for the next step towards these voters, where members can change.
+    fn approach(&mut self, _: WantedVoters) {}
+
+    /// Follows the commands that are uncommitted now, where there is a log.
+    fn follow_uncommitted(&mut self) {}
 }
 
 impl<P: Protocol + Send, M: Machine> Replica for Node<P, M> {
@@ -74,7 +82,25 @@ impl<P: Protocol + Send, M: Machine> Replica for Node<P, M> {
     }
 
     fn status(&self) -> ReplicaStatus {
-        ReplicaStatus { delivered: self.delivered().0, kept: self.protocol().kept() }
+        ReplicaStatus {
+            delivered: self.delivered().0,
+            kept: self.protocol().kept(),
+            rollback: self.tail.counts,
+            voters: self.protocol().committed_members().map(|(voters, _)| voters),
+        }
+    }
+
+    fn approach(&mut self, wanted: WantedVoters) {
+        if let Some(leader) = self.protocol().leader()
+            && let Some((voters, learners)) = self.protocol().committed_members()
+            && let Some(change) = wanted.next_change(leader, voters, learners)
+        {
+            self.reconfigure(change);
+        }
+    }
+
+    fn follow_uncommitted(&mut self) {
+        self.tail = UncommittedTail::new(&self.protocol().uncommitted());
     }
 
     fn applied_slots(&self) -> AppliedSlots {

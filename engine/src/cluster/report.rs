@@ -90,8 +90,10 @@ impl ClusterReport {
         window: Window,
         plan: Option<FaultPlan>,
         past: Past,
-        events: Vec<Event>,
+        mut events: Vec<Event>,
     ) -> Option<(Outcome, Trace)> {
+        events.extend(plan.iter().flat_map(|plan| &plan.events).map(|&event| Event::new(event, window.from)));
+        events.sort_by_key(|event| event.at_ns);
         let recording = self.recording?.with(past);
         let timeline = plan.zip(recording.timeline.as_deref());
         let faults = timeline.map(|(plan, timeline)| faults::reports(plan, point, window, timeline, &events));

@@ -9,12 +9,15 @@ use crate::load::{Arrivals, CommandStream, Mix, Schedule};
 use crate::spec::{Arrival, Durability, MachineName, Pin, Point};
 
 /// Optional records that nodes keep.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "independent options")]
 pub(super) struct RecordOptions {
     /// Requests, answers and applied commands.
     pub(super) trace: bool,
     /// Completion times of commands, and the status of replicas.
     pub(super) timeline: bool,
+    /// The fate of each client's commands.
+    pub(super) fates: bool,
     /// Live counters of the clients.
     pub(super) live: bool,
 }
@@ -112,7 +115,10 @@ pub(super) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions
         MachineName::Null => Mix::Opaque { payload: load.payload },
         MachineName::Kv => Mix::Kv { payload: load.payload, reads: load.reads, keys: load.keys },
     };
-    let mut client = Client::new(options, CommandStream::new(mix, seed));
+    let mut client = Client::new(options, CommandStream::new(mix, seed)).with_timeout(load.timeout);
+    if record.fates {
+        client.keep_fates();
+    }
     if record.trace {
         client.keep_trace();
     }

@@ -4,16 +4,18 @@
 use std::sync::Arc;
 
 use hdrhistogram::Histogram;
-use quorumbench_protocols::Nanos;
+use quorumbench_protocols::{Nanos, NodeId};
 use serde::{Deserialize, Serialize};
 
 use crate::measure::live::Slot;
 
+mod fates;
 pub mod live;
 mod packed;
 mod timeline;
 pub(crate) mod v2;
 
+pub(crate) use fates::{Ending, Fate};
 pub use packed::Packed;
 pub use timeline::{BIN_NS, Bin, SLICE_NS, Timeline};
 
@@ -251,6 +253,14 @@ impl Recorder {
     pub fn unknown(&mut self, now: Nanos, commands: u32) {
         if let Some(timeline) = &mut self.past.timeline {
             timeline.unknown(now, commands);
+        }
+    }
+
+    /// Records in the timeline how a batch of `client` ended that was first sent at `sent`.
+    pub(crate) fn ended(&mut self, now: Nanos, client: NodeId, sent: Nanos, commands: u32, ending: Ending) {
+        if let Some(timeline) = self.past.timeline.as_mut().filter(|_| self.window.contains(sent)) {
+            let [sent_ms, ended_ms] = [sent, now].map(|at| (at.saturating_since(self.window.from) / BIN_NS) as u32);
+            Fate { client: client.0 as u8, ending, sent_ms, ended_ms, commands }.add_to(&mut timeline.fates);
         }
     }
 

@@ -6,6 +6,7 @@ use hdrhistogram::Histogram;
 use quorumbench_protocols::Nanos;
 use serde::{Deserialize, Serialize};
 
+use super::fates::Fate;
 use super::packed::Buckets;
 use super::{LONGEST_NS, Window};
 
@@ -26,6 +27,7 @@ pub struct Timeline {
     unknown: Vec<(Nanos, u32)>,
     /// Times at which a batch was first sent again, with the number of its commands.
     resent: Vec<(Nanos, u32)>,
+    pub(crate) fates: Vec<Fate>,
 }
 
 /// Completions in one millisecond of the window.
@@ -62,6 +64,7 @@ impl Timeline {
             current: coarse(),
             unknown: Vec::new(),
             resent: Vec::new(),
+            fates: Vec::new(),
         }
     }
 
@@ -136,6 +139,7 @@ impl Timeline {
         self.add_to_slice(other.current_slice, &Buckets::of(&other.current));
         self.unknown.extend(&other.unknown);
         self.resent.extend(&other.resent);
+        self.fates.extend(&other.fates);
     }
 
     /// The bins of the window, one per millisecond.

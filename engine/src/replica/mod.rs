@@ -2,6 +2,7 @@
 
 pub mod machine;
 pub mod node;
+pub(crate) mod rollback;
 pub mod session;
 pub(crate) mod trace;
 pub mod wal;

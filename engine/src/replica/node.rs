@@ -18,6 +18,7 @@ use zerocopy::{FromBytes, Immutable, IntoBytes};
 use crate::load::batch::{BatchHead, Commands};
 use crate::load::request::{Request, WindowLoad};
 use crate::replica::machine::Machine;
+use crate::replica::rollback::UncommittedTail;
 use crate::replica::session::{Seen, Sessions};
 
 mod admission;
@@ -69,6 +70,7 @@ pub struct Node<P, M> {
     counted: Slot,
     stats: NodeStats,
     tracer: Tracer,
+    pub(crate) tail: UncommittedTail,
     /// The planted bug, if any.
     mutant: Switch,
 }
@@ -177,6 +179,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             counted: Slot::ZERO,
             stats: NodeStats::default(),
             tracer: Tracer::default(),
+            tail: UncommittedTail::default(),
             mutant: Switch::default(),
         }
     }
@@ -439,6 +442,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         for delivery in deliveries.drain(..) {
             let before = std::mem::replace(&mut self.delivered, delivery.slot);
             self.since.slots += 1;
+            self.tail.on_delivery(&delivery);
             match delivery.kind {
                 DeliveryKind::Batch => self.deliver_batch(now, &delivery, leads),
                 DeliveryKind::Noop | DeliveryKind::Config => {}

@@ -58,6 +58,11 @@ impl Sessions {
         }
     }
 
+    /// Forgets the batches that this one's client no longer awaits.
+    pub(super) fn settle(&mut self, head: &BatchHead) {
+        self.clients.entry(head.client).or_default().settle(head.settled());
+    }
+
     /// Appends all sessions. Every snapshot contains them: otherwise a batch resent after one would be applied again.
     pub fn encode(&self, out: &mut BytesMut) {
         out.put_u32_le(self.clients.len() as u32);

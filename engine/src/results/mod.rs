@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 
-use crate::cluster::{LinkCounts, LinkLine, Memory};
+use crate::cluster::{LinkCounts, LinkLine, Memory, SplitReport, VotersUp};
 use crate::host::Interference;
 use crate::spec::{Mover, ProtocolName};
 
@@ -63,6 +63,9 @@ pub struct PointResult {
     pub commands: u64,
     /// Commands of these that were never answered. Their time until they were given up is in the histograms.
     pub errors: u64,
+    /// Share of `commands` that were answered within `load.timeout`; absent without that limit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub availability: Option<f64>,
     /// Commands that were dropped by the generator. It drops none: what cannot be sent in time is late.
     pub shed: u64,
     /// Commands that were due while too many were in flight, and went out later.
@@ -317,7 +320,7 @@ pub struct EventLine {
     /// Nanoseconds from the start of the window; negative before it.
     pub at_ns: i64,
     /// `leader` (of several consensus groups, the first), `killed`, `restarted`, `transfer`, `paused`, `resumed`,
-    /// `isolated`, `healed`, `slowed`, `recovered`, `caught-up`.
+    /// `isolated`, `healed`, `slowed`, `recovered`, `caught-up`, `split`, `joined`, `reconfiguring`, `reconfigured`.
     pub kind: String,
     /// The replica's id.
     pub node: u32,
@@ -333,7 +336,7 @@ pub struct FaultLine {
     pub target: Option<u32>,
     /// When it really was, in nanoseconds from the start of the window.
     pub at_ns: Option<i64>,
-    /// When it really was undone.
+    /// When it really was undone, or when a change of membership was committed.
     pub until_ns: Option<i64>,
     /// The longest time without a completed command.
     pub gap_ns: Option<u64>,
@@ -343,7 +346,8 @@ pub struct FaultLine {
     pub throughput_back_ns: Option<u64>,
     /// Until p99 was back within twice what it had been; zero if it never left.
     pub p99_back_ns: Option<u64>,
-    /// From its end until the replica had what others had had then.
+    /// From its end until the replica had what others had had then. After a split, until all replicas had; for new members,
+    /// from its start.
     pub catch_up_ns: Option<u64>,
     /// Bytes received in that time, for whatever purpose.
     pub catch_up_bytes: Option<u64>,
@@ -362,6 +366,28 @@ pub struct FaultLine {
     /// Commands that were acknowledged and are not in the log, which only a run that is checked can say: it is not
     /// stored if there are any.
     pub lost: Option<u64>,
+    /// The deepest fall of throughput, in percent of what it had been.
+    #[serde(default)]
+    pub dip_percent: Option<u64>,
+    /// The time that a change of membership took.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub change_ns: Option<u64>,
+    /// Set if a change of membership went by joint consensus.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub joint: bool,
+    /// The voters that were up once it had begun.
+    #[serde(default)]
+    pub voters: Option<VotersUp>,
+    /// The results of each side of a split.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub split: Option<SplitReport>,
+}
+
+impl FaultLine {
+    /// Returns the voters that were up, if they were no majority.
+    pub fn minority(&self) -> Option<VotersUp> {
+        self.voters.filter(|voters| !voters.is_majority())
+    }
 }
 
 /// HDR histograms in base64 of their V2-deflate form.

@@ -1,9 +1,8 @@
 //! Warnings: reasons to doubt a figure, stored next to it.
 
 use hdrhistogram::Histogram;
-use quorumbench_protocols::quorum::majority;
 
-use crate::cluster::{Event, EventKind, FaultReport, Outcome};
+use crate::cluster::{Event, EventKind, FaultReport, Outcome, voters_up};
 use crate::host::Interference;
 use crate::host::disk::Disk;
 use crate::measure::{INTERVAL_NS, Tally};
@@ -271,7 +270,7 @@ pub fn warnings(point: &Point, outcome: &Outcome, disk: Option<&Disk>, core_roun
     let some = |condition: bool, warning: Warning| condition.then_some(warning);
     [
         some(cfg!(debug_assertions), Warning::DebugBuild),
-        overloaded(point, outcome).map(|overloaded| no_majority(point, outcome).unwrap_or(overloaded)),
+        fell_behind(point, outcome),
         generator_limited(point, outcome),
         littles_law(outcome),
         some(!has_flat_stretch(&completions(outcome)), Warning::NoSteadyState),
@@ -357,41 +356,22 @@ fn unanswered(tally: &Tally) -> Option<Warning> {
     (commands > 0).then_some(warning)
 }
 
-/// Finds the time without a majority, which explains why a system fell behind better than [`Warning::Overloaded`].
+/// Warns if commands were left unanswered. A missing majority explains that better than [`Warning::Overloaded`].
+fn fell_behind(point: &Point, outcome: &Outcome) -> Option<Warning> {
+    let overloaded = overloaded(point, outcome);
+    let is_behind = overloaded.is_some() || outcome.recording.tally.unanswered > 0;
+    no_majority(point, outcome).filter(|_| is_behind).or(overloaded)
+}
+
 fn no_majority(point: &Point, outcome: &Outcome) -> Option<Warning> {
-    if point.cluster.protocol.is_floor() {
-        return None;
-    }
-    let voters = point.voters();
     let window_ns = outcome.window_ns.cast_signed();
-    // Reasons for which nodes take no part. A death or restart replaces all other reasons of its node; a fault that
-    // outlasts it is reported again after the restart.
-    let mut down: Vec<(usize, EventKind)> = Vec::new();
-    let up_from = |event: &Event| {
-        let node = event.node.0 as usize;
-        match event.kind {
-            EventKind::Killed | EventKind::Restarted => down.retain(|&(other, _)| other != node),
-            EventKind::Resumed => down.retain(|&each| each != (node, EventKind::Paused)),
-            EventKind::Healed => down.retain(|&each| each != (node, EventKind::Isolated)),
-            _ => {}
-        }
-        if matches!(event.kind, EventKind::Killed | EventKind::Paused | EventKind::Isolated) {
-            down.push((node, event.kind));
-        }
-        let up = (0..voters).filter(|&voter| !down.iter().any(|&(node, _)| node == voter)).count();
-        (event.at_ns.clamp(0, window_ns), up)
-    };
-    let up: Vec<(i64, usize)> = outcome.events.iter().map(up_from).collect();
-    let ends = up.iter().skip(1).map(|&(at_ns, _)| at_ns).chain([window_ns]);
-    let lacking: Vec<(usize, u64)> = up
-        .iter()
-        .zip(ends)
-        .filter(|&(&(at_ns, up), end_ns)| up < majority(voters) && end_ns > at_ns)
-        .map(|(&(at_ns, up), end_ns)| (up, end_ns.abs_diff(at_ns)))
-        .collect();
-    let fewest = lacking.iter().map(|&(up, _)| up).min()?;
-    let lasted_ns = lacking.iter().map(|&(_, ns)| ns).sum();
-    Some(Warning::NoMajority { up: fewest, replicas: voters, lasted_ns })
+    let history = voters_up(point, &outcome.events);
+    let begins = history.iter().map(|&(at_ns, _)| at_ns.clamp(0, window_ns));
+    let lengths = begins.clone().zip(begins.skip(1).chain([window_ns])).map(|(begin, end)| end.abs_diff(begin));
+    let spans = history.iter().map(|&(_, voters)| voters).zip(lengths);
+    let lacking = spans.filter(|&(voters, length)| !voters.is_majority() && length > 0);
+    let (fewest, _) = lacking.clone().min_by_key(|(voters, _)| voters.up)?;
+    Some(Warning::NoMajority { up: fewest.up, replicas: fewest.of, lasted_ns: lacking.map(|(_, ns)| ns).sum() })
 }
 
 fn leader_changed(point: &Point, outcome: &Outcome) -> Option<Warning> {

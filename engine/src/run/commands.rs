@@ -49,7 +49,7 @@ pub(super) fn measure_point(
     let mut checked_commands = 0;
     if check {
         observer.phase(Phase::Checking);
-        let claim = Claim::of(point, outcome.recording.tally.completed);
+        let claim = Claim::of(point, outcome.recording.tally.completed).under(&faults, point);
         checked_commands = trace.verify_claim(point.cluster.machine, claim).map_err(PointError::Unsafe)?.commands;
     }
     let warnings = warnings(point, &outcome, disk.as_ref(), round_trip);

@@ -10,7 +10,7 @@ use crate::results::{
     Cost, EventLine, FaultLine, Histograms, Leaders, Link, POINT_SCHEMA, Packets, Percentiles, PointResult, Polling,
     Storage, encode_histogram,
 };
-use crate::spec::{Emulation, Mover, Point};
+use crate::spec::{Emulation, FaultKind, Mover, Point};
 
 /// Returns a point's result line. The caller adds the reference measurements.
 pub(super) fn result(
@@ -38,6 +38,8 @@ pub(super) fn result(
         completed_per_s: tally.completed as f64 * 1e9 / outcome.window_ns as f64,
         commands: tally.intended,
         errors: tally.unanswered,
+        availability: (point.load.timeout.is_some() && tally.intended > 0)
+            .then(|| 1.0 - tally.unanswered as f64 / tally.intended as f64),
         shed: 0,
         late: tally.late,
         resent: tally.resent,
@@ -87,6 +89,7 @@ fn leaders(point: &Point, outcome: &Outcome) -> Leaders {
 }
 
 fn fault_line(fault: &FaultReport) -> FaultLine {
+    let lasted_ns = fault.at_ns.zip(fault.until_ns).map(|(at, until)| until.abs_diff(at));
     FaultLine {
         kind: fault.kind.name().to_string(),
         target: fault.node.map(|node| node.0),
@@ -105,6 +108,11 @@ fn fault_line(fault: &FaultReport) -> FaultLine {
         unknown: fault.unknown,
         resent: fault.resent,
         lost: None,
+        dip_percent: fault.dip_percent,
+        change_ns: lasted_ns.filter(|_| matches!(fault.kind, FaultKind::Reconfigure { .. })),
+        joint: matches!(fault.kind, FaultKind::Reconfigure { joint: true, .. }),
+        voters: fault.voters,
+        split: fault.split,
     }
 }
 

@@ -4,14 +4,17 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::error::Complaint;
 use super::keys::{self, DAY, Key, MINUTE};
 use super::names::FaultName;
 use super::tables::{List, Row, keys_of_list};
 use super::value::{Kind, Value};
 
 mod check;
+mod members;
 
 pub(super) use check::check;
+pub(crate) use members::fewest_voters;
 
 /// A fault to inject into one replica during the measurement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,6 +57,20 @@ pub enum FaultKind {
     },
     /// The leader is asked to transfer leadership to the next replica.
     Transfer,
+    /// All frames between two sides of the cluster are lost. Each side has replicas and clients.
+    Split {
+        /// Voters on the target's side: it and the next ones. `None` for the largest minority.
+        replicas: Option<u32>,
+    },
+    /// The membership changes. New replicas catch up as learners before they vote.
+    Reconfigure {
+        /// Number of new voters.
+        add: u32,
+        /// Number of voters that leave: the target and the next ones.
+        remove: u32,
+        /// Changes all voters at once, by joint consensus, instead of one at a time.
+        joint: bool,
+    },
 }
 
 /// Choice of the replica that suffers a fault.
@@ -95,6 +112,11 @@ impl Fault {
 }
 
 impl FaultKind {
+    /// Returns whether the target must be a voter.
+    pub(crate) const fn needs_voter(self) -> bool {
+        matches!(self, Self::Split { .. } | Self::Reconfigure { .. })
+    }
+
     /// The name in a config.
     pub const fn name(self) -> FaultName {
         match self {
@@ -106,6 +128,10 @@ impl FaultKind {
             Self::SlowLink { .. } => FaultName::SlowLink,
             Self::Slow { .. } => FaultName::Slow,
             Self::Transfer => FaultName::Transfer,
+            Self::Split { .. } => FaultName::Split,
+            Self::Reconfigure { remove: 0, .. } => FaultName::Add,
+            Self::Reconfigure { add: 0, .. } => FaultName::Remove,
+            Self::Reconfigure { .. } => FaultName::Replace,
         }
     }
 }
@@ -133,6 +159,9 @@ impl Setting {
     fn first(&self) -> Fault {
         let duration = |key: &Key| self.value(key).map(Value::duration);
         let extra = duration(&EXTRA).unwrap_or_default();
+        let replicas = self.value(&REPLICAS).map(|value| value.count() as u32);
+        let count = replicas.unwrap_or(1);
+        let joint = self.value(&JOINT) == Some(&Value::Switch(true));
         Fault {
             at: duration(&AT).expect("it was checked"),
             kind: match self.name() {
@@ -144,6 +173,10 @@ impl Setting {
                 FaultName::SlowLink => FaultKind::SlowLink { extra },
                 FaultName::Slow => FaultKind::Slow { factor: self.value(&FACTOR).map_or(1, Value::count) as u32 },
                 FaultName::Transfer => FaultKind::Transfer,
+                FaultName::Split => FaultKind::Split { replicas },
+                FaultName::Add => FaultKind::Reconfigure { add: count, remove: 0, joint },
+                FaultName::Remove => FaultKind::Reconfigure { add: 0, remove: count, joint },
+                FaultName::Replace => FaultKind::Reconfigure { add: count, remove: count, joint },
             },
             target: match self.value(&TARGET) {
                 Some(Value::Count(id)) => Target::Id(*id as u32),
@@ -161,6 +194,9 @@ impl Setting {
         (every, self.value(&TIMES).map_or(1, Value::count) as u32)
     }
 }
+
+/// The key to point at, and the complaint about it.
+type Wrong = (&'static Key, Complaint);
 
 pub(super) static LIST: List =
     List { name: "faults", one: "a fault", keys: KEYS, required: &[&AT, &KIND], assumed: &[&TARGET] };
@@ -184,6 +220,10 @@ keys_of_list! { "faults":
         "additional delay of a disk or a link");
     FACTOR = key("factor", keys::count(2, 1000), "10",
         "the factor by which a node gets slower");
+    REPLICAS = key("replicas", keys::count(1, 62), "2",
+        "replicas on the target's side of a split (the largest minority), or added, removed or replaced (one)");
+    JOINT = key("joint", Kind::Switch, "true",
+        "change all voters at once, by joint consensus, instead of one at a time");
     EVERY = key("every", keys::duration(MILLISECOND, DAY), "5s",
         "the interval between repetitions, from start to start");
     TIMES = key("times", keys::count(2, 1000), "3",

@@ -336,6 +336,10 @@ table! {
         RESEND = key("resend", duration(Duration::from_millis(1), HOUR), "1s",
             "time without an answer after which a client sends a command again",
             |to, value| to.point.load.resend = value.duration()).axis();
+        CLIENT_TIMEOUT = key("timeout", duration(Duration::ZERO, MINUTE), "0us",
+            "time after which a client gives a command up, and its user sees an error; 0us for never",
+            |to, value| to.point.load.timeout = Some(value.duration()).filter(|limit| !limit.is_zero()))
+            .axis().known_as("client_timeout");
         IN_FLIGHT_LIMIT = key("in_flight_limit", count(1, IN_FLIGHT), "65536",
             "most commands in flight; those due beyond it are sent late, and counted",
             |to, value| to.point.load.in_flight_limit = value.count()).axis().when(Applies::OpenLoop);

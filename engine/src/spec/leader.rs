@@ -25,7 +25,7 @@ pub enum FirstLeader {
 impl Point {
     /// Number of voters, which are the first replicas.
     pub fn voters(&self) -> usize {
-        self.cluster.replicas.saturating_sub(self.cluster.observers)
+        self.cluster.replicas.saturating_sub(self.cluster.observers + self.cluster.spares)
     }
 
     /// Quorum sizes among the voters.

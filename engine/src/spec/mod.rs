@@ -82,6 +82,7 @@ pub use applies::Applies;
 pub use distribution::Keys;
 pub use error::SpecError;
 pub(crate) use error::nearest;
+pub(crate) use fault::fewest_voters;
 pub use fault::{Fault, FaultKind, Target};
 pub use gossip::Gossip;
 pub use keys::Key;

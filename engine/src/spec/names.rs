@@ -97,6 +97,11 @@ impl ProtocolName {
         matches!(self, Self::Raft | Self::MultiPaxos)
     }
 
+    /// Returns whether replicas can be added and removed while the cluster runs.
+    pub const fn changes_members(self) -> bool {
+        matches!(self, Self::Raft)
+    }
+
     /// Returns whether the protocol has two phases, whose quorums need not be majorities.
     pub const fn has_quorums(self) -> bool {
         matches!(self, Self::MultiPaxos)
@@ -202,6 +207,10 @@ names! {
         SlowLink = "slow-link": "everything that it sends arrives `extra` later",
         Slow = "slow": "it works at 1/`factor` of its speed",
         Transfer = "transfer": "the leader hands over to the next replica",
+        Split = "split": "it and the next ones, `replicas` in all, are cut off from the others; both sides keep clients",
+        Add = "add": "`replicas` new ones catch up, and then vote",
+        Remove = "remove": "it and the next ones, `replicas` in all, cease to be members",
+        Replace = "replace": "as many new replicas are added as are removed",
     }
 }
 

@@ -82,8 +82,8 @@ fn read(document: &Source<'_>, overrides: &[Source<'_>], is_resolved: bool) -> R
     if is_resolved {
         reset_idle(&mut settings);
     }
-    let drafts = validate(&settings, &given, &links, document, is_resolved)?;
-    let faults = fault::check(&faults, &drafts)?;
+    let mut drafts = validate(&settings, &given, &links, document, is_resolved)?;
+    let faults = fault::check(&faults, &mut drafts)?;
     let lists = TABLE.iter().zip(&given).filter(|(_, given)| given.as_ref().is_some_and(|given| given.list));
     let lists = lists.map(|(key, _)| key.coordinate).collect();
     let links = links.into_iter().map(|link| link.row).collect();

@@ -138,6 +138,7 @@ impl Point {
                 nodes: 0,
                 hosts: 0,
                 observers: 0,
+                spares: 0,
                 groups: 0,
                 leader: FirstLeader::Auto,
                 transport: TransportName::ALL[0],
@@ -163,6 +164,7 @@ impl Point {
                 reads: 0.0,
                 keys: Keys::Uniform { count: 0 },
                 resend: Duration::ZERO,
+                timeout: None,
                 in_flight_limit: 0,
             },
             reads: Reads { mode: ReadsMode::ALL[0] },
@@ -210,14 +212,16 @@ impl Point {
 pub struct Cluster {
     /// Protocol that orders the batches.
     pub protocol: ProtocolName,
-    /// Number of replicas, observers included.
+    /// Number of replicas, observers and spares included.
     pub replicas: usize,
     /// Number of nodes that gossip.
     pub nodes: usize,
     /// Threads that share the gossiping nodes on a real transport; 0 for one per core, and at least 2.
     pub hosts: usize,
-    /// Replicas, the last ones, that receive everything and never vote.
+    /// Replicas after the voters that receive everything and never vote.
     pub observers: usize,
+    /// Replicas after the observers that are no members until a fault adds them.
+    pub spares: usize,
     /// Consensus groups over the same nodes, numbered from 0.
     pub groups: u16,
     /// The first leader.
@@ -291,6 +295,8 @@ pub struct Load {
     pub keys: Keys,
     /// Time without an answer after which a client resends.
     pub resend: Duration,
+    /// Time from its intended send after which a command is given up; `None` for no limit.
+    pub timeout: Option<Duration>,
     /// Most commands in flight in an open loop. Commands due beyond this limit are sent late, not dropped.
     pub in_flight_limit: usize,
 }

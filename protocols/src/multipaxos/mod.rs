@@ -36,7 +36,7 @@ use crate::io::{Config, Input, Outbox, Protocol, Record, Refusal, Snapshot};
 use crate::log::{LogSize, SlotLog};
 use crate::paxos::{Accepted, Ballot};
 use crate::reads::Reads;
-use crate::wire::{Frame, Malformed, Nanos, NodeId, Recipients, Slot};
+use crate::wire::{Frame, Malformed, Nanos, NodeId, Payload, Recipients, Slot};
 
 /// A node of a Multi-Paxos cluster.
 ///
@@ -335,6 +335,10 @@ impl Protocol for MultiPaxos {
 
     fn wants_snapshot(&self) -> bool {
         self.replica.wants_snapshot()
+    }
+
+    fn uncommitted(&self) -> Vec<(Slot, Payload)> {
+        self.accepted().map(|(slot, accepted)| (slot, accepted.body.clone())).collect()
     }
 
     fn kept(&self) -> LogSize {

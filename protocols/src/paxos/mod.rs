@@ -413,6 +413,10 @@ impl Protocol for Paxos {
         self.learner.wants_snapshot()
     }
 
+    fn uncommitted(&self) -> Vec<(Slot, Payload)> {
+        Vec::from_iter(self.accepted().map(|accepted| (self.slot(), accepted.body.clone())))
+    }
+
     fn kept(&self) -> LogSize {
         self.learner.log.size()
     }

@@ -34,7 +34,7 @@ use crate::io::{Config, Input, Outbox, Protocol, Record, Refusal, Snapshot};
 use crate::log::{LogSize, SlotLog};
 use crate::mutant::Mutant;
 use crate::reads::Reads;
-use crate::wire::{Frame, Malformed, Nanos, NodeId, PeerSet, Recipients, Slot};
+use crate::wire::{Frame, Malformed, Nanos, NodeId, Payload, PeerSet, Recipients, Slot};
 
 /// A node of a Raft cluster.
 ///
@@ -366,6 +366,15 @@ impl Protocol for Raft {
 
     fn wants_snapshot(&self) -> bool {
         matches!(&self.state, State::Leader(leader) if leader.wants_snapshot(&self.replica))
+    }
+
+    fn uncommitted(&self) -> Vec<(Slot, Payload)> {
+        self.log().bodies_after(self.committed())
+    }
+
+    fn committed_members(&self) -> Option<(PeerSet, PeerSet)> {
+        let Members { voters, outgoing, learners } = self.members();
+        (outgoing.is_empty() && self.members_slot() <= self.committed()).then_some((voters, learners))
     }
 
     fn kept(&self) -> LogSize {

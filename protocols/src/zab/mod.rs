@@ -41,7 +41,7 @@ use crate::io::{Config, Input, Outbox, Protocol, ReadAnswer, ReadMode, ReadOutco
 use crate::log::{LogSize, SlotLog};
 use crate::mutant::Mutant;
 use crate::reads::Reads;
-use crate::wire::{Frame, Malformed, Nanos, NodeId, Slot};
+use crate::wire::{Frame, Malformed, Nanos, NodeId, Payload, Slot};
 
 /// A node of a ZAB cluster.
 ///
@@ -318,6 +318,10 @@ impl Protocol for Zab {
 
     fn wants_snapshot(&self) -> bool {
         matches!(&self.state, State::Leading(leader) if leader.wants_snapshot(&self.replica))
+    }
+
+    fn uncommitted(&self) -> Vec<(Slot, Payload)> {
+        self.log().bodies_after(self.committed())
     }
 
     fn kept(&self) -> LogSize {

@@ -38,14 +38,14 @@
 //! time, each with its number of commands. Results and applied commands are kept as 64-bit digests.
 
 use bytes::BytesMut;
-use quorumbench_protocols::{NodeId, Payload, PeerSet};
+use quorumbench_protocols::{NodeId, Payload, PeerSet, quorum};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 use crate::load::CommandStream;
 use crate::load::batch::{BatchHead, Commands, Writer};
 use crate::replica::machine::{Kv, Machine, Null};
-use crate::spec::{MachineName, Point, ProtocolName};
+use crate::spec::{Fault, MachineName, Point, ProtocolName, fewest_voters};
 
 mod breach;
 
@@ -129,6 +129,14 @@ impl Claim {
         // Echo replicates nothing.
         let quorum = if point.cluster.protocol == ProtocolName::Echo { 1 } else { point.quorums().phase2() };
         Self { answered, voters: point.voters(), quorum }
+    }
+
+    /// Allows for changes of membership: added replicas vote too, and the quorum is that of the smallest membership.
+    #[must_use]
+    pub fn under(self, faults: &[Fault], point: &Point) -> Self {
+        let fewest = fewest_voters(point, faults);
+        let voters = if point.cluster.spares > 0 { point.cluster.replicas } else { self.voters };
+        Self { voters, quorum: if fewest < point.voters() { quorum::majority(fewest) } else { self.quorum }, ..self }
     }
 }
 

@@ -15,6 +15,7 @@ use crate::cluster::log::Log;
 use crate::cluster::orders::Order;
 use crate::cluster::replica::Replica;
 use crate::cluster::shared::Shared;
+use crate::cluster::sides::Sides;
 use crate::spec::FaultKind;
 
 /// Faults injected into a running replica.
@@ -23,6 +24,9 @@ pub(crate) struct FaultInjector<'a> {
     shared: &'a Shared,
     /// Transport to the other nodes, with the faults of the replica's links.
     pub(crate) link: Faulty<&'a mut (dyn Transport + 'a)>,
+    /// Loses all frames, whatever the sides.
+    isolated: bool,
+    sides: Option<Sides>,
     /// Slowdown factor: the replica works for one part in `factor` of the time.
     factor: u32,
     /// Sleep still owed to reach the slowdown factor; negative after sleeping too long.
@@ -42,7 +46,17 @@ impl<'a> FaultInjector<'a> {
     pub(crate) fn new(id: NodeId, transport: &'a mut (dyn Transport + 'a), shared: &'a Shared) -> Self {
         let received = transport.counters().received_bytes;
         let link = Faulty::new(transport, shared.control.clock());
-        Self { id, shared, link, factor: 1, rest_ns: 0, received, behind: CatchUpTargets::default() }
+        Self {
+            id,
+            shared,
+            link,
+            isolated: false,
+            sides: None,
+            factor: 1,
+            rest_ns: 0,
+            received,
+            behind: CatchUpTargets::default(),
+        }
     }
 
     /// Carries out the orders received since the last turn. Breaks if the replica is to end.
@@ -73,6 +87,20 @@ impl<'a> FaultInjector<'a> {
                 self.suffer(kind, on, log);
                 self.changed(kind, on);
             }
+            Order::Split(sides) => {
+                self.sides = Some(sides);
+                self.cut_links();
+                if sides.target == self.id {
+                    self.note(EventKind::Split { side: sides.replicas });
+                }
+            }
+            Order::Join => {
+                self.sides = None;
+                self.cut_links();
+                self.received = self.link.counters().received_bytes;
+                replica.follow_uncommitted();
+            }
+            Order::Reconfigure(wanted) => replica.approach(wanted),
             Order::CatchUp { slot } => self.behind.add(slot, self.received),
         }
         ControlFlow::Continue(())
@@ -81,8 +109,8 @@ impl<'a> FaultInjector<'a> {
     fn suffer(&mut self, kind: FaultKind, on: bool, log: Option<&mut Log>) {
         match kind {
             FaultKind::Partition => {
-                let others = (0..self.shared.nodes as u32).map(NodeId).filter(|&other| on && other != self.id);
-                self.link.cut_off(others);
+                self.isolated = on;
+                self.cut_links();
             }
             FaultKind::SlowLink { extra } => self.link.delay(if on { extra } else { Duration::ZERO }),
             FaultKind::SlowDisk { extra } => {
@@ -90,8 +118,19 @@ impl<'a> FaultInjector<'a> {
                 log.slow_down(if on { extra } else { Duration::ZERO });
             }
             FaultKind::Slow { factor } => (self.factor, self.rest_ns) = (if on { factor.max(1) } else { 1 }, 0),
-            FaultKind::Pause | FaultKind::Kill | FaultKind::Restart | FaultKind::Transfer => {}
+            FaultKind::Pause
+            | FaultKind::Kill
+            | FaultKind::Restart
+            | FaultKind::Transfer
+            | FaultKind::Split { .. }
+            | FaultKind::Reconfigure { .. } => {}
         }
+    }
+
+    fn cut_links(&mut self) {
+        let Self { id, isolated, sides, .. } = *self;
+        let others = (0..self.shared.nodes as u32).map(NodeId).filter(|&other| other != id);
+        self.link.cut_off(others.filter(|&other| isolated || sides.is_some_and(|sides| sides.separates(id, other))));
     }
 
     /// Takes no turn until the pause or the run ends, or the replica is told to die.

@@ -3,11 +3,14 @@
 use std::cmp::Reverse;
 use std::mem::discriminant;
 
-use quorumbench_protocols::{Nanos, Prng};
+use quorumbench_protocols::{Nanos, NodeId, PeerSet, Prng};
 
-use crate::cluster::DriveError;
+use crate::cluster::membership::WantedVoters;
 use crate::cluster::orders::{Order, ReplicaStatus};
+use crate::cluster::sides::Sides;
+use crate::cluster::{DriveError, EventKind};
 use crate::measure::Window;
+use crate::replica::rollback::Rollback;
 use crate::spec::{Fault, FaultKind, Point, Target};
 
 /// A cluster that faults can be injected into. Replicas are numbered by their ids.
@@ -53,7 +56,16 @@ pub(crate) struct FaultPlan {
     /// Slots that each replica had been delivered when it last died. After a restart it is delivered them again from its
     /// log, and must not seem to lack them.
     had: Vec<u64>,
-    voters: usize,
+    point: Point,
+    voters: PeerSet,
+    /// Replicas that were never members.
+    spares: PeerSet,
+    /// Replicas that are members no more. They run on, and are left alone.
+    removed: PeerSet,
+    /// Index and aim of the change of membership in progress.
+    change: Option<(usize, WantedVoters)>,
+    /// Events of the whole cluster, which no single replica reports.
+    pub(crate) events: Vec<(Nanos, EventKind, NodeId)>,
     sampled_at: Nanos,
     prng: Prng,
 }
@@ -69,6 +81,16 @@ pub(crate) struct Done {
     pub(crate) ended: Option<Nanos>,
     /// The last slot delivered to any other replica when the fault ended.
     pub(crate) behind: Option<u64>,
+    /// Replicas that were told to catch up with that slot.
+    pub(super) catching_up: PeerSet,
+    /// The voters when the fault began.
+    pub(super) voters: PeerSet,
+    /// Most slots delivered to a replica when the fault began.
+    pub(super) delivered: u64,
+    /// The sides, if the fault is a split.
+    pub(super) sides: Option<Sides>,
+    /// The uncommitted commands of each replica when the split ended.
+    pub(super) rollbacks: Vec<(NodeId, Rollback)>,
     /// Samples of the replica's lag and log from then on, until the next fault.
     pub(crate) samples: Vec<Sample>,
 }
@@ -87,7 +109,7 @@ pub(crate) struct Sample {
 
 /// Time between two samples.
 const SAMPLE_NS: u64 = 5_000_000;
-/// Time until a fault that found no target tries again.
+/// Time until a fault that found no target tries again, and between two steps of a change of membership.
 const LOOK_AGAIN_NS: u64 = 1_000_000;
 
 impl FaultPlan {
@@ -102,7 +124,13 @@ impl FaultPlan {
             done: vec![Done::default(); faults.len()],
             down: vec![false; point.cluster.replicas],
             had: vec![0; point.cluster.replicas],
-            voters: point.cluster.replicas - point.cluster.observers,
+            point: point.clone(),
+            voters: PeerSet::first(point.voters()),
+            spares: PeerSet::first(point.cluster.replicas)
+                .minus(PeerSet::first(point.voters() + point.cluster.observers)),
+            removed: PeerSet::EMPTY,
+            change: None,
+            events: Vec::new(),
             sampled_at: Nanos::ZERO,
             prng: Prng::new(seed),
         }
@@ -115,7 +143,8 @@ impl FaultPlan {
         // A fault that is due and still listed has found no target.
         let begin = if begin > now { begin } else { now + LOOK_AGAIN_NS };
         let sample = if self.faults.is_empty() { Nanos::NEVER } else { self.sampled_at + SAMPLE_NS };
-        begin.min(at(&self.ends)).min(sample.max(now + 1))
+        let step = if self.change.is_some() { now + LOOK_AGAIN_NS } else { Nanos::NEVER };
+        begin.min(step).min(at(&self.ends)).min(sample.max(now + 1))
     }
 
     /// Starts and ends faults that are due. A fault waits while it has no target, or while another of its kind is in
@@ -126,13 +155,14 @@ impl FaultPlan {
             self.end(now, index, cluster)?;
         }
         while let Some(&(_, index)) = self.begins.last().filter(|(at, _)| *at <= now) {
-            let Some(node) = self.target(self.faults[index].target, cluster) else { break };
-            if self.will_end(node, self.faults[index].kind) {
+            let Some(node) = self.target(self.faults[index], cluster) else { break };
+            if self.must_wait(node, self.faults[index].kind) {
                 break;
             }
             self.begins.pop();
             self.begin(now, index, node, cluster)?;
         }
+        self.reconfigure(now, cluster);
         Ok(())
     }
 
@@ -141,20 +171,43 @@ impl FaultPlan {
         self.faults.into_iter().zip(self.done).collect()
     }
 
-    fn target(&mut self, target: Target, cluster: &(impl FaultTarget + ?Sized)) -> Option<usize> {
-        let up = |index: &usize| !self.down[*index];
-        match target {
+    fn target(&mut self, fault: Fault, cluster: &(impl FaultTarget + ?Sized)) -> Option<usize> {
+        let members = if fault.kind.needs_voter() { self.voters } else { self.members() };
+        let is_member = |index: &usize| members.contains(NodeId(*index as u32));
+        let up = |index: &usize| !self.down[*index] && is_member(index);
+        match fault.target {
             Target::Leader => cluster.leader().filter(up),
-            Target::Follower => {
-                let leader = cluster.leader().filter(up)?;
-                (1..self.voters).map(|ahead| (leader + ahead) % self.voters).find(up)
-            }
+            Target::Follower => self.next_voter(cluster.leader().filter(up)?),
             Target::Any => {
                 let living: Vec<usize> = (0..self.down.len()).filter(up).collect();
                 (!living.is_empty()).then(|| living[self.prng.below(living.len() as u64) as usize])
             }
-            Target::Id(id) => Some(id as usize).filter(up),
+            // A dead replica is the usual one to replace.
+            Target::Id(id) if matches!(fault.kind, FaultKind::Reconfigure { .. }) => {
+                Some(id as usize).filter(is_member)
+            }
+            Target::Id(id) if fault.kind.needs_voter() => Some(id as usize).filter(up),
+            Target::Id(id) => Some(id as usize).filter(|&id| !self.down[id]),
         }
+    }
+
+    fn members(&self) -> PeerSet {
+        PeerSet::first(self.down.len()).minus(self.spares | self.removed)
+    }
+
+    fn running(&self) -> PeerSet {
+        (0..self.down.len()).filter(|&index| !self.down[index]).map(|index| NodeId(index as u32)).collect()
+    }
+
+    /// Lists the voters in a circle, from `first` on.
+    fn voters_from(&self, first: usize) -> impl Iterator<Item = NodeId> + use<> {
+        let later = self.voters.minus(PeerSet::first(first));
+        later.iter().chain(self.voters.minus(later).iter())
+    }
+
+    /// Returns the next running voter after `node`.
+    fn next_voter(&self, node: usize) -> Option<usize> {
+        self.voters_from(node).map(|id| id.0 as usize).find(|&next| next != node && !self.down[next])
     }
 
     fn begin(
@@ -165,8 +218,9 @@ impl FaultPlan {
         cluster: &mut (impl FaultTarget + ?Sized),
     ) -> Result<(), DriveError> {
         let fault = self.faults[index];
-        let done = &mut self.done[index];
-        (done.node, done.began) = (Some(node), Some(now));
+        let delivered = self.delivered(self.members(), cluster).unwrap_or_default();
+        self.done[index] =
+            Done { node: Some(node), began: Some(now), voters: self.voters, delivered, ..Done::default() };
         match fault.kind {
             FaultKind::Kill => {
                 self.kill(node, cluster)?;
@@ -177,10 +231,21 @@ impl FaultPlan {
                 return self.end(now, index, cluster);
             }
             FaultKind::Transfer => {
-                let next = (1..self.voters).map(|ahead| (node + ahead) % self.voters).find(|&next| !self.down[next]);
-                if let Some(to) = next {
+                if let Some(to) = self.next_voter(node) {
                     cluster.order(node, Order::Transfer { to: to as u32 });
                 }
+            }
+            FaultKind::Split { replicas } => self.split(index, node, replicas, cluster),
+            FaultKind::Reconfigure { add, remove, joint } => {
+                let joining: PeerSet = self.spares.iter().take(add as usize).collect();
+                let leaving: PeerSet = self.voters_from(node).take(remove as usize).collect();
+                let named =
+                    leaving.contains(NodeId(node as u32)).then_some(NodeId(node as u32)).or(joining.iter().next());
+                self.done[index].node = named.map(|id| id.0 as usize);
+                self.events.extend(named.map(|id| (now, EventKind::Reconfiguring, id)));
+                self.spares = self.spares.minus(joining);
+                self.change = Some((index, WantedVoters { voters: self.voters.minus(leaving) | joining, joint }));
+                self.catch_up(index, joining, Some(delivered), cluster);
             }
             kind => tell(node, kind, true, cluster),
         }
@@ -194,12 +259,20 @@ impl FaultPlan {
     fn end(&mut self, now: Nanos, index: usize, cluster: &mut (impl FaultTarget + ?Sized)) -> Result<(), DriveError> {
         let Some(node) = self.done[index].node else { return Ok(()) };
         self.done[index].ended = Some(now);
-        let others = (0..cluster.replicas()).filter(|&other| other != node);
-        let slot = others.filter_map(|other| self.status(other, cluster)).map(|status| status.delivered).max();
+        let id = NodeId(node as u32);
+        if let Some(sides) = self.done[index].sides {
+            self.events.push((now, EventKind::Joined, id));
+            self.join(index, sides, cluster);
+            return Ok(());
+        }
+        let slot = self.delivered(self.members().without(id), cluster);
         match self.faults[index].kind {
             FaultKind::Kill | FaultKind::Restart => {
                 cluster.restart(node)?;
                 self.down[node] = false;
+                if let Some(sides) = self.sides() {
+                    cluster.order(node, Order::Split(sides));
+                }
                 // Other faults in progress continue. Of two of a kind the later order applies, so repeat them in the order
                 // in which they started.
                 let mut others: Vec<_> = self.going_on(node).collect();
@@ -210,11 +283,69 @@ impl FaultPlan {
             _ if self.down[node] => return Ok(()),
             kind => tell(node, kind, false, cluster),
         }
-        self.done[index].behind = slot;
-        if let Some(slot) = slot {
-            cluster.order(node, Order::CatchUp { slot });
-        }
+        self.catch_up(index, PeerSet::EMPTY.with(id), slot, cluster);
         Ok(())
+    }
+
+    fn split(&mut self, index: usize, node: usize, replicas: Option<u32>, cluster: &mut (impl FaultTarget + ?Sized)) {
+        let count = replicas.map_or(((self.voters.len() - 1) / 2).max(1), |count| count as usize);
+        let target = NodeId(node as u32);
+        let sides = Sides::new(target, self.voters_from(node).take(count).collect(), self.voters, &self.point);
+        self.done[index].sides = Some(sides);
+        // The target comes last, since its event marks the start.
+        for id in self.running().without(target).iter().chain([target]) {
+            cluster.order(id.0 as usize, Order::Split(sides));
+        }
+    }
+
+    /// Ends a split. All replicas then catch up with the longer log, or without a log with the batches of both sides.
+    fn join(&mut self, index: usize, sides: Sides, cluster: &mut (impl FaultTarget + ?Sized)) {
+        let [near, far] = [sides.replicas, self.members().minus(sides.replicas)]
+            .map(|side| self.delivered(side, cluster).unwrap_or_default());
+        let both = (near + far).saturating_sub(self.done[index].delivered);
+        let slot = near.max(far).max(if self.point.cluster.protocol.has_log() { 0 } else { both });
+        self.running().iter().for_each(|id| cluster.order(id.0 as usize, Order::Join));
+        self.catch_up(index, self.running().minus(self.spares | self.removed), Some(slot), cluster);
+    }
+
+    /// Returns the sides of the split in progress.
+    fn sides(&self) -> Option<Sides> {
+        self.done.iter().filter(|done| done.ended.is_none()).find_map(|done| done.sides)
+    }
+
+    /// Ends the change of membership in progress if it is committed, and otherwise asks the leader for its next step.
+    fn reconfigure(&mut self, now: Nanos, cluster: &mut (impl FaultTarget + ?Sized)) {
+        let Some((index, wanted)) = self.change else { return };
+        let Some(leader) = cluster.leader().filter(|&leader| !self.down[leader]) else { return };
+        if cluster.status(leader).and_then(|status| status.voters) != Some(wanted.voters) {
+            cluster.order(leader, Order::Reconfigure(wanted));
+            return;
+        }
+        self.change = None;
+        self.removed = self.removed | self.voters.minus(wanted.voters);
+        self.voters = wanted.voters;
+        self.done[index].ended = Some(now);
+        let kind = EventKind::Reconfigured { voters: wanted.voters };
+        self.events.extend(self.done[index].node.map(|node| (now, kind, NodeId(node as u32))));
+    }
+
+    /// Tells replicas to report when they have been delivered `slot`.
+    fn catch_up(
+        &mut self,
+        index: usize,
+        replicas: PeerSet,
+        slot: Option<u64>,
+        cluster: &mut (impl FaultTarget + ?Sized),
+    ) {
+        let Some(slot) = slot else { return };
+        self.done[index].behind = Some(slot);
+        self.done[index].catching_up = replicas;
+        replicas.iter().for_each(|id| cluster.order(id.0 as usize, Order::CatchUp { slot }));
+    }
+
+    /// Returns the most slots delivered to one of these replicas.
+    fn delivered(&self, replicas: PeerSet, cluster: &(impl FaultTarget + ?Sized)) -> Option<u64> {
+        replicas.iter().filter_map(|id| self.status(id.0 as usize, cluster)).map(|status| status.delivered).max()
     }
 
     /// Returns the faults in progress on a replica.
@@ -223,10 +354,14 @@ impl FaultPlan {
         self.faults.iter().zip(&self.done).filter(move |(_, done)| goes_on(done))
     }
 
-    /// Returns whether a fault of this kind is in progress on a replica and will end.
-    fn will_end(&self, node: usize, kind: FaultKind) -> bool {
+    /// Returns whether a fault of this kind is in progress: on this replica and with an end, or on the whole cluster.
+    fn must_wait(&self, node: usize, kind: FaultKind) -> bool {
         let is_kind = |fault: &Fault| discriminant(&fault.kind) == discriminant(&kind);
-        self.going_on(node).any(|(fault, _)| fault.lasts.is_some() && is_kind(fault))
+        match kind {
+            FaultKind::Split { .. } => self.sides().is_some(),
+            FaultKind::Reconfigure { .. } => self.change.is_some(),
+            _ => self.going_on(node).any(|(fault, _)| fault.lasts.is_some() && is_kind(fault)),
+        }
     }
 
     /// Kills a replica, and notes how many slots it had been delivered.
@@ -248,9 +383,19 @@ impl FaultPlan {
             return;
         }
         self.sampled_at = now;
+        let healed = self.done.iter_mut().filter(|done| done.sides.is_some() && done.ended.is_some());
+        if let Some(done) = healed.max_by_key(|done| done.ended) {
+            let rollback = |id: NodeId| Some((id, cluster.status(id.0 as usize)?.rollback));
+            done.rollbacks = done.catching_up.iter().filter_map(rollback).collect();
+        }
         let begun = (0..self.done.len()).filter(|&index| self.done[index].began.is_some());
         let Some(last) = begun.max_by_key(|&index| self.done[index].began) else { return };
-        let Some(node) = self.done[last].node else { return };
+        let node = match self.faults[last].kind {
+            // A replica that leaves has nothing to catch up with.
+            FaultKind::Reconfigure { .. } => self.done[last].catching_up.iter().next().map(|id| id.0 as usize),
+            _ => self.done[last].node,
+        };
+        let Some(node) = node else { return };
         let others = (0..cluster.replicas()).filter(|&other| other != node);
         let others: Vec<ReplicaStatus> = others.filter_map(|other| self.status(other, cluster)).collect();
         if let Some(status) = self.status(node, cluster) {
@@ -265,152 +410,12 @@ impl FaultPlan {
     }
 }
 
-/// Orders a replica to start or end a fault. Kills, restarts and transfers are not ordered this way.
+/// Orders a replica to start or end a fault. Some kinds have orders of their own instead.
 fn tell(node: usize, kind: FaultKind, on: bool, cluster: &mut (impl FaultTarget + ?Sized)) {
-    if !matches!(kind, FaultKind::Kill | FaultKind::Restart | FaultKind::Transfer) {
+    if !matches!(kind, FaultKind::Kill | FaultKind::Restart | FaultKind::Transfer) && !kind.needs_voter() {
         cluster.order(node, Order::Fault { kind, on });
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use std::time::Duration;
-
-    use super::*;
-    use crate::spec::Spec;
-
-    /// Three replicas that record their orders. The first one leads.
-    #[derive(Default)]
-    struct Told {
-        delivered: [u64; 3],
-        orders: Vec<(usize, Order)>,
-    }
-
-    impl FaultTarget for Told {
-        fn replicas(&self) -> usize {
-            self.delivered.len()
-        }
-
-        fn leader(&self) -> Option<usize> {
-            Some(0)
-        }
-
-        fn status(&self, index: usize) -> Option<ReplicaStatus> {
-            Some(ReplicaStatus { delivered: self.delivered[index], ..ReplicaStatus::default() })
-        }
-
-        fn kill(&mut self, _: usize) -> Result<(), DriveError> {
-            Ok(())
-        }
-
-        /// Restarts the replica with nothing delivered; it has yet to read its log.
-        fn restart(&mut self, index: usize) -> Result<(), DriveError> {
-            self.delivered[index] = 0;
-            Ok(())
-        }
-
-        fn order(&mut self, index: usize, order: Order) {
-            self.orders.push((index, order));
-        }
-    }
-
-    const MS: u64 = 1_000_000;
-    const CUT_OFF: Order = Order::Fault { kind: FaultKind::Partition, on: true };
-
-    /// Returns a fault of replica 1 that begins at `at` and lasts `lasts` milliseconds.
-    fn fault(at: u64, kind: FaultKind, lasts: u64) -> Fault {
-        Fault::new(Duration::from_millis(at), kind).on(Target::Id(1)).lasting(Duration::from_millis(lasts))
-    }
-
-    fn plan(faults: &[Fault]) -> FaultPlan {
-        let spec = Spec::parse("name = 'plan'", "plan.toml", &[]).expect("a valid config");
-        FaultPlan::new(faults, &spec.points()[0], Window { from: Nanos(0), until: Nanos(10_000 * MS) }, 1)
-    }
-
-    #[test]
-    fn who_is_back_lacks_what_it_had_not_and_not_what_its_log_holds() {
-        let mut plan = plan(&[fault(100, FaultKind::Kill, 50)]);
-        let mut told = Told { delivered: [1000; 3], ..Told::default() };
-        for (at, delivered) in [(100, [1000, 1000, 990]), (150, [1040, 1000, 1030])] {
-            told.delivered = delivered;
-            plan.turn(Nanos(at * MS), &mut told).expect("nothing fails");
-        }
-        for (at, delivered) in [(160, [1050, 0, 1040]), (170, [1060, 700, 1050]), (180, [1070, 1065, 1070])] {
-            told.delivered = delivered;
-            plan.turn(Nanos(at * MS), &mut told).expect("nothing fails");
-        }
-        let (_, done) = plan.into_done().remove(0);
-        let lags: Vec<_> = done.samples.iter().map(|sample| sample.lag).collect();
-        assert_eq!(lags, [40, 50, 60, 5]);
-    }
-
-    #[test]
-    fn what_else_is_done_to_a_replica_goes_on_when_it_is_back() {
-        let faults = [
-            fault(100, FaultKind::Partition, 300),
-            fault(110, FaultKind::Slow { factor: 7 }, 20),
-            fault(150, FaultKind::Kill, 50),
-        ];
-        let (mut plan, mut told) = (plan(&faults), Told::default());
-        let mut told_at = |at: u64| {
-            plan.turn(Nanos(at * MS), &mut told).expect("nothing fails");
-            let orders = std::mem::take(&mut told.orders).into_iter();
-            orders.filter(|(_, order)| !matches!(order, Order::CatchUp { .. })).collect::<Vec<_>>()
-        };
-        assert_eq!(told_at(100), [(1, CUT_OFF)]);
-        assert_eq!(told_at(110), [(1, Order::Fault { kind: FaultKind::Slow { factor: 7 }, on: true })]);
-        assert_eq!(told_at(130), [(1, Order::Fault { kind: FaultKind::Slow { factor: 7 }, on: false })]);
-        assert_eq!(told_at(150), []);
-        assert_eq!(told_at(200), [(1, CUT_OFF)], "it is as cut off as before");
-        assert_eq!(told_at(400), [(1, Order::Fault { kind: FaultKind::Partition, on: false })]);
-    }
-
-    /// The configuration lists the later fault first.
-    #[test]
-    fn two_of_a_kind_go_on_in_the_order_in_which_they_began() {
-        let slow = |at, factor| Fault { lasts: None, ..fault(at, FaultKind::Slow { factor }, 0) };
-        let (mut plan, mut told) =
-            (plan(&[slow(120, 7), slow(100, 3), fault(150, FaultKind::Kill, 50)]), Told::default());
-        for at in [100, 120, 150] {
-            plan.turn(Nanos(at * MS), &mut told).expect("nothing fails");
-        }
-        let as_told = std::mem::take(&mut told.orders);
-        assert_eq!(
-            as_told,
-            [
-                (1, Order::Fault { kind: FaultKind::Slow { factor: 3 }, on: true }),
-                (1, Order::Fault { kind: FaultKind::Slow { factor: 7 }, on: true })
-            ]
-        );
-        plan.turn(Nanos(200 * MS), &mut told).expect("nothing fails");
-        told.orders.retain(|(_, order)| !matches!(order, Order::CatchUp { .. }));
-        assert_eq!(told.orders, as_told);
-    }
-
-    #[test]
-    fn a_fault_waits_until_another_of_its_kind_is_over() {
-        let faults = [fault(100, FaultKind::Pause, 200), fault(200, FaultKind::Pause, 200)];
-        let (mut plan, mut told) = (plan(&faults), Told::default());
-        let mut told_at = |at: u64| {
-            plan.turn(Nanos(at * MS), &mut told).expect("nothing fails");
-            let orders = std::mem::take(&mut told.orders).into_iter().map(|(_, order)| order);
-            orders.filter(|order| !matches!(order, Order::CatchUp { .. })).collect::<Vec<_>>()
-        };
-        let [on, off] = [true, false].map(|on| Order::Fault { kind: FaultKind::Pause, on });
-        let orders = [100, 200, 300, 400, 500].map(&mut told_at);
-        assert_eq!(orders, [vec![on], vec![], vec![off, on], vec![], vec![off]]);
-    }
-
-    #[test]
-    fn what_ends_while_a_replica_is_dead_is_not_told_to_it() {
-        let faults = [fault(100, FaultKind::Partition, 50), fault(110, FaultKind::Kill, 100)];
-        let (mut plan, mut told) = (plan(&faults), Told::default());
-        for at in [100, 110, 150, 210, 300] {
-            plan.turn(Nanos(at * MS), &mut told).expect("nothing fails");
-        }
-        let catches_up = |order: &Order| matches!(order, Order::CatchUp { .. });
-        let orders: Vec<_> = told.orders.into_iter().map(|(_, order)| order).collect();
-        assert_eq!(orders[0], CUT_OFF);
-        assert!(orders[1..].iter().all(catches_up) && orders.len() <= 2, "{orders:?}");
-    }
-}
+mod tests;

@@ -5,7 +5,9 @@
 
 use quorumbench_protocols::{Nanos, NodeId};
 
+use super::majority::{VotersUp, voters_up};
 use super::plan::{Done, FaultPlan, Sample};
+use super::split::SplitReport;
 use crate::cluster::{Event, EventKind};
 use crate::measure::{BIN_NS, SLICE_NS, Timeline, Window};
 use crate::spec::{Fault, FaultKind, Point};
@@ -30,7 +32,8 @@ pub struct FaultReport {
     pub throughput_back_ns: Option<u64>,
     /// Time from the fault until p99 latency recovered; zero if it never rose.
     pub p99_back_ns: Option<u64>,
-    /// Time from the end of the fault until the replica was delivered all slots that another had by then.
+    /// Time from the end of the fault until the replica was delivered all slots that another had by then. After a split,
+    /// until all replicas were; for new members, from the start of the change.
     pub catch_up_ns: Option<u64>,
     /// Bytes that the replica received in that time, for whatever purpose.
     pub catch_up_bytes: Option<u64>,
@@ -47,6 +50,12 @@ pub struct FaultReport {
     pub unknown: u64,
     /// Commands that were sent again.
     pub resent: u64,
+    /// Deepest fall of throughput, in percent of that before the first fault.
+    pub dip_percent: Option<u64>,
+    /// The voters that were up once the fault had begun.
+    pub voters: Option<VotersUp>,
+    /// Effects on each side, if the fault is a split.
+    pub split: Option<SplitReport>,
 }
 
 /// Returns the effects of a plan's faults.
@@ -63,6 +72,7 @@ pub(crate) fn of(
     let began = || times.iter().filter_map(|times| times.began);
     let first = began().min().unwrap_or(length).clamp(0, length).cast_unsigned();
     let baseline = Baseline::before(first, timeline);
+    let voters = voters_up(point, events);
     let one = |((fault, done), times): (&(Fault, Done), &Times)| {
         let next = began().filter(|&other| times.began.is_some_and(|at| other > at)).min();
         let mut report = FaultReport::none(fault.kind, done);
@@ -75,7 +85,10 @@ pub(crate) fn of(
                 is_last: next.is_none(),
             };
             report.see_clients(scope, window, timeline, baseline.as_ref());
-            report.see_events(scope, times, done.behind, events);
+            report.see_events(scope, times, done, events);
+            report.voters = voters.iter().rfind(|&&(from, _)| from <= at).map(|&(_, voters)| voters);
+            report.split =
+                done.sides.map(|sides| SplitReport::of(&sides, done, scope.at..scope.undone, &timeline.fates, point));
             if point.cluster.protocol.is_leaderless() {
                 // Every replica leads from its start.
                 report.leader_ns = None;
@@ -109,28 +122,17 @@ impl Times {
             let since = |at: Nanos| at.0.cast_signed() - window.from.0.cast_signed();
             let mut take = |kind: EventKind, ordered: Nanos| {
                 let is = |event: &Event| {
-                    event.kind == kind && event.at_ns >= since(ordered) && Some(event.node.0 as usize) == done.node
+                    event.kind.name() == kind.name()
+                        && event.at_ns >= since(ordered)
+                        && Some(event.node.0 as usize) == done.node
                 };
                 Some(rest.remove(rest.iter().position(is)?).at_ns)
             };
-            let (begins, ends) = edges(fault.kind);
+            let [begins, ends] = [true, false].map(|on| EventKind::of_fault(fault.kind, on));
             let began = done.began.and_then(|ordered| take(begins, ordered));
-            times[index] = Self { began, ended: done.ended.zip(ends).and_then(|(ordered, ends)| take(ends, ordered)) };
+            times[index] = Self { began, ended: done.ended.and_then(|ordered| take(ends, ordered)) };
         }
         times
-    }
-}
-
-/// Returns the events that mark the start and the end of a fault.
-fn edges(kind: FaultKind) -> (EventKind, Option<EventKind>) {
-    match kind {
-        FaultKind::Kill | FaultKind::Restart => (EventKind::Killed, Some(EventKind::Restarted)),
-        FaultKind::Pause => (EventKind::Paused, Some(EventKind::Resumed)),
-        FaultKind::Partition => (EventKind::Isolated, Some(EventKind::Healed)),
-        FaultKind::SlowDisk { .. } | FaultKind::SlowLink { .. } | FaultKind::Slow { .. } => {
-            (EventKind::Slowed, Some(EventKind::Recovered))
-        }
-        FaultKind::Transfer => (EventKind::Transfer, None),
     }
 }
 
@@ -141,6 +143,18 @@ struct Scope {
     undone: u64,
     end: u64,
     is_last: bool,
+}
+
+impl Scope {
+    /// The milliseconds at which a trailing span may end.
+    fn bins(self) -> std::ops::Range<usize> {
+        (self.at / BIN_NS) as usize + 1..(self.end / BIN_NS) as usize + 1
+    }
+
+    /// The last of these at which a fall of throughput is attributed to the fault.
+    fn answerable_bin(self, baseline: &Baseline) -> usize {
+        ((self.undone.min(self.end) + ANSWERABLE_NS) / BIN_NS) as usize + baseline.span
+    }
 }
 
 /// Performance before the first fault.
@@ -172,6 +186,12 @@ impl Baseline {
         (completed > 0).then_some(())?;
         Some(Self { rate, p99: timeline.p99(0..slices)?, span })
     }
+
+    /// Returns the throughput of the span before millisecond `until`, as a share of the baseline.
+    fn share(&self, timeline: &Timeline, until: usize) -> f64 {
+        let bins = &timeline.bins()[until.saturating_sub(self.span)..until];
+        bins.iter().map(|bin| f64::from(bin.completed)).sum::<f64>() / (self.rate * bins.len() as f64)
+    }
 }
 
 impl FaultReport {
@@ -193,6 +213,9 @@ impl FaultReport {
             others_kept_bytes: None,
             unknown: 0,
             resent: 0,
+            dip_percent: None,
+            voters: None,
+            split: None,
         }
     }
 
@@ -200,6 +223,7 @@ impl FaultReport {
         self.gap_ns = Some(gap_ns(timeline, scope.at, scope.end));
         if let Some(baseline) = baseline {
             self.throughput_back_ns = throughput_back_ns(timeline, scope, baseline);
+            self.dip_percent = dip_percent(timeline, scope, baseline);
             self.p99_back_ns = p99_back_ns(timeline, scope, baseline);
         }
         // Commands are given up only after the end of the window.
@@ -208,8 +232,8 @@ impl FaultReport {
         self.resent = timeline.resent_in(window.from + scope.at, until);
     }
 
-    /// Finds the new leader and the end of catching up. `behind` is the slot to catch up with.
-    fn see_events(&mut self, scope: Scope, times: &Times, behind: Option<u64>, events: &[Event]) {
+    /// Finds the new leader and the end of catching up.
+    fn see_events(&mut self, scope: Scope, times: &Times, done: &Done, events: &[Event]) {
         let first = |from: i64, is: &dyn Fn(&Event) -> bool| {
             let inside = |event: &&Event| event.at_ns >= from && event.at_ns < scope.end.cast_signed() && is(event);
             events.iter().filter(inside).min_by_key(|event| event.at_ns).copied()
@@ -217,13 +241,16 @@ impl FaultReport {
         let at = times.began.unwrap_or_default();
         let leads = first(at, &|event| event.kind == EventKind::Leader);
         self.leader_ns = leads.map(|event| (event.at_ns - at).cast_unsigned());
-        let Some(ended) = times.ended else { return };
+        let from = if matches!(self.kind, FaultKind::Reconfigure { .. }) { times.began } else { times.ended };
+        let Some(from) = from.filter(|_| !done.catching_up.is_empty()) else { return };
         // Another fault may have ended shortly before or after; its slot tells them apart.
-        let is_its = |kind| matches!(kind, EventKind::CaughtUp { slot, .. } if Some(slot) == behind);
-        let caught_up = first(ended, &|event| is_its(event.kind) && Some(event.node) == self.node);
-        if let Some(Event { at_ns, kind: EventKind::CaughtUp { bytes, .. }, .. }) = caught_up {
-            (self.catch_up_ns, self.catch_up_bytes) = (Some((at_ns - ended).cast_unsigned()), Some(bytes));
-        }
+        let is_its = |kind| matches!(kind, EventKind::CaughtUp { slot, .. } if Some(slot) == done.behind);
+        let all = done.catching_up.iter().try_fold((0, 0), |(longest, sum), node| {
+            let event = first(from, &|event| is_its(event.kind) && event.node == node)?;
+            let EventKind::CaughtUp { bytes, .. } = event.kind else { return None };
+            Some((event.at_ns.abs_diff(from).max(longest), sum + bytes))
+        });
+        (self.catch_up_ns, self.catch_up_bytes) = all.unzip();
     }
 
     fn see_samples(&mut self, samples: &[Sample], scope: Scope, window: Window, slack: u64) {
@@ -273,15 +300,15 @@ fn gap_ns(timeline: &Timeline, at: u64, end: u64) -> u64 {
 
 /// Returns the time until the throughput of the trailing span first recovers after it fell.
 fn throughput_back_ns(timeline: &Timeline, scope: Scope, baseline: &Baseline) -> Option<u64> {
-    let bins = timeline.bins();
-    let of = |from: usize, until: usize| bins[from..until].iter().map(|bin| u64::from(bin.completed)).sum::<u64>();
-    let (first, end) = ((scope.at / BIN_NS) as usize + 1, (scope.end / BIN_NS) as usize);
-    let answerable = ((scope.undone.min(scope.end) + ANSWERABLE_NS) / BIN_NS) as usize + baseline.span;
-    let is_back = |until: usize| {
-        let from = until.saturating_sub(baseline.span);
-        of(from, until) as f64 >= BACK * baseline.rate * (until - from) as f64
-    };
-    back(first..end + 1, answerable, is_back).map(|bin| (bin as u64 * BIN_NS).saturating_sub(scope.at))
+    let is_back = |until: usize| baseline.share(timeline, until) >= BACK;
+    back(scope.bins(), scope.answerable_bin(baseline), is_back)
+        .map(|bin| (bin as u64 * BIN_NS).saturating_sub(scope.at))
+}
+
+/// Returns the deepest fall of the trailing span's throughput.
+fn dip_percent(timeline: &Timeline, scope: Scope, baseline: &Baseline) -> Option<u64> {
+    let bins = scope.bins().take_while(|&bin| bin <= scope.answerable_bin(baseline));
+    bins.map(|until| ((1.0 - baseline.share(timeline, until)).max(0.0) * 100.0).round() as u64).max()
 }
 
 /// Returns the time until the p99 latency of the trailing span is again within twice the baseline after it rose.
@@ -351,7 +378,7 @@ mod tests {
     /// Another fault of the replica ends a millisecond earlier, with a lower slot to catch up with.
     #[test]
     fn each_fault_has_a_catching_up_of_its_own() {
-        let done = Done { node: Some(1), ..Done::default() };
+        let done = Done { node: Some(1), catching_up: [NodeId(1)].into_iter().collect(), ..Done::default() };
         let caught_up =
             |at_ns, slot, bytes| Event { at_ns, kind: EventKind::CaughtUp { slot, bytes }, node: NodeId(1) };
         let events = [caught_up(520, 100, 3), caught_up(600, 140, 5), caught_up(700, 190, 7)];
@@ -359,7 +386,7 @@ mod tests {
         let scope = Scope { at: 300, undone: 510, end: 1000, is_last: true };
         let of = |behind| {
             let mut report = FaultReport::none(FaultKind::Pause, &done);
-            report.see_events(scope, &times, behind, &events);
+            report.see_events(scope, &times, &Done { behind, ..done.clone() }, &events);
             report.catch_up_ns.zip(report.catch_up_bytes)
         };
         assert_eq!((of(Some(140)), of(Some(190)), of(Some(200))), (Some((90, 5)), Some((190, 7)), None));

@@ -153,6 +153,10 @@ impl<P: Protocol + Send, M: Machine> Replica for Groups<P, M> {
         self.nodes.iter_mut().enumerate().for_each(|(group, node)| node.count_from(applied_slots.at(group)));
     }
 
+    fn follow_uncommitted(&mut self) {
+        self.nodes.iter_mut().for_each(Replica::follow_uncommitted);
+    }
+
     fn keep_trace(&mut self) {
         self.nodes.iter_mut().for_each(Node::keep_trace);
     }

@@ -194,7 +194,7 @@ mod tests {
     fn ended(killed: &[&[u64]], last: ChildReport) -> ClusterReport {
         let spec = Spec::parse("name = 'lives'", "lives.toml", &[]).expect("a valid config");
         let point = &spec.points()[0];
-        let setup = NodeSetup::all(point, 1, RecordOptions { trace: false, timeline: true, live: false })[0];
+        let setup = NodeSetup::all(point, 1, RecordOptions { timeline: true, ..RecordOptions::default() })[0];
         let (mut past, mut ended) = (Past::default(), ClusterReport::default());
         killed.iter().for_each(|said| past.add(heard(said), 7));
         last.add_to(past, &mut ended, setup, point);

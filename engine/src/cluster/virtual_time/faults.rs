@@ -7,6 +7,7 @@ use quorumbench_protocols::{Frame, Nanos, NodeId};
 use super::{Actor, Member, What, World};
 use crate::cluster::faults::{CatchUpTargets, FaultTarget};
 use crate::cluster::orders::{Order, ReplicaStatus};
+use crate::cluster::sides::Sides;
 use crate::cluster::{DriveError, EventKind};
 use crate::spec::FaultKind;
 
@@ -18,7 +19,9 @@ pub(super) struct ActiveFaults {
     /// Takes no turns.
     pub(super) paused: bool,
     /// Loses outgoing and incoming frames.
-    pub(super) isolated: bool,
+    isolated: bool,
+    /// Loses frames from and to the other side.
+    sides: Option<Sides>,
     /// Extra delay of outgoing frames.
     pub(super) link_extra: Duration,
     /// Slowdown factor of all work; zero and one mean full speed.
@@ -30,9 +33,9 @@ pub(super) struct ActiveFaults {
 }
 
 impl ActiveFaults {
-    /// Returns whether incoming frames are lost.
-    pub(super) fn loses(&self) -> bool {
-        self.down || self.isolated
+    /// Returns whether frames between the member `id` and another node are lost.
+    pub(super) fn loses(&self, id: usize, other: NodeId) -> bool {
+        self.down || self.isolated || self.sides.is_some_and(|sides| sides.separates(NodeId(id as u32), other))
     }
 }
 
@@ -147,10 +150,26 @@ impl FaultTarget for World {
                         }
                     }
                     FaultKind::Slow { factor } => faults.factor = if on { factor } else { 1 },
-                    FaultKind::Kill | FaultKind::Restart | FaultKind::Transfer => {}
+                    FaultKind::Kill
+                    | FaultKind::Restart
+                    | FaultKind::Transfer
+                    | FaultKind::Split { .. }
+                    | FaultKind::Reconfigure { .. } => {}
                 }
                 self.changed(index, kind, on);
             }
+            Order::Split(sides) => {
+                faults.sides = Some(sides);
+                if sides.target.0 as usize == index {
+                    self.note(index, EventKind::Split { side: sides.replicas });
+                }
+            }
+            Order::Join => {
+                faults.sides = None;
+                faults.received = member.reading.counters.received_bytes;
+                replica.follow_uncommitted();
+            }
+            Order::Reconfigure(wanted) => replica.approach(wanted),
             Order::CatchUp { slot } => faults.behind.add(slot, faults.received),
         }
         self.wake(index);

@@ -200,7 +200,7 @@ impl World {
         let Some((at, what)) = self.queue.pop() else { return false };
         (self.now, self.steps) = (at, self.steps + 1);
         match what {
-            What::Arrival(to, frame) if self.members[to].faults.loses() => self.lose(&frame),
+            What::Arrival(to, frame) if self.members[to].faults.loses(to, frame.head.from) => self.lose(&frame),
             What::Arrival(to, frame) => {
                 self.members[to].receive(frame);
                 self.wake(to);
@@ -302,7 +302,7 @@ impl World {
         for to in transmit.to.iter() {
             // Emulated links duplicate no frame.
             let [arrives, _] = self.network.send(departs, NodeId(from as u32), to, bytes);
-            if arrives == Nanos::NEVER || sender.faults.isolated {
+            if arrives == Nanos::NEVER || sender.faults.loses(from, to) {
                 sender.reading.counters.dropped_frames += 1;
             } else {
                 let frame = Frame { head: transmit.head, body: transmit.body.clone() };

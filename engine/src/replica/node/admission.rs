@@ -57,10 +57,23 @@ impl Admission {
         });
         if let Some(before) = missing {
             self.early.insert((head.client, before), (head, frame));
-            return Some(before).filter(|&before| !self.is_early(head.client, before));
+            self.skip_settled(&head, line);
+            return Some(before).filter(|&before| !self.has(&head) && !self.is_early(head.client, before));
         }
         self.enter(head, frame, line);
         None
+    }
+
+    /// Stops waiting for the batches that the client of `latest` no longer awaits. One that it gave up may never arrive, and
+    /// would hold back all later ones.
+    fn skip_settled(&mut self, latest: &BatchHead, line: &mut VecDeque<Frame>) {
+        self.taken.settle(latest);
+        let settled = (latest.client, 0)..(latest.client, latest.settled());
+        while let Some(&key) = self.early.range(settled.clone()).map(|(key, _)| key).next() {
+            if let Some((head, frame)) = self.early.remove(&key).filter(|(head, _)| !self.has(head)) {
+                self.enter(head, frame, line);
+            }
+        }
     }
 
     /// Returns whether this batch is kept. Entries are ordered by predecessor, so only the last one below `sequence` can be
@@ -144,6 +157,17 @@ mod tests {
         take(&mut admission, &applied, &mut line, 1);
         assert_eq!((sequences(&line), admission.early()), (vec![0, 1, 2, 3], 1));
         assert_eq!(admission.into_early().map(|frame| frame.head.words[0]).collect::<Vec<_>>(), [5]);
+    }
+
+    #[test]
+    fn a_batch_that_was_given_up_holds_back_no_other() {
+        let (mut admission, applied, mut line) = (Admission::default(), Sessions::default(), VecDeque::new());
+        for sequence in 1..4 {
+            take(&mut admission, &applied, &mut line, sequence);
+        }
+        let frame = Frame { head: Head { words: [4; 6], ..Head::default() }, body: Payload::EMPTY };
+        assert_eq!(admission.take(BatchHead::next(7, 4, 2, Some(3)), frame, &applied, &mut line), None);
+        assert_eq!((sequences(&line), admission.early()), (vec![2, 3, 4], 0));
     }
 
     /// Batch 0 is in the log that the new leader inherited.

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use super::{AT, EVERY, EXTRA, FACTOR, FOR, KIND, LEADER, Setting, TARGET, TIMES, Target};
+use super::{
+    AT, EVERY, EXTRA, FACTOR, FOR, Fault, JOINT, KIND, LEADER, REPLICAS, Setting, TARGET, TIMES, Target, Wrong, members,
+};
 use crate::spec::error::{Complaint, SpecError};
 use crate::spec::keys::{self, Draft, Key};
 use crate::spec::names::{Durability, FaultName, Placement, ProtocolName};
@@ -11,22 +13,25 @@ use crate::spec::point::{Point, Run};
 use crate::spec::tables::Given;
 use crate::spec::units::duration_text;
 
-/// The key to point at, and the complaint about it.
-type Wrong = (&'static Key, Complaint);
-
-/// Validates the faults of a config against all of its points.
-pub(in crate::spec) fn check(given: &[Given<'_>], drafts: &[Draft]) -> Result<Vec<Setting>, SpecError> {
+/// Validates the faults of a config against all of its points, and gives each point the spare replicas that they add.
+pub(in crate::spec) fn check(given: &[Given<'_>], drafts: &mut [Draft]) -> Result<Vec<Setting>, SpecError> {
     let run = drafts.first().map_or_else(Run::blank, |draft| draft.run);
-    let mut settings = Vec::new();
-    for fault in given {
-        let setting = Setting(fault.row.clone());
-        let wrong = by_itself(&setting)
-            .or_else(|| in_window(&setting, run))
-            .or_else(|| drafts.iter().find_map(|draft| at_point(&setting, &draft.point)));
+    let settings: Vec<Setting> = given.iter().map(|fault| Setting(fault.row.clone())).collect();
+    let all: Vec<Fault> = settings.iter().flat_map(Setting::faults).collect();
+    let spares = members::spares(&all);
+    for (fault, setting) in given.iter().zip(&settings) {
+        let mut points = drafts.iter().map(|draft| &draft.point);
+        let wrong = by_itself(setting).or_else(|| in_window(setting, run)).or_else(|| {
+            points
+                .find_map(|point| at_point(setting, point, spares).or_else(|| members::at_point(setting, &all, point)))
+        });
         if let Some((key, complaint)) = wrong {
             return Err(fault.error(key, complaint));
         }
-        settings.push(setting);
+    }
+    for draft in drafts {
+        draft.point.cluster.spares = spares;
+        draft.point.cluster.replicas += spares;
     }
     Ok(settings)
 }
@@ -39,12 +44,23 @@ fn by_itself(setting: &Setting) -> Option<Wrong> {
         let example = default(key).expect("it is in range").to_toml();
         complaint.help(format!("for example `{} = {example}`", key.name))
     };
-    let at_once = matches!(kind, FaultName::Restart | FaultName::Transfer);
+    let reconfigures = matches!(kind, FaultName::Add | FaultName::Remove | FaultName::Replace);
+    let at_once = reconfigures || matches!(kind, FaultName::Restart | FaultName::Transfer);
     let adds = matches!(kind, FaultName::SlowDisk | FaultName::SlowLink);
     let divides = kind == FaultName::Slow;
     let (every, _) = setting.repeats();
     let lasts = setting.first().lasts.unwrap_or_default();
     match () {
+        () if reconfigures && has(&FOR) => Some((&FOR, with(&FOR, "is never undone").help("leave it out"))),
+        () if !reconfigures && has(&JOINT) => {
+            Some((&JOINT, with(&JOINT, "changes no member").help("it belongs to \"add\", \"remove\" and \"replace\"")))
+        }
+        () if !reconfigures && kind != FaultName::Split && has(&REPLICAS) => {
+            Some((&REPLICAS, with(&REPLICAS, "hits one replica").help("write a fault for each")))
+        }
+        () if kind == FaultName::Add && setting.first().target != Target::Leader => {
+            Some((&TARGET, with(&TARGET, "takes the next free ids").help("leave it out")))
+        }
         () if at_once && has(&FOR) => {
             let help = if kind == FaultName::Restart { "leave it out, or use kind = \"kill\"" } else { "leave it out" };
             Some((&FOR, with(&FOR, "is over at once").help(help)))
@@ -109,11 +125,14 @@ fn in_window(setting: &Setting, run: Run) -> Option<Wrong> {
     })
 }
 
-fn at_point(setting: &Setting, point: &Point) -> Option<Wrong> {
+fn at_point(setting: &Setting, point: &Point, spares: usize) -> Option<Wrong> {
     let (kind, target, cluster) = (setting.name(), setting.first().target, &point.cluster);
     let (protocol, replicas) = (cluster.protocol, cluster.replicas);
     let of_protocol = |key: &Key, value: &str| format!("{key} \"{value}\" with {} \"{protocol}\"", &keys::PROTOCOL);
-    let loses = matches!(kind, FaultName::Kill | FaultName::Restart | FaultName::Partition | FaultName::Transfer);
+    let loses = matches!(
+        kind,
+        FaultName::Kill | FaultName::Restart | FaultName::Partition | FaultName::Split | FaultName::Transfer
+    );
     let named = match target {
         Target::Leader => Some(super::LEADER),
         Target::Follower => Some(super::FOLLOWER),
@@ -129,9 +148,15 @@ fn at_point(setting: &Setting, point: &Point) -> Option<Wrong> {
             let complaint = Complaint::new(format!("a fault with {} \"{protocol}\"", &keys::PROTOCOL));
             Some((&KIND, complaint.help("nodes that gossip are no replicas that could fail")))
         }
-        (Target::Id(id), _) if id as usize >= replicas => {
+        (Target::Id(id), _) if id as usize >= replicas + spares => {
             let complaint = Complaint::new(format!("{} {id} with {} {replicas}", &TARGET, &keys::REPLICAS));
-            Some((&TARGET, complaint.help(format!("ids are from 0 to {}", replicas - 1))))
+            Some((&TARGET, complaint.help(format!("ids are from 0 to {}", replicas + spares - 1))))
+        }
+        (Target::Id(id), _)
+            if setting.first().kind.needs_voter() && (point.voters()..replicas).contains(&(id as usize)) =>
+        {
+            let complaint = Complaint::new(format!("{} {id} of \"{kind}\" is an observer", &TARGET));
+            Some((&TARGET, complaint.help(format!("voters are from 0 to {}", point.voters() - 1))))
         }
         (_, Some(name)) if protocol.is_leaderless() => {
             let complaint = Complaint::new(format!("{}, which has no leader", of_protocol(&TARGET, name)));

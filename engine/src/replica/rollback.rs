@@ -1,0 +1,42 @@
+//! Commands that a replica had logged without committing them, and how many of them a later leader replaced.
+
+use std::collections::VecDeque;
+
+use quorumbench_protocols::{Delivery, DeliveryKind, Payload, Slot};
+use serde::{Deserialize, Serialize};
+
+use crate::load::batch::BatchHead;
+
+/// Follows the uncommitted batches of one moment until their slots are delivered.
+#[derive(Debug, Default)]
+pub(crate) struct UncommittedTail {
+    batches: VecDeque<(Slot, BatchHead)>,
+    pub(crate) counts: Rollback,
+}
+
+/// Numbers of commands in an [`UncommittedTail`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Rollback {
+    pub(crate) uncommitted: u64,
+    /// Commands whose slots were delivered with other contents, or in a snapshot.
+    pub(crate) rolled_back: u64,
+}
+
+impl UncommittedTail {
+    pub(crate) fn new(slots: &[(Slot, Payload)]) -> Self {
+        let batches: VecDeque<_> =
+            slots.iter().filter_map(|(slot, body)| Some((*slot, BatchHead::read(body)?))).collect();
+        let uncommitted = batches.iter().map(|(_, head)| u64::from(head.commands)).sum();
+        Self { batches, counts: Rollback { uncommitted, rolled_back: 0 } }
+    }
+
+    #[inline]
+    pub(super) fn on_delivery(&mut self, delivery: &Delivery) {
+        while let Some(&(_, head)) = self.batches.front().filter(|(slot, _)| *slot <= delivery.slot) {
+            self.batches.pop_front();
+            if delivery.kind != DeliveryKind::Batch || BatchHead::read(&delivery.body) != Some(head) {
+                self.counts.rolled_back += u64::from(head.commands);
+            }
+        }
+    }
+}
