@@ -19,6 +19,7 @@ mod history;
 #[cfg(feature = "thorough")]
 mod interleave;
 mod live;
+mod members;
 mod packages;
 #[cfg(feature = "thorough")]
 mod reads;
@@ -29,6 +30,7 @@ mod schema;
 mod sim;
 mod spec;
 mod spec_errors;
+mod splits;
 mod support;
 mod terminal;
 #[cfg(feature = "thorough")]

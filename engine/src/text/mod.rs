@@ -90,6 +90,21 @@ pub(crate) fn json_text(value: &Json) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
+/// Formats a share of 1 as a percentage with enough nines that only the whole is 100 %, such as `99.95 %`.
+pub(crate) fn nines_text(share: f64) -> String {
+    let decimals = if share < 1.0 { (-(1.0 - share).log10()).ceil().max(2.0) as usize - 1 } else { 0 };
+    format!("{} %", trimmed(&format!("{:.decimals$}", share * 100.0)))
+}
+
+/// Formats a number of bytes with a decimal prefix.
+pub(crate) fn bytes_text(bytes: f64) -> String {
+    match bytes {
+        _ if bytes < 1e3 => format!("{bytes:.0} B"),
+        _ if bytes < 1e6 => format!("{} kB", digits(bytes / 1e3)),
+        _ => format!("{} MB", digits(bytes / 1e6)),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -100,6 +115,12 @@ mod tests {
         assert_eq!(times, ["0 ns", "72 ns", "999 ns", "1.00 us", "1.23 us", "45.7 us", "999 us", "1.00 ms", "2.50 s"]);
         assert_eq!([0.0, 999.0, 1000.0, 12_345_678.4].map(thousands).to_vec(), ["0", "999", "1,000", "12,345,678"]);
         assert_eq!([0.25, 0.999, 1.5, 3.0, 9.96].map(thousands).to_vec(), ["0.25", "1", "1.5", "3", "10"]);
+    }
+
+    #[test]
+    fn only_the_whole_is_a_hundred_percent() {
+        let texts = [0.0, 0.6234, 0.9995, 0.999_999_9, 1.0].map(nines_text);
+        assert_eq!(texts, ["0 %", "62.3 %", "99.95 %", "99.99999 %", "100 %"]);
     }
 
     #[test]

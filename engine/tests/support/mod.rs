@@ -18,6 +18,7 @@ pub mod checked;
 pub mod desk;
 pub mod network;
 pub mod reported;
+pub mod story;
 
 /// Returns `all` in the second part of `.ci/run`, and `few` in the first.
 pub fn tries<T>(all: T, few: T) -> T {

@@ -3,9 +3,10 @@
 use std::cmp::Ordering;
 
 use super::cases::{Axis, Case, Difference, best_by_value, difference};
-use super::words::{and, capitalized, place, spread, time};
+use super::words::{and, capitalized, spread, time, title};
 use super::{MAX_LINES, by_axis};
 use crate::analysis::summary;
+use crate::cluster::VotersUp;
 use crate::results::{FaultLine, PointResult};
 use crate::spec::ProtocolName;
 use crate::text::thousands;
@@ -29,7 +30,10 @@ pub(super) fn answer(cases: &[&Point<'_>], axes: &[Axis]) -> Option<Vec<String>>
         let pair = |case: &&Point<'_>| (case.at(&axis.name).to_owned(), length(case));
         lines.extend(by_axis("No service", axis, &line.iter().map(pair).collect::<Vec<_>>()));
     }
-    if !is_slow && happened.iter().all(|case| case.runs.len() == 1) && happened.iter().any(|case| !goes_on(case)) {
+    if !is_slow
+        && happened.iter().all(|case| case.runs.len() == 1)
+        && happened.iter().any(|case| !goes_on(case) && !stays_out(case))
+    {
         lines.truncate(MAX_LINES - 1);
         lines.push("Each point ran once, which tells little of an outage: election timeouts are random.".into());
     }
@@ -174,7 +178,15 @@ fn outage(cases: &[&Point<'_>], axes: &[Axis]) -> Option<Vec<String>> {
     ranked.sort_by(|a, b| compare(a, b));
     let first = *ranked.first()?;
     let (event, longest) = (event(first), format!("{}{}", time(gap(first)), spread(&gaps(first))));
-    let (begin, rest) = if goes_on(first) {
+    let minority = first.runs[0].faults.get(worst(first)).and_then(FaultLine::minority).filter(|_| !goes_on(first));
+    let (begin, rest) = if let Some(VotersUp { up, of }) = minority {
+        let service = if stays_out(first) {
+            "service ended for good".into()
+        } else {
+            format!("there was no service for {longest}")
+        };
+        ("no majority:", format!("{up} of {of} replicas were up after {event}, and {service}"))
+    } else if goes_on(first) {
         ("service", format!("went on after {event}: its longest gap, {longest}, is usual at this load"))
     } else if stays_out(first) {
         ("service", format!("did not come back after {event}: none for {longest}, up to the end"))
@@ -182,8 +194,7 @@ fn outage(cases: &[&Point<'_>], axes: &[Axis]) -> Option<Vec<String>> {
         let until = leader(first).map(|ns| format!(", {} of it until a new leader", time(ns))).unwrap_or_default();
         ("no service", format!("for {longest} after {event}{until}"))
     };
-    let title = format!("{}{}: {begin}", first.at("protocol"), place(first, axes, &["protocol"]));
-    let title = if axes.is_empty() { capitalized(begin) } else { title };
+    let title = if axes.is_empty() { capitalized(begin) } else { format!("{}: {begin}", title(first, axes)) };
     let mut lines = vec![format!("{title} {rest}.")];
     let figure = |case: &&Point<'_>| format!("{} {}", case.at("protocol"), length(case));
     let is_tied = |case: &&&Point<'_>| {
@@ -200,7 +211,7 @@ fn outage(cases: &[&Point<'_>], axes: &[Axis]) -> Option<Vec<String>> {
 
 /// Describes whether the cluster kept its throughput while a replica was slow, and how far that replica fell behind.
 fn slowed(cases: &[&Point<'_>], axes: &[Axis], kind: &str) -> Vec<String> {
-    let title = |case: &&Point<'_>| format!("{}{}", case.at("protocol"), place(case, axes, &["protocol"]));
+    let title = |case: &&Point<'_>| title(case, axes);
     let back = |case: &&Point<'_>| median(case, |fault| fault.throughput_back_ns.map(|ns| ns as f64));
     let (kept, others): (Vec<&Point<'_>>, Vec<&Point<'_>>) =
         cases.iter().partition(|case| back(case).is_some_and(|ns| ns <= 0.0));

@@ -7,13 +7,16 @@ use crate::analysis::summary::{LED_BY, Row};
 use crate::results::{ConvergenceResult, EpidemicResult, PointResult};
 use crate::spec::ProtocolName;
 
+mod availability;
 mod cases;
 mod closed;
 mod duel;
 mod epidemics;
 mod faults;
+mod members;
 mod open;
 mod reconciliation;
+mod split;
 mod words;
 
 #[cfg(test)]
@@ -90,11 +93,17 @@ fn of_loop(points: &[&PointResult], is_closed: bool) -> Vec<String> {
     }
     let mut axes = axes(&answered);
     axes.sort_by_key(|axis| importance(&axis.name, axis.is_quantity()));
-    let outage = faults::answer(&answered, &axes);
+    let outage = split::answer(&answered, &axes)
+        .or_else(|| members::answer(&answered, &axes))
+        .or_else(|| faults::answer(&answered, &axes));
     let is_outage = outage.is_some();
     let mut lines = outage
         .or_else(|| duel::answer(&answered, &axes))
         .unwrap_or_else(|| if is_closed { closed::answer(&answered, &axes) } else { open::answer(&answered, &axes) });
+    if let Some(line) = availability::answer(&answered, &axes) {
+        let is_asked = axes.iter().any(|axis| axis.name == availability::AXIS);
+        lines.insert(if is_asked { 0 } else { lines.len().min(MAX_LINES - 1) }, line);
+    }
     let mut silent = asked.iter().filter(|case| case.runs.iter().all(|run| run.completed_per_s == 0.0));
     if let Some(first) = silent.next() {
         let place = words::place(first, &cases::axes(&asked), &["protocol"]);

@@ -51,6 +51,7 @@ pub(super) fn with(axis: &str, value: &str) -> String {
         "outstanding" => format!("with {value} commands in flight"),
         "rate" => format!("at {value} commands/s"),
         "election_timeout" => format!("with an election timeout of {value}"),
+        "client_timeout" => format!("within {value}"),
         "sync" => format!("with syncs of {value}"),
         LED_BY => format!("led by {value}"),
         _ => format!("with {axis}={value}"),
@@ -71,6 +72,21 @@ pub(super) fn place<R>(case: &Case<'_, R>, axes: &[Axis], but: &[&str]) -> Strin
         last = preposition;
     }
     text
+}
+
+/// Returns a case's protocol with its other coordinates.
+pub(super) fn title<R>(case: &Case<'_, R>, axes: &[Axis]) -> String {
+    format!("{}{}", case.at("protocol"), place(case, axes, &["protocol"]))
+}
+
+/// Joins the first few phrases, and counts the others.
+pub(super) fn some_of(mut phrases: Vec<String>) -> String {
+    const MAX_PHRASES: usize = 6;
+    if phrases.len() > MAX_PHRASES {
+        let more = phrases.split_off(MAX_PHRASES - 1).len();
+        phrases.push(format!("{more} more"));
+    }
+    and(&phrases)
 }
 
 /// Returns the spread of values, such as ` (±3 % over 4 repetitions)`: half of their extent, relative to the median.

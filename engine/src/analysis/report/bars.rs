@@ -67,6 +67,7 @@ pub(super) fn section(material: &Material) -> Option<Section> {
             let has_rates = commands.axis("rate").is_some_and(|rates| {
                 here.iter().any(|point| !point.is_floor() && rates.rank(point) != rates.rank(here[0]))
             });
+            bars.extend(of_split(&world, commands, &here));
             let (fault, count) = worst_fault(&here);
             let title = match count {
                 0 | 1 => "Time without service".to_owned(),
@@ -96,6 +97,18 @@ pub(super) fn section(material: &Material) -> Option<Section> {
     let text = "Bars are medians over the repetitions, thin lines their least and most. Grey: the floors, which are no \
                 protocols. A hollow bar is to be doubted.";
     Section { id: "answer", title: "At a glance", text: vec![text.into()], bars, ..Section::default() }.unless_empty()
+}
+
+/// Draws the commands that each side of the first split answered.
+fn of_split(world: &str, group: &Group, points: &[&Point]) -> Vec<Bars> {
+    let mut results = points.iter().flat_map(|point| &point.results);
+    let split = results.find_map(|result| result.faults.iter().position(|fault| fault.split.is_some()));
+    let bars = |side: &str| {
+        let pointer = &format!("/faults/{}/split/{side}/answered", split?);
+        let title = &format!("Commands answered on the {side} side of the split");
+        drawn(&Measure { title, pointer, unit: Unit::Number, more_is_better: true, part: None }, world, group, points)
+    };
+    ["large", "small"].into_iter().filter_map(bars).collect()
 }
 
 /// Returns the index of the fault with the longest time without service, and the number of faults.

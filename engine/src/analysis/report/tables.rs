@@ -7,11 +7,12 @@ use super::material::{Group, Point};
 /// Column: its head, the figure's place in a line (RFC 6901), and its unit.
 type Figure = (&'static str, &'static str, Unit);
 
-const COSTS: [Figure; 14] = [
+const COSTS: [Figure; 15] = [
     ("commands/s", "/completed_per_s", Unit::PerSecond),
     ("p50", "/response_ns/p50", Unit::Nanoseconds),
     ("p99", "/response_ns/p99", Unit::Nanoseconds),
     ("p99.9", "/response_ns/p99_9", Unit::Nanoseconds),
+    ("given up", "/errors", Unit::Number),
     ("CPU/cmd", "/cost/cpu_ns_per_command", Unit::Nanoseconds),
     ("CPU/cmd, replicas", "/cost/replica_cpu_ns_per_command", Unit::Nanoseconds),
     ("CPU/cmd, clients", "/cost/client_cpu_ns_per_command", Unit::Nanoseconds),
@@ -80,11 +81,14 @@ pub(super) fn convergences(group: &Group) -> Option<Section> {
 }
 
 /// Figures of a fault, with their keys in a result line.
-const FAULTS: [Figure; 11] = [
+const FAULTS: [Figure; 14] = [
+    ("voters up", "voters/up", Unit::Number),
     ("no service", "gap_ns", Unit::Nanoseconds),
     ("new leader", "leader_ns", Unit::Nanoseconds),
     ("throughput back", "throughput_back_ns", Unit::Nanoseconds),
     ("p99 back", "p99_back_ns", Unit::Nanoseconds),
+    ("dip, %", "dip_percent", Unit::Number),
+    ("took", "change_ns", Unit::Nanoseconds),
     ("caught up", "catch_up_ns", Unit::Nanoseconds),
     ("bytes for that", "catch_up_bytes", Unit::Bytes),
     ("lag, slots", "lag_slots", Unit::Number),
@@ -94,29 +98,52 @@ const FAULTS: [Figure; 11] = [
     ("lost", "lost", Unit::Number),
 ];
 
-/// Returns the table of faults, with a row for each point and fault.
-pub(super) fn faults(group: &Group) -> Option<Table> {
-    let count = group.points.iter().flat_map(|point| &point.results).map(|result| result.faults.len()).max()?;
-    let has = |(_, key, _): &&Figure| {
-        group.points.iter().any(|point| (0..count).any(|at| !point.each(&format!("/faults/{at}/{key}")).is_empty()))
-    };
-    let figures: Vec<&Figure> = FAULTS.iter().filter(has).collect();
-    let row = |point: &Point, index: usize, kind: &str| Row {
-        names: names(group, point).into_iter().chain([kind.to_owned()]).collect(),
-        cells: figures.iter().map(|(_, key, _)| Cell::of(point.median(&format!("/faults/{index}/{key}")))).collect(),
+/// Figures of a side of a split, with their keys in it.
+const SIDES: [Figure; 8] = [
+    ("replicas", "replicas", Unit::Number),
+    ("sent", "sent", Unit::Number),
+    ("answered", "answered", Unit::Number),
+    ("stale by", "stale_ns", Unit::Nanoseconds),
+    ("refused", "refused", Unit::Number),
+    ("given up", "errors", Unit::Number),
+    ("uncommitted", "uncommitted", Unit::Number),
+    ("rolled back", "rolled_back", Unit::Number),
+];
+
+/// Returns the tables of the sides of splits, and of faults.
+pub(super) fn faults(group: &Group) -> Vec<Table> {
+    let sides = [(", small side", "split/small/"), (", large side", "split/large/")];
+    let sides = by_fault(group, "Commands on each side of a split", &sides, &SIDES);
+    sides.into_iter().chain(by_fault(group, "What came of each fault", &[("", "")], &FAULTS)).collect()
+}
+
+/// Returns a table with a row for each point, fault and part that has figures. A part is a name and a place in the fault.
+fn by_fault(group: &Group, title: &str, parts: &[(&str, &str)], figures: &[Figure]) -> Option<Table> {
+    let mut places: Vec<(&Point, String, String)> = Vec::new();
+    for point in &group.points {
+        for (index, fault) in point.results.first().iter().flat_map(|result| &result.faults).enumerate() {
+            let place = |(name, part): &(&str, &str)| {
+                (point, format!("{}{name}", fault.kind), format!("/faults/{index}/{part}"))
+            };
+            places.extend(parts.iter().map(place));
+        }
+    }
+    let value =
+        |(point, _, place): &(&Point, String, String), (_, key, _): &Figure| point.median(&format!("{place}{key}"));
+    places.retain(|place| figures.iter().any(|figure| value(place, figure).is_some()));
+    let figures: Vec<&Figure> =
+        figures.iter().filter(|figure| places.iter().any(|place| value(place, figure).is_some())).collect();
+    let rows = places.iter().map(|place @ (point, name, _)| Row {
+        names: names(group, point).into_iter().chain([name.clone()]).collect(),
+        cells: figures.iter().map(|figure| Cell::of(value(place, figure))).collect(),
         doubts: point.doubts(),
-    };
-    let of_point = |point: &Point| {
-        let faults = point.results.first().map(|result| result.faults.as_slice()).unwrap_or_default();
-        faults.iter().enumerate().map(|(index, fault)| row(point, index, &fault.kind)).collect::<Vec<_>>()
-    };
-    let rows: Vec<Row> = group.points.iter().flat_map(of_point).collect();
-    (!rows.is_empty()).then(|| Table {
-        title: "What came of each fault".into(),
+    });
+    (!places.is_empty()).then(|| Table {
+        title: title.into(),
         note: "Medians over the repetitions in which it happened.".into(),
         names: heads(group).into_iter().chain(["fault".to_owned()]).collect(),
         columns: figures.iter().map(|&&(title, _, unit)| Column { title: title.into(), unit }).collect(),
-        rows,
+        rows: rows.collect(),
     })
 }
 

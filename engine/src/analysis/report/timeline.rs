@@ -38,7 +38,7 @@ pub(super) fn section(runs: &[StoredRun], group: &Group) -> Option<Section> {
     }
     let text = "Each repetition is a line. Dashed from top to bottom: elections and faults, with the replica's id; those of \
                 the first repetition are labelled.";
-    let tables = tables::faults(group).into_iter().collect();
+    let tables = tables::faults(group);
     Section {
         id: "timeline",
         title: "Second by second",

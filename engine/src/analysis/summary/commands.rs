@@ -10,7 +10,7 @@ use crate::results::warnings::{PERCENTILES, samples_needed};
 use crate::results::{Floor, Leaders, Percentiles};
 use crate::spec::Spec;
 use crate::text::terminal::{self, Column};
-use crate::text::{NONE, thousands, time_or_none, time_text};
+use crate::text::{NONE, nines_text, thousands, time_or_none, time_text};
 
 /// Formats a table with all columns, without control characters, for a terminal.
 pub fn table(rows: &[Row<'_>], spec: &Spec) -> String {
@@ -61,6 +61,7 @@ fn columns(rows: &[Row<'_>], spec: &Spec, doubts: &Doubts<'_>) -> Vec<Column> {
         figure("commands/s", 0, &|row| format!("{}{}", thousands(row.throughput()), spread(row))),
         figure("p50", 0, &|row| time(row, "p50", |times| times.p50)),
         figure("p99", 0, &|row| time(row, "p99", |times| times.p99)),
+        figure("in time", 1, &|row| row.median(|run| run.availability).map(nines_text).unwrap_or_default()),
         figure("p99.9", 3, &|row| time(row, "p99.9", |times| times.p99_9)),
         figure("CPU/cmd", 4, &|row| time_or_none(row.cpu_per_command())),
         figure("to echo", 5, &|row| {

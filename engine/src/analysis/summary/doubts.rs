@@ -149,11 +149,14 @@ impl PointResult {
 fn explains(fault: &FaultLine, warning: &str) -> bool {
     let cuts_off = matches!(
         FaultName::named(&fault.kind),
-        Some(FaultName::Kill | FaultName::Restart | FaultName::Pause | FaultName::Partition)
+        Some(FaultName::Kill | FaultName::Restart | FaultName::Pause | FaultName::Partition | FaultName::Split)
     );
     match warning_code(warning) {
         "leader_changed" => fault.leader_ns.is_some(),
         "dropped_frames" => cuts_off,
+        "overloaded" | "littles_law" | "no_steady_state" => {
+            fault.minority().is_some() || fault.split.is_some_and(|split| split.small.errors > 0)
+        }
         "disturbed" => cuts_off && warning.ends_with(" 0 malformed frames"),
         _ => false,
     }

@@ -1,0 +1,64 @@
+//! Replicas that are added, removed and replaced under load.
+
+use quorumbench::cluster::VotersUp;
+
+use crate::support::desk::{Desk, fails};
+use crate::support::story::Story;
+
+const STEADY: &str = "name = 'steady'
+    cluster = { transport = 'sim', machine = 'kv', election_timeout = '100ms', heartbeat = '20ms' }
+    load = { arrival = 'constant', rate = 500, reads = 0.5, keys = 'uniform:50', resend = '20ms' }
+    run = { warmup = '100ms', duration = '2s' }\n";
+
+#[test]
+fn every_change_is_committed_and_new_members_catch_up() {
+    let story = Story::checked("members", &["transport=sim", "rate=500", "repetitions=1"]);
+    story.opens_with("Replacing members one at a time takes ");
+    let point = &story.points[0];
+    assert_eq!((point.errors, point.axis("replicas").as_str()), (0, "3"));
+    for (fault, voters) in point.faults.iter().zip([3, 3, 3, 4]) {
+        assert_eq!(fault.voters, Some(VotersUp { up: voters, of: voters }));
+        assert!(fault.change_ns.is_some_and(|ns| ns < 300_000_000), "{fault:?}");
+        // About a thousand keys have a value of 16 bytes by then.
+        assert_eq!(fault.catch_up_bytes > Some(15_000), fault.kind != "remove", "{fault:?}");
+        assert_eq!(fault.leader_ns.is_some(), fault.kind == "remove", "{fault:?}");
+    }
+}
+
+#[test]
+fn a_cluster_whose_dead_replica_was_replaced_survives_another_death() {
+    let faults = "faults = [
+        { at = '300ms', kind = 'kill', target = 2 },
+        { at = '500ms', kind = 'replace', target = 2 },
+        { at = '1s', kind = 'kill', target = 1 },
+    ]";
+    let point = Story::of_text(&format!("{STEADY}{faults}"), &[]).points.remove(0);
+    assert_eq!((point.errors, point.faults[2].voters), (0, Some(VotersUp { up: 2, of: 3 })));
+}
+
+#[test]
+fn service_goes_on_without_any_of_the_first_replicas() {
+    for joint in [false, true] {
+        let kills = [0, 1, 2].map(|id| format!("{{ at = '1s', kind = 'kill', target = {id} }},")).concat();
+        let faults = format!("faults = [{{ at = '300ms', kind = 'replace', replicas = 3, joint = {joint} }}, {kills}]");
+        let point = Story::of_text(&format!("{STEADY}{faults}"), &[]).points.remove(0);
+        assert_eq!((point.errors, point.faults[3].voters), (0, Some(VotersUp { up: 3, of: 3 })));
+    }
+}
+
+#[test]
+fn a_process_with_a_log_is_replaced_under_check() {
+    let config = format!("{STEADY}faults = [{{ at = '100ms', kind = 'replace', target = 'follower' }}]");
+    let real = ["transport=tcp", "placement=processes", "durability=page-cache", "segment=256KiB"];
+    let patient = ["election_timeout=1s", "duration=4s", "rate=100"];
+    let fault = Story::of_text(&config, &[&real[..], &patient].concat()).points.remove(0).faults.remove(0);
+    assert!(fault.change_ns.is_some() && fault.lost == Some(0), "{fault:?}");
+}
+
+#[test]
+fn a_change_that_cannot_be_made_is_refused_with_its_reason() {
+    let desk = Desk::new(&format!("{STEADY}faults = [{{ at = '0s', kind = 'remove', every = '100ms', times = 3 }}]"));
+    fails(&desk.run(&["run", "x.toml"]), 2, &["1 voters out of 1"]);
+    fails(&desk.run(&["run", "members", "--set", "protocol=zab"]), 2, &["\"zab\"", "use raft"]);
+    fails(&desk.run(&["run", "members", "--set", "groups=2"]), 2, &["several consensus groups"]);
+}

@@ -1,0 +1,106 @@
+//! Splits, lost majorities and clients that give up, held against what the protocols promise.
+
+use quorumbench::cluster::{SplitReport, VotersUp};
+
+use crate::support::desk::{Desk, fails};
+use crate::support::story::Story;
+
+const VIRTUAL: [&str; 3] = ["transport=sim", "rate=200", "repetitions=1"];
+
+fn split(story: &Story, point: usize) -> SplitReport {
+    story.points[point].faults[0].split.expect("a split")
+}
+
+#[test]
+fn only_the_majority_answers_and_the_old_leaders_tail_is_rolled_back() {
+    let story = Story::checked("split-brain", &VIRTUAL);
+    story.opens_with("During the split, multipaxos, raft and zab answer only on the large side.");
+    for (index, point) in story.points.iter().enumerate() {
+        let SplitReport { small, large } = split(&story, index);
+        assert_eq!([small.replicas, small.clients, large.replicas, large.clients], [2, 2, 3, 3]);
+        assert_eq!((small.answered, small.stale_ns, large.stale_ns), (0, None, Some(0)));
+        assert!(small.refused > 0 && small.errors > small.sent / 2, "{small:?}");
+        assert!(small.uncommitted > Some(0) && small.rolled_back == small.uncommitted, "{small:?}");
+        assert!(large.answered > large.sent * 3 / 4 && large.rolled_back == Some(0), "{large:?}");
+        let fault = &point.faults[0];
+        assert!(fault.leader_ns.is_some() && fault.catch_up_ns.is_some_and(|ns| ns < 1_000_000_000), "{fault:?}");
+    }
+}
+
+#[test]
+fn an_even_split_has_no_majority() {
+    let story = Story::checked("split-brain", &[&VIRTUAL[..], &["protocol=raft", "replicas=4", "clients=2"]].concat());
+    story.opens_with("During the split, raft answers on neither side.");
+    assert_eq!(story.points[0].faults[0].minority(), Some(VotersUp { up: 2, of: 4 }));
+    assert_eq!(split(&story, 0).small.clients, 1);
+}
+
+#[test]
+fn stale_reads_on_the_small_side_miss_the_writes_of_the_new_leader() {
+    let set = ["protocol=raft", "machine=kv", "load.reads=0.5", "reads.mode=stale"];
+    let story = Story::checked("split-brain", &[&VIRTUAL[..], &set].concat());
+    let SplitReport { small, large } = split(&story, 0);
+    let elected_ns = story.points[0].faults[0].leader_ns.expect("an election");
+    let stale_ns = small.stale_ns.expect("reads are answered");
+    assert!((1_700_000_000..2_000_000_000).contains(&(elected_ns + stale_ns)), "{small:?}");
+    assert_eq!(large.stale_ns, Some(0));
+}
+
+#[test]
+fn no_acknowledged_write_is_lost_in_any_split() {
+    let splits = (0..8).map(|nth| {
+        let (at, replicas) = (100 + nth * 150, 1 + nth % 4);
+        format!("[[faults]]\nat = '{at}ms'\nkind = 'split'\ntarget = 'any'\nreplicas = {replicas}\nfor = '130ms'\n")
+    });
+    let config = "name = 'any'
+        cluster = { transport = 'sim', replicas = 5, machine = 'kv', election_timeout = '30ms', heartbeat = '10ms' }
+        load = { rate = 300, clients = 5, reads = 0.5, keys = 'uniform:4', resend = '10ms', timeout = ['0s', '40ms'] }
+        run = { warmup = '10ms', duration = '1500ms' }\n";
+    let config = config.to_owned() + &splits.collect::<Vec<_>>().concat();
+    let story = Story::of_text(&config, &["protocol=[raft,multipaxos,zab,paxos]"]);
+    for fault in story.points.iter().flat_map(|point| &point.faults) {
+        assert_eq!((fault.lost, fault.split.map(|split| split.small.answered)), (Some(0), Some(0)), "{fault:?}");
+    }
+}
+
+#[test]
+fn a_client_waits_no_longer_than_its_limit() {
+    let story = Story::checked("client-timeout", &VIRTUAL);
+    story.opens_with("Commands answered before clients gave up");
+    // Two fifths of the commands in 2 of 5 s wait for the end of the split, and others for an election.
+    for (limit, limit_ns, shares) in [("100ms", 1e8, 0.72..0.85), ("1s", 1e9, 0.89..0.94), ("3s", 3e9, 1.0..1.1)] {
+        let point = story.points.iter().find(|point| point.axis("client_timeout") == limit).expect("a point");
+        assert!(shares.contains(&point.availability.expect("a limit")), "{limit}: {:?}", point.availability);
+        assert!(point.response_ns.max as f64 <= limit_ns * 1.002, "{:?}", point.response_ns);
+    }
+}
+
+#[test]
+fn a_client_that_gives_up_before_it_resends_finds_the_new_leader() {
+    let set = ["protocol=raft", "resend=10s", "load.timeout=50ms"];
+    let large = split(&Story::checked("split-brain", &[&VIRTUAL[..], &set].concat()), 0).large;
+    assert!(large.answered > large.sent / 2, "{large:?}");
+}
+
+#[test]
+fn the_third_death_of_five_ends_the_service() {
+    let story = Story::checked("lost-majority", &[&VIRTUAL[..], &["protocol=raft"]].concat());
+    story.opens_with(
+        "No majority: 2 of 5 replicas were up after a replica died (fault 3 of 3), and service ended for good.",
+    );
+    assert!(story.said.contains("3. kill: no majority") && !story.said.contains("overloaded"), "{}", story.said);
+}
+
+#[test]
+fn processes_are_split_too() {
+    let story = Story::checked("split-brain", &["protocol=raft", "rate=200", "repetitions=1", "placement=processes"]);
+    let small = split(&story, 0).small;
+    assert!(small.sent > 0 && small.answered == 0, "{small:?}");
+}
+
+#[test]
+fn a_split_needs_replicas_and_clients_on_both_sides() {
+    let desk = Desk::new("");
+    fails(&desk.run(&["run", "split-brain", "--set", "clients=1"]), 2, &["each side needs one"]);
+    fails(&desk.run(&["run", "split-brain", "--set", "replicas=2"]), 2, &["2 voters out of 2"]);
+}

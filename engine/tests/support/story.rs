@@ -1,0 +1,41 @@
+//! A config, run by the program as a user runs it.
+
+use quorumbench::results::PointResult;
+
+use super::desk::Desk;
+
+/// The output and the stored points of a run that succeeded.
+pub struct Story {
+    /// The standard output, with one space between words.
+    pub said: String,
+    pub points: Vec<PointResult>,
+}
+
+impl Story {
+    /// Runs a bundled config.
+    pub fn of(config: &str, set: &[&str]) -> Self {
+        Self::run(&Desk::new(""), &[config], set)
+    }
+
+    /// Runs a bundled config with `--check`.
+    pub fn checked(config: &str, set: &[&str]) -> Self {
+        Self::run(&Desk::new(""), &[config, "--check"], set)
+    }
+
+    /// Runs the text of a config with `--check`.
+    pub fn of_text(text: &str, set: &[&str]) -> Self {
+        Self::run(&Desk::new(text), &["x.toml", "--check"], set)
+    }
+
+    pub fn opens_with(&self, answer: &str) {
+        assert!(self.said.starts_with(answer), "{}", self.said);
+    }
+
+    fn run(desk: &Desk, arguments: &[&str], set: &[&str]) -> Self {
+        let set: Vec<&str> = set.iter().flat_map(|set| ["--set", set]).collect();
+        let said = desk.run(&[&["run", "--quiet"], arguments, &set].concat());
+        assert_eq!(said.code, Some(0), "{said:?}");
+        let points = super::points_on_disk(&desk.only_run("results"));
+        Self { said: said.out.split_whitespace().collect::<Vec<_>>().join(" "), points }
+    }
+}
