@@ -148,20 +148,21 @@ fn what_takes_root_says_so() {
 /// The limit on locked memory was 64 KiB until Linux 5.16, and is 8 MiB since: too little for the rings of many nodes.
 #[test]
 fn where_no_memory_may_be_locked_tcp_does_without_rings() {
-    let run = |desk: &Desk, arguments: &[&str]| limited(desk, "-l", "64", arguments);
     let is_counted = ordinary_rings_are_counted();
-    let (_, said) = runs_over(if is_counted { "tokio-tcp" } else { tcp() }, &["protocol=raft"], run);
-    assert_eq!(said.err.contains("ulimit -l"), is_counted, "{}", said.err);
-    let run = |desk: &Desk, arguments: &[&str]| limited(desk, "-l", "300", arguments);
-    let (_, said) = runs_over(if is_counted { "tokio-tcp" } else { tcp() }, &["protocol=raft"], run);
-    assert_eq!(said.err.contains("ulimit -l"), is_counted, "one fits, and four do not: {}", said.err);
+    // With 300 KiB one ring fits, and four do not.
+    for kib in ["64", "300"] {
+        let run = |desk: &Desk, arguments: &[&str]| limited(desk, "-l", kib, arguments);
+        let (_, said) = runs_over(if is_counted { "tokio-tcp" } else { tcp() }, &["protocol=raft"], run);
+        assert_eq!(said.err.contains("ulimit -l"), is_counted, "{kib} KiB: {}", said.err);
+    }
 }
 
-/// Returns whether rings count towards the limit on locked memory for unprivileged users, as since Linux 6.14.
+/// Returns whether rings count towards an unprivileged user's limit on locked memory. They do in Linux 6.14, but not in every
+/// later kernel, so this tries a ring without any.
 fn ordinary_rings_are_counted() -> bool {
-    let release = rustix::system::uname().release().to_string_lossy().into_owned();
-    let mut numbers = release.split('.').map_while(|number| number.parse::<u32>().ok());
-    uring::probe().is_ok() && (numbers.next(), numbers.next()) >= (Some(6), Some(14))
+    let set = ["--set", "transport=uring", "--set", "protocol=echo", "--set", "run.duration=100ms"];
+    let said = limited(&quickstart(), "-l", "0", &[&LOAD[..], &set].concat());
+    uring::probe().is_ok() && ![Some(0), INVALID].contains(&said.code)
 }
 
 /// Runs the program under a seccomp filter that answers these system calls with `errno`.

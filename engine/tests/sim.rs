@@ -308,7 +308,11 @@ fn broken_promises_are_caught_by_name() {
     // A node that considers everything durable may also release log records whose snapshot is lost, and with them its vote.
     let forgotten = named(&hasty) == property::ELECTION_SAFETY;
     assert!(forgotten || lost.contains(&named(&hasty)), "{:?}", hasty.failure);
-    let forgets = found::<{ flaw::FORGETS_A_SLOT }>(200);
+    // A follower that forgets a slot may merely be stuck, since its leader never sends that slot again.
+    let forgets = (1..=200)
+        .map(|seed| run::<Broken<{ flaw::FORGETS_A_SLOT }>>(seed, &ScenarioOverrides::default(), None))
+        .find(|outcome| outcome.failure.is_some() && named(outcome) != property::LIVENESS)
+        .expect("a seed loses the slot");
     assert!(lost.contains(&named(&forgets)), "{:?}", forgets.failure);
     assert_eq!(named(&found::<{ flaw::FORGETS_ITS_VOTE }>(50)), property::ELECTION_SAFETY);
 }
