@@ -8,6 +8,7 @@ use std::sync::Mutex;
 use quorumbench::sim::runner::run_many;
 use quorumbench::sim::{Cluster, Fault, Outcome, ScenarioOverrides, protocols, report};
 use quorumbench::spec::{ProtocolName, ReadsMode};
+use quorumbench_protocols::commit::Scheme;
 use quorumbench_protocols::mutant::{Mutant, Switch};
 use quorumbench_protocols::quorum::Quorums;
 
@@ -126,7 +127,8 @@ fn every_planted_bug_is_found_by_the_right_name() {
         wanted.as_ref().is_none_or(|names| names.split_whitespace().any(|name| name == mutant.name()))
     };
     let mut wrong = Vec::new();
-    for mutant in Mutant::ALL.iter().filter(is_wanted) {
+    // Bugs of atomic commit are found in `protocols/tests/commit_search`.
+    for mutant in Mutant::ALL.iter().filter(is_wanted).filter(|mutant| Scheme::named(mutant.protocol()).is_none()) {
         let name = mutant.name();
         let Some((ground, outcome)) = found(*mutant) else {
             println!("{name}: no seed finds it");

@@ -18,6 +18,7 @@
 //! protocols are [`raft`], [`multipaxos`], [`zab`] and [`paxos`]. The [`floors`] are not protocols but lower bounds, with
 //! which a protocol's numbers are compared. [`gossip`] orders nothing: an update spreads from node to node. Data types
 //! that need no agreement are in [`crdt`], and the protocols that synchronize their replicas in [`reconcile`].
+//! [`commit`] has transactions over several consensus groups.
 //!
 //! Tiny clusters are also checked exhaustively (`tests/exhaustive`): three nodes of each protocol, up to three commands
 //! and timeouts, a crash, a lost, doubled or late frame, and fast or slow disks, in every possible order. The checks
@@ -61,6 +62,7 @@
 //! # }
 //! ```
 
+pub mod commit;
 pub mod crdt;
 pub mod floors;
 pub mod gossip;

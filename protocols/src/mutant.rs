@@ -7,7 +7,7 @@
 macro_rules! mutants {
     ($($variant:ident: $bug:literal, seen in $seen:literal, found as $($property:literal)|+ $(, in $protocol:literal)?;)+) => {
         /// A bug to plant.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
         pub enum Mutant {
             $(#[doc = $bug] $variant,)+
         }
@@ -27,7 +27,7 @@ macro_rules! mutants {
                 match self { $(Self::$variant => $bug,)+ }
             }
 
-            /// The protocol that has the bug.
+            /// The protocol, or the scheme of atomic commit, that has the bug.
             pub const fn protocol(self) -> &'static str {
                 match self { $(Self::$variant => [$($protocol,)? "raft"][0],)+ }
             }
@@ -220,10 +220,26 @@ mutants! {
             | "correct nodes are well-formed" | "only what is chosen is learned", in "multipaxos";
     P8: "quorums that do not meet are accepted in silence", seen in "Howard et al., Flexible Paxos, 2016",
         found as "only one value is chosen" | "committed slots never change" | "state machine safety", in "multipaxos";
+    T1: "recovery takes a missing decision record for an abort, and writes none", seen in "citus #1030, #2095",
+        found as "AC1" | "reported outcome", in "2pc";
+    T2: "a branch in doubt is rolled back by its own timeout", seen in "atomikos #153",
+        found as "AC1" | "AC4" | "reported outcome", in "2pc";
+    T3: "a one-phase commit without an answer is reported as rolled back", seen in "pgjdbc #510",
+        found as "reported outcome", in "2pc";
+    T4: "a late abort of one transaction aborts its owner's current one", seen in "redpanda PR 2184",
+        found as "AC1" | "reported outcome" | "conservation of money", in "2pc";
+    T5: "recovery rolls back an implicit commit of which a branch has finished", seen in "cockroach #48301",
+        found as "AC1", in "implicit";
+    T6: "a repeated prepare takes its locks again after the commit", seen in "tidb #43540",
+        found as "AC2", in "2pc";
+    T11: "changes of one account are undone in the wrong order", seen in "seata #2186",
+        found as "conservation of money" | "strict serializability", in "2pc";
+    T17: "a read-only branch leaves with its vote, before the others have worked", seen in "our own",
+        found as "strict serializability", in "2pc";
 }
 
 /// The bug that is switched on in this node, if any.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Switch(#[cfg(feature = "mutants")] Option<Mutant>);
 
 impl Switch {

@@ -1,0 +1,125 @@
+//! Exhaustive checks of atomic commit with three participants.
+//!
+//! `cargo test --release -p quorumbench-protocols --features thorough,mutants --test commit_search` runs them.
+
+#![allow(unreachable_pub)]
+
+mod banks;
+mod skeen;
+mod two_phase;
+mod world;
+
+use quorumbench_protocols::commit::{Decider, Part, Plan, Property, Rules, Scheme, Termination, Work};
+
+use self::banks::Banks;
+use self::skeen::Skeen;
+use self::world::{Faults, Found, System, search};
+
+fn transfer() -> Plan {
+    Plan { parts: vec![(1, Part::one(0, -3)), (0, Part::one(0, 1)), (2, Part::one(0, 2))], rolls_back: false }
+}
+
+/// The schemes that promise atomicity whatever happens.
+fn safe_rules() -> [Rules; 3] {
+    let plain = Rules::of(Scheme::TwoPhase);
+    [plain, Rules::of(Scheme::Implicit), Rules { work: Work::Before, decider: Decider::First, ..plain }]
+}
+
+/// Transactions with the faults to try on them. All participants stay reachable.
+fn cases() -> Vec<(&'static str, Vec<Plan>, Faults)> {
+    let plan = |parts| Plan { parts, rolls_back: false };
+    let local = plan(vec![(1, Part::one(0, -1).and(1, 1))]);
+    let with_fee = plan(vec![(1, Part::one(0, -5).and(0, -1)), (2, Part::one(0, 6))]);
+    let audit = plan(vec![(1, Part::one(0, 0)), (2, Part::one(0, 0))]);
+    let partly_read = plan(vec![(1, Part::one(0, 0)), (2, Part::one(0, -1).and(1, 1))]);
+    // A coordinator that may be slow for any time also stands for one that has died.
+    let slow = Faults { is_asynchronous: true, refusals: 0, ..Faults::NONE };
+    let worst = Faults { repeats: 1, ..slow };
+    vec![
+        ("one participant", vec![local], worst),
+        ("two participants", vec![with_fee.clone()], worst),
+        ("a read-only branch", vec![partly_read], slow),
+        ("a transfer and an audit", vec![with_fee.clone(), audit], Faults { refusals: 0, ..Faults::NONE }),
+        ("two transfers", vec![with_fee.clone(), with_fee], Faults { repeats: 1, refusals: 0, ..Faults::NONE }),
+        ("three participants", vec![transfer()], slow),
+        ("three and a crash", vec![transfer()], Faults { coordinator_crashes: 1, ..Faults::NONE }),
+    ]
+}
+
+#[test]
+fn two_phase_and_implicit_commit_are_safe_and_end_in_every_order() {
+    for rules in safe_rules() {
+        for (name, plans, faults) in cases() {
+            let found = search(Banks::new(rules, plans), faults);
+            println!("{} {} {}, {name}: {} states", rules.scheme, rules.work, rules.decider, found.states);
+            assert!(found.violated.is_none() && found.blocked == 0, "{rules:?}, {name}: {found:?}");
+        }
+    }
+}
+
+#[test]
+fn the_floor_is_not_atomic() {
+    assert!(search(Banks::new(Rules::of(Scheme::None), vec![transfer()]), Faults::NONE).violated.is_some());
+}
+
+const COLUMNS: [(&str, Faults); 6] = [
+    ("no fault", Faults::NONE),
+    ("coordinator dies", Faults { coordinator_crashes: 1, ..Faults::NONE }),
+    ("and a participant", Faults { coordinator_crashes: 1, participant_crashes: 1, ..Faults::NONE }),
+    ("partition", Faults { partitions: 1, ..Faults::NONE }),
+    ("a lost message", Faults { losses: 1, ..Faults::NONE }),
+    ("two", Faults { losses: 2, ..Faults::NONE }),
+];
+
+fn row(name: &str, system: &impl System) -> String {
+    let cells = COLUMNS.map(|(_, faults)| match search(system.clone(), faults) {
+        Found { violated: Some(Property::Agreement | Property::Validity | Property::ReportedOutcome), .. } => {
+            "**disagrees**"
+        }
+        Found { violated: Some(other), .. } => panic!("{name}, {faults:?}: {other}"),
+        Found { blocked: 0, .. } => "ends",
+        Found { .. } => "blocks",
+    });
+    format!("| {name} | {} |\n", cells.join(" | "))
+}
+
+/// With `UPDATE=1`, writes the table instead.
+#[test]
+fn the_page_says_who_blocks_and_who_disagrees() {
+    let banks = |rules| Banks::new(rules, vec![transfer()]);
+    let together = Rules::of(Scheme::ThreePhase);
+    let table = String::from_iter([
+        format!("| scheme | {} |\n|---|{}\n", COLUMNS.map(|(name, _)| name).join(" | "), "---|".repeat(COLUMNS.len())),
+        row("`2pc`", &banks(Rules::of(Scheme::TwoPhase))),
+        row("`implicit`", &banks(Rules::of(Scheme::Implicit))),
+        row("`3pc`, `alone`", &banks(Rules { termination: Termination::Alone, ..together })),
+        row("`3pc`, `together`", &banks(together)),
+        row("Skeen's 3PC (a model)", &Skeen::default()),
+    ]);
+    let mark = "<!-- protocols/tests/commit_search -->\n";
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/transactions.md");
+    let page = std::fs::read_to_string(path).expect("the page");
+    let (before, rest) = page.split_once(mark).expect("the mark");
+    let (shown, after) = rest.split_once("\n\n").expect("the table's end");
+    if std::env::var_os("UPDATE").is_some() {
+        std::fs::write(path, format!("{before}{mark}{table}\n{after}")).expect("written");
+    } else {
+        assert_eq!(shown, table.trim_end(), "run this with UPDATE=1");
+    }
+}
+
+#[cfg(feature = "mutants")]
+#[test]
+fn every_planted_bug_is_found_by_the_right_name() {
+    use quorumbench_protocols::mutant::{Mutant, Switch};
+
+    for &mutant in Mutant::ALL {
+        let Some(scheme) = Scheme::named(mutant.protocol()) else { continue };
+        let rules = Rules { mutant: Switch::on(mutant), ..Rules::of(scheme) };
+        let found =
+            cases().into_iter().find_map(|(_, plans, faults)| search(Banks::new(rules, plans), faults).violated);
+        let name = found.map_or("not found", Property::name);
+        println!("{}: {name}", mutant.name());
+        assert!(mutant.breaks().contains(&name), "{}: {name}", mutant.name());
+    }
+}
