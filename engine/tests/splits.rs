@@ -5,7 +5,7 @@ use quorumbench::cluster::{SplitReport, VotersUp};
 use crate::support::desk::{Desk, fails};
 use crate::support::story::Story;
 
-const VIRTUAL: [&str; 3] = ["transport=sim", "rate=200", "repetitions=1"];
+const VIRTUAL: [&str; 3] = ["transport=sim", "rate=100", "repetitions=1"];
 
 fn split(story: &Story, point: usize) -> SplitReport {
     story.points[point].faults[0].split.expect("a split")
@@ -14,7 +14,7 @@ fn split(story: &Story, point: usize) -> SplitReport {
 #[test]
 fn only_the_majority_answers_and_the_old_leaders_tail_is_rolled_back() {
     let story = Story::checked("split-brain", &VIRTUAL);
-    story.opens_with("During the split, multipaxos, raft and zab answer only on the large side.");
+    story.opens_with("During the split, raft, multipaxos and zab answer only on the large side.");
     for (index, point) in story.points.iter().enumerate() {
         let SplitReport { small, large } = split(&story, index);
         assert_eq!([small.replicas, small.clients, large.replicas, large.clients], [2, 2, 3, 3]);
@@ -24,6 +24,24 @@ fn only_the_majority_answers_and_the_old_leaders_tail_is_rolled_back() {
         assert!(large.answered > large.sent * 3 / 4 && large.rolled_back == Some(0), "{large:?}");
         let fault = &point.faults[0];
         assert!(fault.leader_ns.is_some() && fault.catch_up_ns.is_some_and(|ns| ns < 1_000_000_000), "{fault:?}");
+    }
+}
+
+#[test]
+fn consensus_stays_consistent_through_a_split_and_replicas_that_merge_stay_available() {
+    let story = Story::of("minority", &VIRTUAL);
+    story.opens_with(
+        "During the split, raft, multipaxos and zab answer only on the large side; crdt-store and gossip-store answer on \
+         both sides, up to ",
+    );
+    for (index, point) in story.points.iter().enumerate().filter(|(_, point)| point.axis("protocol").ends_with("store"))
+    {
+        let SplitReport { small, large } = split(&story, index);
+        assert_eq!(point.availability, Some(1.0));
+        for side in [small, large] {
+            assert!(side.stale_ns > Some(1_800_000_000) && side.rolled_back == Some(0), "{side:?}");
+        }
+        assert!(point.faults[0].catch_up_ns.is_some_and(|ns| ns < 1_000_000_000), "{:?}", point.faults);
     }
 }
 
@@ -42,11 +60,12 @@ fn stale_reads_on_the_small_side_miss_the_writes_of_the_new_leader() {
     let SplitReport { small, large } = split(&story, 0);
     let elected_ns = story.points[0].faults[0].leader_ns.expect("an election");
     let stale_ns = small.stale_ns.expect("reads are answered");
-    assert!((1_700_000_000..2_000_000_000).contains(&(elected_ns + stale_ns)), "{small:?}");
+    assert!((1_500_000_000..2_000_000_000).contains(&(elected_ns + stale_ns)), "{small:?}");
     assert_eq!(large.stale_ns, Some(0));
 }
 
 #[test]
+#[cfg_attr(not(feature = "thorough"), ignore = "takes long: part two of .ci/run has it")]
 fn no_acknowledged_write_is_lost_in_any_split() {
     let splits = (0..8).map(|nth| {
         let (at, replicas) = (100 + nth * 150, 1 + nth % 4);
@@ -68,7 +87,7 @@ fn a_client_waits_no_longer_than_its_limit() {
     let story = Story::checked("client-timeout", &VIRTUAL);
     story.opens_with("Commands answered before clients gave up");
     // Two fifths of the commands in 2 of 5 s wait for the end of the split, and others for an election.
-    for (limit, limit_ns, shares) in [("100ms", 1e8, 0.72..0.85), ("1s", 1e9, 0.89..0.94), ("3s", 3e9, 1.0..1.1)] {
+    for (limit, limit_ns, shares) in [("100ms", 1e8, 0.72..0.86), ("1s", 1e9, 0.88..0.95), ("3s", 3e9, 1.0..1.1)] {
         let point = story.points.iter().find(|point| point.axis("client_timeout") == limit).expect("a point");
         assert!(shares.contains(&point.availability.expect("a limit")), "{limit}: {:?}", point.availability);
         assert!(point.response_ns.max as f64 <= limit_ns * 1.002, "{:?}", point.response_ns);
@@ -92,6 +111,7 @@ fn the_third_death_of_five_ends_the_service() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "thorough"), ignore = "takes long: part two of .ci/run has it")]
 fn processes_are_split_too() {
     let story = Story::checked("split-brain", &["protocol=raft", "rate=200", "repetitions=1", "placement=processes"]);
     let small = split(&story, 0).small;

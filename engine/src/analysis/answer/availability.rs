@@ -1,6 +1,6 @@
 //! Answer for clients with a time limit: the share of commands that were answered within it.
 
-use super::cases::{Axis, Case, amount};
+use super::cases::{Axis, Case, sorted};
 use super::words::{place, some_of};
 use crate::results::PointResult;
 use crate::text::nines_text;
@@ -10,9 +10,8 @@ pub(super) const AXIS: &str = "client_timeout";
 
 /// Returns the sentence; `None` if no client has a limit.
 pub(super) fn answer(cases: &[&Case<'_, PointResult>], axes: &[Axis]) -> Option<String> {
-    let mut shares: Vec<_> =
-        cases.iter().filter_map(|case| Some((case, case.median(|run| run.availability)?))).collect();
-    shares.sort_by_key(|(case, _)| amount(case.at(AXIS)).map(|ns| ns as u64));
+    let cases = sorted(cases, axes).into_iter();
+    let shares: Vec<_> = cases.filter_map(|case| Some((case, case.median(|run| run.availability)?))).collect();
     let (first, _) = shares.first()?;
     let varies = axes.iter().any(|axis| axis.name == AXIS);
     let limit = if varies { "before clients gave up".into() } else { format!("within {}", first.at(AXIS)) };

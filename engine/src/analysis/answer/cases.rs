@@ -95,6 +95,16 @@ pub(super) fn axes<R>(cases: &[&Case<'_, R>]) -> Vec<Axis> {
     others.into_iter().chain(known()).map(axis).filter(|axis| axis.values.len() > 1).collect()
 }
 
+/// Returns the cases in the order of the axes' values.
+pub(super) fn sorted<'c, 'a, R>(cases: &[&'c Case<'a, R>], axes: &[Axis]) -> Vec<&'c Case<'a, R>> {
+    let mut cases = cases.to_vec();
+    // The bits of a positive number are ordered like the number.
+    cases.sort_by_cached_key(|case| {
+        axes.iter().map(|axis| rank(&axis.name, case.at(&axis.name)).to_bits()).collect::<Vec<_>>()
+    });
+    cases
+}
+
 /// Returns the best of `cases` for each value of an axis, in the order of the values; of equals, the last.
 pub(super) fn best_by_value<'c, 'a, R>(
     cases: impl Iterator<Item = &'c Case<'a, R>>,

@@ -194,7 +194,9 @@ fn outage(cases: &[&Point<'_>], axes: &[Axis]) -> Option<Vec<String>> {
         let until = leader(first).map(|ns| format!(", {} of it until a new leader", time(ns))).unwrap_or_default();
         ("no service", format!("for {longest} after {event}{until}"))
     };
-    let title = if axes.is_empty() { capitalized(begin) } else { format!("{}: {begin}", title(first, axes)) };
+    let holds_for_all =
+        axes.is_empty() || minority.is_some() && axes.len() == 1 && ranked.len() > 1 && stays_out(first);
+    let title = if holds_for_all { capitalized(begin) } else { format!("{}: {begin}", title(first, axes)) };
     let mut lines = vec![format!("{title} {rest}.")];
     let figure = |case: &&Point<'_>| format!("{} {}", case.at("protocol"), length(case));
     let is_tied = |case: &&&Point<'_>| {

@@ -1,7 +1,9 @@
 //! Answer for a split: which side answers, how stale its answers are, and the time until all agree again.
 
-use super::cases::{Axis, Case};
-use super::words::{some_of, spread, time, title};
+use std::collections::BTreeSet;
+
+use super::cases::{Axis, Case, sorted};
+use super::words::{place, some_of, spread, time, title};
 use crate::cluster::SplitReport;
 use crate::results::{FaultLine, PointResult};
 use crate::text::thousands;
@@ -10,18 +12,19 @@ type Point<'a> = Case<'a, PointResult>;
 
 /// Returns the answer about each point's first split; `None` without one.
 pub(super) fn answer(cases: &[&Point<'_>], axes: &[Axis]) -> Option<Vec<String>> {
-    let cases: Vec<&Point<'_>> = cases.iter().copied().filter(|case| figure(case, |_| Some(0)).is_some()).collect();
+    let mut cases = sorted(cases, axes);
+    cases.retain(|case| case.runs.iter().any(|run| first_split(run).is_some()));
     if cases.is_empty() {
         return None;
     }
     let agreed = cases.iter().map(|case| {
         let of = |run: &PointResult| first_split(run)?.catch_up_ns.map(|ns| ns as f64);
         let spread = if cases.len() == 1 { spread(&case.each(of)) } else { String::new() };
-        format!("{} {}{spread}", title(case, axes), case.median(of).map_or_else(|| "not in this run".into(), time))
+        format!("{}{spread}{}", case.median(of).map_or_else(|| "beyond the run".into(), time), place(case, axes, &[]))
     });
     let rolled_back = cases.iter().filter_map(|case| {
         let commands = figure(case, |split| Some(split.small.rolled_back? + split.large.rolled_back?))?;
-        (commands > 0.0).then(|| format!("{} {}", title(case, axes), thousands(commands)))
+        (commands > 0.0).then(|| format!("{}{}", thousands(commands), place(case, axes, &[])))
     });
     let rolled_back = some_of(rolled_back.collect());
     let mut lines =
@@ -43,8 +46,12 @@ fn who_answers(cases: &[&Point<'_>], axes: &[Axis]) -> String {
         let stale =
             alike.iter().filter_map(|case| figure(case, |split| split.small.stale_ns.max(split.large.stale_ns)));
         let stale = stale.reduce(f64::max).filter(|&ns| ns > 0.0).map(|ns| format!(", up to {} out of date", time(ns)));
-        let names = some_of(alike.iter().map(|case| title(case, axes)).collect());
-        let verb = if alike.len() == 1 { "answers" } else { "answer" };
+        let differing = if alike.len() < cases.len() { axes } else { &[] };
+        let mut names: Vec<String> = alike.iter().map(|case| title(case, differing)).collect();
+        let mut seen = BTreeSet::new();
+        names.retain(|name| seen.insert(name.clone()));
+        let verb = if names.len() == 1 { "answers" } else { "answer" };
+        let names = some_of(names);
         (!alike.is_empty()).then(|| format!("{names} {verb} {sides}{}", stale.unwrap_or_default()))
     });
     format!("During the split, {}.", clauses.collect::<Vec<_>>().join("; "))

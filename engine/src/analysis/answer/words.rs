@@ -51,7 +51,7 @@ pub(super) fn with(axis: &str, value: &str) -> String {
         "outstanding" => format!("with {value} commands in flight"),
         "rate" => format!("at {value} commands/s"),
         "election_timeout" => format!("with an election timeout of {value}"),
-        "client_timeout" => format!("within {value}"),
+        "client_timeout" => format!("with a limit of {value}"),
         "sync" => format!("with syncs of {value}"),
         LED_BY => format!("led by {value}"),
         _ => format!("with {axis}={value}"),
