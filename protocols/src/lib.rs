@@ -17,7 +17,8 @@
 //! journal), `transfer` (sending snapshots), `handover` (transfer of leadership) and `reads` (reads outside the log). The
 //! protocols are [`raft`], [`multipaxos`], [`zab`] and [`paxos`]. The [`floors`] are not protocols but lower bounds, with
 //! which a protocol's numbers are compared. [`gossip`] orders nothing: an update spreads from node to node. Data types
-//! that need no agreement are in [`crdt`], and the protocols that synchronize their replicas in [`reconcile`].
+//! that need no agreement are in [`crdt`], and the protocols that synchronize their replicas in [`reconcile`]. [`swim`]
+//! detects failures.
 //! [`commit`] has transactions over several consensus groups.
 //!
 //! Tiny clusters are also checked exhaustively (`tests/exhaustive`): three nodes of each protocol, up to three commands
@@ -81,6 +82,7 @@ pub mod raft;
 mod reads;
 pub mod reconcile;
 mod snapshots;
+pub mod swim;
 mod timer;
 mod transfer;
 pub mod window;

@@ -236,6 +236,10 @@ mutants! {
         found as "conservation of money" | "strict serializability", in "2pc";
     T17: "a read-only branch leaves with its vote, before the others have worked", seen in "our own",
         found as "strict serializability", in "2pc";
+    SW1: "a suspected member cannot refute: it answers in the same incarnation", seen in "SWIM paper, section 4.2",
+        found as "a suspected member refutes", in "swim";
+    SW2: "an old message that a member is alive brings it back from the dead", seen in "SWIM paper, section 4.2",
+        found as "dead members stay dead", in "swim";
 }
 
 /// The bug that is switched on in this node, if any.

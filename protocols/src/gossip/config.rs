@@ -76,6 +76,8 @@ pub enum Partners {
     NotSender,
     /// Never a node to which it has sent all it knows, if there is another.
     NotSent,
+    /// Never a node that, for each rumor, told it or was sent it, if there is another.
+    NotSenderNorSent,
     /// Near nodes are more probable than distant ones.
     Near(Arc<Places>),
 }
@@ -120,6 +122,15 @@ impl Exchange {
     pub const fn pulls(self) -> bool {
         !matches!(self, Self::Push)
     }
+}
+
+/// Anti-entropy that backs rumors up (section 1.5). It repairs both ways, with one partner, whatever the rules of the rumors.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Backup {
+    /// Cycles from one of a node's comparisons to its next; at least 1.
+    pub every: u64,
+    /// Makes a repaired update a hot rumor at the node that lacked it.
+    pub redistributes: bool,
 }
 
 /// Rules by which a node loses interest in a rumor (section 1.4).

@@ -19,6 +19,11 @@ pub enum Message {
         /// True if the receiver pulled the rumor, false if it was pushed.
         is_answer: bool,
     },
+    /// An update that anti-entropy found missing where it backs rumors up. It gets no feedback.
+    Repair {
+        /// The rumor's number.
+        number: Slot,
+    },
     /// Feedback on a rumor.
     Feedback {
         /// The rumor's number.
@@ -108,6 +113,7 @@ const COUNTED: u8 = 10;
 const I_HAVE: u8 = 11;
 const GRAFT: u8 = 12;
 const PRUNE: u8 = 13;
+const REPAIR: u8 = 14;
 
 /// Flag: the rumor, or the one that feedback is about, is an answer.
 const ANSWER: u8 = 1;
@@ -117,12 +123,17 @@ const USEFUL: u8 = 2;
 impl Message {
     /// Number of the rumor whose update a frame carries, if any. Traffic is counted by it.
     pub fn update(head: &Head) -> Option<Slot> {
-        matches!(head.kind, RUMOR | COUNTED).then_some(Slot(head.words[2]))
+        matches!(head.kind, RUMOR | COUNTED | REPAIR).then_some(Slot(head.words[2]))
     }
 
     /// Returns whether a frame is one of Plumtree's control messages, which carry no updates.
     pub const fn is_control(head: &Head) -> bool {
         matches!(head.kind, I_HAVE | GRAFT | PRUNE)
+    }
+
+    /// Returns whether a frame is a digest of anti-entropy.
+    pub const fn is_digest(head: &Head) -> bool {
+        head.kind == DIGEST
     }
 
     /// The node that a frame is for, among those that share an endpoint.
@@ -150,6 +161,7 @@ impl Message {
         Some(match head.kind {
             RUMOR => Self::Rumor { number, is_answer },
             FEEDBACK => Self::Feedback { number, was_answer: is_answer, was_useful, counter: second.checked_sub(1) },
+            REPAIR => Self::Repair { number },
             ASK => Self::Ask,
             DIGEST => Self::Digest { contact },
             WANT => Self::Want { contact },
@@ -177,6 +189,7 @@ impl Message {
             Self::Rumor { number, .. }
             | Self::Feedback { number, .. }
             | Self::Counted { number, .. }
+            | Self::Repair { number }
             | Self::IHave { number }
             | Self::Graft { number }
                 if number == Slot::ZERO =>
@@ -199,6 +212,7 @@ impl Message {
                 let flags = flag(was_answer, ANSWER) | flag(was_useful, USEFUL);
                 (FEEDBACK, flags, number.0, counter.map_or(0, |counter| counter + 1))
             }
+            Self::Repair { number } => (REPAIR, 0, number.0, 0),
             Self::Ask => (ASK, 0, 0, 0),
             Self::Digest { contact } => (DIGEST, 0, contact, 0),
             Self::Want { contact } => (WANT, 0, contact, 0),
@@ -236,12 +250,12 @@ pub(super) fn read_wants(body: &Payload) -> impl Iterator<Item = Slot> {
     words(body).map(Slot)
 }
 
-fn list(words: impl Iterator<Item = u64>) -> Payload {
+pub(crate) fn list(words: impl Iterator<Item = u64>) -> Payload {
     Bytes::from(words.flat_map(u64::to_le_bytes).collect::<Vec<u8>>()).into()
 }
 
 /// Reads 64-bit words, which may cross the boundaries of the body's pieces.
-fn words(body: &Payload) -> impl Iterator<Item = u64> {
+pub(crate) fn words(body: &Payload) -> impl Iterator<Item = u64> {
     let mut bytes = body.pieces().iter().flatten().copied();
     std::iter::from_fn(move || {
         let mut word = [bytes.next()?; 8];
@@ -275,6 +289,7 @@ impl fmt::Display for Message {
                 write!(f, "Feedback {number}{} {worth}", answer(was_answer))?;
                 counter.map_or(Ok(()), |counter| write!(f, " counter={counter}"))
             }
+            Self::Repair { number } => write!(f, "Repair {number}"),
             Self::Ask => write!(f, "Ask"),
             Self::Digest { contact } => write!(f, "Digest contact={contact}"),
             Self::Want { contact } => write!(f, "Want contact={contact}"),

@@ -15,6 +15,7 @@
 //! | rumor, push | the rumor | with feedback: useful or not |
 //! | rumor, pull | a request for rumors | those that the partner spreads; with feedback, each is answered in turn |
 //! | anti-entropy | a digest of known rumors | those that it lacks (pull), and a list of wanted ones (push) |
+//! | rumor with a [`Backup`] | also a digest, every few cycles | as in anti-entropy, both ways |
 //! | median-counter | a list of known rumors, and those still spread | the same from the partner |
 //! | Plumtree | rumors over eager links, announcements over lazy ones | PRUNE for a duplicate, GRAFT for a missing rumor |
 //! | first, if contacts are limited | a request for a contact | yes, or no, and the node hunts for another partner |
@@ -81,7 +82,9 @@ use crate::prng::Prng;
 use crate::wire::{Frame, Head, Malformed, Nanos, NodeId, Payload, Recipients, Slot, reject};
 
 pub use self::choice::{Choice, other};
-pub use self::config::{Acts, Config, Exchange, Interest, Judging, Mongering, Partners, Pulls, Stop, Style, Toss};
+pub use self::config::{
+    Acts, Backup, Config, Exchange, Interest, Judging, Mongering, Partners, Pulls, Stop, Style, Toss,
+};
 pub use self::median::Stages;
 pub use self::places::Places;
 
@@ -91,6 +94,7 @@ pub use self::places::Places;
 #[derive(Clone, Debug)]
 pub struct Gossip {
     config: Config,
+    backup: Option<Backup>,
     prng: Prng,
     /// Current cycle, counted from 1; 0 before the first. Messages of earlier cycles have taken effect.
     cycle: u64,
@@ -125,6 +129,7 @@ impl Gossip {
         assert!(config.interval > 0 && config.turns <= config.interval, "cycles of some time, and turns within them");
         let mut node = Self {
             config,
+            backup: None,
             prng: Prng::new(seed),
             cycle: 0,
             turn_at: Nanos::NEVER,
@@ -141,6 +146,18 @@ impl Gossip {
         };
         node.plan_turn(Nanos::ZERO);
         node
+    }
+
+    /// Backs the rumors of a new node up with anti-entropy. All nodes of a cluster need the same backup.
+    ///
+    /// # Panics
+    /// If the style is not [`Style::Rumor`], or [`Backup::every`] is zero.
+    #[must_use]
+    pub fn with_backup(mut self, backup: Backup) -> Self {
+        assert!(self.config.mongering().is_some() && backup.every > 0, "rumors, backed up every few cycles");
+        self.backup = Some(backup);
+        self.plan_turn(Nanos::ZERO);
+        self
     }
 
     /// Takes one input: a frame, an update that begins here, or the timeout of its turn. Others are ignored.
@@ -165,6 +182,7 @@ impl Gossip {
                 self.advance(now);
                 (self.turn_at, self.turned) = (Nanos::NEVER, self.cycle);
                 self.begin_turn(out);
+                self.back_up(out);
             }
             _ => {}
         }
@@ -211,7 +229,8 @@ impl Gossip {
         let first_cycle = self.config.first_cycle.later(passed.saturating_mul(self.config.interval));
         let (config, peers) = (self.config.clone(), self.peers.take());
         let fresh = Self::new(Config { first_cycle, ..config }, seed);
-        *self = Self { contacts: self.contacts, peers: peers.map(|_| Vec::new()), ..fresh };
+        *self = Self { contacts: self.contacts, peers: peers.map(|_| Vec::new()), backup: self.backup, ..fresh };
+        self.plan_turn(Nanos::ZERO);
     }
 
     /// Returns whether the node knows a rumor.
@@ -249,6 +268,7 @@ impl Gossip {
             Message::Feedback { number, was_answer, was_useful, counter } => {
                 self.on_feedback(number, was_answer, was_useful, counter);
             }
+            Message::Repair { number } => self.on_repair(from, number, &frame.body, out),
             Message::IHave { number } => self.on_announcement(from, number),
             Message::Graft { number } => self.on_graft(from, number),
             Message::Prune => self.on_prune(from),
@@ -270,6 +290,7 @@ impl Gossip {
         let is_control = matches!(message, Message::IHave { .. } | Message::Graft { .. } | Message::Prune);
         let is_asked = matches!(message, Message::Connect { .. } | Message::Accept { .. } | Message::Refuse { .. });
         let fits = match self.config.style {
+            _ if matches!(message, Message::Repair { .. }) => self.backup.is_some(),
             Style::MedianCounter(_) => is_counted || is_asked,
             Style::Plumtree { .. } => is_control || matches!(message, Message::Rumor { .. }),
             _ => !is_counted && !is_control,
@@ -303,7 +324,7 @@ impl Gossip {
         let always = match self.config.style {
             Style::DirectMail | Style::Plumtree { .. } => false,
             Style::AntiEntropy | Style::MedianCounter(_) => true,
-            Style::Rumor(_) => self.config.exchange.pulls(),
+            Style::Rumor(_) => self.config.exchange.pulls() || self.backup.is_some(),
         };
         if self.turn_at == Nanos::NEVER && (always || self.spreads()) {
             let Config { first_cycle, interval, turns, acts, .. } = self.config;

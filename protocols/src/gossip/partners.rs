@@ -2,7 +2,7 @@
 
 use super::Gossip;
 use super::choice::Choice;
-use super::config::{Partners, Style};
+use super::config::{Config, Partners, Style};
 use super::message::Message;
 use crate::io::{Outbox, Transmit};
 use crate::wire::{NodeId, Payload};
@@ -69,20 +69,21 @@ impl Gossip {
     /// Chooses a partner that was not met in this turn, if there is any.
     fn stranger(&mut self) -> Option<NodeId> {
         let Self { config, peers, rumors, turn, prng, .. } = self;
-        let places = if let Partners::Near(places) = &config.partners { Some(&**places) } else { None };
-        let choice = Choice { node: config.id.0, nodes: config.nodes, places, view: peers.as_deref() };
         let avoids = |partner: u32| match config.partners {
             Partners::Uniform | Partners::Near(_) => false,
             _ if rumors.is_empty() => false,
             Partners::NotSender => rumors.values().all(|rumor| rumor.from == Some(NodeId(partner))),
             Partners::NotSent => rumors.values().all(|rumor| rumor.sent.contains(&partner)),
+            Partners::NotSenderNorSent => {
+                rumors.values().all(|rumor| rumor.from == Some(NodeId(partner)) || rumor.sent.contains(&partner))
+            }
         };
-        choice.draw(&turn.met, avoids, prng).map(NodeId)
+        choice(config, peers.as_deref()).draw(&turn.met, avoids, prng).map(NodeId)
     }
 
     /// Records who was sent which rumor in the messages `said`, if the choice of partners depends on it.
     pub(super) fn remember(&mut self, said: &[Transmit]) {
-        if self.config.partners != Partners::NotSent {
+        if !matches!(self.config.partners, Partners::NotSent | Partners::NotSenderNorSent) {
             return;
         }
         for Transmit { head, .. } in said {
@@ -154,4 +155,10 @@ impl Gossip {
             self.meet(out);
         }
     }
+}
+
+/// Returns the nodes among which a node with this `view` chooses.
+pub(super) fn choice<'a>(config: &'a Config, view: Option<&'a [u32]>) -> Choice<'a> {
+    let places = if let Partners::Near(places) = &config.partners { Some(&**places) } else { None };
+    Choice { node: config.id.0, nodes: config.nodes, places, view }
 }

@@ -156,7 +156,7 @@ impl Gossip {
     }
 
     /// Returns whether the rumor came early enough for this node to act on it.
-    fn acts_on(&self, rumor: &Rumor) -> bool {
+    pub(super) fn acts_on(&self, rumor: &Rumor) -> bool {
         rumor.since < self.cycle || self.acts_at_once()
     }
 
