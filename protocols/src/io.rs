@@ -96,6 +96,9 @@ pub struct Config {
     /// Nodes that receive everything and never vote, for protocols that have such members from the start. Other protocols
     /// ignore them.
     pub observers: PeerSet,
+    /// Lets followers and observers of Raft and Multi-Paxos serve linearizable reads, after asking the leader. Otherwise
+    /// they refuse them.
+    pub follower_reads: bool,
     /// The consensus group named in the heads of its frames.
     pub group: u16,
     /// The voter preferred as the first leader of a new cluster, the same for all members of a group. It only affects the
@@ -137,6 +140,7 @@ impl Config {
             id,
             voters: PeerSet::first(replicas),
             observers: PeerSet::EMPTY,
+            follower_reads: false,
             group: 0,
             first_leader: None,
             window: 32,

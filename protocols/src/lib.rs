@@ -21,6 +21,8 @@
 //! detects failures.
 //! [`commit`] has transactions over several consensus groups.
 //!
+//! Replicas that answer their clients alone exchange their writes by [`deltas`].
+//!
 //! Tiny clusters are also checked exhaustively (`tests/exhaustive`): three nodes of each protocol, up to three commands
 //! and timeouts, a crash, a lost, doubled or late frame, and fast or slow disks, in every possible order. The checks
 //! cover agreement on each slot, delivery in order and once, integrity, and one leader for each term, ballot or epoch.
@@ -65,7 +67,9 @@
 
 pub mod commit;
 pub mod crdt;
+pub mod deltas;
 pub mod floors;
+mod follower_reads;
 pub mod gossip;
 mod handover;
 pub mod io;

@@ -135,6 +135,9 @@ mutants! {
             | "correct nodes are well-formed";
     R18: "an interrupted leadership transfer leaves its flag set", seen in "hashicorp/raft #696",
         found as "liveness";
+    // Followers learn of a commit after the client does, so they elect a node that lacks an acknowledged write.
+    R19: "votes compare the last committed entry, not the last one", seen in "CCF #520, #589",
+        found as "leader completeness" | "committed slots never change" | "nothing acknowledged is lost";
     Z1: "what a TRUNC cuts is kept in memory", seen in "ZOOKEEPER-2845",
         found as "log matching" | "committed slots never change" | "correct nodes are well-formed"
             | "no panic", in "zab";
@@ -189,6 +192,8 @@ mutants! {
         found as "election safety" | "leader completeness" | "committed slots never change";
     Q7: "a follower applies other bytes under a batch's name", seen in "our own",
         found as "state machine safety";
+    Q8: "a follower serves a read at an index that it asked for before the read came", seen in "our own",
+        found as "linearizable reads";
     P1a: "an acceptor forgets a promise on restart", seen in "our own",
         found as "promises are kept", in "paxos";
     P1b: "an acceptor forgets an accepted value on restart", seen in "our own",
@@ -211,6 +216,9 @@ mutants! {
         found as "promises are kept" | "one value per ballot" | "election safety", in "multipaxos";
     MP4: "a promise for an older ballot is counted for a newer one", seen in "our own",
         found as "only one value is chosen" | "committed slots never change" | "state machine safety", in "multipaxos";
+    MPO: "an observer's acceptance is counted in a quorum", seen in "our own",
+        found as "only what is chosen is learned" | "committed slots never change" | "state machine safety"
+            | "nothing acknowledged is lost", in "multipaxos";
     P5a: "a new leader does not take the highest ballot's value of a slot", seen in "our own",
         found as "only one value is chosen" | "committed slots never change" | "state machine safety", in "multipaxos";
     P5b: "a new leader leaves holes", seen in "our own",

@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 
 use crate::io::{Outbox, ReadAnswer, ReadMode, ReadOutcome};
-use crate::wire::{Nanos, Slot};
+use crate::wire::{Nanos, NodeId, Slot};
 
 /// Pending reads of one term, ballot, epoch or connection to a leader. They are kept when the leadership ends, so that
 /// they can be refused.
@@ -13,14 +13,48 @@ pub(crate) struct Reads {
     term: u64,
     /// Reads since the last flush, or since before the term's first commit: until then a new leader does not know how
     /// much of its log is committed.
-    waiting: Vec<(u64, ReadMode)>,
+    waiting: Vec<(Reader, ReadMode)>,
     /// Reads that wait for a majority to answer their round of probes.
     asked: VecDeque<Asked>,
+    /// Read indexes that the leader has to send to followers.
+    pub(crate) granted: Vec<Granted>,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Reader {
+    /// This node's driver, with its identifier for the read.
+    Local(u64),
+    /// A follower, with the ticket of its request.
+    Follower(NodeId, u64),
+}
+
+/// A confirmed read index for a follower.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Granted {
+    pub(crate) follower: NodeId,
+    pub(crate) ticket: u64,
+    pub(crate) slot: Slot,
+}
+
+impl Reader {
+    fn serve(self, slot: Slot, granted: &mut Vec<Granted>, out: &mut Outbox) {
+        match self {
+            Self::Local(id) => serve(id, slot, out),
+            Self::Follower(follower, ticket) => granted.push(Granted { follower, ticket, slot }),
+        }
+    }
+
+    /// Refuses a local read. A follower gets no answer, and asks again.
+    fn refuse(self, out: &mut Outbox) {
+        if let Self::Local(id) = self {
+            refuse(id, out);
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Asked {
-    id: u64,
+    reader: Reader,
     slot: Slot,
     /// The first round of probes sent after the read came. One leader counts the rounds of a term, and a term has only
     /// one leader, so a round's number is unique.
@@ -43,11 +77,21 @@ impl Reads {
 
     /// Takes a read for the leader of `term`.
     pub(crate) fn ask(&mut self, term: u64, id: u64, mode: ReadMode, out: &mut Outbox) {
+        self.push(term, Reader::Local(id), mode, out);
+    }
+
+    /// Takes a follower's request for a read index, for the leader of `term`.
+    #[inline(never)]
+    pub(crate) fn ask_for(&mut self, term: u64, follower: NodeId, ticket: u64, lease: bool, out: &mut Outbox) {
+        self.push(term, Reader::Follower(follower, ticket), if lease { ReadMode::Lease } else { ReadMode::Index }, out);
+    }
+
+    fn push(&mut self, term: u64, reader: Reader, mode: ReadMode, out: &mut Outbox) {
         self.enter(term, out);
         if self.waiting.len() + self.asked.len() < Self::LIMIT {
-            self.waiting.push((id, mode));
+            self.waiting.push((reader, mode));
         } else {
-            refuse(id, out);
+            reader.refuse(out);
         }
     }
 
@@ -64,8 +108,8 @@ impl Reads {
         if self.is_empty() {
             return;
         }
-        let asked = self.asked.drain(..).map(|asked| asked.id);
-        self.waiting.drain(..).map(|(id, _)| id).chain(asked).for_each(|id| refuse(id, out));
+        let asked = self.asked.drain(..).map(|asked| asked.reader);
+        self.waiting.drain(..).map(|(reader, _)| reader).chain(asked).for_each(|reader| reader.refuse(out));
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -76,11 +120,11 @@ impl Reads {
     /// `committed` is committed, including a slot of this term. Returns whether the round must be sent.
     pub(crate) fn index(&mut self, committed: Slot, round: u64, leased: bool, out: &mut Outbox) -> bool {
         let before = self.asked.len();
-        for (id, mode) in self.waiting.drain(..) {
+        for (reader, mode) in self.waiting.drain(..) {
             if mode == ReadMode::Lease && leased {
-                serve(id, committed, out);
+                reader.serve(committed, &mut self.granted, out);
             } else {
-                self.asked.push_back(Asked { id, slot: committed, round });
+                self.asked.push_back(Asked { reader, slot: committed, round });
             }
         }
         self.asked.len() > before
@@ -99,9 +143,9 @@ impl Reads {
     /// Serves the same reads on a node that asked a leader elsewhere, which had committed everything up to `least` at the
     /// time.
     pub(crate) fn confirm_at(&mut self, round: u64, least: Slot, out: &mut Outbox) {
-        while let Some(&Asked { id, slot, .. }) = self.asked.front().filter(|asked| asked.round <= round) {
+        while let Some(&Asked { reader, slot, .. }) = self.asked.front().filter(|asked| asked.round <= round) {
             self.asked.pop_front();
-            serve(id, slot.max(least), out);
+            reader.serve(slot.max(least), &mut self.granted, out);
         }
     }
 }

@@ -10,7 +10,7 @@ use crate::io::{DeliveryKind, Outbox, Transmit};
 use crate::mutant::Mutant;
 use crate::paxos::{Accepted, Ballot};
 use crate::quorum::{self, Recount};
-use crate::reads::{Lease, Reads};
+use crate::reads::{Granted, Lease, Reads};
 use crate::window::MAX_WINDOWS_SENT;
 use crate::wire::{Nanos, NodeId, Payload, PeerSet, Recipients, Slot};
 
@@ -65,7 +65,7 @@ impl Leader {
         out: &mut Outbox,
     ) -> Self {
         let decided = replica.log.last();
-        let ids = replica.voters.end();
+        let ids = (replica.voters | replica.learners).end();
         let peer = Peer { reached: decided, durable: Slot::ZERO, round: 0, heard_at: now };
         let mut leader = Self {
             ballot: replica.promised,
@@ -140,7 +140,7 @@ impl Leader {
         peer.reached = peer.reached.max(votes.last).max(votes.decided.min(last));
         self.recount.due |= votes.durable > peer.durable;
         peer.durable = peer.durable.max(votes.durable);
-        if votes.first > Slot::ZERO {
+        if votes.first > Slot::ZERO && (replica.voters.contains(from) || replica.mutant.is(Mutant::MPO)) {
             self.commanders.on_accepted(from, votes.first, votes.last, replica.quorums.phase2());
         }
         Ok(())
@@ -200,7 +200,7 @@ impl Leader {
         }
         let own = replica.journal.slot();
         if self.recount.take(own) {
-            let slowest = replica.peers.iter().map(|id| self.peers[id.0 as usize].durable).min();
+            let slowest = replica.learners.iter().map(|id| self.peers[id.0 as usize].durable).min();
             replica.snapshots.agree(slowest.map_or(own, |slowest| slowest.min(own)));
         }
         if !reads.is_empty() {
@@ -224,6 +224,9 @@ impl Leader {
         let leased = reads.wants_lease() && self.lease.holds(now, confirmed);
         self.due |= reads.index(replica.log.last(), self.round + 1, leased, out);
         reads.confirm(confirmed, out);
+        for Granted { follower, ticket, slot } in reads.granted.drain(..) {
+            replica.send(Recipients::One(follower), Message::ReadAt { ballot: self.ballot, ticket, slot }, out);
+        }
     }
 
     /// The latest round that a quorum has answered. This node counts as having answered all.
@@ -236,7 +239,7 @@ impl Leader {
 
     /// Sends all new slots to the others, and repeats those that were not accepted within a heartbeat.
     fn replicate(&mut self, replica: &Replica, out: &mut Outbox) {
-        if replica.peers.is_empty() {
+        if replica.learners.is_empty() {
             return;
         }
         // Nodes further behind get no accepts. They are told what is decided, and ask for it.
@@ -253,8 +256,8 @@ impl Leader {
         if self.sent == last {
             return;
         }
-        let to: PeerSet = replica.peers.iter().filter(|id| near(last, id)).collect();
-        if to == replica.peers {
+        let to: PeerSet = replica.learners.iter().filter(|id| near(last, id)).collect();
+        if to == replica.learners {
             withdraw_decided(out);
         }
         for slot in (self.sent.0 + 1..=last.0).map(Slot) {
@@ -294,10 +297,10 @@ impl Leader {
             self.lease.on_round(self.round, now);
         }
         (self.due, self.told) = (false, decided);
-        if !replica.peers.is_empty() {
+        if !replica.learners.is_empty() {
             let message =
                 Decided { ballot: self.ballot, decided, trim: replica.snapshots.agreed().min(decided), round };
-            replica.send(Recipients::Peers(replica.peers), Message::Decided(message), out);
+            replica.send(Recipients::Peers(replica.learners), Message::Decided(message), out);
         }
     }
 

@@ -50,6 +50,24 @@ pub enum Message {
         /// The ballot of the leader that resigns.
         ballot: Ballot,
     },
+    /// Asks the leader for a read index, for reads at a follower.
+    ReadIndex {
+        /// The leader's ballot.
+        ballot: Ballot,
+        /// The follower's number for this request.
+        ticket: u64,
+        /// Set if the leader may answer under its lease.
+        lease: bool,
+    },
+    /// Answers with a read index.
+    ReadAt {
+        /// The leader's ballot.
+        ballot: Ballot,
+        /// The number of the request.
+        ticket: u64,
+        /// The committed slot that the reads must see.
+        slot: Slot,
+    },
 }
 
 /// Phase 1a: asks for a promise for all slots from `from` on, and for the values accepted in them.
@@ -179,9 +197,14 @@ const LEARNED: u8 = 9;
 const CHUNK: u8 = 10;
 const RECEIVED: u8 = 11;
 const YIELD: u8 = 12;
+const READ_INDEX: u8 = 15;
+const READ_AT: u8 = 16;
 
-/// The only flag. Depending on the kind, the slot is a no-op, the leader asked for the prepare, or the sender hears a
-/// leader.
+/// The kinds that an observer sends: it neither leads, promises nor teaches.
+pub(super) const OF_OBSERVERS: [u8; 5] = [ACCEPTED, PREEMPTED, LEARN, RECEIVED, READ_INDEX];
+
+/// The only flag. Depending on the kind, the slot is a no-op, the leader asked for the prepare, the sender hears a
+/// leader, or a lease may answer.
 const FLAG: u8 = 1;
 
 impl Chunk {
@@ -225,13 +248,15 @@ impl Message {
             CHUNK => Self::Chunk(Chunk { slot: slot(0), stamp: ballot(1)?, offset: words[2], total: words[3] }),
             RECEIVED => Self::Received { slot: slot(0), offset: words[1] },
             YIELD => Self::Yield { ballot: ballot(0)? },
+            READ_INDEX => Self::ReadIndex { ballot: ballot(0)?, ticket: words[1], lease: flag },
+            READ_AT => Self::ReadAt { ballot: ballot(0)?, ticket: words[1], slot: slot(2) },
             _ => return None,
         })
     }
 
     fn check(&self, frame: &Frame) -> Result<(), &'static str> {
         let (head, from) = (&frame.head, frame.head.from);
-        let takes_flag = matches!(head.kind, ACCEPT | REPORT | LEARNED | PREPARE | PREEMPTED);
+        let takes_flag = matches!(head.kind, ACCEPT | REPORT | LEARNED | PREPARE | PREEMPTED | READ_INDEX);
         let has_value = matches!(head.kind, ACCEPT | REPORT | LEARNED);
         within_reach(&head.words)?;
         frame.check(u8::from(takes_flag) * FLAG, has_value || head.kind == CHUNK)?;
@@ -262,7 +287,9 @@ impl Message {
                 // The two are equal if the prepare came late, when its sender led already.
                 reject(report.accepted > report.ballot, "accepted under a ballot above the one promised")
             }
-            Self::Promise(Promise { ballot, .. }) | Self::Preempted { ballot, .. } => used(ballot),
+            Self::Promise(Promise { ballot, .. }) | Self::Preempted { ballot, .. } | Self::ReadIndex { ballot, .. } => {
+                used(ballot)
+            }
             Self::Learn { from } => reject(from == Slot::ZERO, "slot zero is decided"),
             Self::Learned(learned) => {
                 used(learned.stamp)?;
@@ -274,7 +301,7 @@ impl Message {
                 chunk.part().check(head.body_len.into())
             }
             Self::Received { slot, .. } => reject(slot == Slot::ZERO, "a snapshot of nothing"),
-            Self::Yield { ballot } => leads(ballot, from),
+            Self::Yield { ballot } | Self::ReadAt { ballot, .. } => leads(ballot, from),
         }
     }
 
@@ -297,6 +324,8 @@ impl Message {
             Self::Chunk(c) => (CHUNK, 0, [c.slot.0, c.stamp.word(), c.offset, c.total, 0, 0]),
             Self::Received { slot, offset } => (RECEIVED, 0, [slot.0, offset, 0, 0, 0, 0]),
             Self::Yield { ballot } => (YIELD, 0, [ballot.word(), 0, 0, 0, 0, 0]),
+            Self::ReadIndex { ballot, ticket, lease } => (READ_INDEX, flag(lease), [ballot.word(), ticket, 0, 0, 0, 0]),
+            Self::ReadAt { ballot, ticket, slot } => (READ_AT, 0, [ballot.word(), ticket, slot.0, 0, 0, 0]),
         };
         Head { kind, flags, words, ..Head::default() }
     }

@@ -13,6 +13,9 @@
 //! own ballot.* *A node learns that a slot is decided, and with which value, only from a leader under whose ballot it
 //! accepted the value, or from a node that sends the value.*
 //!
+//! Observers ([`Config::observers`]) are learners (*Paxos Made Simple*, section 2.3). They get accepts and answer them like
+//! any follower, so that the leader knows their progress, but count in no quorum and take no part in phase 1.
+//!
 //! The roles are in `scout` (phase 1), `leader` and `commander` (phase 2), `acceptor`, `learner`, `teacher` (which helps
 //! nodes that missed something) and `election`. The state common to all roles is in `replica`, and recovery after a crash
 //! in `recovery`.
@@ -32,6 +35,7 @@ use self::leader::Leader;
 use self::message::{Accept, Decided, Message};
 use self::replica::Replica;
 use self::scout::Scout;
+use crate::follower_reads::{FollowerReads, IndexRequest};
 use crate::io::{Config, Input, Outbox, Protocol, Record, Refusal, Snapshot};
 use crate::log::{LogSize, SlotLog};
 use crate::paxos::{Accepted, Ballot};
@@ -48,6 +52,7 @@ pub struct MultiPaxos {
     replica: Replica,
     state: State,
     reads: Reads,
+    follower_reads: Option<Box<FollowerReads>>,
 }
 
 #[derive(Clone, Debug)]
@@ -152,7 +157,12 @@ impl MultiPaxos {
     fn on_frame(&mut self, now: Nanos, frame: &Frame, out: &mut Outbox) -> Result<(), Malformed> {
         let from = frame.head.from;
         let malformed = |what| Malformed { kind: frame.head.kind, what };
-        frame.check_sender(self.replica.group, self.replica.peers)?;
+        if let Err(error) = frame.check_sender(self.replica.group, self.replica.peers) {
+            frame.check_sender(self.replica.group, self.replica.learners)?;
+            if !message::OF_OBSERVERS.contains(&frame.head.kind) {
+                return Err(error);
+            }
+        }
         match Message::read(frame)? {
             Message::Accept(accept) => self.on_accept(now, &accept, frame, out),
             Message::Accepted(votes) => {
@@ -192,6 +202,12 @@ impl MultiPaxos {
                 self.replica.on_received(now, from, slot, offset).map_err(malformed)?;
             }
             Message::Yield { ballot } => self.on_yield(now, ballot, out),
+            Message::ReadIndex { ballot, ticket, lease } => {
+                if ballot == self.replica.promised && self.role() == Role::Leader {
+                    self.reads.ask_for(ballot.word(), from, ticket, lease, out);
+                }
+            }
+            Message::ReadAt { ballot, ticket, slot } => self.on_read_at(ballot, ticket, slot, out),
         }
         Ok(())
     }
@@ -242,6 +258,26 @@ impl MultiPaxos {
         self.state = State::Follower(Follower::new(None, now));
     }
 
+    #[inline(never)]
+    fn ask_read_index(&mut self, now: Nanos, out: &mut Outbox) {
+        let leader = self.leader().filter(|&leader| leader != self.replica.id);
+        let request = self.follower_reads.as_mut().and_then(|reads| reads.flush(now, leader, out));
+        if let Some(IndexRequest { leader, ticket, lease }) = request {
+            let message = Message::ReadIndex { ballot: self.replica.promised, ticket, lease };
+            self.replica.send(Recipients::One(leader), message, out);
+        }
+    }
+
+    /// Handles a read index. It also tells of a commit, for which the reads would otherwise wait until the next heartbeat.
+    #[inline(never)]
+    fn on_read_at(&mut self, ballot: Ballot, ticket: u64, slot: Slot, out: &mut Outbox) {
+        let (Some(reads), State::Follower(_)) = (&mut self.follower_reads, &self.state) else { return };
+        reads.on_index(ticket, slot, out);
+        if ballot == self.replica.promised {
+            self.replica.hear(slot, Slot::ZERO);
+        }
+    }
+
     fn on_timeout(&mut self, now: Nanos, out: &mut Outbox) {
         match &mut self.state {
             State::Leader(leader) => {
@@ -251,9 +287,9 @@ impl MultiPaxos {
             }
             State::Scout(scout) => scout.on_timeout(&mut self.replica, now),
             State::Follower(_) if now < self.replica.timer.at() => {}
-            State::Follower(_) if !self.replica.timer.is_armed() || !self.replica.votes() => {
-                self.replica.await_leader(now);
-            }
+            State::Follower(_) if !self.replica.timer.is_armed() => self.replica.await_leader(now),
+            // An observer gives up a silent leader too, so that its clients look elsewhere.
+            State::Follower(_) if !self.replica.votes() => self.become_follower(now),
             State::Follower(_) => self.campaign(now, false, out),
         }
     }
@@ -267,6 +303,7 @@ impl Protocol for MultiPaxos {
             replica: Replica::new(config, seed),
             state: State::Follower(Follower::new(None, Nanos::ZERO)),
             reads: Reads::default(),
+            follower_reads: FollowerReads::new(config, seed),
         }
     }
 
@@ -286,7 +323,10 @@ impl Protocol for MultiPaxos {
             (Input::Timeout, _) => self.on_timeout(now, out),
             (Input::Read { id, mode }, state) => {
                 let leads = matches!(state, State::Leader(_)).then_some(self.replica.promised.word());
-                self.reads.take(id, mode, self.replica.delivered, leads, out);
+                match &mut self.follower_reads {
+                    Some(reads) if leads.is_none() => reads.take(id, mode, self.replica.delivered, out),
+                    _ => self.reads.take(id, mode, self.replica.delivered, leads, out),
+                }
             }
             (Input::Snapshot { slot, body }, _) => self.replica.take_snapshot(slot, body, out),
             (Input::Reconfigure(change), _) => {
@@ -307,6 +347,9 @@ impl Protocol for MultiPaxos {
             if let State::Follower(follower) = &mut self.state {
                 follower.flush(&mut self.replica, out);
             }
+        }
+        if self.follower_reads.is_some() {
+            self.ask_read_index(now, out);
         }
         self.replica.answer_chunks(out);
         let led = !self.replica.preempt_due.is_empty() && self.is_led(now);

@@ -21,6 +21,8 @@ pub(super) struct Replica {
     pub(super) voters: PeerSet,
     /// All voters except this node.
     pub(super) peers: PeerSet,
+    /// All voters and observers except this node.
+    pub(super) learners: PeerSet,
     pub(super) quorums: Quorums,
     pub(super) window: usize,
     pub(super) clock_drift: u32,
@@ -54,6 +56,7 @@ impl Replica {
             group: config.group,
             voters: config.voters,
             peers: config.peers(),
+            learners: (config.voters | config.observers).without(config.id),
             quorums: quorums(config),
             window: config.window,
             clock_drift: config.clock_drift,

@@ -35,12 +35,8 @@ impl Campaign {
     }
 
     fn request(&self, replica: &Replica) -> Message {
-        let candidacy = |term, transfer| Candidacy {
-            term,
-            last: replica.log.last(),
-            last_term: replica.log.last_stamp(),
-            transfer,
-        };
+        let (last_term, last) = replica.last_entry();
+        let candidacy = |term, transfer| Candidacy { term, last, last_term, transfer };
         match self.stage {
             Stage::PreVote => Message::PreVote(candidacy(replica.term + 1, false)),
             Stage::Vote { transfer } => Message::Vote(candidacy(replica.term, transfer)),

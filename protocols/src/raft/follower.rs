@@ -136,7 +136,7 @@ impl Follower {
         }
     }
 
-    fn learn(&self, replica: &mut Replica, commit: Slot, trim: Slot) {
+    pub(super) fn learn(&self, replica: &mut Replica, commit: Slot, trim: Slot) {
         replica.committed = replica.committed.max(commit.min(if replica.mutant.is(Mutant::R7) {
             replica.log.last()
         } else {

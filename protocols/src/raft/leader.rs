@@ -9,7 +9,7 @@ use crate::io::{DeliveryKind, Outbox};
 use crate::log::Entry;
 use crate::mutant::Mutant;
 use crate::quorum::{self, Recount};
-use crate::reads::{Lease, Reads};
+use crate::reads::{Granted, Lease, Reads};
 use crate::transfer::Part;
 use crate::wire::{Nanos, NodeId, Payload, PeerSet, Recipients, Slot};
 
@@ -246,6 +246,9 @@ impl Leader {
             self.due = self.due | (replica.members.voters | replica.members.outgoing).without(replica.id);
         }
         reads.confirm(if replica.mutant.is(Mutant::R13a) { u64::MAX } else { confirmed }, out);
+        for Granted { follower, ticket, slot } in reads.granted.drain(..) {
+            replica.send(Recipients::One(follower), Message::ReadAt { term: replica.term, ticket, slot }, out);
+        }
     }
 
     /// Returns whether the lease holds, given that a majority answered the round `confirmed`.

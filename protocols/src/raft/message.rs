@@ -46,6 +46,24 @@ pub enum Message {
         /// The sender's term.
         term: u64,
     },
+    /// Asks the leader for a read index, for reads at a follower.
+    ReadIndex {
+        /// The leader's term.
+        term: u64,
+        /// The follower's number for this request.
+        ticket: u64,
+        /// Set if the leader may answer under its lease.
+        lease: bool,
+    },
+    /// Answers with a read index.
+    ReadAt {
+        /// The leader's term.
+        term: u64,
+        /// The number of the request.
+        ticket: u64,
+        /// The committed slot that the reads must see.
+        slot: Slot,
+    },
 }
 
 /// A slot sent by the leader.
@@ -173,6 +191,8 @@ const TIMEOUT_NOW: u8 = 9;
 const STALE: u8 = 10;
 const CHUNK: u8 = 13;
 const RECEIVED: u8 = 14;
+const READ_INDEX: u8 = 15;
+const READ_AT: u8 = 16;
 
 /// Flag of an append whose slot is a no-op.
 const NOOP: u8 = 1;
@@ -180,6 +200,8 @@ const NOOP: u8 = 1;
 const CONFIG: u8 = 2;
 /// Flag of a vote request that the leader asked for.
 const TRANSFER: u8 = 1;
+/// Flag of a request for a read index that a lease may answer.
+const LEASE: u8 = 1;
 
 impl Chunk {
     pub(super) fn part(&self) -> Part {
@@ -258,6 +280,8 @@ impl Message {
             GRANT => Self::Grant { term },
             TIMEOUT_NOW => Self::TimeoutNow { term },
             STALE => Self::Stale { term },
+            READ_INDEX => Self::ReadIndex { term, ticket: words[1], lease: flag },
+            READ_AT => Self::ReadAt { term, ticket: words[1], slot: slot(2) },
             _ => return None,
         })
     }
@@ -267,6 +291,7 @@ impl Message {
         let flags = match head.kind {
             APPEND => NOOP.max(CONFIG),
             VOTE => TRANSFER,
+            READ_INDEX => LEASE,
             _ => 0,
         };
         within_reach(&head.words)?;
@@ -314,6 +339,10 @@ impl Message {
             Self::Grant { term } => (GRANT, 0, [term, 0, 0, 0, 0, 0]),
             Self::TimeoutNow { term } => (TIMEOUT_NOW, 0, [term, 0, 0, 0, 0, 0]),
             Self::Stale { term } => (STALE, 0, [term, 0, 0, 0, 0, 0]),
+            Self::ReadIndex { term, ticket, lease } => {
+                (READ_INDEX, u8::from(lease) * LEASE, [term, ticket, 0, 0, 0, 0])
+            }
+            Self::ReadAt { term, ticket, slot } => (READ_AT, 0, [term, ticket, slot.0, 0, 0, 0]),
         };
         Head { kind, flags, words, ..Head::default() }
     }
@@ -332,6 +361,8 @@ impl Message {
             | Self::PreGrant { term }
             | Self::Grant { term }
             | Self::TimeoutNow { term }
+            | Self::ReadIndex { term, .. }
+            | Self::ReadAt { term, .. }
             | Self::Stale { term } => term,
         }
     }

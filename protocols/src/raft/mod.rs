@@ -30,6 +30,7 @@ use self::leader::Leader;
 use self::membership::Members;
 use self::message::{Append, Chunk, Message, Probe};
 use self::replica::Replica;
+use crate::follower_reads::{FollowerReads, IndexRequest};
 use crate::io::{Config, Input, Outbox, Protocol, Record, Refusal, Snapshot};
 use crate::log::{LogSize, SlotLog};
 use crate::mutant::Mutant;
@@ -46,6 +47,7 @@ pub struct Raft {
     replica: Replica,
     state: State,
     reads: Reads,
+    follower_reads: Option<Box<FollowerReads>>,
 }
 
 #[derive(Clone, Debug)]
@@ -155,6 +157,12 @@ impl Raft {
             Message::Grant { term } => self.on_grant(now, from, term, out),
             Message::TimeoutNow { term } => self.on_timeout_now(now, from, term, out),
             Message::Stale { term } => self.on_stale(now, term, out),
+            Message::ReadIndex { term, ticket, lease } => {
+                if ours && self.role() == Role::Leader {
+                    self.reads.ask_for(term, from, ticket, lease, out);
+                }
+            }
+            Message::ReadAt { term, ticket, slot } => self.on_read_at(term, ticket, slot, out),
         }
         Ok(())
     }
@@ -255,6 +263,26 @@ impl Raft {
         }
     }
 
+    #[inline(never)]
+    fn ask_read_index(&mut self, now: Nanos, out: &mut Outbox) {
+        let leader = self.leader().filter(|&leader| leader != self.replica.id);
+        let request = self.follower_reads.as_mut().and_then(|reads| reads.flush(now, leader, out));
+        if let Some(IndexRequest { leader, ticket, lease }) = request {
+            let message = Message::ReadIndex { term: self.replica.term, ticket, lease };
+            self.replica.send(Recipients::One(leader), message, out);
+        }
+    }
+
+    /// Handles a read index. It also tells of a commit, for which the reads would otherwise wait until the next heartbeat.
+    #[inline(never)]
+    fn on_read_at(&mut self, term: u64, ticket: u64, slot: Slot, out: &mut Outbox) {
+        let (Some(reads), State::Follower(follower)) = (&mut self.follower_reads, &self.state) else { return };
+        reads.on_index(ticket, slot, out);
+        if term == self.replica.term {
+            follower.learn(&mut self.replica, slot, Slot::ZERO);
+        }
+    }
+
     fn on_timeout(&mut self, now: Nanos) {
         match &mut self.state {
             State::Leader(leader) => {
@@ -290,6 +318,7 @@ impl Protocol for Raft {
             replica: Replica::new(config, seed),
             state: State::Follower(Follower::new(None, Nanos::ZERO, Slot::ZERO)),
             reads: Reads::default(),
+            follower_reads: FollowerReads::new(config, seed),
         }
     }
 
@@ -313,7 +342,10 @@ impl Protocol for Raft {
             (Input::Timeout, _) => self.on_timeout(now),
             (Input::Read { id, mode }, state) => {
                 let leads = matches!(state, State::Leader(_)).then_some(self.replica.term);
-                self.reads.take(id, mode, self.replica.delivered, leads, out);
+                match &mut self.follower_reads {
+                    Some(reads) if leads.is_none() => reads.take(id, mode, self.replica.delivered, out),
+                    _ => self.reads.take(id, mode, self.replica.delivered, leads, out),
+                }
             }
             (Input::Snapshot { slot, body }, _) => self.replica.take_snapshot(slot, body, out),
             (Input::Reconfigure(change), state) => {
@@ -344,6 +376,9 @@ impl Protocol for Raft {
             if matches!(self.state, State::Leader(_)) {
                 self.become_follower(now);
             }
+        }
+        if self.follower_reads.is_some() {
+            self.ask_read_index(now, out);
         }
         self.replica.flush(out);
     }

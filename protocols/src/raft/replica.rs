@@ -38,12 +38,12 @@ pub(super) struct Replica {
 
 impl Replica {
     pub(super) fn new(config: &Config, seed: u64) -> Self {
-        let members = Members::of(config.voters);
+        let members = Members { learners: config.observers.minus(config.voters), ..Members::of(config.voters) };
         Self {
             id: config.id,
             group: config.group,
             members,
-            peers: config.peers(),
+            peers: members.all().without(config.id),
             memberships: Memberships::new(Slot::ZERO, members),
             window: config.window,
             clock_drift: config.clock_drift,
@@ -128,7 +128,15 @@ impl Replica {
 
     /// Returns whether a candidate's log holds everything that this node's log does (paper, section 5.4.1).
     pub(super) fn is_up_to_date(&self, candidacy: &Candidacy) -> bool {
-        self.mutant.is(Mutant::Q1) || (candidacy.last_term, candidacy.last) >= (self.log.last_stamp(), self.log.last())
+        self.mutant.is(Mutant::Q1) || (candidacy.last_term, candidacy.last) >= self.last_entry()
+    }
+
+    /// The term and slot that votes compare: those of the log's last entry, committed or not.
+    pub(super) fn last_entry(&self) -> (u64, Slot) {
+        if self.mutant.is(Mutant::R19) {
+            return (self.log.stamp(self.committed).unwrap_or(0), self.committed);
+        }
+        (self.log.last_stamp(), self.log.last())
     }
 
     /// Returns whether this node may campaign. Learners and removed nodes may not. But while a node's removal is not

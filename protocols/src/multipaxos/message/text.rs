@@ -40,6 +40,10 @@ impl fmt::Display for Message {
             }
             Self::Received { slot, offset } => write!(f, "Received snapshot={slot} offset={offset}"),
             Self::Yield { ballot } => write!(f, "Yield {ballot}"),
+            Self::ReadIndex { ballot, ticket, lease } => {
+                write!(f, "ReadIndex {ballot} ticket={ticket}{}", if lease { " lease" } else { "" })
+            }
+            Self::ReadAt { ballot, ticket, slot } => write!(f, "ReadAt {ballot} ticket={ticket} slot={slot}"),
         }
     }
 }

@@ -50,6 +50,10 @@ impl fmt::Display for Message {
             Self::Grant { term } => write!(f, "Grant term={term}"),
             Self::TimeoutNow { term } => write!(f, "TimeoutNow term={term}"),
             Self::Stale { term } => write!(f, "Stale term={term}"),
+            Self::ReadIndex { term, ticket, lease } => {
+                write!(f, "ReadIndex term={term} ticket={ticket}{}", if lease { " lease" } else { "" })
+            }
+            Self::ReadAt { term, ticket, slot } => write!(f, "ReadAt term={term} ticket={ticket} slot={slot}"),
         }
     }
 }
