@@ -48,6 +48,7 @@ fn healthy() -> Outcome {
             intervals: vec![interval; SECONDS as usize],
             tally,
             timeline: None,
+            transactions: None,
         },
         replicas: Usage::default(),
         clients: Usage::default(),

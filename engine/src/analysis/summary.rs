@@ -86,6 +86,7 @@ mod epidemics;
 mod faults;
 mod figures;
 mod order;
+mod transactions;
 
 use order::Order;
 
@@ -100,6 +101,7 @@ pub(crate) use epidemics::epidemics;
 pub use epidemics::{epidemic_table, epidemic_warnings};
 pub use faults::fault_table;
 pub(crate) use faults::faults;
+pub(crate) use transactions::transactions;
 
 /// Formats a coordinate for people, with commas in large numbers.
 fn coordinate_text(text: String) -> String {

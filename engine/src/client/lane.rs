@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use bytes::BytesMut;
-use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, ReadMode, Recipients, Slot, Transmit};
+use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, PeerSet, ReadMode, Recipients, Slot, Transmit};
 
 use super::flights::{Copies, Flight, Flights};
 use super::retries::Retries;
@@ -19,6 +19,8 @@ use crate::load::request::{Request, WindowLoad};
 pub(super) struct Lane {
     group: u16,
     commands: CommandStream,
+    /// The replicas that hold the group.
+    replicas: PeerSet,
     /// The presumed leader.
     target: NodeId,
     /// The last time that `target` was named as the leader or answered.
@@ -65,9 +67,10 @@ impl Lane {
             group,
             commands: commands.of_group(group, options.groups),
             target: NodeId(u32::from(group) % options.replicas as u32),
+            replicas: PeerSet::first(options.replicas),
             trusted_at: Nanos::ZERO,
             home: None,
-            asked_last: options.id,
+            asked_last: NodeId(options.id.0 % options.replicas as u32),
             answered: false,
             flights: Flights::default(),
             retries: Retries::default(),
@@ -89,6 +92,17 @@ impl Lane {
     pub(super) fn settle_at(&mut self, home: NodeId, options: &ClientOptions) {
         self.target = NodeId((home.0 + u32::from(self.group)) % options.replicas as u32);
         self.home = Some(self.target);
+    }
+
+    /// Talks only to these replicas, and first to `leader`.
+    pub(super) fn place(&mut self, replicas: PeerSet, leader: NodeId) {
+        self.replicas = replicas;
+        self.target = leader;
+    }
+
+    /// The group's replica after `id`, in a circle.
+    fn next_replica(&self, id: NodeId) -> NodeId {
+        self.replicas.iter().find(|next| next.0 > id.0).or(self.replicas.iter().next()).unwrap_or(id)
     }
 
     pub(super) fn go_home(&mut self) {
@@ -159,19 +173,42 @@ impl Lane {
     /// Builds a batch of at most `most` commands. Returns it with the number of its commands, and whether it consists of
     /// reads to be answered without the log.
     pub(super) fn build(&mut self, chunk: &mut BytesMut, most: usize, options: &ClientOptions) -> (Payload, u32, bool) {
-        let (sequence, settled) = (self.flights.next_sequence(), self.flights.settled());
         let most_bytes = options.batch_bytes - BatchHead::PREFIX - self.commands.max_bytes();
         let reads = most > 0 && self.commands.begin_batch();
-        let head = BatchHead::next(options.id.0, sequence, settled, self.ordered);
-        if !reads {
-            self.ordered = Some(sequence);
-        }
-        let mut writer = Writer::new(chunk, head);
+        let mut writer = self.begin_batch(chunk, reads, options);
         while (writer.commands() as usize) < most && writer.bytes() <= most_bytes {
             writer.command(|chunk| self.commands.write(chunk));
         }
         let commands = writer.commands();
         (writer.finish().into(), commands, reads)
+    }
+
+    /// Begins the next batch, which must be sent before another is begun.
+    pub(super) fn begin_batch<'a>(
+        &mut self,
+        chunk: &'a mut BytesMut,
+        reads: bool,
+        options: &ClientOptions,
+    ) -> Writer<'a> {
+        let sequence = self.flights.next_sequence();
+        let head = BatchHead::next(options.id.0, sequence, self.flights.settled(), self.ordered);
+        if !reads {
+            self.ordered = Some(sequence);
+        }
+        Writer::new(chunk, head)
+    }
+
+    /// Sends a batch whose commands are steps of transactions. They are traced, but neither counted nor timed.
+    pub(super) fn send_unmeasured(
+        &mut self,
+        now: Nanos,
+        (body, commands, reads): (Payload, u32, bool),
+        shared: &mut Shared,
+    ) {
+        self.send(now, (body, 0, reads), shared);
+        if let Some(asked) = self.trace.as_mut().and_then(|trace| trace.asked.last_mut()) {
+            asked.commands = commands;
+        }
     }
 
     /// Sends a batch. Its first commands are those that are due, if any.
@@ -204,7 +241,7 @@ impl Lane {
     /// Sends a batch to the leader. Reads that any replica may answer go to each replica in turn.
     fn transmit(&mut self, body: Payload, reads: bool, shared: &mut Shared) {
         let to = if reads && shared.options.anywhere {
-            self.asked_last = shared.options.next_replica(self.asked_last);
+            self.asked_last = self.next_replica(self.asked_last);
             self.asked_last
         } else {
             self.target
@@ -285,7 +322,7 @@ impl Lane {
         }
         match &mut shared.stage {
             Stage::Searching => self.answered = true,
-            // The empty batches of the search were sent before the recorder existed.
+            // The empty batches of the search were sent before the recorder existed; transactions record their own.
             Stage::Loading { .. } if flight.commands == 0 => {}
             Stage::Loading { recorder, .. } => {
                 recorder.answered(now, flight.sent, flight.commands.into());
@@ -311,7 +348,7 @@ impl Lane {
         let may_stay = options.anywhere && is_read;
         // A replica too far behind for a stale read may not know the current leader either.
         if !is_stale && (known.is_some() || !may_stay) {
-            self.target = known.unwrap_or(options.next_replica(from));
+            self.target = known.unwrap_or(self.next_replica(from));
             self.trusted_at = now;
         }
         // A batch that waits to be sent again ignores what becomes of its other copies: each would be sent on, for ever if
@@ -356,7 +393,7 @@ impl Lane {
         if now >= self.trusted_at + pause
             && timed_out.iter().any(|&sequence| self.flights.get_mut(sequence).is_some_and(|flight| silent(flight)))
         {
-            self.target = shared.options.next_replica(self.target);
+            self.target = self.next_replica(self.target);
             self.trusted_at = now;
         }
         for sequence in timed_out {
@@ -398,7 +435,7 @@ impl Lane {
     pub(super) fn expire(&mut self, now: Nanos, timeout_ns: u64, shared: &mut Shared) {
         while self.expires_at(timeout_ns) <= now {
             if now >= self.trusted_at + timeout_ns {
-                self.target = shared.options.next_replica(self.target);
+                self.target = self.next_replica(self.target);
                 self.trusted_at = now;
             }
             self.give_up_oldest(now, shared);

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
-use quorumbench_protocols::{Frame, Nanos, NodeId, ReadMode, Transmit};
+use quorumbench_protocols::{Frame, Nanos, NodeId, PeerSet, ReadMode, Transmit};
 use quorumbench_transports::pool::Pool;
 
 use crate::check::witness::ClientTrace;
@@ -19,14 +19,17 @@ use crate::load::batch::BatchHead;
 use crate::load::{Arrivals, CommandStream};
 use crate::measure::live::Slot;
 use crate::measure::{Past, Recorder, Recording, Window, histogram};
+use crate::spec::FaultKind;
 
 mod flights;
 mod lane;
 mod retries;
 mod spacing;
+mod transactions;
 
 use lane::Lane;
 use spacing::WindowShare;
+pub(crate) use transactions::TransactionManager;
 
 /// A client. It searches for the leader until it is [`ready`](Self::ready). After [`start`](Self::start) it puts load on the
 /// cluster until the window ends and every command is answered or given up.
@@ -57,6 +60,8 @@ pub struct Client {
     timeline: bool,
     /// Live counters of this client, if the run displays them.
     slot: Option<Arc<Slot>>,
+    /// The source of all commands, if users run transactions.
+    transactions: Option<Box<TransactionManager>>,
 }
 
 /// The state that all consensus groups share.
@@ -163,6 +168,7 @@ impl Client {
             full: false,
             timeline: false,
             slot: None,
+            transactions: None,
             reserve,
             share: None,
         }
@@ -196,6 +202,28 @@ impl Client {
         self.shared.keeps_fates = true;
     }
 
+    /// Lets users run transactions. The client's own commands only determine how many fit into a batch.
+    pub(crate) fn run_transactions(&mut self, manager: TransactionManager) {
+        self.transactions = Some(Box::new(manager));
+    }
+
+    /// Sends a group's batches only to these replicas, and first to `leader`.
+    pub(crate) fn place(&mut self, group: u16, replicas: PeerSet, leader: NodeId) {
+        self.lanes[usize::from(group)].place(replicas, leader);
+    }
+
+    /// Begins or ends a pause or the death of a client with transactions. Returns whether that changed its state.
+    pub(crate) fn set_fault(&mut self, now: Nanos, kind: FaultKind, on: bool) -> bool {
+        let Some(manager) = &mut self.transactions else { return false };
+        let state = if kind == FaultKind::Pause { &mut manager.health.is_paused } else { &mut manager.health.is_down };
+        let was_on = std::mem::replace(state, on);
+        if manager.health.is_down {
+            manager.forget(now, &mut self.shared);
+            self.give_up(now);
+        }
+        was_on != on
+    }
+
     /// Records every batch from now on. Call this before the first turn.
     pub fn keep_trace(&mut self) {
         self.lanes.iter_mut().for_each(|lane| lane.keep_trace(&self.shared.options));
@@ -218,6 +246,9 @@ impl Client {
 
     /// Processes all input, and sends the batches that are due.
     pub fn turn(&mut self, now: Nanos) {
+        if self.transactions.as_mut().is_some_and(|manager| !manager.receive(now, &mut self.inbox)) {
+            return;
+        }
         // An answer that is taken after the limit is too late.
         if let Some(timeout_ns) = self.timeout_ns() {
             self.lanes.iter_mut().for_each(|lane| lane.expire(now, timeout_ns, &mut self.shared));
@@ -263,12 +294,20 @@ impl Client {
             Stage::Searching => Nanos::NEVER,
         };
         let expiry = self.timeout_ns().and_then(|limit| self.lanes.iter().map(|lane| lane.expires_at(limit)).min());
-        due.min(self.shared.retry_at).min(give_up).min(expiry.unwrap_or(Nanos::NEVER))
+        let next = due.min(self.shared.retry_at).min(expiry.unwrap_or(Nanos::NEVER));
+        match (&self.transactions, &self.shared.stage) {
+            (Some(manager), Stage::Loading { .. }) => manager.deadline(next).min(give_up),
+            _ => next.min(give_up),
+        }
     }
 
     /// Frames to send after the last turn. The transport empties the list.
     pub fn transmits(&mut self) -> &mut Vec<Transmit> {
         &mut self.shared.transmits
+    }
+
+    pub(crate) fn id(&self) -> NodeId {
+        self.shared.options.id
     }
 
     /// Returns whether every consensus group has answered.
@@ -314,7 +353,8 @@ impl Client {
                     Pace::Closed { .. } => false,
                     Pace::Open(arrivals) => arrivals.next() < window.until || !self.due.is_empty(),
                 };
-                now >= *give_up_at || now >= window.until && !owing && self.shared.in_flight == 0
+                let is_idle = now >= window.until && !owing && self.shared.in_flight == 0;
+                now >= *give_up_at || is_idle && self.transactions.as_ref().is_none_or(|manager| manager.is_done())
             }
         }
     }
@@ -326,6 +366,9 @@ impl Client {
 
     /// Ends the load and gives up all unanswered commands. Returns the recorder, if the load ever started.
     pub(crate) fn end(mut self, now: Nanos) -> Option<Recorder> {
+        if let Some(manager) = self.transactions.take() {
+            manager.end(now, &mut self.shared);
+        }
         self.give_up(now);
         let Stage::Loading { pace, mut recorder, window, .. } = self.shared.stage else { return None };
         for &intended in self.lanes.iter().flat_map(Lane::due).chain(&self.due) {
@@ -367,6 +410,9 @@ impl Client {
     }
 
     fn load(&mut self, now: Nanos) {
+        if let Some(manager) = &mut self.transactions {
+            return manager.load(now, &mut self.lanes, &mut self.shared);
+        }
         let Stage::Loading { pace, window, .. } = &mut self.shared.stage else { return };
         match pace {
             Pace::Closed { outstanding } if now < window.until => {
@@ -468,13 +514,6 @@ fn give_up_unsent(recorder: &mut Recorder, mut arrivals: Arrivals, window: Windo
         let shortest = waits.lowest_equivalent(now.saturating_since(intended));
         let commands = arrivals.skip_due(last.min(Nanos(now.0 - shortest)));
         recorder.gave_up(now, intended, now, commands);
-    }
-}
-
-impl ClientOptions {
-    /// The replica after `id`, in a circle.
-    fn next_replica(&self, id: NodeId) -> NodeId {
-        NodeId((id.0 + 1) % self.replicas as u32)
     }
 }
 

@@ -15,7 +15,7 @@ use super::log::{Log, LogPlace};
 use super::replica::Replica;
 use super::setup::NodeSetup;
 use crate::cluster::orders::AppliedSlots;
-use crate::replica::machine::{Kv, Machine, Null};
+use crate::replica::machine::{Bank, Kv, Machine, Null};
 use crate::replica::node::{Node, SnapshotPolicy, Storage};
 use crate::spec::{MachineName, Point, ProtocolName};
 
@@ -30,7 +30,8 @@ pub(super) fn build(point: &Point, id: NodeId, seed: u64, storage: Storage) -> B
         if point.cluster.groups == 1 {
             Box::new(make(0))
         } else {
-            Box::new(Groups::new((0..point.cluster.groups).map(make).collect()))
+            let held = point.groups_of(id);
+            Box::new(Groups::new(held.iter().copied().map(make).collect()).numbered(&held))
         }
     }))
 }
@@ -53,10 +54,11 @@ pub(super) fn recover(
         if point.cluster.groups == 1 {
             return Ok(Box::new(make(0, &records)?));
         }
-        let split = groups::split(records, point.cluster.groups.into(), P::SNAPSHOT_RECORD)?;
-        let nodes = (0..).zip(&split.records).map(|(group, records)| make(group, records));
+        let held = point.groups_of(id);
+        let split = groups::split(records, &held, P::SNAPSHOT_RECORD)?;
+        let nodes = held.iter().zip(&split.records).map(|(&group, records)| make(group, records));
         let nodes = nodes.collect::<Result<Vec<_>, Malformed>>()?;
-        Ok(Box::new(Groups::recovered(nodes, &split)))
+        Ok(Box::new(Groups::recovered(nodes, &split).numbered(&held)))
     }))
 }
 
@@ -97,6 +99,10 @@ macro_rules! by_machine {
                 type $machine = Null;
                 $body
             }
+            MachineName::Bank => {
+                type $machine = Bank;
+                $body
+            }
             MachineName::Kv => {
                 type $machine = Kv;
                 $body
@@ -107,17 +113,17 @@ macro_rules! by_machine {
 use by_machine;
 
 fn node<P: Protocol, M: Machine>(point: &Point, id: NodeId, group: u16, storage: Storage, protocol: P) -> Node<P, M> {
-    Node::with_storage(id, protocol, storage).in_group(group).with_snapshots(snapshots(point))
+    Node::with_storage(id, protocol, storage).in_group(group).with_snapshots(snapshots(point, id))
 }
 
 /// Returns when one group's node takes snapshots. The configured sizes are for a replica, and each group has an equal share.
-fn snapshots(point: &Point) -> SnapshotPolicy {
+fn snapshots(point: &Point, id: NodeId) -> SnapshotPolicy {
     let cluster = &point.cluster;
     // Floor protocols keep no log that a snapshot could replace.
     if cluster.protocol.is_floor() {
         return SnapshotPolicy::NEVER;
     }
-    let share = |size: u64| size.div_ceil(cluster.groups.into());
+    let share = |size: u64| size.div_ceil(point.groups_of(id).len() as u64);
     let (slots, bytes) = (share(cluster.snapshot_slots), share(cluster.snapshot_bytes));
     SnapshotPolicy { slots, bytes, of: point.snapshot_basis() }
 }
@@ -127,6 +133,7 @@ fn config(point: &Point, id: NodeId, group: u16) -> Config {
     let voters = point.voters();
     Config {
         observers: (voters..voters + cluster.observers).map(|id| NodeId(id as u32)).collect(),
+        voters: point.voters_of(group),
         group,
         first_leader: point.first_leader(group).map(|id| NodeId(id as u32)),
         window: point.batch.window,

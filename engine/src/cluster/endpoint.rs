@@ -19,8 +19,9 @@ use rustix::net::{AddressFamily, SocketFlags, SocketType, getsockname, ipproto, 
 use super::DriveError;
 use super::packets::Network;
 use crate::load::CommandStream;
+use crate::load::bank::BankResult;
 use crate::replica::machine::Kv;
-use crate::spec::{Arrival, Batch, Emulation, MachineName, Mover, Point, TransportName};
+use crate::spec::{Arrival, Batch, Emulation, MachineName, Mover, Point, Transactions, TransportName};
 
 /// Returns the congestion control of a point's TCP sockets on this machine; `None` without TCP.
 ///
@@ -260,10 +261,13 @@ fn commands_in_flight(point: &Point) -> usize {
     }
 }
 
-/// Returns the most bytes in the answers to a batch. Only reads have any.
+/// Returns the most bytes in the answers to a batch. Only reads and transactions have any.
 fn longest_answer(point: &Point) -> usize {
     if point.cluster.machine == MachineName::Null {
         return 0;
+    }
+    if point.has_transactions() {
+        return (point.batch.commands + BankResult::MAX_UNDECIDED) * BankResult::MAX_BYTES;
     }
     let shortest = Batch::PREFIX_BYTES + CommandStream::KV_OVERHEAD;
     let commands = point.batch.commands.min(point.batch.bytes / shortest);
@@ -273,7 +277,8 @@ fn longest_answer(point: &Point) -> usize {
 /// Returns the most bytes that one node may have queued for another: slots that a follower lacks, a client's commands, or
 /// their answers. A frame that a link drops arrives only after a resend, or never with the floor protocols.
 fn bytes_on_the_way(point: &Point) -> usize {
-    let command = Batch::PREFIX_BYTES + CommandStream::KV_OVERHEAD + point.load.payload;
+    let value = if point.has_transactions() { Transactions::MAX_COMMAND_BYTES } else { point.load.payload };
+    let command = Batch::PREFIX_BYTES + CommandStream::KV_OVERHEAD + value;
     let frame = Head::BYTES + Batch::HEADER_BYTES;
     let batch = point.batch.bytes.min(Batch::HEADER_BYTES + point.batch.commands * command);
     let slots = slots_on_the_way(point);

@@ -11,6 +11,7 @@ use rustix::thread::{CpuSet, sched_setaffinity, set_current_timer_slack};
 use super::control::{Control, LOOK_NS, Meter, thread_cpu_ns};
 use super::links::{self, Shaped, Shaping};
 use super::log::Log;
+use super::orders::{Order, Orders};
 use super::replica::Replica;
 use super::shared::Shared;
 use super::{DriveError, EventKind};
@@ -156,11 +157,12 @@ pub(super) fn run_client(
     pace: impl FnOnce(Nanos) -> Pace,
     endpoint: Endpoint,
     shaped: Option<&Shaped>,
+    orders: &Orders,
     control: &Control,
 ) -> io::Result<ClientEnd> {
     let mut transport = endpoint.join()?;
     let (mut end, Shaping { lateness, .. }) =
-        links::over(shaped, &mut *transport, |transport| client_loop(client, pace, transport, control))?;
+        links::over(shaped, &mut *transport, |transport| client_loop(client, pace, transport, orders, control))?;
     end.meter.held(&lateness);
     Ok(end)
 }
@@ -169,6 +171,7 @@ fn client_loop(
     mut client: Client,
     pace: impl FnOnce(Nanos) -> Pace,
     transport: &mut dyn Transport,
+    orders: &Orders,
     control: &Control,
 ) -> io::Result<ClientEnd> {
     let mut meter = Meter::default();
@@ -186,6 +189,13 @@ fn client_loop(
         if let Some((at, pace)) = control.begun().and_then(|at| Some((at, pace.take()?))) {
             begun = Some(at.window);
             client.start(pace(at.load_from), at.window, at.give_up_at);
+        }
+        while begun.is_some()
+            && let Some(Order::Fault { kind, on }) = orders.take()
+        {
+            if client.set_fault(now, kind, on) {
+                control.note(EventKind::of_fault(kind, on), client.id());
+            }
         }
         client.turn(now);
         transport.send(client.transmits())?;

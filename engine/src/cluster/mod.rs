@@ -138,7 +138,7 @@ pub fn measure_with(
     }
     tcp_congestion(point)?;
     let control = Control::new(Clock::start()).showing(live);
-    if !point.remembers() && faults.iter().any(Fault::returns) {
+    if !point.remembers() && faults.iter().any(|fault| fault.returns() && fault.target != Target::Client) {
         return Err(DriveError::Blank);
     }
     let setups = NodeSetup::all(point, seed, record);
@@ -252,7 +252,11 @@ fn conduct(
 /// time, such as faults, must not wait for the next tick.
 type Until<'a> = dyn FnMut(&mut dyn Cluster) -> Result<Option<Nanos>, DriveError> + 'a;
 
-/// Returns how long clients wait for answers after the window: long enough for a resend to be answered.
+/// Returns how long clients wait for answers after the window: long enough for a resend to be answered, or a recovery.
 fn drain_limit_ns(point: &Point) -> u64 {
-    (2 * point.load.resend).max(Duration::from_secs(2)).max(point.load.timeout.unwrap_or_default()).as_nanos() as u64
+    let recheck = if point.has_transactions() { point.transactions.recheck } else { Duration::ZERO };
+    (2 * point.load.resend.max(recheck))
+        .max(Duration::from_secs(2))
+        .max(point.load.timeout.unwrap_or_default())
+        .as_nanos() as u64
 }

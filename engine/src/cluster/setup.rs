@@ -1,12 +1,12 @@
 //! Settings from which a node is made, in any thread or process.
 
-use quorumbench_protocols::{Nanos, NodeId, Prng};
+use quorumbench_protocols::{Nanos, NodeId, Prng, ReadMode};
 use serde::{Deserialize, Serialize};
 
-use crate::client::{Client, ClientOptions, Pace};
+use crate::client::{Client, ClientOptions, Pace, TransactionManager};
 use crate::host;
 use crate::load::{Arrivals, CommandStream, Mix, Schedule};
-use crate::spec::{Arrival, Durability, MachineName, Pin, Point};
+use crate::spec::{Arrival, Durability, MachineName, Pin, Point, Transactions};
 
 /// Optional records that nodes keep.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -108,14 +108,24 @@ pub(super) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions
         linger: batch.linger,
         resend: load.resend,
         in_flight_limit: load.in_flight_limit.div_ceil(load.clients),
-        reads: point.reads.mode.beside_the_log(),
+        // A coordinator's questions bind nobody, so a replica may answer them from what it has.
+        reads: if point.has_transactions() { Some(ReadMode::Stale) } else { point.reads.mode.beside_the_log() },
         anywhere: point.reads.mode.is_anywhere(point.cluster.protocol),
     };
     let mix = match point.cluster.machine {
         MachineName::Null => Mix::Opaque { payload: load.payload },
+        MachineName::Bank => Mix::Opaque { payload: Transactions::MAX_COMMAND_BYTES },
         MachineName::Kv => Mix::Kv { payload: load.payload, reads: load.reads, keys: load.keys },
     };
     let mut client = Client::new(options, CommandStream::new(mix, seed)).with_timeout(load.timeout);
+    if point.has_transactions() {
+        client.run_transactions(TransactionManager::new(point, id, seed, record.trace));
+    }
+    if point.is_sharded() {
+        for group in 0..point.cluster.groups {
+            client.place(group, point.voters_of(group), NodeId(point.first_leader(group).unwrap_or_default() as u32));
+        }
+    }
     if record.fates {
         client.keep_fates();
     }

@@ -11,7 +11,7 @@ use super::faults::FaultTarget;
 use super::links::Shaped;
 use super::log::LogFolder;
 use super::loops::{self, ClientEnd, ReplicaEnd};
-use super::orders::{Order, ReplicaStatus};
+use super::orders::{Order, Orders, ReplicaStatus};
 use super::packets::Network;
 use super::shared::Shared;
 use super::{DriveError, EventKind};
@@ -29,6 +29,7 @@ pub(super) struct Threads {
     control: Control,
     replicas: Vec<ReplicaThread>,
     clients: Vec<Option<JoinHandle<io::Result<ClientEnd>>>>,
+    client_orders: Vec<Arc<Orders>>,
     /// Network that the nodes are in.
     network: Network,
     /// Ports reserved for replicas that restart; none on `mem`.
@@ -75,7 +76,15 @@ impl Threads {
         let failed = |source| DriveError::Transport { node: point.cluster.transport.name().into(), source };
         let (held, endpoints) = endpoint::endpoints(point, run, control.clock(), &network).map_err(failed)?;
         let (replicas, clients) = (Vec::new(), Vec::new());
-        let mut cluster = Self { control: control.clone(), replicas, clients, network, _ports: held, logs };
+        let mut cluster = Self {
+            control: control.clone(),
+            replicas,
+            clients,
+            client_orders: Vec::new(),
+            network,
+            _ports: held,
+            logs,
+        };
         for (&setup, (endpoint, place)) in setups.iter().zip(endpoints) {
             let shaped = Shaped::of(point, setup, control.clock());
             if setup.is_replica(point) {
@@ -95,7 +104,9 @@ impl Threads {
                 cluster.replicas.push(thread);
             } else {
                 let (client, pace, control) = (setup.client(point), setup.pace(point), control.clone());
-                let body = move || loops::run_client(client, pace, endpoint, shaped.as_ref(), &control);
+                let orders = Arc::<Orders>::default();
+                cluster.client_orders.push(orders.clone());
+                let body = move || loops::run_client(client, pace, endpoint, shaped.as_ref(), &orders, &control);
                 let thread = spawn(setup, setup.name(point), body, &cluster.network)?;
                 cluster.clients.push(Some(thread));
             }
@@ -208,7 +219,10 @@ impl FaultTarget for Threads {
     }
 
     fn order(&mut self, index: usize, order: Order) {
-        self.replicas[index].shared.orders.send(order);
+        match index.checked_sub(self.replicas.len()) {
+            None => self.replicas[index].shared.orders.send(order),
+            Some(client) => self.client_orders[client].send(order),
+        }
     }
 }
 

@@ -4,12 +4,15 @@
 //! transport, because the load generator must never be the bottleneck.
 
 mod arrivals;
+pub(crate) mod bank;
 pub mod batch;
 mod commands;
 mod kv;
 pub mod request;
+mod transfers;
 mod zipf;
 
 pub use arrivals::{Arrivals, Schedule};
 pub use commands::{CommandStream, Mix};
 pub use kv::KvCommand;
+pub(crate) use transfers::Transfers;

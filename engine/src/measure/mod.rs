@@ -13,11 +13,13 @@ mod fates;
 pub mod live;
 mod packed;
 mod timeline;
+mod transactions;
 pub(crate) mod v2;
 
 pub(crate) use fates::{Ending, Fate};
 pub use packed::Packed;
 pub use timeline::{BIN_NS, Bin, SLICE_NS, Timeline};
+pub use transactions::{TransactionCounts, TransactionRecording};
 
 /// The measurements of one client at a point.
 ///
@@ -46,6 +48,8 @@ pub struct Recorder {
     in_flight_since: Nanos,
     /// Live counters, which also cover the time outside the window.
     slot: Option<Arc<Slot>>,
+    /// Measurements of transactions, which the client adds at its end.
+    pub(crate) transactions: Option<Box<TransactionRecording>>,
 }
 
 /// The measured period of a point.
@@ -153,6 +157,7 @@ impl Recorder {
             in_flight: 0,
             in_flight_since: window.from,
             slot: None,
+            transactions: None,
         }
     }
 
@@ -305,6 +310,7 @@ impl Recorder {
             intervals: Vec::new(),
             tally: self.tally,
             timeline: None,
+            transactions: self.transactions,
         };
         (recording, self.past)
     }
@@ -358,6 +364,8 @@ pub struct Recording {
     pub tally: Tally,
     /// Results for each millisecond, if the point has faults to measure.
     pub timeline: Option<Box<Timeline>>,
+    /// Further measurements, if the commands were transactions.
+    pub transactions: Option<Box<TransactionRecording>>,
 }
 
 impl Recording {
@@ -374,6 +382,9 @@ impl Recording {
         merge_intervals(&mut self.intervals, 0, &other.intervals);
         if let (Some(mine), Some(theirs)) = (&mut self.timeline, &other.timeline) {
             mine.merge(theirs);
+        }
+        if let Some(theirs) = &other.transactions {
+            self.transactions.get_or_insert_default().merge(theirs);
         }
         let (mine, theirs) = (&mut self.tally, &other.tally);
         mine.sent += theirs.sent;

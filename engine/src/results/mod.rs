@@ -18,6 +18,7 @@ mod machines;
 mod percentiles;
 mod store;
 mod stored;
+mod transactions;
 pub mod warnings;
 
 pub use convergence::{CONVERGENCE_SCHEMA, Convergence, ConvergenceResult, Parts, Remainder, Restored};
@@ -30,6 +31,7 @@ pub use store::{Ending, RunDir, StoreError};
 pub(crate) use store::{ReopenError, replace, stamped_folder};
 pub use stored::{Coordinates, ReadError, SIDES, StoredRun};
 pub(crate) use stored::{WORLD, default_of, read_lines, read_manifest, runs_in};
+pub use transactions::{PerUser, TransactionResult, TransactionTheory};
 
 /// The version of a line of `points.jsonl`.
 pub const POINT_SCHEMA: &str = "quorumbench.point/1";
@@ -123,6 +125,9 @@ pub struct PointResult {
     /// Results of the faults, in the order of the config, each as often as it was to happen.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub faults: Vec<FaultLine>,
+    /// Figures of transactions; absent where clients send single commands.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub transactions: Option<TransactionResult>,
     /// Round trip of a cache line between two cores, before and after: a virtual machine's cores move.
     pub core_round_trip_ns: [f64; 2],
     /// The full histograms.

@@ -432,6 +432,7 @@ fn table_text(finished: &Finished, spec: &Spec, width: usize) -> String {
             continue;
         }
         parts.push(format!("{title}{}", summary::commands(&rows, spec, width)));
+        parts.extend(summary::transactions(&rows, spec, width));
         parts.extend(summary::faults(&rows, spec, width));
     }
     parts.extend(summary::epidemics(&finished.epidemics, spec, width));

@@ -3,6 +3,7 @@
 use std::sync::atomic::AtomicBool;
 
 use super::{Experiment, Finished, Measured, Observer, PointError, PointRun, References, figures};
+use crate::check::transactions;
 use crate::check::witness::Claim;
 use crate::cluster::{self, Extras, Outcome, Phase};
 use crate::host;
@@ -51,6 +52,9 @@ pub(super) fn measure_point(
         observer.phase(Phase::Checking);
         let claim = Claim::of(point, outcome.recording.tally.completed).under(&faults, point);
         checked_commands = trace.verify_claim(point.cluster.machine, claim).map_err(PointError::Unsafe)?.commands;
+        if let Some(recorded) = &outcome.recording.transactions {
+            transactions::verify(&trace, recorded, point.transactions.rules.scheme).map_err(PointError::Unsafe)?;
+        }
     }
     let warnings = warnings(point, &outcome, disk.as_ref(), round_trip);
     let mut result = figures::result(experiment.spec.name(), point, point_run, &outcome, &warnings);

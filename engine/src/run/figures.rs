@@ -8,7 +8,7 @@ use crate::host::disk::Disk;
 use crate::results::warnings::Warning;
 use crate::results::{
     Cost, EventLine, FaultLine, Histograms, Leaders, Link, POINT_SCHEMA, Packets, Percentiles, PointResult, Polling,
-    Storage, encode_histogram,
+    Storage, TransactionResult, encode_histogram,
 };
 use crate::spec::{Emulation, FaultKind, Mover, Point};
 
@@ -62,6 +62,10 @@ pub(super) fn result(
         warnings: warnings.iter().map(ToString::to_string).collect(),
         events: outcome.events.iter().map(event).collect(),
         faults: outcome.faults.iter().map(fault_line).collect(),
+        transactions: recording
+            .transactions
+            .as_ref()
+            .map(|recorded| TransactionResult::of(point, recorded, outcome.window_ns)),
         core_round_trip_ns: [0.0; 2],
         histograms: Histograms {
             response: encode_histogram(&recording.response),

@@ -175,6 +175,12 @@ impl SimArgs {
             return Ok(vec![(self.protocol.unwrap_or(ProtocolName::ALL[0]), None)]);
         };
         let spec = bundled::load(path, &self.overrides).map_err(|error| error.to_string())?;
+        if spec.points().iter().any(Point::has_transactions) {
+            return Err(format!(
+                "{}: the simulator runs no transactions; `quorumbench run --check` checks them",
+                path.display()
+            ));
+        }
         if let Some(point) = spec.points().iter().find(|point| point.cluster.groups > 1) {
             let groups = point.cluster.groups;
             let what =

@@ -1,8 +1,10 @@
 //! Conditions on other keys, under which a key has an effect.
 
+use quorumbench_protocols::commit::{Scheme, Work};
+
 use super::keys::{
     ARRIVAL, CONNECTION_LIMIT, CRASH, DURABILITY, EMULATION, EXCHANGE, GROUPS, INTEREST, JITTER, Key, LOSS, MACHINE,
-    PARTNERS, PROTOCOL, REORDER, ROUNDS, STOP, STYLE, TRANSPORT, VIEW,
+    PARTNERS, PROTOCOL, REORDER, ROUNDS, SCHEME, STOP, STYLE, TRANSPORT, VIEW, WORK,
 };
 use super::keys::{CRDT_TYPE, DELETION, DIGEST, PARTITION, SYNC_KIND, TOPOLOGY};
 use super::names::{
@@ -147,6 +149,18 @@ pub enum Applies {
     Disk,
     /// With a log on a disk that is synced.
     Synced,
+    /// With transactions.
+    Bank,
+    /// With transactions that take locks.
+    Locks,
+    /// With transactions whose coordinator may stop waiting for votes.
+    TimedVotes,
+    /// With two-phase commit.
+    TwoPhase,
+    /// With two-phase commit after the application's work.
+    Xa,
+    /// With three-phase commit.
+    ThreePhase,
 }
 
 impl Applies {
@@ -285,6 +299,12 @@ impl Applies {
             Self::Observers => (&PROTOCOL, |name| ProtocolName::named(name).is_some_and(ProtocolName::has_observers)),
             Self::Quorums => (&PROTOCOL, |name| ProtocolName::named(name).is_some_and(ProtocolName::has_quorums)),
             Self::Kv => (&MACHINE, |name| name == MachineName::Kv.name()),
+            Self::Bank => (&MACHINE, |name| name == MachineName::Bank.name()),
+            Self::Locks => (&SCHEME, |name| name != Scheme::None.name()),
+            Self::TimedVotes => (&SCHEME, |name| [Scheme::TwoPhase.name(), Scheme::ThreePhase.name()].contains(&name)),
+            Self::TwoPhase => (&SCHEME, |name| name == Scheme::TwoPhase.name()),
+            Self::Xa => (&WORK, |name| name == Work::Before.name()),
+            Self::ThreePhase => (&SCHEME, |name| name == Scheme::ThreePhase.name()),
             Self::Sockets => (&TRANSPORT, |name| tcp::named(name).is_some_and(TransportName::has_sockets)),
             Self::Tcp => (&TRANSPORT, |name| tcp::named(name).is_some_and(TransportName::is_tcp)),
             Self::Quic | Self::Streams => (&TRANSPORT, |name| name == TransportName::Quic.name()),

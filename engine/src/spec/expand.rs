@@ -7,6 +7,7 @@ use quorumbench_protocols::Head;
 use quorumbench_transports::peers::HELLO_PATIENCE_NS;
 
 use super::applies::{Rule, listed};
+use super::copies;
 use super::gossip;
 use super::keys::{self, Draft, Key, TABLE};
 use super::leader;
@@ -16,6 +17,7 @@ use super::parse;
 use super::point::{Batch, Point};
 use super::replication;
 use super::tcp;
+use super::transactions;
 use super::units::{duration_text, size_text};
 use super::value::Value;
 
@@ -80,6 +82,8 @@ pub(super) struct Conflict {
 pub(super) fn conflict(point: &Point) -> Option<Conflict> {
     gossip::conflict(point)
         .or_else(|| replication::conflict(point))
+        .or_else(|| transactions::conflict(point))
+        .or_else(|| copies::conflict(point))
         .or_else(|| payload_fits(point))
         .or_else(|| heartbeat_in_time(point))
         .or_else(|| ports_exist(point))
@@ -100,10 +104,17 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
         .or_else(|| netem::conflict(point))
 }
 
+/// Refuses the first of these axes that differs from its default, because of the setting of `by` that `why` describes.
+pub(super) fn excluded(point: &Point, axes: &[&'static Key], by: &'static Key, why: &str) -> Option<Conflict> {
+    let is_set = |key: &Key| point.coordinate(key).is_some_and(|value| Some(value) != parse::default(key).as_ref());
+    let key = axes.iter().copied().find(|key| is_set(key))?;
+    Some(Conflict { keys: [key, by], message: format!("{key} with {why}"), help: "leave it out".into() })
+}
+
 fn payload_fits(point: &Point) -> Option<Conflict> {
     let (payload, bytes) = (point.load.payload, point.batch.bytes);
     let (key, what) = match point.cluster.machine {
-        MachineName::Null => (0, "length"),
+        MachineName::Null | MachineName::Bank => (0, "length"),
         MachineName::Kv => (Batch::KEY_BYTES, "length and key"),
     };
     let before = Batch::PREFIX_BYTES + key;

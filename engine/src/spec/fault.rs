@@ -12,6 +12,7 @@ use super::value::{Kind, Value};
 
 mod check;
 mod members;
+mod shards;
 
 pub(super) use check::check;
 pub(crate) use members::fewest_voters;
@@ -85,6 +86,8 @@ pub enum Target {
     Any,
     /// The replica with this id. If it is down, the fault waits.
     Id(u32),
+    /// No replica, but the first client, with the coordinators of its transactions.
+    Client,
 }
 
 impl Fault {
@@ -182,6 +185,7 @@ impl Setting {
                 Some(Value::Count(id)) => Target::Id(*id as u32),
                 Some(Value::Choice(name)) if *name == FOLLOWER => Target::Follower,
                 Some(Value::Choice(name)) if *name == ANY => Target::Any,
+                Some(Value::Choice(name)) if *name == CLIENT => Target::Client,
                 _ => Target::Leader,
             },
             lasts: duration(&FOR),
@@ -203,6 +207,7 @@ pub(super) static LIST: List =
 
 const LEADER: &str = "leader";
 const FOLLOWER: &str = "follower";
+const CLIENT: &str = "client";
 const ANY: &str = "any";
 
 const MILLISECOND: Duration = Duration::from_millis(1);
@@ -212,8 +217,8 @@ keys_of_list! { "faults":
         "the time, from the start of the measured window");
     KIND = key("kind", Kind::Choice(FaultName::CHOICES), "kill",
         "the kind of fault");
-    TARGET = key("target", Kind::Target(&[LEADER, FOLLOWER, ANY]), LEADER,
-        "the replica");
+    TARGET = key("target", Kind::Target(&[LEADER, FOLLOWER, ANY, CLIENT]), LEADER,
+        "the replica, or the first client");
     FOR = key("for", keys::duration(MILLISECOND, DAY), "3s",
         "the duration, after which the fault is undone");
     EXTRA = key("extra", keys::duration(Duration::from_micros(1), MINUTE), "10ms",

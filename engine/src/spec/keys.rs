@@ -251,6 +251,9 @@ table! {
         GROUPS = key("groups", count(1, MAX_GROUPS), "1",
             "consensus groups over the same nodes and connections",
             |to, value| to.point.cluster.groups = value.count() as u16).axis();
+        COPIES = key("copies", count(0, 63), "0",
+            "replicas of each group, placed in turn over all replicas; 0 for all",
+            |to, value| to.point.cluster.copies = value.count()).axis().when(Applies::ManyGroups);
         TRANSPORT = key("transport", Kind::Choice(tcp::CHOICES), "tcp",
             "the transport between nodes",
             |to, value| to.point.cluster.transport = value.choice(TransportName::named)).axis();
@@ -491,13 +494,15 @@ table! {
 
 mod gossip;
 mod replication;
+mod transactions;
 pub(super) use gossip::*;
 pub(super) use replication::*;
+pub(super) use transactions::*;
 
 /// All keys, section by section, which is also the order in which points vary.
 pub(super) static TABLE: &[&Key] = &{
-    let parts = [ROWS, gossip::ROWS, replication::ROWS];
-    let mut table = [&NAME; ROWS.len() + gossip::ROWS.len() + replication::ROWS.len()];
+    let parts = [ROWS, transactions::ROWS, gossip::ROWS, replication::ROWS];
+    let mut table = [&NAME; ROWS.len() + transactions::ROWS.len() + gossip::ROWS.len() + replication::ROWS.len()];
     let (mut part, mut first, mut index) = (0, 0, 0);
     while index < table.len() {
         if index == first + parts[part].len() {
@@ -554,6 +559,7 @@ mod tests {
                 "transport",
                 "network",
                 "cost",
+                "transactions",
                 "gossip",
                 "crdt",
                 "database",

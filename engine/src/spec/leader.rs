@@ -28,15 +28,15 @@ impl Point {
         self.cluster.replicas.saturating_sub(self.cluster.observers + self.cluster.spares)
     }
 
-    /// Quorum sizes among the voters.
+    /// Quorum sizes among the voters of a group.
     pub(crate) fn quorums(&self) -> Quorums {
-        self.quorum.of(self.voters()).unwrap_or(Quorums::majorities(self.voters()))
+        self.quorum.of(self.copies()).unwrap_or(Quorums::majorities(self.copies()))
     }
 
     /// First leader of a consensus group; `None` if the config does not name a voter.
     pub fn first_leader(&self, group: u16) -> Option<usize> {
         let leader = match &self.cluster.leader {
-            FirstLeader::Auto => usize::from(group) % self.voters().max(1),
+            FirstLeader::Auto => self.leader_in_turn(group),
             FirstLeader::Replica(id) => *id,
             FirstLeader::Region(name) => {
                 self.network.round_trips.as_ref()?.names().iter().position(|each| each == name)?

@@ -47,6 +47,7 @@
 
 mod any_path;
 mod applies;
+mod copies;
 mod distribution;
 mod error;
 mod expand;
@@ -66,6 +67,7 @@ mod resolved;
 mod schema;
 mod tables;
 mod tcp;
+mod transactions;
 mod tune;
 mod units;
 mod value;
@@ -99,6 +101,7 @@ pub use regions::Regions;
 pub use replication::{Crdt, Database, Replication};
 pub use schema::config_schema;
 pub(crate) use tcp::CHOICES as TRANSPORTS;
+pub use transactions::Transactions;
 pub(crate) use units::duration_ns;
 pub use units::{duration_text, size_text};
 pub use value::{Kind, Value};

@@ -175,6 +175,7 @@ names! {
     MachineName {
         Null = "null": "drops every command: ordering alone is measured",
         Kv = "kv": "a map from keys to values, with reads and writes",
+        Bank = "bank": "accounts: clients run transactions over the groups, by the rules in [transactions]",
     }
 }
 

@@ -19,6 +19,7 @@ use super::names::{
 };
 use super::regions::Regions;
 use super::replication::{self, Crdt, Database, Replication};
+use super::transactions::Transactions;
 use super::value::Value;
 
 /// A combination of the values that a config lists.
@@ -44,6 +45,8 @@ pub struct Point {
     pub network: Network,
     /// Virtual time that a simulated node's work takes.
     pub cost: Cost,
+    /// Transactions over the consensus groups.
+    pub transactions: Transactions,
     /// Rules by which an update spreads.
     pub gossip: Gossip,
     /// The replicated data type, and how replicas synchronise it.
@@ -140,6 +143,7 @@ impl Point {
                 observers: 0,
                 spares: 0,
                 groups: 0,
+                copies: 0,
                 leader: FirstLeader::Auto,
                 transport: TransportName::ALL[0],
                 machine: MachineName::ALL[0],
@@ -198,6 +202,7 @@ impl Point {
                 sync: Duration::ZERO,
                 disk_bandwidth: None,
             },
+            transactions: Transactions::blank(),
             gossip: Gossip::blank(),
             crdt: Crdt::blank(),
             database: Database::blank(),
@@ -224,6 +229,8 @@ pub struct Cluster {
     pub spares: usize,
     /// Consensus groups over the same nodes, numbered from 0.
     pub groups: u16,
+    /// Replicas of each group; 0 for all.
+    pub copies: usize,
     /// The first leader.
     pub leader: FirstLeader,
     /// Transport between the nodes.

@@ -17,6 +17,7 @@ mod members;
 mod open;
 mod reconciliation;
 mod split;
+mod transactions;
 mod words;
 
 #[cfg(test)]
@@ -93,6 +94,9 @@ fn of_loop(points: &[&PointResult], is_closed: bool) -> Vec<String> {
     }
     let mut axes = axes(&answered);
     axes.sort_by_key(|axis| importance(&axis.name, axis.is_quantity()));
+    if let Some(lines) = transactions::answer(&answered, &axes) {
+        return lines;
+    }
     let outage = split::answer(&answered, &axes)
         .or_else(|| members::answer(&answered, &axes))
         .or_else(|| faults::answer(&answered, &axes));
@@ -121,7 +125,7 @@ fn of_loop(points: &[&PointResult], is_closed: bool) -> Vec<String> {
 
 /// Returns the rank of an axis: the lower it is, the more likely the config asks about this axis.
 pub(crate) fn importance(axis: &str, is_quantity: bool) -> usize {
-    const FIRST: [&str; 6] = ["durability", "placement", "groups", "mode", "protocol", "transport"];
+    const FIRST: [&str; 7] = ["scheme", "durability", "placement", "groups", "mode", "protocol", "transport"];
     const LAST: [&str; 3] = ["outstanding", "rate", LED_BY];
     let first = FIRST.iter().position(|each| *each == axis);
     let last = LAST.iter().position(|each| *each == axis).map(|place| FIRST.len() + 2 + place);

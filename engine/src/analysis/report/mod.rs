@@ -62,6 +62,7 @@ impl Report {
             gossip::coverage(epidemics),
             gossip::rounds(epidemics),
             grids::heatmaps(material.groups()),
+            tables::transactions(commands),
             tables::costs(commands),
             tables::epidemics(epidemics),
             tables::convergences(convergences),

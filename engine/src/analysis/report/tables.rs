@@ -25,6 +25,31 @@ const COSTS: [Figure; 15] = [
     ("log write p99", "/storage/write_ns/p99", Unit::Nanoseconds),
 ];
 
+const TRANSACTIONS: [Figure; 22] = [
+    ("answered", "/response_ns/p50", Unit::Nanoseconds),
+    ("theory", "/transactions/theory/answered_ns", Unit::Nanoseconds),
+    ("settled", "/transactions/settled_ns/p50", Unit::Nanoseconds),
+    ("theory", "/transactions/theory/settled_ns", Unit::Nanoseconds),
+    ("held", "/transactions/held_ns/p50", Unit::Nanoseconds),
+    ("theory", "/transactions/theory/held_ns", Unit::Nanoseconds),
+    ("records", "/transactions/per_user/records", Unit::Number),
+    ("theory", "/transactions/theory/records", Unit::Number),
+    ("awaited", "/transactions/per_user/awaited_records", Unit::Number),
+    ("theory", "/transactions/theory/awaited_records", Unit::Number),
+    ("messages", "/transactions/per_user/messages", Unit::Number),
+    ("theory", "/transactions/theory/messages", Unit::Number),
+    ("refused", "/transactions/per_user/refused", Unit::Share),
+    ("theory", "/transactions/theory/refused", Unit::Share),
+    ("retries", "/transactions/per_user/retries", Unit::Number),
+    ("in doubt", "/transactions/in_doubt", Unit::Number),
+    ("longest", "/transactions/longest_doubt_ns", Unit::Nanoseconds),
+    ("blocked", "/transactions/counts/blocked", Unit::Number),
+    ("timeouts", "/transactions/counts/timeouts", Unit::Number),
+    ("unsettled", "/transactions/unsettled", Unit::Number),
+    ("split", "/transactions/split", Unit::Number),
+    ("anomalies", "/transactions/counts/anomalies", Unit::Number),
+];
+
 const EPIDEMICS: [Figure; 14] = [
     ("last round", "/epidemic/rounds_last/mean", Unit::Number),
     ("theory", "/epidemic/theory/rounds_last", Unit::Number),
@@ -65,6 +90,14 @@ pub(super) fn costs(group: &Group) -> Option<Section> {
     let text = "By command answered, clients included unless it says otherwise. `~` marks a percentile that has too few \
                 samples behind it.";
     section(group, &COSTS, "costs", "Costs", text)
+}
+
+/// Returns the table of transactions.
+pub(super) fn transactions(group: &Group) -> Option<Section> {
+    group.points.iter().flat_map(|point| &point.results).find(|result| result.transactions.is_some())?;
+    let text =
+        "Each command on this page is a transaction. Times are p50; theory is for an idle cluster without retries.";
+    section(group, &TRANSACTIONS, "transactions", "Transactions", text)
 }
 
 /// Returns the table of epidemics.

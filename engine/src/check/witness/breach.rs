@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use quorumbench_protocols::commit::Violation;
+
 use super::{Applied, Asked};
 
 /// A violated property, and the first batches that show it.
@@ -83,6 +85,8 @@ pub enum Breach {
         /// Digest of the results from the replay.
         replayed: u64,
     },
+    /// Transactions over the groups lack a property.
+    Transaction(Violation),
     /// A breach in one consensus group of several.
     InGroup {
         /// Number of the group.
@@ -105,6 +109,7 @@ impl Breach {
             Self::OutOfTime { .. } => "real-time order",
             Self::OutOfProgramOrder { .. } => "sequential consistency",
             Self::ToldOtherwise { .. } => "results",
+            Self::Transaction(violation) => violation.property.name(),
             Self::InGroup { breach, .. } => breach.property(),
         }
     }
@@ -127,6 +132,10 @@ impl fmt::Display for Breach {
 impl Breach {
     fn details(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::Transaction(Violation { property, txn }) => {
+                write!(f, "it requires that {}", property.purpose())?;
+                txn.map_or(Ok(()), |txn| write!(f, "; see {txn}"))
+            }
             Self::InGroup { group, breach } => {
                 write!(f, "in group {group}, ")?;
                 breach.details(f)

@@ -199,10 +199,25 @@ impl Trace {
         Ok(verified)
     }
 
-    fn verify_groups(&self, machine: MachineName, claim: Option<Claim>) -> Result<Verified, Breach> {
+    /// Returns each group's batches in the order of its log, with what their clients saw.
+    pub(super) fn logs(&self) -> Result<BTreeMap<u16, Vec<(Applied, Asked)>>, Breach> {
+        let log = |(group, trace): (u16, GroupTrace<'_>)| {
+            let order = trace.agreed_order()?;
+            trace.exactly_once(&order)?;
+            Ok((group, order.into_iter().map(|batch| (batch, trace.asked(&batch))).collect()))
+        };
+        self.groups().into_iter().map(log).collect()
+    }
+
+    fn groups(&self) -> BTreeMap<u16, GroupTrace<'_>> {
         let mut groups: BTreeMap<u16, GroupTrace<'_>> = BTreeMap::new();
         self.clients.iter().for_each(|client| groups.entry(client.group).or_default().clients.push(client));
         self.replicas.iter().for_each(|replica| groups.entry(replica.group).or_default().replicas.push(replica));
+        groups
+    }
+
+    fn verify_groups(&self, machine: MachineName, claim: Option<Claim>) -> Result<Verified, Breach> {
+        let groups = self.groups();
         let several = groups.len() > 1;
         let mut sum = Verified::default();
         for (group, trace) in groups {
@@ -234,6 +249,8 @@ impl GroupTrace<'_> {
         match machine {
             MachineName::Null => self.replay::<Null>(&whole, false)?,
             MachineName::Kv => self.replay::<Kv>(&whole, true)?,
+            // `transactions::verify` has the commands, and replays them.
+            MachineName::Bank => {}
         }
         let commands = whole.iter().map(|step| u64::from(step.batch.commands)).sum();
         Ok(Verified { batches: whole.len() as u64, commands })

@@ -24,9 +24,10 @@ impl VotersUp {
     }
 }
 
-/// Returns the time of each event, with the voters that were up from then on; nothing for a protocol without votes.
+/// Returns the time of each event, with the voters that were up from then on; nothing for a protocol without votes, or
+/// if each group has voters of its own.
 pub(crate) fn voters_up(point: &Point, events: &[Event]) -> Vec<(i64, VotersUp)> {
-    if !point.cluster.protocol.has_log() {
+    if !point.cluster.protocol.has_log() || point.is_sharded() {
         return Vec::new();
     }
     let mut voters = PeerSet::first(point.voters());

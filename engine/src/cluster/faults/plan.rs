@@ -37,7 +37,7 @@ pub(crate) trait FaultTarget {
     fn restart(&mut self, index: usize) -> Result<(), DriveError>;
 
     /// Sends an order to a replica, which carries it out in its next turn and records an event. A replica that is down gets
-    /// it later. For [`Order::Die`] use [`kill`](Self::kill).
+    /// it later. For [`Order::Die`] use [`kill`](Self::kill). Clients follow the replicas, and take only [`Order::Fault`].
     fn order(&mut self, index: usize, order: Order);
 }
 
@@ -125,7 +125,7 @@ impl FaultPlan {
             down: vec![false; point.cluster.replicas],
             had: vec![0; point.cluster.replicas],
             point: point.clone(),
-            voters: PeerSet::first(point.voters()),
+            voters: point.voters_of(0),
             spares: PeerSet::first(point.cluster.replicas)
                 .minus(PeerSet::first(point.voters() + point.cluster.observers)),
             removed: PeerSet::EMPTY,
@@ -178,6 +178,7 @@ impl FaultPlan {
         match fault.target {
             Target::Leader => cluster.leader().filter(up),
             Target::Follower => self.next_voter(cluster.leader().filter(up)?),
+            Target::Client => Some(self.down.len()),
             Target::Any => {
                 let living: Vec<usize> = (0..self.down.len()).filter(up).collect();
                 (!living.is_empty()).then(|| living[self.prng.below(living.len() as u64) as usize])
@@ -222,6 +223,12 @@ impl FaultPlan {
         self.done[index] =
             Done { node: Some(node), began: Some(now), voters: self.voters, delivered, ..Done::default() };
         match fault.kind {
+            kind if fault.target == Target::Client => {
+                cluster.order(node, Order::Fault { kind, on: true });
+                if kind == FaultKind::Restart {
+                    return self.end(now, index, cluster);
+                }
+            }
             FaultKind::Kill => {
                 self.kill(node, cluster)?;
                 self.down[node] = true;
@@ -259,13 +266,18 @@ impl FaultPlan {
     fn end(&mut self, now: Nanos, index: usize, cluster: &mut (impl FaultTarget + ?Sized)) -> Result<(), DriveError> {
         let Some(node) = self.done[index].node else { return Ok(()) };
         self.done[index].ended = Some(now);
+        if let Fault { kind, target: Target::Client, .. } = self.faults[index] {
+            cluster.order(node, Order::Fault { kind, on: false });
+            return Ok(());
+        }
         let id = NodeId(node as u32);
         if let Some(sides) = self.done[index].sides {
             self.events.push((now, EventKind::Joined, id));
             self.join(index, sides, cluster);
             return Ok(());
         }
-        let slot = self.delivered(self.members().without(id), cluster);
+        // Replicas of different groups have no slots in common to catch up with.
+        let slot = self.delivered(self.members().without(id), cluster).filter(|_| !self.point.is_sharded());
         match self.faults[index].kind {
             FaultKind::Kill | FaultKind::Restart => {
                 cluster.restart(node)?;
@@ -395,7 +407,7 @@ impl FaultPlan {
             FaultKind::Reconfigure { .. } => self.done[last].catching_up.iter().next().map(|id| id.0 as usize),
             _ => self.done[last].node,
         };
-        let Some(node) = node else { return };
+        let Some(node) = node.filter(|&node| node < cluster.replicas() && !self.point.is_sharded()) else { return };
         let others = (0..cluster.replicas()).filter(|&other| other != node);
         let others: Vec<ReplicaStatus> = others.filter_map(|other| self.status(other, cluster)).collect();
         if let Some(status) = self.status(node, cluster) {

@@ -62,20 +62,24 @@ pub(in crate::cluster) struct Split {
     last: Lsn,
 }
 
-/// Splits the records found after a crash among `groups` groups.
+/// Splits the records found after a crash among these groups, which are in ascending order.
 ///
 /// # Errors
 /// [`Malformed`] if a record belongs to none of the groups, or if the log was cut and a group has no snapshot in it.
-pub(in crate::cluster) fn split(records: Vec<Record>, groups: usize, snapshot: Option<u8>) -> Result<Split, Malformed> {
+pub(in crate::cluster) fn split(
+    records: Vec<Record>,
+    groups: &[u16],
+    snapshot: Option<u8>,
+) -> Result<Split, Malformed> {
     let cut = records.first().is_some_and(|first| first.lsn > Lsn(1));
     let last = records.last().map_or(Lsn::ZERO, |last| last.lsn);
-    let mut split = Split { records: vec![Vec::new(); groups], needs: vec![Lsn::ZERO; groups], last };
+    let mut split = Split { records: vec![Vec::new(); groups.len()], needs: vec![Lsn::ZERO; groups.len()], last };
     for record in records {
-        let (group, kind) = (usize::from(record.head.group), record.head.kind);
-        let own =
-            split.records.get_mut(group).ok_or(Malformed { kind, what: "a record of no group of this replica" })?;
+        let foreign = Malformed { kind: record.head.kind, what: "a record of no group of this replica" };
+        let group = groups.binary_search(&record.head.group).or(Err(foreign))?;
+        let own = &mut split.records[group];
         if cut && own.is_empty() {
-            if Some(kind) != snapshot {
+            if Some(record.head.kind) != snapshot {
                 continue;
             }
             split.needs[group] = record.lsn;
@@ -238,12 +242,12 @@ mod tests {
                 .map(|own| own.iter().map(|each| each.head.kind).collect::<Vec<_>>())
                 .collect::<Vec<_>>()
         };
-        let whole = split(row.clone(), 2, Some(SNAPSHOT)).expect("its own records");
+        let whole = split(row.clone(), &[0, 1], Some(SNAPSHOT)).expect("its own records");
         assert_eq!(kinds(&whole), [vec![SLOT, SNAPSHOT, SLOT], vec![SLOT, SLOT, SNAPSHOT, SLOT]]);
         assert!(whole.records.iter().all(|own| own.iter().zip(1..).all(|(record, lsn)| record.lsn == Lsn(lsn))));
 
         // Cut at group 0's snapshot: group 1's records before its own snapshot remain in the log, but are ignored.
-        let cut = split(row[1..].to_vec(), 2, Some(SNAPSHOT)).expect("a cut");
+        let cut = split(row[1..].to_vec(), &[0, 1], Some(SNAPSHOT)).expect("a cut");
         assert_eq!(kinds(&cut), [vec![SNAPSHOT, SLOT], vec![SNAPSHOT, SLOT]]);
         let mut again = Journal::resume(&cut, Some(SNAPSHOT));
         again.write(1, &mut written(1, 3, &[SLOT]));
@@ -252,7 +256,7 @@ mod tests {
         again.write(0, &mut written(0, 3, &[SNAPSHOT]));
         assert_eq!((again.release(0, Lsn(3)), again.take_release()), (None, Some(Lsn(6))), "now group 1 keeps it");
 
-        assert!(split(row[2..].to_vec(), 2, Some(SNAPSHOT)).is_err(), "no snapshot of group 0");
-        assert!(split(row, 1, Some(SNAPSHOT)).is_err(), "there is no group 1");
+        assert!(split(row[2..].to_vec(), &[0, 1], Some(SNAPSHOT)).is_err(), "no snapshot of group 0");
+        assert!(split(row, &[0], Some(SNAPSHOT)).is_err(), "there is no group 1");
     }
 }

@@ -23,7 +23,9 @@ pub(super) use journal::{Split, split};
 pub(super) struct Groups<P, M> {
     inbox: Vec<Frame>,
     transmits: Vec<Transmit>,
-    /// Nodes by group.
+    /// The index of each group's node; `None` for a group that is on other replicas.
+    indices: Vec<Option<usize>>,
+    /// Nodes in the order of their groups.
     nodes: Vec<Node<P, M>>,
     /// Time of each group's next turn; [`DUE`] if it has work.
     deadlines: Vec<Nanos>,
@@ -48,18 +50,24 @@ impl<P: Protocol, M: Machine> Groups<P, M> {
         Self::with_journal(nodes, journal)
     }
 
+    /// Sets the groups of the nodes, in ascending order. Otherwise they count from 0.
+    pub(super) fn numbered(self, groups: &[u16]) -> Self {
+        let last = groups.last().copied().unwrap_or_default();
+        Self { indices: (0..=last).map(|group| groups.binary_search(&group).ok()).collect(), ..self }
+    }
+
     fn with_journal(nodes: Vec<Node<P, M>>, journal: Journal) -> Self {
         let deadlines = vec![DUE; nodes.len()];
-        Self { inbox: Vec::new(), transmits: Vec::new(), nodes, deadlines, journal, malformed: 0 }
+        let indices = (0..nodes.len()).map(Some).collect();
+        Self { inbox: Vec::new(), transmits: Vec::new(), indices, nodes, deadlines, journal, malformed: 0 }
     }
 
     fn hand_out(&mut self) {
         for frame in self.inbox.drain(..) {
-            let group = usize::from(frame.head.group);
-            match self.nodes.get_mut(group) {
-                Some(node) => {
-                    node.inbox.push(frame);
-                    self.deadlines[group] = DUE;
+            match self.indices.get(usize::from(frame.head.group)).copied().flatten() {
+                Some(index) => {
+                    self.nodes[index].inbox.push(frame);
+                    self.deadlines[index] = DUE;
                 }
                 None => self.malformed += 1,
             }
@@ -122,7 +130,7 @@ impl<P: Protocol + Send, M: Machine> Replica for Groups<P, M> {
 
     /// Returns the leader of the first group.
     fn leader(&self) -> Option<NodeId> {
-        Replica::leader(&self.nodes[0])
+        Replica::leader(&self.nodes[self.indices[0]?])
     }
 
     fn groups_led(&self) -> u32 {

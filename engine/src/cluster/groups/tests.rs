@@ -110,7 +110,7 @@ fn one_log_is_cut_and_split_again() {
             let slots = |groups: &Groups<Raft, Null>| {
                 groups.nodes.iter().map(|node| node.protocol().log().last()).collect::<Vec<_>>()
             };
-            let split = split(disk.records.clone(), 2, Raft::SNAPSHOT_RECORD).expect("its own log");
+            let split = split(disk.records.clone(), &[0, 1], Raft::SNAPSHOT_RECORD).expect("its own log");
             let recover = |group: u16| Raft::recover(&config(group), step, &split.records[usize::from(group)]);
             let back = Groups::recovered(rafts(|group| recover(group).expect("its own records")), &split);
             assert_eq!(slots(&back), slots(&groups), "step {step}");

@@ -111,6 +111,11 @@ impl ChildReport {
             ToConductor::Failed(failure) => self.failure = Some(failure),
             ToConductor::Timings(timings) => (self.timings, self.is_timed) = (timings.into_owned(), true),
             ToConductor::Recorded(recorded) => self.recorded = Some(recorded),
+            ToConductor::Transcript(piece) => {
+                if let Some(recorded) = self.recorded.as_mut().and_then(|recorded| recorded.transactions.as_mut()) {
+                    recorded.transcript.extend_from_slice(&piece);
+                }
+            }
             ToConductor::Past(past) => control.add_past(*past),
             ToConductor::Applied(group, piece) => {
                 ReplicaTrace::of_group(&mut self.applied, group).applied.extend_from_slice(&piece);
@@ -140,7 +145,7 @@ impl ChildReport {
             self.timings.add(&past.timings);
             if setup.record.trace {
                 // Groups in which the replica applied nothing have an empty trace.
-                for group in 0..point.cluster.groups {
+                for group in point.groups_of(setup.id()) {
                     ReplicaTrace::of_group(&mut self.applied, group);
                 }
             }

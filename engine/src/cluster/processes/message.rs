@@ -17,7 +17,7 @@ use crate::cluster::node_report::{NodeReport, Timings};
 use crate::cluster::orders::{AppliedSlots, PartialStats};
 use crate::cluster::setup::NodeSetup;
 use crate::measure::live::Snapshot;
-use crate::measure::{Past, Recording, Tally};
+use crate::measure::{Past, Recording, Tally, TransactionRecording};
 use crate::spec::Point;
 
 /// A message to a node, in this order.
@@ -75,6 +75,8 @@ pub(super) enum ToConductor<'a> {
     Failed(Failure),
     /// A client's recording, without its finished intervals.
     Recorded(Box<Recorded>),
+    /// A piece of the transcript of that recording's transactions.
+    Transcript(Cow<'a, [u8]>),
     /// Finished intervals of a client, sent during the run.
     Past(Box<Past>),
     // Pieces of a trace, each with its consensus group.
@@ -109,6 +111,7 @@ pub(super) struct Recorded {
     #[serde(with = "crate::measure::v2")]
     send_lag: Histogram<u64>,
     tally: Tally,
+    pub(super) transactions: Option<Box<TransactionRecording>>,
 }
 
 /// Entries of a trace in one message: about a megabyte.
@@ -124,13 +127,15 @@ pub(super) fn send_pieces<'a, T: Clone>(
 }
 
 pub(super) fn send_recording(outlet: &Outlet, recording: Recording) -> io::Result<()> {
-    let Recording { response, service, send_lag, tally, .. } = recording;
-    outlet.send(&ToConductor::Recorded(Box::new(Recorded { response, service, send_lag, tally })))
+    let Recording { response, service, send_lag, tally, mut transactions, .. } = recording;
+    let transcript = transactions.as_mut().map(|recorded| recorded.transcript.split()).unwrap_or_default();
+    outlet.send(&ToConductor::Recorded(Box::new(Recorded { response, service, send_lag, tally, transactions })))?;
+    send_pieces(outlet, &transcript, ToConductor::Transcript)
 }
 
 impl From<Recorded> for Recording {
-    fn from(Recorded { response, service, send_lag, tally }: Recorded) -> Self {
-        Self { response, service, send_lag, intervals: Vec::new(), tally, timeline: None }
+    fn from(Recorded { response, service, send_lag, tally, transactions }: Recorded) -> Self {
+        Self { response, service, send_lag, intervals: Vec::new(), tally, timeline: None, transactions }
     }
 }
 

@@ -97,7 +97,8 @@ fn serve(assignment: &Assignment<'_>, outlet: &Outlet, mut inlet: Inlet) -> Resu
     } else {
         let (client, pace) = (setup.client(point), setup.pace(point));
         shared.control.live().map(|live| show_figures(live, outlet.clone())).transpose()?;
-        let body = move || loops::run_client(client, pace, endpoint, shared.shaped.as_ref(), &shared.control);
+        let body =
+            move || loops::run_client(client, pace, endpoint, shared.shaped.as_ref(), &shared.orders, &shared.control);
         tell_of_client(outlet, loops::join(loops::spawn(name, core, body))?)?;
     }
     Ok(())

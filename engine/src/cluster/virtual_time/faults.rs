@@ -126,7 +126,15 @@ impl FaultTarget for World {
         let member = &mut self.members[index];
         let (replica, faults) = match &mut member.actor {
             Actor::Replica(replica) => (replica, &mut member.faults),
-            Actor::Client(_) | Actor::Gone => return,
+            Actor::Client(client) => {
+                if let Order::Fault { kind, on } = order
+                    && client.set_fault(self.now, kind, on)
+                {
+                    self.changed(index, kind, on);
+                }
+                return self.wake(index);
+            }
+            Actor::Gone => return,
         };
         match order {
             Order::Die => unreachable!("the world kills"),

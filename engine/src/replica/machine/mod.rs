@@ -4,12 +4,14 @@ use bytes::BytesMut;
 
 use crate::load::batch::{BatchHead, Commands};
 
+mod bank;
 mod kv;
 mod null;
 
 pub use crate::load::KvCommand;
 pub use kv::Kv;
 pub use null::Null;
+pub use quorumbench_protocols::commit::Bank;
 
 /// A deterministic state machine: the same batches in the same order leave the same state.
 pub trait Machine: Default + Send + 'static {

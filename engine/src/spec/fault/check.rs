@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use super::{
-    AT, EVERY, EXTRA, FACTOR, FOR, Fault, JOINT, KIND, LEADER, REPLICAS, Setting, TARGET, TIMES, Target, Wrong, members,
+    AT, EVERY, EXTRA, FACTOR, FOR, Fault, JOINT, KIND, LEADER, REPLICAS, Setting, TARGET, TIMES, Target, Wrong,
+    members, shards,
 };
 use crate::spec::error::{Complaint, SpecError};
 use crate::spec::keys::{self, Draft, Key};
@@ -137,6 +138,7 @@ fn at_point(setting: &Setting, point: &Point, spares: usize) -> Option<Wrong> {
         Target::Leader => Some(super::LEADER),
         Target::Follower => Some(super::FOLLOWER),
         Target::Any | Target::Id(_) => None,
+        Target::Client => return shards::of_client(setting, point),
     };
     let followers = replicas - cluster.observers.min(replicas - 1) - 1;
     match (target, named) {
@@ -198,7 +200,7 @@ fn at_point(setting: &Setting, point: &Point, spares: usize) -> Option<Wrong> {
             };
             Some((&KIND, complaint.help(help)))
         }
-        _ => None,
+        _ => shards::of_replica(setting, point),
     }
 }
 

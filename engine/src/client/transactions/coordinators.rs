@@ -1,0 +1,202 @@
+//! The coordinators of one client: those of its users' attempts, and those that complete other clients' transactions.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use quorumbench_protocols::commit::{Call, Command, Coordinator, Participant, Plan, Reply, Scope, TxnId};
+use quorumbench_protocols::{Nanos, NodeId, Prng};
+
+use super::users::{User, Users};
+use crate::check::transactions::Note;
+use crate::load::bank::encode;
+use crate::measure::TransactionRecording;
+use crate::spec::Transactions;
+
+/// Runs and measures transactions. The caller takes `calls` and `answered` in each turn.
+#[derive(Debug)]
+pub(super) struct Coordinators {
+    pub(super) calls: Vec<(Participant, Call)>,
+    /// Users who have their final answer.
+    pub(super) answered: Vec<User>,
+    pub(super) recording: TransactionRecording,
+    is_traced: bool,
+    settings: Transactions,
+    /// The identity of the next attempt.
+    next: TxnId,
+    running: BTreeMap<TxnId, Running>,
+    /// Timeouts, in order of time.
+    timers: VecDeque<(Nanos, TxnId)>,
+    users: Users,
+    /// The commands of the coordinator that took the last step.
+    commands: Vec<(Participant, Command)>,
+}
+
+#[derive(Debug)]
+struct Running {
+    coordinator: Coordinator,
+    /// The user, until the verdict; `None` in a recovery.
+    user: Option<User>,
+    /// The attempt is measured.
+    counts: bool,
+    /// The intended start of a user who counts, once this attempt has given the final answer.
+    answered: Option<Nanos>,
+    /// The branches that hold locks, each with the time since which this is known.
+    locked: Vec<(Participant, Nanos)>,
+}
+
+/// The distance between the owners of two lives of a client: more than any node id.
+const LIFE: u32 = 1000;
+
+impl Coordinators {
+    pub(super) fn new(settings: Transactions, client: NodeId, prng: Prng, is_traced: bool) -> Self {
+        Self {
+            calls: Vec::new(),
+            answered: Vec::new(),
+            recording: TransactionRecording::default(),
+            is_traced,
+            settings,
+            next: TxnId { owner: client.0, number: 0 },
+            running: BTreeMap::new(),
+            timers: VecDeque::new(),
+            users: Users::new(settings, prng),
+            commands: Vec::new(),
+        }
+    }
+
+    /// Begins an attempt.
+    pub(super) fn begin(&mut self, now: Nanos, user: User, plan: Plan) {
+        let coordinator = Coordinator::begin(self.settings.rules, plan, now, &mut self.commands);
+        self.run(now, self.next, coordinator, Some(user));
+        self.next.number += 1;
+    }
+
+    /// Completes a transaction in doubt, unless a coordinator here is already at it or has settled it.
+    pub(super) fn recover(&mut self, now: Nanos, txn: TxnId, scope: Scope) {
+        self.recording.doubted(txn, now.0.saturating_sub(scope.began_ns));
+        if txn.owner != self.next.owner && !self.running.contains_key(&txn) {
+            let coordinator = Coordinator::recover(self.settings.rules, scope, &mut self.commands);
+            self.run(now, txn, coordinator, None);
+        }
+    }
+
+    pub(super) fn on_reply(&mut self, now: Nanos, from: Participant, txn: TxnId, reply: Reply) {
+        let Some(running) = self.running.get_mut(&txn) else { return };
+        if let Some(held_ns) = running.follow_locks(now, from, reply).filter(|_| running.counts) {
+            self.recording.held.saturating_record(held_ns);
+        }
+        running.coordinator.on_reply(from, reply, &mut self.commands);
+        self.after_step(now, txn);
+    }
+
+    /// Begins the retries and fires the timeouts that are due.
+    pub(super) fn on_time(&mut self, now: Nanos) {
+        while let Some((user, plan)) = self.users.take_due(now) {
+            self.begin(now, user, plan);
+        }
+        while let Some(&(at, txn)) = self.timers.front() {
+            if let Some(running) = self.running.get_mut(&txn) {
+                if at > now {
+                    return;
+                }
+                running.coordinator.on_timeout(&mut self.commands);
+                self.set_timer(now, txn);
+                self.after_step(now, txn);
+            }
+            self.timers.pop_front();
+        }
+    }
+
+    /// Forgets all transactions, and returns the users who get no answer. Later ones have another owner, so that they do
+    /// not declare the forgotten ones settled.
+    pub(super) fn forget(&mut self) -> Vec<User> {
+        self.next = TxnId { owner: self.next.owner + LIFE, number: 0 };
+        self.timers.clear();
+        let pausing = std::iter::from_fn(|| self.users.take_due(Nanos::NEVER)).map(|(user, _)| user);
+        std::mem::take(&mut self.running).into_values().filter_map(|running| running.user).chain(pausing).collect()
+    }
+
+    /// Adds to the transcript, if the run is checked.
+    pub(super) fn note(&mut self, note: impl FnOnce() -> Note) {
+        if self.is_traced {
+            encode(&note(), &mut self.recording.transcript);
+        }
+    }
+
+    pub(super) fn deadline(&self) -> Nanos {
+        self.timers.front().map_or(Nanos::NEVER, |&(at, _)| at).min(self.users.next_at())
+    }
+
+    pub(super) fn unsettled(&self) -> impl ExactSizeIterator<Item = TxnId> {
+        self.running.keys().copied()
+    }
+
+    fn run(&mut self, now: Nanos, txn: TxnId, coordinator: Coordinator, user: Option<User>) {
+        let counts = user.is_some_and(|user| user.counts);
+        self.running.insert(txn, Running { coordinator, user, counts, answered: None, locked: Vec::new() });
+        self.set_timer(now, txn);
+        self.after_step(now, txn);
+    }
+
+    fn set_timer(&mut self, now: Nanos, txn: TxnId) {
+        self.timers.push_back((now + self.settings.vote_timeout.as_nanos() as u64, txn));
+    }
+
+    /// Sends a coordinator's commands, answers its user, and removes it once it is settled.
+    fn after_step(&mut self, now: Nanos, txn: TxnId) {
+        let oldest = self.running.range(TxnId { number: 0, ..txn }..).next().filter(|_| txn.owner == self.next.owner);
+        let settled = oldest.map_or(0, |(oldest, _)| oldest.number);
+        let Some(running) = self.running.get_mut(&txn) else { return };
+        let counts = &mut self.recording.counts;
+        let verdict = running.coordinator.verdict();
+        for (to, command) in self.commands.drain(..) {
+            match command {
+                _ if !running.counts => {}
+                Command::Ask(_) => counts.questions += 1,
+                _ => {
+                    counts.records += 1;
+                    counts.awaited_records += u64::from(verdict.is_none());
+                }
+            }
+            self.calls.push((to, Call { txn, settled, command }));
+        }
+        let is_settled = running.coordinator.is_settled();
+        if let Some(verdict) = verdict
+            && let Some(user) = running.user.take()
+        {
+            if self.users.on_verdict(now, user, (verdict, &running.coordinator), counts) {
+                running.answered = user.counts.then_some(user.intended);
+                self.answered.push(user);
+            }
+            self.note(|| Note::Verdict(txn, verdict));
+        }
+        if is_settled {
+            self.settle(now, txn);
+        }
+    }
+
+    fn settle(&mut self, now: Nanos, txn: TxnId) {
+        let Some(Running { coordinator, answered, .. }) = self.running.remove(&txn) else { return };
+        if let Some(intended) = answered {
+            self.recording.settled.saturating_record(now.saturating_since(intended));
+        }
+        if self.recording.in_doubt.contains_key(&txn) {
+            self.recording.doubted(txn, now.0.saturating_sub(coordinator.scope().began_ns));
+        }
+        self.recording.split.extend(coordinator.is_split().then_some(txn));
+        self.note(|| Note::Settled(txn));
+    }
+}
+
+impl Running {
+    /// Notes when a branch takes its locks. Returns for how long it held them, if this reply releases them.
+    fn follow_locks(&mut self, now: Nanos, at: Participant, reply: Reply) -> Option<u64> {
+        let known = self.locked.iter().position(|&(each, _)| each == at);
+        match (reply, known) {
+            (Reply::Worked(_) | Reply::Prepared(_), None) => self.locked.push((at, now)),
+            (Reply::Finished(_) | Reply::ReadOnly(_) | Reply::Applied(_) | Reply::Refused(_), Some(index)) => {
+                return Some(now.saturating_since(self.locked.swap_remove(index).1));
+            }
+            _ => {}
+        }
+        None
+    }
+}

@@ -1,0 +1,259 @@
+//! A client whose users run transactions. Rates, limits and response times are of users, and the sessions with the consensus
+//! groups carry the commands of their coordinators: those of one turn share a batch for each group.
+//!
+//! Participants have no clock, so clients drive recovery: each asks all groups for old undecided transactions, and completes
+//! them. After the window it goes on until no group has an undecided transaction.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use bytes::BytesMut;
+use quorumbench_protocols::commit::{Command, Scheme, TxnId};
+use quorumbench_protocols::{Frame, Nanos, NodeId, Prng};
+
+use super::lane::Lane;
+use super::{CHUNK_BYTES, Pace, Shared, Stage, TURN_COMMANDS};
+use crate::check::transactions::Note;
+use crate::load::Transfers;
+use crate::load::bank::{BankCommand, BankResult, decode, encode};
+use crate::load::batch::BatchHead;
+use crate::load::request::Request;
+use crate::measure::Ending;
+use crate::spec::{Point, Transactions};
+
+mod coordinators;
+mod users;
+
+use coordinators::Coordinators;
+use users::User;
+
+/// The part of a client that runs transactions.
+#[derive(Debug)]
+pub(crate) struct TransactionManager {
+    pub(super) health: Health,
+    transfers: Transfers,
+    coordinators: Coordinators,
+    groups: Vec<Group>,
+    /// The client's share of a leader's window. With that many batches in flight, only full ones are sent.
+    window: usize,
+    recheck_ns: u64,
+    /// The time of the next poll for undecided transactions; never for a scheme without any.
+    poll_at: Nanos,
+    /// Open loop: set if the last turn reached the limit in flight.
+    is_full: bool,
+    chunk: BytesMut,
+}
+
+/// The faults in progress on a client.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Health {
+    pub(super) is_down: bool,
+    pub(super) is_paused: bool,
+}
+
+/// The traffic with one participant.
+#[derive(Clone, Debug, Default)]
+struct Group {
+    /// Unsent commands for the log.
+    commands: VecDeque<BankCommand>,
+    /// Unsent commands that need no log.
+    questions: VecDeque<BankCommand>,
+    /// The sequences of unanswered batches.
+    awaited: BTreeSet<u64>,
+    poll: Poll,
+    /// The answer to the last poll.
+    undecided: Vec<TxnId>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Poll {
+    #[default]
+    Idle,
+    /// A poll is unanswered. Transactions that began before `old_ns` are in doubt; a last poll asks for younger ones too.
+    Sent { old_ns: u64, is_last: bool },
+    /// A last poll found nothing.
+    Done,
+}
+
+const POLLS_PER_RECHECK: u64 = 4;
+
+impl TransactionManager {
+    pub(crate) fn new(point: &Point, client: NodeId, seed: u64, is_traced: bool) -> Self {
+        let settings = point.transactions;
+        Self {
+            health: Health::default(),
+            transfers: Transfers::new(settings, point.cluster.groups, seed),
+            coordinators: Coordinators::new(settings, client, Prng::new(seed).fork(1), is_traced),
+            groups: vec![Group::default(); point.cluster.groups.into()],
+            window: point.batch.window.div_ceil(point.load.clients),
+            recheck_ns: settings.recheck.as_nanos() as u64,
+            poll_at: if settings.rules.scheme == Scheme::None { Nanos::NEVER } else { Nanos::ZERO },
+            is_full: false,
+            chunk: BytesMut::new(),
+        }
+    }
+
+    /// Passes the results in these frames to their coordinators. Returns `false` if a fault keeps the client from its turn.
+    pub(super) fn receive(&mut self, now: Nanos, inbox: &mut Vec<Frame>) -> bool {
+        if self.health.is_down {
+            inbox.clear();
+        }
+        if self.is_running() {
+            inbox.iter().for_each(|frame| self.on_frame(now, frame));
+        }
+        self.is_running()
+    }
+
+    /// Answers users, admits new ones, and sends the commands of all coordinators.
+    pub(super) fn load(&mut self, now: Nanos, lanes: &mut [Lane], shared: &mut Shared) {
+        self.coordinators.on_time(now);
+        let mut answered = std::mem::take(&mut self.coordinators.answered);
+        answered.drain(..).for_each(|user| dismiss(now, user, true, shared));
+        self.coordinators.answered = answered;
+        self.admit(now, shared);
+        for (to, call) in self.coordinators.calls.drain(..) {
+            let group = &mut self.groups[usize::from(to)];
+            let queue =
+                if matches!(call.command, Command::Ask(_)) { &mut group.questions } else { &mut group.commands };
+            queue.push_back(BankCommand::Call(call));
+        }
+        if now >= self.poll_at {
+            self.poll(now, shared);
+        }
+        for (group, lane) in (0..).zip(lanes) {
+            self.send(now, group, false, lane, shared);
+            self.send(now, group, true, lane, shared);
+        }
+    }
+
+    /// Forgets everything but the measurements, as a process that is killed does. Its users get no answer.
+    pub(super) fn forget(&mut self, now: Nanos, shared: &mut Shared) {
+        self.groups.fill(Group::default());
+        self.coordinators.forget().into_iter().for_each(|user| dismiss(now, user, false, shared));
+    }
+
+    /// Gives up all users, and hands the measurements to the recorder.
+    pub(super) fn end(mut self, now: Nanos, shared: &mut Shared) {
+        let found = self.groups.iter().flat_map(|group| group.undecided.iter().copied());
+        self.coordinators.recording.unsettled = self.coordinators.unsettled().chain(found).collect();
+        self.forget(now, shared);
+        if let Stage::Loading { recorder, .. } = &mut shared.stage {
+            recorder.transactions = Some(Box::new(self.coordinators.recording));
+        }
+    }
+
+    /// The latest time for the next turn of a loading client whose sessions and arrivals need one at `others`.
+    pub(super) fn deadline(&self, others: Nanos) -> Nanos {
+        if self.is_running() { others.min(self.poll_at).min(self.coordinators.deadline()) } else { Nanos::NEVER }
+    }
+
+    /// Returns whether the client has nothing left to settle, for itself or for others.
+    pub(super) fn is_done(&self) -> bool {
+        let has_polled = self.poll_at == Nanos::NEVER || self.groups.iter().all(|group| group.poll == Poll::Done);
+        self.health.is_down || has_polled && self.coordinators.unsettled().len() == 0
+    }
+
+    fn is_running(&self) -> bool {
+        self.health == Health::default()
+    }
+
+    fn on_frame(&mut self, now: Nanos, frame: &Frame) {
+        let Some(Request::Applied { first: sequence, .. } | Request::Served { sequence, .. }) =
+            Request::read(&frame.head)
+        else {
+            return;
+        };
+        let from = frame.head.group;
+        let Some(group) = self.groups.get_mut(usize::from(from)) else { return };
+        if !group.awaited.remove(&sequence) {
+            return;
+        }
+        for result in decode(&frame.body.pieces().concat()) {
+            match (result, group.poll) {
+                (BankResult::Reply(txn, reply), _) => self.coordinators.on_reply(now, from, txn, reply),
+                (BankResult::Undecided(found), Poll::Sent { old_ns, is_last }) => {
+                    group.poll = if is_last && found.is_empty() { Poll::Done } else { Poll::Idle };
+                    group.undecided = found.iter().map(|&(txn, _)| txn).collect();
+                    for (txn, scope) in found.into_iter().filter(|(_, scope)| scope.began_ns < old_ns) {
+                        self.coordinators.recover(now, txn, scope);
+                    }
+                }
+                (BankResult::Undecided(_), Poll::Idle | Poll::Done) => {}
+            }
+        }
+    }
+
+    /// Begins the transactions of the users who are due.
+    fn admit(&mut self, now: Nanos, shared: &mut Shared) {
+        let Stage::Loading { pace, recorder, window, .. } = &mut shared.stage else { return };
+        let limit = match pace {
+            Pace::Closed { outstanding } => *outstanding,
+            Pace::Open(_) => shared.options.in_flight_limit.min(shared.in_flight + TURN_COMMANDS),
+        };
+        while shared.in_flight < limit {
+            let due = match pace {
+                Pace::Closed { .. } => (now < window.until).then_some(now),
+                Pace::Open(arrivals) => arrivals.take_due(now.min(Nanos(window.until.0 - 1))),
+            };
+            let Some(intended) = due else { break };
+            recorder.late(intended, self.is_full.into());
+            recorder.sent(now, 1);
+            shared.in_flight += 1;
+            let user = User::new(intended, now, window.contains(intended));
+            self.coordinators.recording.counts.users += u64::from(user.counts);
+            self.coordinators.begin(now, user, self.transfers.draw());
+        }
+        self.is_full = matches!(pace, Pace::Open(_)) && shared.in_flight >= shared.options.in_flight_limit;
+    }
+
+    fn poll(&mut self, now: Nanos, shared: &Shared) {
+        self.poll_at = now + self.recheck_ns / POLLS_PER_RECHECK;
+        let is_last =
+            shared.in_flight == 0 && matches!(shared.stage, Stage::Loading { window, .. } if now >= window.until);
+        let old_ns = now.0.saturating_sub(self.recheck_ns);
+        for group in self.groups.iter_mut().filter(|group| group.poll == Poll::Idle) {
+            group.poll = Poll::Sent { old_ns, is_last };
+            group.commands.push_back(BankCommand::Undecided { before_ns: if is_last { u64::MAX } else { old_ns } });
+        }
+    }
+
+    /// Sends a group its commands, or its questions if `reads` is set.
+    fn send(&mut self, now: Nanos, to: u16, reads: bool, lane: &mut Lane, shared: &mut Shared) {
+        let Group { commands, questions, awaited, .. } = &mut self.groups[usize::from(to)];
+        let queue = if reads { questions } else { commands };
+        let command_bytes = BatchHead::PREFIX + Transactions::MAX_COMMAND_BYTES;
+        while !queue.is_empty()
+            && (reads || awaited.len() < self.window || queue.len() >= shared.full_batch)
+            && (lane.flights.len() as u64) < BatchHead::MAX_AHEAD - 1
+        {
+            let count = queue.len().min(shared.full_batch);
+            if self.chunk.capacity() < BatchHead::BYTES + count * command_bytes {
+                self.chunk.reserve(CHUNK_BYTES);
+            }
+            awaited.insert(lane.flights.next_sequence());
+            let mut writer = lane.begin_batch(&mut self.chunk, reads, &shared.options);
+            queue.drain(..count).for_each(|command| writer.command(|chunk| encode(&command, chunk)));
+            let body = writer.finish();
+            if !reads {
+                self.coordinators.note(|| Note::Batch(to, body.to_vec()));
+            }
+            lane.send_unmeasured(now, (body.into(), count as u32, reads), shared);
+        }
+    }
+}
+
+/// Records that a user is answered, or given up.
+fn dismiss(now: Nanos, user: User, answered: bool, shared: &mut Shared) {
+    let Stage::Loading { recorder, .. } = &mut shared.stage else { return };
+    shared.in_flight -= 1;
+    if answered {
+        recorder.answered(now, user.began, 1);
+        recorder.took(now, user.intended, user.began, 1);
+    } else {
+        recorder.abandoned(now, 1);
+        recorder.unknown(now, 1);
+        recorder.gave_up(now, user.intended, user.began, 1);
+    }
+    if shared.keeps_fates {
+        recorder.ended(now, shared.options.id, user.began, 1, Ending { answered, refused: false, reads: false });
+    }
+}

@@ -1,0 +1,64 @@
+//! Commands to a bank and their results, and the binary format of both.
+
+use bytes::BytesMut;
+use quorumbench_protocols::commit::{Call, Reply, Scope, TxnId};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+/// A command in a batch for a bank.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) enum BankCommand {
+    Call(Call),
+    /// Asks for the undecided transactions that began before this time.
+    Undecided {
+        before_ns: u64,
+    },
+}
+
+/// The result of a [`BankCommand`].
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum BankResult {
+    Reply(TxnId, Reply),
+    Undecided(Vec<(TxnId, Scope)>),
+}
+
+impl BankResult {
+    /// The most transactions in a list of undecided ones. The next list has the others.
+    pub(crate) const MAX_UNDECIDED: usize = 4096;
+    /// The most bytes of a reply, or of one undecided transaction.
+    pub(crate) const MAX_BYTES: usize = 40;
+}
+
+/// Appends a value's bytes.
+pub(crate) fn encode(value: &impl Serialize, out: &mut BytesMut) {
+    *out = postcard::to_extend(value, std::mem::take(out)).expect("a buffer takes any value");
+}
+
+/// Reads consecutive values, up to the first that is malformed.
+pub(crate) fn decode<T: DeserializeOwned>(mut bytes: &[u8]) -> impl Iterator<Item = T> {
+    std::iter::from_fn(move || {
+        let (value, rest) = postcard::take_from_bytes(bytes).ok()?;
+        bytes = rest;
+        Some(value)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use quorumbench_protocols::commit::{Command, Members, Part};
+
+    use super::*;
+    use crate::spec::Transactions;
+
+    #[test]
+    fn the_longest_command_and_result_are_within_their_limits() {
+        let txn = TxnId { owner: u32::MAX, number: u64::MAX };
+        let scope = Scope { members: Members::NONE.with(63), decider: 63, began_ns: u64::MAX };
+        let command = Command::Work(Part::one(u32::MAX, i32::MIN).and(u32::MAX, i32::MIN), scope);
+        let mut bytes = BytesMut::new();
+        encode(&BankCommand::Call(Call { txn, settled: u64::MAX, command }), &mut bytes);
+        assert!(bytes.split().len() <= Transactions::MAX_COMMAND_BYTES);
+        encode(&BankResult::Undecided(vec![(txn, scope)]), &mut bytes);
+        assert!(bytes.len() <= BankResult::MAX_BYTES);
+    }
+}

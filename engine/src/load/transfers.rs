@@ -1,0 +1,68 @@
+//! Random transactions of the clients: transfers of money, and audits.
+
+use quorumbench_protocols::Prng;
+use quorumbench_protocols::commit::{Bank, Part, Participant, Plan};
+
+use crate::spec::Transactions;
+
+/// A seeded stream of transactions.
+///
+/// Customer `c` has the accounts `2c` and `2c + 1` in every group. In a load with audits, money only moves between the
+/// accounts of one customer, so that their sum is constant. Otherwise each branch draws its customer anew.
+#[derive(Debug)]
+pub(crate) struct Transfers {
+    settings: Transactions,
+    /// All groups, in any order.
+    groups: Vec<Participant>,
+    prng: Prng,
+}
+
+const MAX_AMOUNT: u64 = 100;
+
+impl Transfers {
+    pub(crate) fn new(settings: Transactions, groups: u16, seed: u64) -> Self {
+        Self { settings, groups: (0..groups).collect(), prng: Prng::new(seed) }
+    }
+
+    /// Draws the next transaction.
+    pub(crate) fn draw(&mut self) -> Plan {
+        let account = self.account();
+        let amount = 1 + self.prng.below(MAX_AMOUNT) as i32;
+        let parts = if self.prng.unit() < self.settings.audits {
+            (0..self.groups.len()).map(|nth| (self.group(nth), Part::one(account, 0).and(account ^ 1, 0))).collect()
+        } else if self.prng.unit() < self.settings.cross {
+            self.across(account, amount)
+        } else {
+            vec![(self.group(0), Part::one(account, -amount).and(account ^ 1, amount))]
+        };
+        Plan { parts, rolls_back: self.prng.unit() < self.settings.rollback }
+    }
+
+    /// Returns the sum that an audit must find; `None` for a transfer.
+    pub(crate) fn audited_sum(plan: &Plan) -> Option<i64> {
+        let parts = plan.parts.iter().map(|&(_, part)| part);
+        parts.map(|part| part.is_read_only().then_some(2 * Bank::OPENING_BALANCE)).sum()
+    }
+
+    /// Returns a transfer in which `payer` pays `amount` to an account at each other participant.
+    fn across(&mut self, payer: u32, amount: i32) -> Vec<(Participant, Part)> {
+        let payees = self.settings.participants - 1;
+        let mut parts = vec![(self.group(0), Part::one(payer, -amount * i32::from(payees)))];
+        for nth in 1..=payees {
+            let payee = if self.settings.audits > 0.0 { payer ^ self.prng.below(2) as u32 } else { self.account() };
+            parts.push((self.group(nth.into()), Part::one(payee, amount)));
+        }
+        parts
+    }
+
+    fn account(&mut self) -> u32 {
+        self.prng.below(2 * u64::from(self.settings.customers(self.groups.len() as u16))) as u32
+    }
+
+    /// Draws a transaction's `nth` group, which differs from those before it.
+    fn group(&mut self, nth: usize) -> Participant {
+        let drawn = nth + self.prng.below((self.groups.len() - nth) as u64) as usize;
+        self.groups.swap(nth, drawn);
+        self.groups[nth]
+    }
+}

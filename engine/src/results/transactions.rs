@@ -1,0 +1,141 @@
+//! Results of transactions, and the arithmetic beside them.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::percentiles::Percentiles;
+use crate::measure::{TransactionCounts, TransactionRecording};
+use crate::spec::Point;
+
+/// Figures of a point's transactions. The point's commands are users, and its response time is the time until answered.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct TransactionResult {
+    /// From a user's intended start until every participant has finished.
+    pub settled_ns: Percentiles,
+    /// Time for which a branch held its accounts, as its coordinator saw it.
+    pub held_ns: Percentiles,
+    /// Means over the users, retries included; null without users.
+    pub per_user: Option<PerUser>,
+    /// The counts behind these means, and others.
+    pub counts: TransactionCounts,
+    /// Transactions of the whole run that were found undecided after `recheck`.
+    pub in_doubt: u64,
+    /// The highest age at which one of them was not settled; null without any.
+    pub longest_doubt_ns: Option<u64>,
+    /// Transactions of the whole run that were seen to commit at one participant and abort at another.
+    pub split: u64,
+    /// Transactions that were not settled when the run ended.
+    pub unsettled: u64,
+    /// The arithmetic; null with audits or rollbacks, or if only some transfers cross participants.
+    pub theory: Option<TransactionTheory>,
+}
+
+/// Means over the users.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct PerUser {
+    /// Share whose first attempt met a lock conflict.
+    pub refused: f64,
+    /// Attempts after the first.
+    pub retries: f64,
+    /// Log records that the user waited for.
+    pub awaited_records: f64,
+    /// All log records.
+    pub records: f64,
+    /// Commands and replies between coordinator and participants, however they were batched.
+    pub messages: f64,
+}
+
+/// The arithmetic of a transfer that waits for no other. Times are given for virtual time with a leader and even links.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct TransactionTheory {
+    /// Time until answered.
+    pub answered_ns: Option<u64>,
+    /// Time until settled.
+    pub settled_ns: Option<u64>,
+    /// Time for which accounts are held; null if none are.
+    pub held_ns: Option<u64>,
+    /// Log records that the user waits for.
+    pub awaited_records: u32,
+    /// All log records.
+    pub records: u32,
+    /// Commands and replies.
+    pub messages: u32,
+    /// Share of refused first attempts, `1 - exp(-n² λ H / K)`, with the measured rate and hold time of attempts.
+    pub refused: f64,
+}
+
+impl TransactionResult {
+    /// Returns the figures of a run of `point` with a window of `window_ns`.
+    pub fn of(point: &Point, recording: &TransactionRecording, window_ns: u64) -> Self {
+        let counts = recording.counts;
+        let mean = |count: u64| count as f64 / counts.users as f64;
+        let held_ns = Percentiles::from(&recording.held);
+        Self {
+            settled_ns: Percentiles::from(&recording.settled),
+            held_ns,
+            per_user: (counts.users > 0).then(|| PerUser {
+                refused: mean(counts.refused),
+                retries: mean(counts.retries),
+                awaited_records: mean(counts.awaited_records),
+                records: mean(counts.records),
+                messages: mean(2 * (counts.records + counts.questions)),
+            }),
+            counts,
+            in_doubt: recording.in_doubt.len() as u64,
+            longest_doubt_ns: recording.in_doubt.values().copied().max(),
+            split: recording.split.len() as u64,
+            unsettled: recording.unsettled.len() as u64,
+            theory: TransactionTheory::of(point, held_ns.mean * held_ns.count as f64 / window_ns as f64),
+        }
+    }
+}
+
+impl TransactionTheory {
+    /// Returns the arithmetic of a point at which `open_branches` hold locks on average: n λ H by Little's law.
+    fn of(point: &Point, open_branches: f64) -> Option<Self> {
+        let settings = point.transactions;
+        if settings.audits + settings.rollback + settings.cross.fract() > 0.0 {
+            return None;
+        }
+        let participants = if settings.cross > 0.0 { u32::from(settings.participants) } else { 1 };
+        let costs = settings.rules.costs(participants);
+        let trips = Trips::of(point);
+        let asking_ns = trips.filter(|_| costs.questions > 0).map_or(0, |trips| trips.question_ns);
+        let rounds_ns = |rounds: u32| trips.filter(|_| rounds > 0).map(|trips| u64::from(rounds) * trips.round_ns);
+        let accounts = 2 * settings.customers(point.cluster.groups) * u32::from(point.cluster.groups);
+        Some(Self {
+            answered_ns: rounds_ns(costs.rounds_answered).map(|ns| asking_ns + ns),
+            settled_ns: rounds_ns(costs.rounds_settled).map(|ns| asking_ns + ns),
+            held_ns: rounds_ns(costs.rounds_settled - 1),
+            awaited_records: costs.awaited_records,
+            records: costs.records,
+            messages: costs.messages(),
+            // A transfer within one participant takes two accounts too.
+            refused: 1.0 - (-f64::from(participants.max(2)) * open_branches / f64::from(accounts)).exp(),
+        })
+    }
+}
+
+/// The times from a coordinator to an idle participant and back.
+#[derive(Clone, Copy)]
+struct Trips {
+    /// Without the log.
+    question_ns: u64,
+    /// Through the log.
+    round_ns: u64,
+}
+
+impl Trips {
+    /// Adds up delays and syncs, each with the turn that follows it.
+    fn of(point: &Point) -> Option<Self> {
+        let Point { network, cost, .. } = point;
+        let question = 2 * (network.client_delay + cost.turn);
+        let sync = (cost.sync + cost.turn) * u32::from(!cost.sync.is_zero());
+        let replication = 2 * (network.usual.delay + cost.turn) * u32::from(point.quorums().phase2() > 1);
+        let is_even = network.round_trips.is_none() && network.links.is_empty() && network.usual.jitter.is_zero();
+        (point.is_virtual() && !point.cluster.protocol.is_leaderless() && is_even).then_some(Self {
+            question_ns: question.as_nanos() as u64,
+            round_ns: (question + sync + replication).as_nanos() as u64,
+        })
+    }
+}

@@ -1,0 +1,93 @@
+//! `[transactions]`: the scheme of atomic commit, and the transfers that clients ask for.
+
+use std::time::Duration;
+
+use quorumbench_protocols::commit::{Members, Rules, Scheme};
+use serde::{Deserialize, Serialize};
+
+use super::expand::{Conflict, excluded};
+use super::keys::{self, Key};
+use super::names::MachineName;
+use super::point::{Batch, Point};
+
+/// Transactions over the consensus groups, with the machine `bank`. `docs/transactions.md` has the rules.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Transactions {
+    /// The scheme and its variants.
+    pub rules: Rules,
+    /// Share of transfers over several participants.
+    pub cross: f64,
+    /// Participants of such a transfer.
+    pub participants: u16,
+    /// Accounts over all groups.
+    pub accounts: u32,
+    /// Share of transactions that are audits.
+    pub audits: f64,
+    /// Share of transactions that the application rolls back.
+    pub rollback: f64,
+    /// Time from its start after which a coordinator stops waiting for votes.
+    pub vote_timeout: Duration,
+    /// Age at which any client completes an undecided transaction.
+    pub recheck: Duration,
+    /// Mean pause of a user after the first refusal.
+    pub retry: Duration,
+}
+
+impl Transactions {
+    /// The most bytes of a command to a participant.
+    pub(crate) const MAX_COMMAND_BYTES: usize = 72;
+
+    pub(super) fn blank() -> Self {
+        Self {
+            rules: Rules::of(Scheme::None),
+            cross: 0.0,
+            participants: 0,
+            accounts: 0,
+            audits: 0.0,
+            rollback: 0.0,
+            vote_timeout: Duration::ZERO,
+            recheck: Duration::ZERO,
+            retry: Duration::ZERO,
+        }
+    }
+
+    /// The number of customers. Each has two accounts in every group.
+    pub(crate) fn customers(&self, groups: u16) -> u32 {
+        self.accounts / 2 / u32::from(groups)
+    }
+}
+
+impl Point {
+    /// Returns whether clients run transactions instead of single commands.
+    pub fn has_transactions(&self) -> bool {
+        self.cluster.machine == MachineName::Bank
+    }
+}
+
+/// Finds a setting that transactions cannot have.
+pub(super) fn conflict(point: &Point) -> Option<Conflict> {
+    if !point.has_transactions() {
+        return None;
+    }
+    let Transactions { participants, accounts, cross, .. } = point.transactions;
+    let (protocol, groups) = (point.cluster.protocol, point.cluster.groups);
+    let min_bytes = Batch::HEADER_BYTES + Batch::PREFIX_BYTES + Transactions::MAX_COMMAND_BYTES;
+    let bank = format!("{} \"{}\"", keys::MACHINE, MachineName::Bank);
+    let (key, wrong, help): (&'static Key, String, String) = if !protocol.has_log() {
+        let help = format!("use a consensus protocol; {} = 1 leaves out replication", keys::COPIES);
+        (&keys::PROTOCOL, format!("\"{protocol}\", which keeps no log for a participant"), help)
+    } else if groups > Members::MAX {
+        (&keys::GROUPS, format!("{groups}, each a participant"), format!("it can be at most {}", Members::MAX))
+    } else if cross > 0.0 && participants > groups {
+        let help = format!("set it to at least {participants}, or {} to 0", keys::CROSS);
+        (&keys::GROUPS, format!("{groups}, too few for {} {participants}", keys::PARTICIPANTS), help)
+    } else if point.transactions.customers(groups) == 0 {
+        (&keys::ACCOUNTS, format!("{accounts}: each group needs two"), format!("set it to at least {}", 2 * groups))
+    } else if point.batch.bytes < min_bytes {
+        (&keys::BYTES, "too small for one command".into(), format!("set it to at least \"{min_bytes}B\""))
+    } else {
+        let why = format!("{bank}, whose coordinators write and time their own commands");
+        return excluded(point, &[&keys::PAYLOAD, &keys::LINGER, &keys::CLIENT_TIMEOUT], &keys::MACHINE, &why);
+    };
+    Some(Conflict { keys: [key, &keys::MACHINE], message: format!("{bank} with {key} {wrong}"), help })
+}
