@@ -44,6 +44,8 @@ const LATENCY: Measure<'_> = Measure {
     more_is_better: false,
     part: None,
 };
+const DOUBT: Measure<'_> =
+    Measure { title: "Longest time in doubt", pointer: "/transactions/longest_doubt_ns", ..LATENCY };
 const BYTES: Measure<'_> = Measure {
     title: "Bytes sent for an update until all agree",
     pointer: "/convergence/bytes/all/mean",
@@ -83,6 +85,7 @@ pub(super) fn section(material: &Material) -> Option<Section> {
             };
             let measure = match (here.first(), is_closed) {
                 (None, _) => continue,
+                _ if here.iter().any(|point| point.median(DOUBT.pointer).is_some()) => &DOUBT,
                 (Some(point), _) if has_outage(point) => &outage,
                 (_, true) => &THROUGHPUT,
                 (_, false) if has_rates => continue,
