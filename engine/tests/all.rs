@@ -2,6 +2,7 @@
 //! `cargo test -p quorumbench --test all FILE::`. Those that take long need `--features thorough`.
 
 mod answers;
+mod any_node;
 mod bundled;
 mod check;
 mod cli;
@@ -31,6 +32,7 @@ mod sim;
 mod spec;
 mod spec_errors;
 mod splits;
+mod stores;
 mod support;
 mod terminal;
 #[cfg(feature = "thorough")]

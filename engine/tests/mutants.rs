@@ -71,6 +71,8 @@ const NARROW: Cluster = Cluster {
     quorums: Quorums::majorities(3),
 };
 const EVEN: Cluster = Cluster { replicas: 4, window: 8, ..NARROW };
+/// Bugs that need reads at followers, or observers. The others are sought without these.
+const ANY_NODE: [Mutant; 2] = [Mutant::Q8, Mutant::MPO];
 const LEAVING: [Fault; 2] = [Fault::Remove, Fault::ShortReign];
 
 impl Ground {
@@ -84,6 +86,7 @@ impl Ground {
             strong: self.strong.to_vec(),
             length: self.length,
             reads: self.reads,
+            any_node: ANY_NODE.iter().any(|&bug| mutant.is(bug)).into(),
             mutant,
             ..ScenarioOverrides::default()
         }
@@ -102,7 +105,7 @@ fn found(mutant: Mutant) -> Option<(&'static Ground, Outcome)> {
 /// Runs the same seed without the bug.
 fn without(mutant: Mutant, ground: &Ground, seed: u64) -> Outcome {
     let protocol = ProtocolName::named(mutant.protocol()).expect("a protocol");
-    run(protocol, seed, &ground.wishes(Switch::default()))
+    run(protocol, seed, &ScenarioOverrides { mutant: Switch::default(), ..ground.wishes(Switch::on(mutant)) })
 }
 
 fn run(protocol: ProtocolName, seed: u64, wishes: &ScenarioOverrides) -> Outcome {
@@ -204,7 +207,7 @@ impl Table {
 fn without_a_bug_all_the_seeds_are_clean() {
     for &protocol in ProtocolName::ALL.iter().filter(|protocol| protocol.has_log()) {
         for ground in GROUNDS.iter().filter(|ground| ground.is_for(protocol)) {
-            let wishes = ground.wishes(Switch::default());
+            let wishes = ScenarioOverrides { any_node: None, ..ground.wishes(Switch::default()) };
             run_many(1, ground.seeds, 2, |seed| run(protocol, seed, &wishes), &mut |outcome| {
                 if let Some(failure) = &outcome.failure {
                     panic!("{protocol}: {}", report::failure(&outcome, failure, ""));

@@ -30,7 +30,7 @@ struct Arithmetic {
 
 /// The protocols that order commands.
 fn protocols() -> impl Iterator<Item = ProtocolName> {
-    ProtocolName::ALL.iter().copied().filter(|protocol| protocol.orders())
+    ProtocolName::ALL.iter().copied().filter(|protocol| protocol.orders() && !protocol.merges())
 }
 
 /// Returns the formulas for a protocol.
@@ -77,7 +77,11 @@ fn arithmetic(protocol: ProtocolName) -> Arithmetic {
             round_trips: formula!(|_n, _w| 1.0),
             silence: None,
         },
-        ProtocolName::Gossip | ProtocolName::Crdt | ProtocolName::Database => unreachable!("it orders nothing"),
+        ProtocolName::CrdtStore
+        | ProtocolName::GossipStore
+        | ProtocolName::Gossip
+        | ProtocolName::Crdt
+        | ProtocolName::Database => unreachable!("it orders nothing"),
     }
 }
 

@@ -61,6 +61,7 @@ fn healthy() -> Outcome {
         groups_led: vec![[1, 1]],
         log_writes: histogram(),
         lateness: histogram(),
+        staleness: None,
         packets: None,
         events: vec![Event { at_ns: -5, kind: EventKind::Leader, node: NodeId(0) }],
         faults: Vec::new(),

@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use bytes::BytesMut;
 use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, PeerSet, ReadMode, Recipients, Slot, Transmit};
 
+use super::entry::Entry;
 use super::flights::{Copies, Flight, Flights};
 use super::retries::Retries;
 use super::spacing::{Spacing, WindowShare};
@@ -27,6 +28,8 @@ pub(super) struct Lane {
     trusted_at: Nanos,
     /// The replica that receives the load at first, whichever replica answered the search.
     home: Option<NodeId>,
+    /// The replica that gets new batches for the log, if that is not the presumed leader.
+    entry: Option<Entry>,
     /// The replica that last received a read which any replica may answer.
     asked_last: NodeId,
     /// Set once the group has answered the search.
@@ -70,6 +73,7 @@ impl Lane {
             replicas: PeerSet::first(options.replicas),
             trusted_at: Nanos::ZERO,
             home: None,
+            entry: None,
             asked_last: NodeId(options.id.0 % options.replicas as u32),
             answered: false,
             flights: Flights::default(),
@@ -103,6 +107,10 @@ impl Lane {
     /// The group's replica after `id`, in a circle.
     fn next_replica(&self, id: NodeId) -> NodeId {
         self.replicas.iter().find(|next| next.0 > id.0).or(self.replicas.iter().next()).unwrap_or(id)
+    }
+
+    pub(super) fn enter_at(&mut self, replica: NodeId) {
+        self.entry = Some(Entry::new(replica));
     }
 
     pub(super) fn go_home(&mut self) {
@@ -231,7 +239,14 @@ impl Lane {
             let (answered_ns, told, overlapping) = (Asked::UNANSWERED, 0, 0);
             trace.asked.push(Asked { sent_ns: now.0, answered_ns, told, commands, overlapping });
         }
-        self.transmit(body.clone(), reads, shared);
+        // The search goes to the presumed leader, so that the entry is not given up while the cluster starts.
+        match self.entry.as_mut().filter(|_| !reads && commands > 0) {
+            Some(entry) => {
+                let to = entry.recipient(now, shared.patience_ns(), shared.options.replicas);
+                self.transmit_to(to, body.clone(), reads, shared);
+            }
+            None => self.transmit(body.clone(), reads, shared),
+        }
         let mut flight = Flight::new(body, commands, reads, now, retry_at);
         flight.held_ns = held_ns;
         self.flights.push(flight, self.due.drain(..open));
@@ -262,6 +277,13 @@ impl Lane {
     pub(super) fn on_frame(&mut self, now: Nanos, frame: &Frame, shared: &mut Shared) {
         match Request::read(&frame.head) {
             Some(Request::Applied { first, batches, slot }) => {
+                if let Some(entry) = &mut self.entry {
+                    entry.on_answer(frame.head.from);
+                    // A forwarded answer is no sign of the presumed leader.
+                    if frame.head.from == self.target {
+                        self.trusted_at = now;
+                    }
+                }
                 let told = self.told(frame);
                 self.on_slot(frame.head.from, slot);
                 let load = WindowLoad::read(&frame.head);
@@ -282,6 +304,9 @@ impl Lane {
                 self.on_answer(now, sequence, told, Some(slot), shared);
             }
             Some(Request::Redirect { sequence, leader }) => {
+                if let Some(entry) = self.entry.as_mut().filter(|_| leader.is_some()) {
+                    entry.on_answer(frame.head.from);
+                }
                 self.on_redirect(now, frame.head.from, sequence, leader, shared);
             }
             Some(Request::Busy { sequence }) => self.postpone(now, sequence, shared),
@@ -310,7 +335,9 @@ impl Lane {
             return;
         }
         if slot.is_none() {
-            self.trusted_at = now;
+            if self.entry.is_none() {
+                self.trusted_at = now;
+            }
             let last = self.progress.map_or(0, |(last, _)| last);
             self.progress = Some((last.max(sequence), now));
         }

@@ -21,6 +21,7 @@ use crate::measure::live::Slot;
 use crate::measure::{Past, Recorder, Recording, Window, histogram};
 use crate::spec::FaultKind;
 
+mod entry;
 mod flights;
 mod lane;
 mod retries;
@@ -222,6 +223,13 @@ impl Client {
             self.give_up(now);
         }
         was_on != on
+    }
+
+    /// Sends each batch for the log to `replica` first, even if it does not lead, as long as it answers.
+    #[must_use]
+    pub fn entering_at(mut self, replica: NodeId) -> Self {
+        self.lanes.iter_mut().for_each(|lane| lane.enter_at(replica));
+        self
     }
 
     /// Records every batch from now on. Call this before the first turn.

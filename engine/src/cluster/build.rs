@@ -14,14 +14,18 @@ use super::groups::{self, Groups};
 use super::log::{Log, LogPlace};
 use super::replica::Replica;
 use super::setup::NodeSetup;
+use super::store::MeasuredStore;
 use crate::cluster::orders::AppliedSlots;
 use crate::replica::machine::{Bank, Kv, Machine, Null};
 use crate::replica::node::{Node, SnapshotPolicy, Storage};
-use crate::spec::{MachineName, Point, ProtocolName};
+use crate::spec::{EntryName, MachineName, Point, ProtocolName};
 
 /// Builds replica `id` of `point`'s cluster, with an empty log. With [`Storage::Deferred`], the caller writes its records to
 /// disk.
 pub(super) fn build(point: &Point, id: NodeId, seed: u64, storage: Storage) -> Box<dyn Replica> {
+    if let Some(propagation) = point.cluster.protocol.propagation() {
+        return Box::new(MeasuredStore::new(point, &config(point, id, 0), propagation, seed));
+    }
     by_name!(point.cluster.protocol, P => by_machine!(point.cluster.machine, M => {
         let make = |group| {
             let protocol = P::new(&config(point, id, group), seed_of(point, seed, group));
@@ -83,6 +87,7 @@ macro_rules! by_name {
                 type $protocol = $each;
                 $body
             })+
+            ProtocolName::CrdtStore | ProtocolName::GossipStore => unreachable!("a store has no log"),
             ProtocolName::Gossip | ProtocolName::Crdt | ProtocolName::Database => {
                 unreachable!("what orders nothing has no replicas of a log")
             }
@@ -113,7 +118,10 @@ macro_rules! by_machine {
 use by_machine;
 
 fn node<P: Protocol, M: Machine>(point: &Point, id: NodeId, group: u16, storage: Storage, protocol: P) -> Node<P, M> {
-    Node::with_storage(id, protocol, storage).in_group(group).with_snapshots(snapshots(point, id))
+    Node::with_storage(id, protocol, storage)
+        .in_group(group)
+        .with_snapshots(snapshots(point, id))
+        .with_forwarding(point.cluster.entry == EntryName::Forward)
 }
 
 /// Returns when one group's node takes snapshots. The configured sizes are for a replica, and each group has an equal share.
@@ -135,6 +143,7 @@ fn config(point: &Point, id: NodeId, group: u16) -> Config {
         observers: (voters..voters + cluster.observers).map(|id| NodeId(id as u32)).collect(),
         voters: point.voters_of(group),
         group,
+        follower_reads: point.reads.followers,
         first_leader: point.first_leader(group).map(|id| NodeId(id as u32)),
         window: point.batch.window,
         election_timeout: Nanos(cluster.election_timeout.as_nanos() as u64),

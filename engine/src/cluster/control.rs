@@ -14,7 +14,7 @@ use super::{Event, EventKind, Usage};
 use crate::client::Client;
 use crate::cluster::node_report::{NodeReport, Timings};
 use crate::measure::live::{Live, Slot};
-use crate::measure::{Past, Window};
+use crate::measure::{Past, Staleness, Window};
 use crate::replica::node::NodeStats;
 
 /// Phase of a point.
@@ -345,6 +345,11 @@ impl Meter {
     /// Records the lateness of frames that emulated links released.
     pub(super) fn held(&mut self, lateness: &Histogram<u64>) {
         self.timings.lateness.add(lateness).expect("all have the same bounds");
+    }
+
+    /// Records the staleness of a replica that merges.
+    pub(super) fn merged(&mut self, staleness: Option<&Staleness>) {
+        self.timings.merged(staleness);
     }
 
     /// Keeps the statistics of a node that loses its memory.

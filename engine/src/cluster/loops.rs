@@ -85,6 +85,7 @@ pub(super) fn run_replica(
     let besides = besides.plus(log.as_ref().map_or_else(Counters::default, Log::counters));
     meter.wrote(&log.map_or_else(Vec::new, |mut log| log.take_times()));
     meter.held(&lateness);
+    meter.merged(replica.take_staleness().as_ref());
     meter.carry(counters.plus(besides));
     Ok(ReplicaEnd { replica, meter, endpoint, led })
 }
@@ -101,6 +102,7 @@ fn replica_loop(
 ) -> io::Result<bool> {
     let control = &shared.control;
     let mut injector = FaultInjector::new(id, transport, shared);
+    let mut knows_window = false;
     while !control.stopped() {
         let now = control.clock().now();
         let log_due = log.as_ref().map_or(Nanos::NEVER, |log| log.deadline());
@@ -113,6 +115,10 @@ fn replica_loop(
         let cpu_ns = if cfg!(feature = "slowdown") { thread_cpu_ns() } else { 0 };
         if let Some(log) = &mut log {
             log.take(now, control.window(), &mut injector.link, replica)?;
+        }
+        if !knows_window && let Some(window) = control.window() {
+            knows_window = true;
+            replica.measure_staleness(window);
         }
         replica.turn(now);
         if let Some(log) = &mut log {

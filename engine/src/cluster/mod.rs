@@ -44,6 +44,7 @@ mod running;
 mod setup;
 mod shared;
 mod sides;
+mod store;
 mod threads;
 mod virtual_time;
 

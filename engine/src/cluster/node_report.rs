@@ -5,7 +5,7 @@ use quorumbench_transports::Counters;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::measure::histogram;
+use crate::measure::{Staleness, histogram};
 use crate::replica::node::NodeStats;
 
 /// Resources that threads used between two moments.
@@ -69,6 +69,8 @@ pub(super) struct Timings {
     /// Lateness of each frame that the node's emulated links released.
     #[serde(with = "crate::measure::v2")]
     pub(super) lateness: Histogram<u64>,
+    /// Staleness of a replica that merges.
+    pub(super) staleness: Option<Box<Staleness>>,
 }
 
 impl NodeReport {
@@ -93,7 +95,14 @@ impl Timings {
         took_ns.iter().for_each(|&took_ns| self.log_writes.saturating_record(took_ns));
     }
 
+    pub(super) fn merged(&mut self, staleness: Option<&Staleness>) {
+        if let Some(staleness) = staleness {
+            staleness.add_to(&mut self.staleness);
+        }
+    }
+
     pub(super) fn add(&mut self, more: &Self) {
+        self.merged(more.staleness.as_deref());
         for (sum, more) in [(&mut self.log_writes, &more.log_writes), (&mut self.lateness, &more.lateness)] {
             sum.add(more).expect("all have the same bounds");
         }
@@ -102,6 +111,6 @@ impl Timings {
 
 impl Default for Timings {
     fn default() -> Self {
-        Self { log_writes: histogram(), lateness: histogram() }
+        Self { log_writes: histogram(), lateness: histogram(), staleness: None }
     }
 }

@@ -9,7 +9,7 @@ use super::faults::FaultReport;
 use super::node_report::{Memory, Usage};
 use super::packets::PacketsReport;
 use crate::host::Interference;
-use crate::measure::Recording;
+use crate::measure::{Recording, Staleness};
 use crate::replica::node::NodeStats;
 
 /// Results of one run of one point.
@@ -41,6 +41,8 @@ pub struct Outcome {
     /// Lateness of frames or packets that emulated links released, in nanoseconds: of each frame in the whole point, or of
     /// each packet in the window. Empty without emulation.
     pub lateness: Histogram<u64>,
+    /// Staleness of replicas that merge; `None` for other protocols.
+    pub staleness: Option<Staleness>,
     /// Statistics of emulated links that carry real packets; `None` without any.
     pub packets: Option<PacketsReport>,
     /// Events, in order of time.

@@ -5,6 +5,7 @@ use quorumbench_protocols::{Frame, Lsn, Nanos, NodeId, Protocol, Record, Transmi
 use super::membership::WantedVoters;
 use super::orders::{AppliedSlots, ReplicaStatus};
 use crate::check::witness::ReplicaTrace;
+use crate::measure::{Staleness, Window};
 use crate::replica::machine::Machine;
 use crate::replica::node::{Node, NodeStats};
 use crate::replica::rollback::UncommittedTail;
@@ -28,6 +29,14 @@ pub(super) trait Replica: Send {
     fn count_from(&mut self, applied_slots: &AppliedSlots);
     fn keep_trace(&mut self);
     fn take_traces(&mut self) -> Vec<ReplicaTrace>;
+
+    /// Starts to measure the staleness of writes in `window`, if the replica merges.
+    fn measure_staleness(&mut self, _window: Window) {}
+
+    /// Ends that measurement.
+    fn take_staleness(&mut self) -> Option<Staleness> {
+        None
+    }
 
     /// Asks for the next step towards these voters, where members can change.
     fn approach(&mut self, _: WantedVoters) {}

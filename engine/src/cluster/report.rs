@@ -110,6 +110,7 @@ impl ClusterReport {
             groups_led: self.groups_led,
             log_writes: self.timings.log_writes,
             lateness: self.timings.lateness,
+            staleness: self.timings.staleness.map(|staleness| *staleness),
             packets: self.packets,
             events,
             faults: faults.unwrap_or_default(),

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::client::{Client, ClientOptions, Pace, TransactionManager};
 use crate::host;
 use crate::load::{Arrivals, CommandStream, Mix, Schedule};
-use crate::spec::{Arrival, Durability, MachineName, Pin, Point, Transactions};
+use crate::spec::{Arrival, Durability, EntryName, MachineName, Pin, Point, Transactions};
 
 /// Optional records that nodes keep.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -110,7 +110,7 @@ pub(super) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions
         in_flight_limit: load.in_flight_limit.div_ceil(load.clients),
         // A coordinator's questions bind nobody, so a replica may answer them from what it has.
         reads: if point.has_transactions() { Some(ReadMode::Stale) } else { point.reads.mode.beside_the_log() },
-        anywhere: point.reads.mode.is_anywhere(point.cluster.protocol),
+        anywhere: point.reads.followers || point.reads.mode.is_anywhere(point.cluster.protocol),
     };
     let mix = match point.cluster.machine {
         MachineName::Null => Mix::Opaque { payload: load.payload },
@@ -134,6 +134,15 @@ pub(super) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions
     }
     if record.timeline {
         client.keep_timeline();
+    }
+    if point.cluster.protocol.merges() {
+        return client.at_home_at(NodeId(id.0 % point.cluster.replicas as u32));
+    }
+    if point.cluster.entry != EntryName::Leader {
+        // Counts down from the last member, because the first one leads by default.
+        let members = point.voters() + point.cluster.observers;
+        let entry = members - 1 - (id.0 as usize - point.cluster.replicas) % members;
+        client = client.entering_at(NodeId(entry as u32));
     }
     if !point.cluster.protocol.is_leaderless() {
         return client.with_window(batch.window, load.clients);

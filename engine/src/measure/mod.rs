@@ -12,12 +12,14 @@ use crate::measure::live::Slot;
 mod fates;
 pub mod live;
 mod packed;
+mod staleness;
 mod timeline;
 mod transactions;
 pub(crate) mod v2;
 
 pub(crate) use fates::{Ending, Fate};
 pub use packed::Packed;
+pub use staleness::Staleness;
 pub use timeline::{BIN_NS, Bin, SLICE_NS, Timeline};
 pub use transactions::{TransactionCounts, TransactionRecording};
 

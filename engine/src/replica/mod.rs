@@ -4,5 +4,6 @@ pub mod machine;
 pub mod node;
 pub(crate) mod rollback;
 pub mod session;
+pub mod store;
 pub(crate) mod trace;
 pub mod wal;

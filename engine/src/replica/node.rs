@@ -22,11 +22,13 @@ use crate::replica::rollback::UncommittedTail;
 use crate::replica::session::{Seen, Sessions};
 
 mod admission;
+mod forwarding;
 mod reads;
 mod snapshots;
 mod trace;
 
 use admission::Admission;
+use forwarding::Forwarding;
 use reads::ReadQueue;
 pub use snapshots::SnapshotPolicy;
 use trace::Tracer;
@@ -50,6 +52,8 @@ pub struct Node<P, M> {
     /// Client batches waiting for room in the window.
     waiting: VecDeque<Frame>,
     reads: ReadQueue,
+    /// `None` if followers redirect clients.
+    forwarding: Option<Forwarding>,
     /// Scratch space for this turn's answers; consecutive ones are merged.
     answers: Vec<Answer>,
     results: BytesMut,
@@ -130,6 +134,16 @@ pub struct NodeStats {
 }
 
 impl NodeStats {
+    /// Counts a turn's frames to other replicas, without answers to clients.
+    #[inline]
+    pub(super) fn count_messages(&mut self, transmits: &[Transmit]) {
+        for Transmit { to, body, .. } in transmits.iter().filter(|sent| sent.head.kind < Head::FIRST_FOREIGN_KIND) {
+            let messages = to.iter().count() as u64;
+            self.messages += messages;
+            self.message_bytes += messages * (Head::BYTES + body.len()) as u64;
+        }
+    }
+
     /// Returns the increase since `earlier`.
     #[must_use]
     pub fn since(self, earlier: Self) -> Self {
@@ -166,6 +180,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             outbox: Outbox::default(),
             waiting: VecDeque::new(),
             reads: ReadQueue::default(),
+            forwarding: None,
             answers: Vec::new(),
             results: BytesMut::new(),
             transfer_to: None,
@@ -194,6 +209,13 @@ impl<P: Protocol, M: Machine> Node<P, M> {
     #[must_use]
     pub fn with_snapshots(self, snapshots: SnapshotPolicy) -> Self {
         Self { snapshots, ..self }
+    }
+
+    /// Sets whether a follower forwards batches to its leader instead of redirecting their clients. All replicas of a
+    /// cluster need the same setting.
+    #[must_use]
+    pub fn with_forwarding(self, forwards: bool) -> Self {
+        Self { forwarding: forwards.then(|| Forwarding::new(self.id)), ..self }
     }
 
     /// Plants a bug.
@@ -242,9 +264,12 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             }
         }
         self.trace_records();
-        self.count_messages();
+        self.stats.count_messages(&self.outbox.transmits);
         self.redirect_waiting();
         self.answer();
+        if let Some(forwarding) = &mut self.forwarding {
+            forwarding.route_answers(self.protocol.leader() == Some(self.id), &mut self.outbox.transmits);
+        }
         self.answer_reads();
         self.stats.rounds = self.protocol.rounds();
         self.stats.leader_changes += u64::from(led_by != self.protocol.leader() && self.protocol.leader().is_some());
@@ -351,6 +376,10 @@ impl<P: Protocol, M: Machine> Node<P, M> {
                 self.stats.malformed += 1;
             } else if frame.head.kind < Head::FIRST_FOREIGN_KIND {
                 self.step(now, Input::Frame(&frame));
+            } else if let Some(forwarding) = &mut self.forwarding {
+                if let Some(frame) = forwarding.receive(frame, self.protocol.leader(), &mut self.outbox) {
+                    self.on_request(frame);
+                }
             } else {
                 self.on_request(frame);
             }
@@ -423,16 +452,6 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             self.tracer.on_durable(lsn);
             self.outbox.records.clear();
             self.step(now, Input::Durable(lsn));
-        }
-    }
-
-    /// Counts the frames sent to other replicas in this turn, without answers to clients.
-    fn count_messages(&mut self) {
-        let own = self.outbox.transmits.iter().filter(|transmit| transmit.head.kind < Head::FIRST_FOREIGN_KIND);
-        for Transmit { to, body, .. } in own {
-            let messages = to.iter().count() as u64;
-            self.stats.messages += messages;
-            self.stats.message_bytes += messages * (Head::BYTES + body.len()) as u64;
         }
     }
 

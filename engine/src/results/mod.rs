@@ -89,6 +89,13 @@ pub struct PointResult {
     pub service_ns: Percentiles,
     /// From the intended to the actual send: the generator's own delay.
     pub send_lag_ns: Percentiles,
+    /// From a write's acceptance at one replica to its merge at another, for each write of the window and each other
+    /// replica. Only replicas that merge have it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub staleness_ns: Option<Percentiles>,
+    /// Share of these merges that happened before the point ended. The others are missing from `staleness_ns`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub merged_share: Option<f64>,
     /// Share of the window that a client's thread waited for a core, and took answers late: the client's that waited
     /// longest. Null in virtual time, and where the kernel does not say.
     #[serde(default)]

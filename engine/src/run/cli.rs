@@ -169,6 +169,9 @@ impl RunArgs {
                 &"--check verifies answers to commands, and gossip and replicas that reconcile have none: leave it out",
             );
         }
+        if self.check && specs.iter().any(|spec| spec.points().iter().all(|point| point.cluster.protocol.merges())) {
+            return fail(exit::USAGE, &"replicas that merge are not linearizable: leave --check out");
+        }
         if self.json && specs.len() > 1 {
             return fail(exit::USAGE, &"--json prints one document: give it one CONFIG");
         }

@@ -41,7 +41,9 @@ pub(super) fn measure_point(
     let probe = || if is_elsewhere { 0.0 } else { host::core_round_trip_ns() };
     let before = probe();
     let run = experiment.spec.run();
-    let (faults, check) = (experiment.spec.faults(), experiment.check);
+    let faults = experiment.spec.faults();
+    // Stores are not linearizable, and their results say that they were not checked.
+    let check = experiment.check && !point.cluster.protocol.merges();
     let extras = Extras { traced: check, live: observer.live() };
     let progress = &mut |phase| observer.phase(phase);
     let measured = cluster::measure_with(point, run, point_run.seed, &faults, extras, interrupted, progress);

@@ -5,6 +5,7 @@ use serde_json::{Map, Value as Json};
 use super::PointRun;
 use crate::cluster::{self, FaultReport, LinkLine, Outcome, PacketsReport, Usage};
 use crate::host::disk::Disk;
+use crate::measure::Staleness;
 use crate::results::warnings::Warning;
 use crate::results::{
     Cost, EventLine, FaultLine, Histograms, Leaders, Link, POINT_SCHEMA, Packets, Percentiles, PointResult, Polling,
@@ -49,6 +50,8 @@ pub(super) fn result(
         response_ns: times(&recording.response),
         service_ns: times(&recording.service),
         send_lag_ns: Percentiles::from(&recording.send_lag),
+        staleness_ns: outcome.staleness.as_ref().map(|staleness| Percentiles::from(&staleness.times)),
+        merged_share: outcome.staleness.as_ref().and_then(Staleness::merged_share),
         client_core_wait: outcome.client_core_wait(),
         cost: cost(outcome),
         polling: polling(outcome),

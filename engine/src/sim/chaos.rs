@@ -448,7 +448,9 @@ impl<P: Subject> World<P> {
     /// Returns whether these nodes can make progress without the others.
     fn suffice(&self, nodes: PeerSet) -> bool {
         let quorums = self.scenario.cluster.quorums;
-        self.membership_history.suffices(nodes) && nodes.len() >= quorums.phase1().max(quorums.phase2())
+        let counts = |id: &NodeId| !P::ABILITIES.quorums || (id.0 as usize) < self.scenario.cluster.voters();
+        self.membership_history.suffices(nodes)
+            && nodes.iter().filter(counts).count() >= quorums.phase1().max(quorums.phase2())
     }
 
     fn break_for_good(&mut self, id: NodeId, healthy: &[usize]) {

@@ -98,7 +98,7 @@ fn protocol_named(name: &str) -> Result<ProtocolName, String> {
         Some(floor) if floor.is_floor() => {
             Err(format!("{floor} is a floor, which survives no faults: there is nothing to check"))
         }
-        Some(other) if !other.orders() => Err(format!("{other} orders nothing: there is nothing to check")),
+        Some(other) if !other.has_log() => Err(format!("{other} orders nothing: there is nothing to check")),
         Some(protocol) => Ok(protocol),
         None => Err(format!("there are: {}", known().join(", "))),
     }
@@ -300,7 +300,7 @@ fn cluster(point: &Point) -> Cluster {
         payload: point.load.payload,
         election_timeout_ns: point.cluster.election_timeout.as_nanos() as u64,
         heartbeat_ns: point.cluster.heartbeat.as_nanos() as u64,
-        quorums: point.quorum.of(point.cluster.replicas).expect("quorums that do not meet make no point"),
+        quorums: point.quorums(),
     }
 }
 

@@ -176,6 +176,11 @@ impl Client {
         Self { measured: self.measured.at_home_at(home), ..self }
     }
 
+    /// Sets the replica that gets the client's new batches, whether it leads or not.
+    pub(super) fn entering_at(self, replica: NodeId) -> Self {
+        Self { measured: self.measured.entering_at(replica), ..self }
+    }
+
     /// Ends the client's faults: it is present for good, starts at most two more batches, gives up nothing, and its frames go
     /// where it sends them.
     pub(super) fn stop_faults(&mut self) {

@@ -29,6 +29,8 @@ pub fn run(protocol: ProtocolName, seed: u64, overrides: &ScenarioOverrides, pri
         | ProtocolName::Star
         | ProtocolName::Gossip
         | ProtocolName::Crdt
+        | ProtocolName::CrdtStore
+        | ProtocolName::GossipStore
         | ProtocolName::Database => None,
     }
 }
@@ -44,6 +46,8 @@ pub fn abilities(protocol: ProtocolName) -> Option<Abilities> {
         | ProtocolName::Star
         | ProtocolName::Gossip
         | ProtocolName::Crdt
+        | ProtocolName::CrdtStore
+        | ProtocolName::GossipStore
         | ProtocolName::Database => None,
     }
 }
@@ -66,7 +70,7 @@ impl Subject for Raft {
     const ABILITIES: Abilities = Abilities {
         members: true,
         quorums: false,
-        observers: false,
+        observers: true,
         reads: &[ReadsMode::Index, ReadsMode::Lease, ReadsMode::Stale],
     };
 
@@ -146,7 +150,7 @@ impl Subject for MultiPaxos {
     const ABILITIES: Abilities = Abilities {
         members: false,
         quorums: true,
-        observers: false,
+        observers: true,
         reads: &[ReadsMode::Index, ReadsMode::Lease, ReadsMode::Stale],
     };
 

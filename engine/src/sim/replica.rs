@@ -11,12 +11,14 @@ use crate::virtual_time::disk::{Disk, Rotten};
 pub(super) type Machinery<P> = Node<Tap<P>, Watched>;
 
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "independent flags")]
 pub(super) struct Replica<P> {
     pub(super) config: Config,
     snapshots: SnapshotPolicy,
     /// Absent while the replica is down.
     pub(super) node: Option<Machinery<P>>,
     pub(super) disk: Disk,
+    forwards: bool,
     pub(super) clock: Clock,
     prng: Prng,
     /// Number of crashes so far. Events that were planned for an earlier life are ignored.
@@ -55,16 +57,25 @@ pub(super) enum Lost {
 pub(super) const MAX_WAITING: usize = 4096;
 
 impl<P: Subject> Replica<P> {
-    pub(super) fn new(config: Config, snapshots: SnapshotPolicy, disk: Disk, clock: Clock, prng: Prng) -> Self {
+    pub(super) fn new(
+        config: Config,
+        snapshots: SnapshotPolicy,
+        forwards: bool,
+        disk: Disk,
+        clock: Clock,
+        prng: Prng,
+    ) -> Self {
         let protocol = Tap::new(&config, prng.fork(0).next_u64());
         let node = Node::with_storage(config.id, protocol, Storage::Deferred)
             .with_snapshots(snapshots)
+            .with_forwarding(forwards)
             .with_mutant(config.mutant);
         Self {
             config,
             snapshots,
             node: Some(node),
             disk,
+            forwards,
             clock,
             prng,
             life: 0,
@@ -103,7 +114,7 @@ impl<P: Subject> Replica<P> {
         let seed = self.prng.fork(self.life.into()).next_u64();
         let protocol = Tap::recover(&self.config, seed, records).map_err(Lost::Malformed)?;
         let node = Node::with_storage(self.config.id, protocol, Storage::Deferred);
-        let node = node.with_snapshots(self.snapshots).with_mutant(self.config.mutant);
+        let node = node.with_snapshots(self.snapshots).with_forwarding(self.forwards).with_mutant(self.config.mutant);
         self.node = Some(node);
         Ok(())
     }

@@ -98,6 +98,10 @@ pub fn failure(outcome: &Outcome, failure: &Failure, replay: &str) -> String {
     if let Some(first) = first_leader {
         line(format_args!("leader    {first} is to be the first"));
     }
+    if outcome.scenario.follower_reads {
+        let commands = if outcome.scenario.forwards { "forward" } else { "redirect" };
+        line(format_args!("followers answer reads and {commands} commands; {} are observers", cluster.observers));
+    }
     let quorums = cluster.quorums;
     if quorums != Quorums::majorities(cluster.replicas) {
         line(format_args!("quorums   {} promise, {} accept", quorums.phase1(), quorums.phase2()));

@@ -25,6 +25,10 @@ pub struct Scenario {
     pub first_leader: Option<NodeId>,
     /// Number of additional nodes that are not members at the start.
     pub spares: usize,
+    /// True if clients send linearizable reads to every replica, and followers answer them.
+    pub follower_reads: bool,
+    /// True if clients send their commands to followers, which forward them.
+    pub forwards: bool,
     /// Behaviour of the clients.
     pub clients: ClientOptions,
     /// Behaviour of the links, until they are healed.
@@ -77,6 +81,9 @@ pub struct ScenarioOverrides {
     pub length: Option<u64>,
     /// Read mode of the clients.
     pub reads: Option<ReadsMode>,
+    /// True or false to fix whether any node answers, which one of three scenarios has otherwise: reads at followers, and by
+    /// chance forwarding and observers.
+    pub any_node: Option<bool>,
     /// Bug to plant, if any. This needs the feature `mutants`.
     pub mutant: Switch,
 }
@@ -129,11 +136,14 @@ impl Scenario {
             strengths[Fault::Deposed] = 0;
         }
         let mut cluster = overrides.cluster.unwrap_or_else(|| cluster(&mut root.fork(2)));
-        if abilities.quorums && overrides.cluster.is_none() {
-            cluster.quorums = quorums(&mut root.fork(21), cluster.replicas);
-        }
-        if abilities.observers && overrides.cluster.is_none() {
+        let any_node = overrides.any_node.unwrap_or_else(|| root.fork(23).below(3) == 0);
+        // Changes of membership and flexible quorums need many voters, so their protocols have observers less often.
+        let may_observe = any_node || !(abilities.members || abilities.quorums);
+        if abilities.observers && may_observe && overrides.cluster.is_none() {
             cluster.observers = observers(&mut root.fork(8), cluster.replicas);
+        }
+        if abilities.quorums && overrides.cluster.is_none() {
+            cluster.quorums = quorums(&mut root.fork(21), cluster.voters());
         }
         if strengths[Fault::TinyWindow] > 0 {
             cluster.window = [2, 1, 1][strengths[Fault::TinyWindow] as usize - 1];
@@ -146,6 +156,8 @@ impl Scenario {
             seed,
             first_leader: first_leader(&mut root.fork(22), &cluster),
             spares: spares(&mut root.fork(20), &cluster, &strengths),
+            follower_reads: any_node,
+            forwards: any_node && root.fork(24).below(2) == 0,
             clients: clients(&mut root.fork(3), &cluster, &strengths, reads),
             links: links(&mut root.fork(4), timeout, &strengths),
             disk: disk(&mut root.fork(5), timeout, &strengths),

@@ -105,13 +105,21 @@ impl<P: Subject> World<P> {
         let (count, clients) = (scenario.nodes(), scenario.clients.count);
         let replica = |id: usize| replica(&scenario, id, &root);
         let mode = scenario.clients.mode;
-        let anywhere = mode == ReadsMode::Stale || mode == ReadsMode::Index && P::PAPER == Paper::Zab;
+        let anywhere =
+            scenario.follower_reads || mode == ReadsMode::Stale || mode == ReadsMode::Index && P::PAPER == Paper::Zab;
         let client = |at: usize| {
             let id = NodeId((count + at) as u32);
             let client = Client::new(id, count, anywhere, scenario.clients.clone(), root.fork(300 + at as u64))
                 .giving_up(scenario.gives_up(), root.fork(400 + at as u64));
             // Without a leader every replica may propose, so clients start at different ones and make them compete.
-            if P::LEADERLESS { client.at_home_at(NodeId((at % count) as u32)) } else { client }
+            let own = NodeId((at % count) as u32);
+            if P::LEADERLESS {
+                client.at_home_at(own)
+            } else if scenario.forwards {
+                client.entering_at(own)
+            } else {
+                client
+            }
         };
         let mut world = Self {
             now: Nanos::ZERO,
@@ -506,6 +514,7 @@ fn replica<P: Subject>(scenario: &Scenario, id: usize, root: &Prng) -> Replica<P
         clock_drift: scenario.drift_ppm().div_ceil(1000) as u32,
         backoff: Nanos(cluster.election_timeout_ns / 50),
         quorums: cluster.quorums,
+        follower_reads: scenario.follower_reads,
         first_leader: scenario.first_leader,
         mutant: scenario.mutant,
         observers: (cluster.voters()..cluster.replicas).map(|id| NodeId(id as u32)).collect(),
@@ -517,7 +526,7 @@ fn replica<P: Subject>(scenario: &Scenario, id: usize, root: &Prng) -> Replica<P
     let clock = Clock::new(1 + prng.below(1 << 40), ppm);
     let snapshots = SnapshotPolicy { slots: scenario.snapshot_slots, ..SnapshotPolicy::NEVER };
     let disk = Disk::new(scenario.disk.clone(), root.fork(200 + id as u64)).with_mutant(scenario.mutant);
-    Replica::new(config, snapshots, disk, clock, prng)
+    Replica::new(config, snapshots, scenario.forwards, disk, clock, prng)
 }
 
 /// Returns the head of a frame for the trace. The sequence of a batch is copied there from the body, so that the trace shows

@@ -4,12 +4,12 @@ use quorumbench_protocols::commit::{Scheme, Work};
 
 use super::keys::{
     ARRIVAL, CONNECTION_LIMIT, CRASH, DURABILITY, EMULATION, EXCHANGE, GROUPS, INTEREST, JITTER, Key, LOSS, MACHINE,
-    PARTNERS, PROTOCOL, REORDER, ROUNDS, SCHEME, STOP, STYLE, TRANSPORT, VIEW, WORK,
+    MODE, PARTNERS, PROTOCOL, REORDER, ROUNDS, SCHEME, STOP, STYLE, TRANSPORT, VIEW, WORK,
 };
 use super::keys::{CRDT_TYPE, DELETION, DIGEST, PARTITION, SYNC_KIND, TOPOLOGY};
 use super::names::{
-    ArrivalName, Durability, Emulation, Exchange, Interest, MachineName, PartnerChoice, ProtocolName, Rounds, Stop,
-    Style, TransportName, View,
+    ArrivalName, Durability, Emulation, Exchange, Interest, MachineName, PartnerChoice, ProtocolName, ReadsMode,
+    Rounds, Stop, Style, TransportName, View,
 };
 use super::names::{CrdtType, DeletionName, DigestName, SyncName, Topology};
 use super::parse;
@@ -97,7 +97,7 @@ pub enum Applies {
     OpenLoop,
     /// With a closed loop.
     ClosedLoop,
-    /// With a protocol that has no leader.
+    /// With a protocol that decides slots without a leader.
     Leaderless,
     /// With a protocol that has one leader.
     Led,
@@ -149,6 +149,12 @@ pub enum Applies {
     Disk,
     /// With a log on a disk that is synced.
     Synced,
+    /// With a protocol that elects its leader.
+    Elected,
+    /// With a protocol whose followers answer no linearizable reads by default, and such reads beside the log.
+    LeaderReads,
+    /// With linearizable reads beside the log.
+    ConfirmedReads,
     /// With transactions.
     Bank,
     /// With transactions that take locks.
@@ -228,6 +234,7 @@ impl Applies {
     pub(super) const fn also(self) -> Self {
         match self {
             Self::Pulled | Self::Counted => Self::Feedback,
+            Self::LeaderReads => Self::ConfirmedReads,
             Self::Tossed => Self::Blind,
             Self::Compared => Self::Counted,
             Self::Grown => Self::Tree,
@@ -294,8 +301,15 @@ impl Applies {
             }
             Self::OpenLoop => (&ARRIVAL, |name| name != ArrivalName::Closed.name()),
             Self::ClosedLoop => (&ARRIVAL, |name| name == ArrivalName::Closed.name()),
-            Self::Leaderless => (&PROTOCOL, |name| ProtocolName::named(name).is_some_and(ProtocolName::is_leaderless)),
+            Self::Leaderless => {
+                (&PROTOCOL, |name| ProtocolName::named(name).is_some_and(|each| each.is_leaderless() && each.has_log()))
+            }
             Self::Led => (&PROTOCOL, |name| ProtocolName::named(name).is_some_and(ProtocolName::has_leader)),
+            Self::Elected => (&PROTOCOL, |name| ProtocolName::named(name).is_some_and(ProtocolName::elects)),
+            Self::LeaderReads => {
+                (&PROTOCOL, |name| ProtocolName::named(name).is_some_and(|each| each.elects() && !each.has_sync()))
+            }
+            Self::ConfirmedReads => (&MODE, |name| [ReadsMode::Index.name(), ReadsMode::Lease.name()].contains(&name)),
             Self::Observers => (&PROTOCOL, |name| ProtocolName::named(name).is_some_and(ProtocolName::has_observers)),
             Self::Quorums => (&PROTOCOL, |name| ProtocolName::named(name).is_some_and(ProtocolName::has_quorums)),
             Self::Kv => (&MACHINE, |name| name == MachineName::Kv.name()),

@@ -64,7 +64,8 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
         (&keys::REPLICAS, format!("{replicas}: some would hold no group"), help)
     } else {
         let why = format!("{} {copies}, which gives each group voters of its own", keys::COPIES);
-        let of_all_groups = [&keys::OBSERVERS, &keys::LEADER, &keys::PHASE1, &keys::PHASE2];
+        let of_all_groups =
+            [&keys::OBSERVERS, &keys::LEADER, &keys::PHASE1, &keys::PHASE2, &keys::ENTRY, &keys::FOLLOWERS];
         return excluded(point, &of_all_groups, &keys::COPIES, &why);
     };
     Some(Conflict {

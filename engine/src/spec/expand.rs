@@ -90,9 +90,10 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
         .or_else(|| reads_have_a_log(point))
         .or_else(|| reads_have_a_leader(point))
         .or_else(|| proposers_exist(point))
+        .or_else(|| stores_have_no_log(point))
+        .or_else(|| somebody_votes(point))
         .or_else(|| quorums_meet(point))
         .or_else(|| leases_exist(point))
-        .or_else(|| somebody_votes(point))
         .or_else(|| leader::conflict(point))
         .or_else(|| groups_have_keys(point))
         .or_else(|| time_passes(point))
@@ -249,7 +250,8 @@ fn round_is_free(point: &Point) -> bool {
     let decides =
         |leader: usize| (0..voters).filter(|&each| each == leader || there_and_back(leader, each)).count() >= quorum;
     let no_disk = cost.sync.as_nanos() + bytes_at(cost.disk_bandwidth) == 0;
-    let ordered = |leader| cluster.protocol == ProtocolName::Echo || no_disk && decides(leader);
+    let ordered =
+        |leader| cluster.protocol == ProtocolName::Echo || cluster.protocol.merges() || no_disk && decides(leader);
     let work = (cost.turn + cost.frame).as_nanos() + cost.kib.as_nanos() * head / 1024;
     // A floor keeps its first leader; other protocols may elect any voter.
     let mut leaders =
@@ -262,17 +264,21 @@ fn round_is_free(point: &Point) -> bool {
 /// Requires every two quorums of the two phases to intersect. Otherwise two leaders could decide different commands for one
 /// slot.
 fn quorums_meet(point: &Point) -> Option<Conflict> {
-    let (quorum, replicas) = (point.quorum, point.cluster.replicas);
+    let (quorum, replicas) = (point.quorum, point.voters());
+    let among = if point.cluster.observers > 0 {
+        format!("{replicas} voters")
+    } else {
+        format!("{} {replicas}", keys::REPLICAS)
+    };
     let text = |phase: Option<usize>| phase.map_or_else(|| "majority".into(), |phase| phase.to_string());
     quorum.of(replicas).is_none().then(|| Conflict {
         keys: [&keys::PHASE1, &keys::PHASE2],
         message: format!(
-            "{} {} and {} {} of {} {replicas}: there must be that many, and any two of them must share a replica",
+            "{} {} and {} {} of {among}: there must be that many, and any two of them must share a replica",
             keys::PHASE1,
             text(quorum.phase1),
             keys::PHASE2,
             text(quorum.phase2),
-            keys::REPLICAS,
         ),
         help: format!("each is at most {replicas}, and together they are at least {}", replicas + 1),
     })
@@ -287,6 +293,13 @@ fn reads_have_a_leader(point: &Point) -> Option<Conflict> {
         message: format!("{} \"{mode}\" with {} \"{protocol}\", which has no leader", keys::MODE, keys::PROTOCOL),
         help: format!("it can be \"{}\" or \"{}\"", ReadsMode::Log, ReadsMode::Stale),
     })
+}
+
+/// Refuses settings of a log for replicas that merge.
+fn stores_have_no_log(point: &Point) -> Option<Conflict> {
+    let protocol = Some(point.cluster.protocol).filter(|protocol| protocol.merges())?;
+    let why = format!("{} \"{protocol}\", which has no log", keys::PROTOCOL);
+    excluded(point, &[&keys::GROUPS, &keys::SYNC, &keys::DISK_BANDWIDTH], &keys::PROTOCOL, &why)
 }
 
 fn proposers_exist(point: &Point) -> Option<Conflict> {

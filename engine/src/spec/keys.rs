@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use super::applies::{Applies, Rule};
 use super::names::{
-    ArrivalName, Cipher, Durability, Emulation, JitterDistribution, MachineName, Mover, Pin, Placement, ProtocolName,
-    QuicCongestion, QuicStreams, ReadsMode, SnapshotBasis, TransportName, Wait,
+    ArrivalName, Cipher, Durability, Emulation, EntryName, JitterDistribution, MachineName, Mover, Pin, Placement,
+    ProtocolName, QuicCongestion, QuicStreams, ReadsMode, SnapshotBasis, TransportName, Wait,
 };
 use super::parse;
 use super::point::{Arrival, Point, Run};
@@ -248,6 +248,9 @@ table! {
         LEADER = key("leader", Kind::Leader, "auto",
             "the first leader, by its id or region; auto for replica 0, and in turn for several groups",
             |to, value| to.point.cluster.leader = value.leader()).axis().when(Applies::Led);
+        ENTRY = key("entry", Kind::Choice(EntryName::CHOICES), "leader",
+            "the way of a client's commands to the leader",
+            |to, value| to.point.cluster.entry = value.choice(EntryName::named)).axis().when(Applies::Elected);
         GROUPS = key("groups", count(1, MAX_GROUPS), "1",
             "consensus groups over the same nodes and connections",
             |to, value| to.point.cluster.groups = value.count() as u16).axis();
@@ -351,6 +354,9 @@ table! {
         MODE = key("mode", Kind::Choice(ReadsMode::CHOICES), "log",
             "the way in which reads are answered; beside the log, a batch has reads only or writes only",
             |to, value| to.point.reads.mode = value.choice(ReadsMode::named)).axis().when(Applies::Kv);
+        FOLLOWERS = key("followers", Kind::Switch, "false",
+            "true if followers and observers answer linearizable reads too, after asking the leader, as under zab",
+            |to, value| to.point.reads.followers = value.switch()).axis().when(Applies::LeaderReads);
     }
     "quorum" {
         PHASE1 = key("phase1", Kind::Quorum { max: 63 }, "majority",

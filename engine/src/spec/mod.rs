@@ -91,7 +91,7 @@ pub use keys::Key;
 pub use leader::FirstLeader;
 pub use links::{Link, LinkEnd, Way};
 pub use names::{
-    Acts, ArrivalName, Choice, Cipher, Durability, Emulation, Exchange, ExperimentKind, FaultName, Interest,
+    Acts, ArrivalName, Choice, Cipher, Durability, Emulation, EntryName, Exchange, ExperimentKind, FaultName, Interest,
     JitterDistribution, Judging, MachineName, Mover, PartnerChoice, Pin, Placement, ProtocolName, Pulls,
     QuicCongestion, QuicStreams, ReadsMode, Rounds, SnapshotBasis, Stop, Style, Toss, TransportName, View, Wait,
 };

@@ -1,6 +1,7 @@
 //! Names that a config chooses between, each with one line on its purpose.
 
 use quorumbench_protocols::ReadMode;
+use quorumbench_protocols::deltas::Propagation;
 pub use quorumbench_protocols::gossip::{Acts, Exchange, Interest, Judging, Pulls, Stop, Toss};
 pub use quorumbench_protocols::names::Choice;
 pub use quorumbench_transports::Wait;
@@ -31,13 +32,15 @@ names! {
         Gossip = "gossip": "epidemics: an update spreads from node to node, by the rules in [gossip]",
         Crdt = "crdt": "replicated data types: replicas reconcile by states, deltas or operations, by the rules in [crdt]",
         Database = "database": "anti-entropy: replicas of a database resolve differences, by the rules in [database]",
+        CrdtStore = "crdt-store": "eventual consistency: each replica answers alone, and sends its writes to all others",
+        GossipStore = "gossip-store": "eventual consistency: each replica answers alone, and swaps writes with a random partner each heartbeat",
     }
 }
 
 /// Kind of experiment that a protocol takes part in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExperimentKind {
-    /// Clients send commands, and replicas order them.
+    /// Clients send commands, and replicas order or merge them.
     Commands,
     /// An update spreads among nodes.
     Epidemics,
@@ -72,9 +75,23 @@ impl ProtocolName {
         matches!(self.experiment(), ExperimentKind::Reconciliation)
     }
 
-    /// Returns whether this orders commands; floors count, as the baselines of protocols that do.
+    /// Returns whether this orders commands; floors and stores count, as the baselines of protocols that do.
     pub const fn orders(self) -> bool {
         matches!(self.experiment(), ExperimentKind::Commands)
+    }
+
+    /// Returns whether this is a store: each replica answers its clients alone, and merges the others' writes later.
+    pub const fn merges(self) -> bool {
+        self.propagation().is_some()
+    }
+
+    /// Returns how a store's writes reach other replicas; `None` for other protocols.
+    pub const fn propagation(self) -> Option<Propagation> {
+        match self {
+            Self::CrdtStore => Some(Propagation::Broadcast),
+            Self::GossipStore => Some(Propagation::AntiEntropy),
+            _ => None,
+        }
     }
 
     /// Returns whether one replica leads the others.
@@ -82,14 +99,19 @@ impl ProtocolName {
         self.orders() && !self.is_leaderless()
     }
 
+    /// Returns whether the replicas elect their leader.
+    pub(super) const fn elects(self) -> bool {
+        self.has_leader() && self.has_log()
+    }
+
     /// Returns whether replicas write a log that must outlive them.
     pub const fn has_log(self) -> bool {
-        !self.is_floor() && self.orders()
+        !self.is_floor() && self.orders() && !self.merges()
     }
 
     /// Returns whether every replica takes commands, without a leader.
     pub const fn is_leaderless(self) -> bool {
-        matches!(self, Self::Paxos)
+        matches!(self, Self::Paxos) || self.merges()
     }
 
     /// Returns whether the leader can transfer leadership on request.
@@ -109,10 +131,10 @@ impl ProtocolName {
 
     /// Returns whether some replicas may receive everything and never vote.
     pub const fn has_observers(self) -> bool {
-        matches!(self, Self::Zab)
+        matches!(self, Self::Raft | Self::MultiPaxos | Self::Zab)
     }
 
-    /// Returns whether followers, too, answer linearizable reads, after asking the leader for the slot that they must have
+    /// Returns whether followers always answer linearizable reads, after asking the leader for the slot that they must have
     /// reached.
     pub const fn has_sync(self) -> bool {
         matches!(self, Self::Zab)
@@ -243,10 +265,19 @@ names! {
 }
 
 names! {
+    /// Way of a client's commands to the leader.
+    EntryName {
+        Leader = "leader": "each client finds the leader, and stays with it",
+        Redirect = "redirect": "each client sends every batch to a replica of its own, and again to the leader that this one names",
+        Forward = "forward": "each client sends every batch to a replica of its own, which passes it to the leader, and the answer back",
+    }
+}
+
+names! {
     /// Path that reads take.
     ReadsMode {
         Log = "log": "through the log, like writes: linearizable, at the price of a write",
-        Index = "index": "by the leader, or under zab any replica that asks it, once a majority says that it still leads: linearizable, a round trip for many reads",
+        Index = "index": "by the leader, or under zab and with `followers` any replica that asks it, once a majority says that it still leads: linearizable, a round trip for many reads",
         Lease = "lease": "by the leader, at once while it holds a lease: linearizable if clocks run within 1 % of true time",
         Stale = "stale": "by any replica, once it has what the client has seen: may lag behind others, but no client's reads go back or miss what it wrote",
     }
@@ -266,7 +297,7 @@ impl ReadsMode {
     /// Returns whether any replica may answer.
     pub const fn is_anywhere(self, protocol: ProtocolName) -> bool {
         match self {
-            Self::Stale => true,
+            Self::Stale => !protocol.merges(),
             Self::Index => protocol.has_sync(),
             Self::Log | Self::Lease => false,
         }

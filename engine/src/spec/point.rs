@@ -14,8 +14,8 @@ use super::keys::{self, Key};
 use super::leader::FirstLeader;
 use super::links::{Link, Way};
 use super::names::{
-    ArrivalName, Cipher, Durability, Emulation, MachineName, Mover, Pin, Placement, ProtocolName, QuicCongestion,
-    QuicStreams, ReadsMode, SnapshotBasis, TransportName, Wait,
+    ArrivalName, Cipher, Durability, Emulation, EntryName, MachineName, Mover, Pin, Placement, ProtocolName,
+    QuicCongestion, QuicStreams, ReadsMode, SnapshotBasis, TransportName, Wait,
 };
 use super::regions::Regions;
 use super::replication::{self, Crdt, Database, Replication};
@@ -145,6 +145,7 @@ impl Point {
                 groups: 0,
                 copies: 0,
                 leader: FirstLeader::Auto,
+                entry: EntryName::ALL[0],
                 transport: TransportName::ALL[0],
                 machine: MachineName::ALL[0],
                 wait: Wait::ALL[0],
@@ -171,7 +172,7 @@ impl Point {
                 timeout: None,
                 in_flight_limit: 0,
             },
-            reads: Reads { mode: ReadsMode::ALL[0] },
+            reads: Reads { mode: ReadsMode::ALL[0], followers: false },
             quorum: Quorum { phase1: None, phase2: None },
             storage: Storage::blank(),
             transport_options: TransportOptions {
@@ -233,6 +234,8 @@ pub struct Cluster {
     pub copies: usize,
     /// The first leader.
     pub leader: FirstLeader,
+    /// Way of a client's commands to the leader.
+    pub entry: EntryName,
     /// Transport between the nodes.
     pub transport: TransportName,
     /// State machine to which delivered commands are applied.
@@ -313,6 +316,8 @@ pub struct Load {
 pub struct Reads {
     /// Through the log, or one of the ways beside it.
     pub mode: ReadsMode,
+    /// Followers and observers of Raft and Multi-Paxos answer linearizable reads too.
+    pub followers: bool,
 }
 
 /// Timing of commands.

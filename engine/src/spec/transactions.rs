@@ -87,7 +87,12 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
         (&keys::BYTES, "too small for one command".into(), format!("set it to at least \"{min_bytes}B\""))
     } else {
         let why = format!("{bank}, whose coordinators write and time their own commands");
-        return excluded(point, &[&keys::PAYLOAD, &keys::LINGER, &keys::CLIENT_TIMEOUT], &keys::MACHINE, &why);
+        return excluded(
+            point,
+            &[&keys::PAYLOAD, &keys::LINGER, &keys::CLIENT_TIMEOUT, &keys::ENTRY],
+            &keys::MACHINE,
+            &why,
+        );
     };
     Some(Conflict { keys: [key, &keys::MACHINE], message: format!("{bank} with {key} {wrong}"), help })
 }

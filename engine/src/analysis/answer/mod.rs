@@ -13,10 +13,12 @@ mod closed;
 mod duel;
 mod epidemics;
 mod faults;
+mod followers;
 mod members;
 mod open;
 mod reconciliation;
 mod split;
+mod stores;
 mod transactions;
 mod words;
 
@@ -102,6 +104,8 @@ fn of_loop(points: &[&PointResult], is_closed: bool) -> Vec<String> {
         .or_else(|| faults::answer(&answered, &axes));
     let is_outage = outage.is_some();
     let mut lines = outage
+        .or_else(|| stores::answer(&answered, &axes))
+        .or_else(|| followers::answer(&answered, &axes, is_closed))
         .or_else(|| duel::answer(&answered, &axes))
         .unwrap_or_else(|| if is_closed { closed::answer(&answered, &axes) } else { open::answer(&answered, &axes) });
     if let Some(line) = availability::answer(&answered, &axes) {

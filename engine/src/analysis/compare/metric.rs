@@ -52,7 +52,7 @@ const fn by_default(metric: Metric) -> Metric {
 
 impl Metric {
     /// Every metric. A result line has those of commands, of epidemics, or of replicas that reconcile.
-    pub const ALL: [Self; 27] = [
+    pub const ALL: [Self; 29] = [
         by_default(Self { more_is_better: true, ..less("throughput", "/completed_per_s", Unit::PerSecond) }),
         by_default(less("p50", "/response_ns/p50", Unit::Nanoseconds)),
         less("p90", "/response_ns/p90", Unit::Nanoseconds),
@@ -67,6 +67,8 @@ impl Metric {
         less("copied-bytes", "/cost/copied_bytes_per_command", Unit::Number),
         less("wire-bytes", "/cost/wire_bytes_per_command", Unit::Number),
         less("messages", "/cost/messages_per_slot", Unit::Number),
+        less("staleness", "/staleness_ns/p50", Unit::Nanoseconds),
+        less("staleness-p99", "/staleness_ns/p99", Unit::Nanoseconds),
         by_default(less("rounds", "/epidemic/rounds_last/mean", Unit::Number)),
         less("rounds-mean", "/epidemic/rounds_mean/mean", Unit::Number),
         by_default(less("residue", "/epidemic/residue/mean", Unit::Number)),

@@ -8,6 +8,26 @@ use crate::results::warnings::{PERCENTILES, samples_needed};
 /// Axes that set the load.
 pub(super) const LOAD: [&str; 2] = ["rate", "outstanding"];
 
+/// Figure on the vertical axis of a chart.
+struct Measure {
+    name: &'static str,
+    label: &'static str,
+    /// Place in a line, as a JSON pointer (RFC 6901).
+    pointer: &'static str,
+    unit: Unit,
+}
+
+const RESPONSE: [Measure; 2] = [
+    Measure { name: "p50", label: "p50 response time", pointer: "/response_ns/p50", unit: Unit::Nanoseconds },
+    Measure { name: "p99", label: "p99 response time", pointer: "/response_ns/p99", unit: Unit::Nanoseconds },
+];
+
+/// Further charts where some replicas merge.
+const MERGING: [Measure; 2] = [
+    Measure { name: "p99 staleness", label: "p99 staleness", pointer: "/staleness_ns/p99", unit: Unit::Nanoseconds },
+    Measure { name: "bytes", label: "bytes a command", pointer: "/cost/wire_bytes_per_command", unit: Unit::Bytes },
+];
+
 /// Returns the section, if any point answered commands under several loads.
 pub(super) fn section(group: &Group) -> Option<Section> {
     let (together, facets) = group.facets(&LOAD);
@@ -28,25 +48,26 @@ pub(super) fn section(group: &Group) -> Option<Section> {
 
 fn figure(index: usize, title: String, points: &[&Point], together: &[&Varied]) -> Figure {
     let (legend, lines) = lines(points, together);
-    let charts = ["p50", "p99"].map(|percentile| {
-        let series: Vec<Series> = (0..).zip(&lines).map(|(key, line)| series(key, line, percentile)).collect();
+    let has_staleness = points.iter().any(|point| point.median(MERGING[0].pointer).is_some());
+    let charts = RESPONSE.iter().chain(MERGING.iter().filter(|_| has_staleness)).map(|measure| {
+        let series: Vec<Series> = (0..).zip(&lines).map(|(key, line)| series(key, line, measure)).collect();
         let all = |of: fn(&Dot) -> (f64, Option<[f64; 2]>)| {
             let dots = series.iter().flat_map(|series| &series.dots).map(of);
             dots.flat_map(|(value, range)| [value].into_iter().chain(range.into_iter().flatten())).collect::<Vec<_>>()
         };
         let x = Axis::fitting("commands/s answered", Unit::PerSecond, &all(|dot| (dot.x, dot.x_range)));
-        let y = Axis::log(&format!("{percentile} response time"), Unit::Nanoseconds, all(|dot| (dot.y, dot.y_range)));
-        Chart { title: format!("{percentile} by throughput"), x, y, series, marks: Vec::new() }
+        let y = Axis::log(measure.label, measure.unit, all(|dot| (dot.y, dot.y_range)));
+        Chart { title: format!("{} by throughput", measure.name), x, y, series, marks: Vec::new() }
     });
-    Figure { id: format!("latency-{}", index + 1), title, legend, charts: charts.into() }
+    Figure { id: format!("latency-{}", index + 1), title, legend, charts: charts.collect() }
 }
 
 /// Returns a line through the points, sorted by load.
-fn series(key: usize, line: &[&Point], percentile: &str) -> Series {
+fn series(key: usize, line: &[&Point], measure: &Measure) -> Series {
     let mut line = line.to_vec();
     // The sort is stable, so points with equal load keep their order.
     line.sort_by(|a, b| load(a).total_cmp(&load(b)));
-    Series { key, dense: false, dots: line.iter().filter_map(|point| dot(point, percentile)).collect() }
+    Series { key, dense: false, dots: line.iter().filter_map(|point| dot(point, measure)).collect() }
 }
 
 fn load(point: &Point) -> f64 {
@@ -57,11 +78,11 @@ fn has_loads(line: &[&Point]) -> bool {
     line.iter().any(|point| load(point).to_bits() != load(line[0]).to_bits())
 }
 
-fn dot(point: &Point, percentile: &str) -> Option<Dot> {
-    let runs = point.each_pair("/completed_per_s", &format!("/response_ns/{percentile}"));
+fn dot(point: &Point, measure: &Measure) -> Option<Dot> {
+    let runs = point.each_pair("/completed_per_s", measure.pointer);
     let [xs, ys] = [0, 1].map(|axis| runs.iter().map(|run| run[axis]).collect::<Vec<_>>());
     let mut doubts = point.doubts();
-    doubts.extend(too_few(point, percentile));
+    doubts.extend(too_few(point, measure.name));
     let load = LOAD.iter().find(|axis| !point.axis(axis).is_empty());
     Some(Dot {
         x: median(&xs)?,

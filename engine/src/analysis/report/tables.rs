@@ -7,7 +7,7 @@ use super::material::{Group, Point};
 /// Column: its head, the figure's place in a line (RFC 6901), and its unit.
 type Figure = (&'static str, &'static str, Unit);
 
-const COSTS: [Figure; 15] = [
+const COSTS: [Figure; 19] = [
     ("commands/s", "/completed_per_s", Unit::PerSecond),
     ("p50", "/response_ns/p50", Unit::Nanoseconds),
     ("p99", "/response_ns/p99", Unit::Nanoseconds),
@@ -19,6 +19,10 @@ const COSTS: [Figure; 15] = [
     ("system calls/cmd", "/cost/syscalls_per_command", Unit::Number),
     ("copied/cmd", "/cost/copied_bytes_per_command", Unit::Bytes),
     ("wire/cmd", "/cost/wire_bytes_per_command", Unit::Bytes),
+    ("staleness p50", "/staleness_ns/p50", Unit::Nanoseconds),
+    ("staleness p99", "/staleness_ns/p99", Unit::Nanoseconds),
+    ("staleness max", "/staleness_ns/max", Unit::Nanoseconds),
+    ("merged", "/merged_share", Unit::Share),
     ("commands/slot", "/cost/commands_per_slot", Unit::Number),
     ("messages/slot", "/cost/messages_per_slot", Unit::Number),
     ("syncs/s", "/storage/syncs_per_s", Unit::Number),

@@ -76,6 +76,13 @@ fn columns(rows: &[Row<'_>], spec: &Spec, doubts: &Doubts<'_>) -> Vec<Column> {
         let messages = |row: &Row<'_>| row.median(|run| run.cost.messages_per_slot).unwrap_or_default();
         columns.push(figure("messages/slot", 2, &|row| format!("{:.2}", messages(row))));
     }
+    if rows.iter().any(|row| row.runs[0].staleness_ns.is_some()) {
+        let bytes = |row: &Row<'_>| row.median(|run| Some(run.cost.wire_bytes_per_command));
+        columns.push(figure("B/cmd", 2, &|row| bytes(row).map_or_else(|| NONE.to_owned(), thousands)));
+        columns.push(figure("stale p99", 1, &|row| {
+            time_or_none(row.median(|run| Some(run.staleness_ns?.if_any()?.p99 as f64)))
+        }));
+    }
     columns.push(column("notes", false, 0, &|row| doubts.letters(row)));
     columns.retain(|column| !column.is_empty());
     columns

@@ -101,6 +101,9 @@ fn say_checked(rows: &[Row<'_>], say: &mut dyn FnMut(&str)) {
     let runs: Vec<_> = rows.iter().flat_map(|row| &row.runs).collect();
     let unverified = runs.iter().filter(|run| !run.is_verified()).count();
     if !runs.iter().all(|run| run.checked) {
+        if unverified < runs.len() && runs.iter().all(|run| run.is_verified() || run.staleness_ns.is_some()) {
+            say(" stores were not checked; all other runs were, and are linearizable");
+        }
         return;
     }
     if unverified == 0 {

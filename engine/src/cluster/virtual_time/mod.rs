@@ -182,6 +182,11 @@ impl World {
     }
 
     fn start(&mut self, point: &Point, begin: Nanos, window: Window, give_up_at: Nanos) {
+        for member in &mut self.members {
+            if let Actor::Replica(replica) = &mut member.actor {
+                replica.measure_staleness(window);
+            }
+        }
         for index in point.cluster.replicas..self.members.len() {
             let pace = setup::pace(point, index - point.cluster.replicas, self.prng.next_u64())(begin);
             if let Actor::Client(client) = &mut self.members[index].actor {
@@ -328,6 +333,7 @@ impl World {
             match std::mem::replace(&mut member.actor, Actor::Gone) {
                 Actor::Replica(mut replica) => {
                     let node = NodeReport { total: replica.stats(), ..node };
+                    report.timings.merged(replica.take_staleness().as_ref());
                     report.add_replica(NodeId(index as u32), &node, &timings, replica.take_traces());
                 }
                 Actor::Client(mut client) => {

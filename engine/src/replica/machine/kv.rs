@@ -17,7 +17,7 @@ pub struct Kv {
 /// Status of one command. Its result is the status, the value's length and the value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
-enum Status {
+pub(super) enum Status {
     /// Done; for a get, the key exists.
     Found = 0,
     /// Done; the key did not exist.
@@ -43,7 +43,7 @@ fn beginning(key: &[u8]) -> u64 {
     u64::from_be_bytes(bytes)
 }
 
-fn push_result(results: &mut BytesMut, status: Status, value: &[u8]) {
+pub(super) fn push_result(results: &mut BytesMut, status: Status, value: &[u8]) {
     results.put_u8(status as u8);
     results.put_u32_le(value.len() as u32);
     results.put_slice(value);

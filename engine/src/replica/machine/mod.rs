@@ -7,11 +7,13 @@ use crate::load::batch::{BatchHead, Commands};
 mod bank;
 mod kv;
 mod null;
+mod registers;
 
 pub use crate::load::KvCommand;
 pub use kv::Kv;
 pub use null::Null;
 pub use quorumbench_protocols::commit::Bank;
+pub(crate) use registers::Registers;
 
 /// A deterministic state machine: the same batches in the same order leave the same state.
 pub trait Machine: Default + Send + 'static {

@@ -17,6 +17,8 @@ use crate::sim::subject::{Promised, Vote};
 pub struct Acceptors {
     /// Number of votes that choose a value.
     quorum: usize,
+    /// Nodes whose votes count, one bit for each.
+    pub(super) electorate: u64,
     nodes: Vec<Node>,
     /// Votes by slot and ballot.
     ballots: BTreeMap<(Slot, u64), Ballot>,
@@ -51,6 +53,7 @@ impl Acceptors {
     pub(super) fn new(nodes: usize, quorum: usize) -> Self {
         Self {
             quorum,
+            electorate: u64::MAX,
             nodes: (0..nodes).map(|_| Node::default()).collect(),
             ballots: BTreeMap::new(),
             chosen: BTreeMap::new(),
@@ -101,7 +104,7 @@ impl Acceptors {
         (*in_slot, voter.highest) = (ballot.max(*in_slot), ballot.max(voter.highest));
         let Some(votes) = self.ballots.get_mut(&(slot, ballot)) else { return Ok(()) };
         votes.voters |= 1 << node;
-        if (votes.voters.count_ones() as usize) < self.quorum {
+        if ((votes.voters & self.electorate).count_ones() as usize) < self.quorum {
             return Ok(());
         }
         let (first, value) = self.chosen.entry(slot).or_insert_with(|| (ballot, votes.body.clone()));

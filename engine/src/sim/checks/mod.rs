@@ -183,10 +183,11 @@ impl Checks {
         }
     }
 
-    /// Sets the initial `voters`, of which a majority must have every answered batch. This is not used for Paxos, where the
-    /// checker of the acceptors covers it.
+    /// Sets the initial `voters`, of which a majority must have every answered batch. In Paxos, only their votes
+    /// choose a value.
     #[must_use]
     pub fn with_voters(mut self, voters: PeerSet) -> Self {
+        self.acceptors.electorate = voters.bits();
         if self.paper != Paper::Paxos {
             self.ledger.on_members(Membership { voters, ..Membership::default() });
         }

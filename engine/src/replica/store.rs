@@ -1,0 +1,184 @@
+//! A replica that answers its clients alone, and merges the writes of others in the background.
+
+use bytes::{BufMut, Bytes, BytesMut};
+use quorumbench_protocols::crdt::Stamp;
+use quorumbench_protocols::deltas::{Delta, DeltaExchange, Propagation};
+use quorumbench_protocols::{Config, Frame, Head, LogSize, Nanos, NodeId, Outbox, Payload, Recipients, Slot, Transmit};
+
+use crate::load::KvCommand;
+use crate::load::batch::{BatchHead, Commands, Writer};
+use crate::load::request::Request;
+use crate::replica::machine::Registers;
+use crate::replica::node::NodeStats;
+use crate::replica::session::{Seen, Sessions};
+use crate::spec::MachineName;
+
+/// A replica of a last-writer-wins map. It is driven like a [`Node`](super::node::Node), by the same clients.
+#[derive(Debug)]
+pub struct Store {
+    /// Frames received since the last turn, which empties the list.
+    pub inbox: Vec<Frame>,
+    id: NodeId,
+    exchange: DeltaExchange,
+    /// `None` for the null machine, whose commands all count as writes.
+    registers: Option<Registers>,
+    /// Batches that clients sent to this replica. One that is resent to another replica is written again there.
+    sessions: Sessions,
+    /// Size of the deltas kept for peers at which clients are told "busy".
+    limit: LogSize,
+    outbox: Outbox,
+    /// Scratch space for results and deltas.
+    buffer: BytesMut,
+    merges: Vec<Merge>,
+    stats: NodeStats,
+}
+
+/// Writes that became visible at a replica.
+#[derive(Clone, Copy, Debug)]
+pub struct Merge {
+    /// The replica that accepted them.
+    pub origin: NodeId,
+    /// The time at which it did.
+    pub accepted_at: Nanos,
+    /// Number of commands.
+    pub writes: u32,
+}
+
+impl Store {
+    /// Creates an empty replica, which takes no more batches while it keeps deltas of the size `limit` for its peers.
+    pub fn new(config: &Config, propagation: Propagation, machine: MachineName, limit: LogSize, seed: u64) -> Self {
+        Self {
+            inbox: Vec::new(),
+            id: config.id,
+            exchange: DeltaExchange::new(config, propagation, seed),
+            registers: (machine == MachineName::Kv).then(Registers::default),
+            sessions: Sessions::default(),
+            limit,
+            outbox: Outbox::default(),
+            buffer: BytesMut::new(),
+            merges: Vec::new(),
+            stats: NodeStats::default(),
+        }
+    }
+
+    /// Answers clients, merges deltas, and begins a round if one is due.
+    pub fn turn(&mut self, now: Nanos) {
+        self.stats.turns += 1;
+        self.merges.clear();
+        let mut inbox = std::mem::take(&mut self.inbox);
+        for frame in inbox.drain(..) {
+            let is_request = frame.head.kind >= Head::FIRST_FOREIGN_KIND;
+            let handled = if is_request { self.on_request(now, &frame) } else { self.on_message(now, &frame) };
+            self.stats.malformed += u64::from(handled.is_none());
+        }
+        self.inbox = inbox;
+        self.exchange.tick(now, &mut self.outbox);
+        self.stats.count_messages(&self.outbox.transmits);
+    }
+
+    /// Frames to send after the last turn. The transport empties the list.
+    pub fn transmits(&mut self) -> &mut Vec<Transmit> {
+        &mut self.outbox.transmits
+    }
+
+    /// Writes that became visible in the last turn, local ones included.
+    pub fn merges(&self) -> &[Merge] {
+        &self.merges
+    }
+
+    /// The exchange of deltas, for its deadline and its progress.
+    pub fn exchange(&self) -> &DeltaExchange {
+        &self.exchange
+    }
+
+    /// The counters so far. Each delta counts as a slot.
+    pub fn stats(&self) -> NodeStats {
+        self.stats
+    }
+
+    /// Answers a client's batch; `None` if it is malformed.
+    fn on_request(&mut self, now: Nanos, frame: &Frame) -> Option<()> {
+        let head = BatchHead::read(&frame.body).filter(|head| head.client == frame.head.from.0)?;
+        let sequence = head.sequence;
+        // Slots mean nothing to another replica, so clients are told none.
+        let applied = Request::Applied { first: sequence, batches: 1, slot: Slot::ZERO };
+        let (answer, results) = match (Request::read(&frame.head)?, self.sessions.seen(&head)) {
+            (Request::Read { .. }, _) => {
+                self.stats.reads += u64::from(head.commands);
+                (Request::Served { sequence, slot: Slot::ZERO }, self.apply(None, &head, &frame.body))
+            }
+            (Request::Submit, Seen::New) if self.is_full() => {
+                self.stats.busy += 1;
+                (Request::Busy { sequence }, Bytes::new())
+            }
+            (Request::Submit, Seen::New) => (applied, self.accept(now, &head, &frame.body)),
+            (Request::Submit, Seen::Applied(results)) => (applied, results),
+            (Request::Submit, Seen::Settled) => return Some(()),
+            _ => return None,
+        };
+        self.outbox.transmit(Recipients::One(frame.head.from), answer.head(self.id), results.into());
+        Some(())
+    }
+
+    fn is_full(&self) -> bool {
+        let kept = self.exchange.kept();
+        kept.slots >= self.limit.slots || kept.bytes >= self.limit.bytes
+    }
+
+    /// Applies a client's batch, publishes its writes, and returns its results.
+    fn accept(&mut self, now: Nanos, head: &BatchHead, body: &Payload) -> Bytes {
+        let stamp = self.exchange.stamp(now);
+        let results = self.apply(Some(stamp), head, body);
+        self.sessions.apply(head, results.clone());
+        let (writes, body) = self.without_reads(head, body);
+        self.stats.reads += u64::from(head.commands - writes);
+        if writes > 0 {
+            self.count(Merge { origin: self.id, accepted_at: now, writes });
+            self.exchange.publish(Delta { stamp, accepted_at: now, body }, &mut self.outbox);
+        }
+        results
+    }
+
+    /// Returns the number of a batch's writes, and a batch of these alone. Only a batch with reads is copied.
+    fn without_reads(&mut self, head: &BatchHead, body: &Payload) -> (u32, Payload) {
+        let mut commands = Commands::new(head, body);
+        let mut probe = commands.clone();
+        if self.registers.is_none() || !std::iter::from_fn(|| probe.next_command().map(is_read)).any(|read| read) {
+            return (head.commands, body.clone());
+        }
+        let mut writer = Writer::new(&mut self.buffer, *head);
+        while let Some(command) = commands.next_command() {
+            if !is_read(command) {
+                writer.command(|chunk| chunk.put_slice(command));
+            }
+        }
+        (writer.commands(), writer.finish().into())
+    }
+
+    /// Handles a peer's frame; `None` if it is malformed.
+    fn on_message(&mut self, now: Nanos, frame: &Frame) -> Option<()> {
+        if let Some(Delta { stamp, accepted_at, body }) = self.exchange.receive(now, frame, &mut self.outbox).ok()? {
+            let head = BatchHead::read(&body)?;
+            self.apply(Some(stamp), &head, &body);
+            self.count(Merge { origin: stamp.node, accepted_at, writes: head.commands });
+        }
+        Some(())
+    }
+
+    fn apply(&mut self, stamp: Option<Stamp>, head: &BatchHead, body: &Payload) -> Bytes {
+        let Some(registers) = &mut self.registers else { return Bytes::new() };
+        registers.apply(stamp, Commands::new(head, body), &mut self.buffer);
+        self.buffer.split().freeze()
+    }
+
+    fn count(&mut self, merge: Merge) {
+        self.stats.slots += 1;
+        self.stats.commands += u64::from(merge.writes);
+        self.stats.applied += u64::from(merge.writes);
+        self.merges.push(merge);
+    }
+}
+
+fn is_read(command: &[u8]) -> bool {
+    matches!(KvCommand::read(command), Some(KvCommand::Get(_)))
+}
