@@ -265,12 +265,28 @@ pub struct Outbox {
     /// The first record that [`Protocol::recover`] still needs, which holds a snapshot. The driver may cut the journal
     /// before it at any time.
     pub release: Option<Lsn>,
+    /// Set by a driver without a disk, which reads only the last record's number. A slot then raises that number instead of
+    /// adding a record.
+    pub merges_records: bool,
 }
 
 impl Outbox {
     /// Queues one frame of `head` and `body` for all recipients in `to`.
     pub fn transmit(&mut self, to: Recipients, head: Head, body: Payload) {
         self.transmits.push(Transmit { to, head: Head { body_len: body.len() as u32, ..head }, body });
+    }
+
+    /// Queues the record of a slot.
+    #[inline]
+    pub(crate) fn record_slot(&mut self, lsn: Lsn, head: Head, body: &Payload) {
+        match self.records.last_mut().filter(|_| self.merges_records) {
+            Some(last) => last.lsn = lsn,
+            None => self.records.push(Record {
+                lsn,
+                head: Head { body_len: body.len() as u32, ..head },
+                body: body.clone(),
+            }),
+        }
     }
 
     /// Empties the outbox and keeps its capacity.

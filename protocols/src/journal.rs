@@ -41,9 +41,11 @@ impl Journal {
 
     /// Records a slot, with `head` and `body` as sent on the wire. The body's length in the head is filled in, as in all
     /// records.
-    pub(crate) fn record_slot(&mut self, slot: Slot, head: Head, body: Payload, out: &mut Outbox) {
-        let lsn = self.record(head, body, out);
-        self.await_slot(slot, lsn);
+    #[inline]
+    pub(crate) fn record_slot(&mut self, slot: Slot, head: Head, body: &Payload, out: &mut Outbox) {
+        self.last += 1;
+        out.record_slot(self.last, head, body);
+        self.await_slot(slot, self.last);
     }
 
     /// Counts the log as durable up to `slot` once the record `lsn` is. A later slot must not be waiting already.
@@ -131,7 +133,7 @@ mod tests {
     fn durability_of_a_truncated_slot_is_not_credited() {
         let (mut journal, mut out) = (Journal::default(), Outbox::default());
         let mut write = |journal: &mut Journal, slot| {
-            journal.record_slot(Slot(slot), Head::default(), Payload::EMPTY, &mut out);
+            journal.record_slot(Slot(slot), Head::default(), &Payload::EMPTY, &mut out);
             out.records.last().map(|record| record.lsn).expect("a record")
         };
         let (first, second) = (write(&mut journal, 1), write(&mut journal, 2));

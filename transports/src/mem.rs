@@ -1,10 +1,11 @@
 //! Rings between the threads of one process: the ceiling of every other transport.
 //!
-//! A frame crosses as it is, handle and all: nothing is encoded and no payload byte is touched.
+//! A frame crosses as it is, handle and all: nothing is encoded and no payload byte is touched. The frames of
+//! one `send` to one peer cross together, so that cores exchange a few cache lines a turn instead of a few a frame.
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering, fence};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering, fence};
 use std::task::{Wake, Waker};
 use std::time::Duration;
 
@@ -28,8 +29,10 @@ pub struct Mem {
     incoming: Vec<Arc<Ring>>,
     doorbells: Vec<Arc<Doorbell>>,
     parker: Parker,
-    /// Scratch: who was sent something since the last ring of the bells.
-    touched: Vec<bool>,
+    /// Frames of the current `send`, by peer.
+    staged: Vec<Vec<Frame>>,
+    /// Peers of the current `send`.
+    touched: Vec<usize>,
     writer: Writer,
     /// The own doorbell.
     waker: Waker,
@@ -37,7 +40,55 @@ pub struct Mem {
     polling: HaltPolling,
 }
 
-type Ring = ArrayQueue<Frame>;
+/// The frames on their way from one node to another.
+#[derive(Debug)]
+struct Ring {
+    /// The frames of each `send`. Its capacity is also the limit on the frames in all.
+    bundles: ArrayQueue<Vec<Frame>>,
+    frames: AtomicUsize,
+    /// Emptied bundles, on their way back to be filled again.
+    spare: ArrayQueue<Vec<Frame>>,
+}
+
+const MAX_SPARE_BUNDLES: usize = 16;
+
+impl Ring {
+    fn new(frames: usize) -> Self {
+        Self {
+            bundles: ArrayQueue::new(frames),
+            frames: AtomicUsize::new(0),
+            spare: ArrayQueue::new(MAX_SPARE_BUNDLES),
+        }
+    }
+
+    /// Takes as many frames as there is room for, and drops the others. Only one thread may call it.
+    fn push(&self, staged: &mut Vec<Frame>, counters: &mut Counters) {
+        let room = self.bundles.capacity() - self.frames.load(Ordering::Acquire);
+        counters.dropped_frames += staged.len().saturating_sub(room) as u64;
+        staged.truncate(room);
+        if staged.is_empty() {
+            return;
+        }
+        counters.sent_frames += staged.len() as u64;
+        counters.sent_bytes += bytes(staged);
+        self.frames.fetch_add(staged.len(), Ordering::Relaxed);
+        let bundle = std::mem::replace(staged, self.spare.pop().unwrap_or_default());
+        self.bundles.push(bundle).expect("there are no more bundles than frames");
+    }
+
+    /// Takes the frames that are there now: a sender that never stops must not keep the loop here.
+    fn take(&self, inbox: &mut Vec<Frame>) {
+        for mut bundle in std::iter::from_fn(|| self.bundles.pop()).take(self.bundles.len()) {
+            self.frames.fetch_sub(bundle.len(), Ordering::Release);
+            inbox.append(&mut bundle);
+            drop(self.spare.push(bundle));
+        }
+    }
+}
+
+fn bytes(frames: &[Frame]) -> u64 {
+    frames.iter().map(|frame| (Head::BYTES + frame.body.len()) as u64).sum()
+}
 
 /// Wakes one sleeping node.
 #[derive(Debug)]
@@ -49,7 +100,7 @@ struct Doorbell {
 impl Doorbell {
     /// Ends the node's sleep, and returns whether it slept.
     fn ring(&self) -> bool {
-        let asleep = self.asleep.swap(false, Ordering::SeqCst);
+        let asleep = self.asleep.load(Ordering::SeqCst) && self.asleep.swap(false, Ordering::SeqCst);
         if asleep {
             self.unparker.unpark();
         }
@@ -80,7 +131,8 @@ pub fn mesh(nodes: usize, clock: Clock, options: &Options) -> Vec<Mem> {
         incoming: rings.iter().map(|row| row[id].clone()).collect(),
         doorbells: doorbells.clone(),
         parker,
-        touched: vec![false; nodes],
+        staged: vec![Vec::new(); nodes],
+        touched: Vec::new(),
         writer: Writer::default(),
         waker: doorbells[id].clone().into(),
         counters: Counters::default(),
@@ -93,14 +145,8 @@ impl Mem {
     /// Takes all that has arrived.
     fn take_all(&mut self, inbox: &mut Vec<Frame>) -> bool {
         let before = inbox.len();
-        for ring in &self.incoming {
-            // Bounded by what is there now: a sender that never stops must not keep the loop here.
-            for _ in 0..ring.len() {
-                let Some(frame) = ring.pop() else { break };
-                self.counters.received_bytes += (Head::BYTES + frame.head.body_len as usize) as u64;
-                inbox.push(frame);
-            }
-        }
+        self.incoming.iter().for_each(|ring| ring.take(inbox));
+        self.counters.received_bytes += bytes(&inbox[before..]);
         self.counters.received_frames += (inbox.len() - before) as u64;
         inbox.len() > before
     }
@@ -112,7 +158,7 @@ impl Mem {
         // Pairs with the fences before the bell is rung: either who does sees us asleep, or we see what
         // it has for us.
         fence(Ordering::SeqCst);
-        if self.incoming.iter().all(|ring| ring.is_empty()) && !self.writer.any_over() {
+        if self.incoming.iter().all(|ring| ring.bundles.is_empty()) && !self.writer.any_over() {
             let patience = deadline.saturating_since(self.clock.now());
             self.counters.syscalls += 1;
             self.parker.park_timeout(Duration::from_nanos(patience));
@@ -121,11 +167,10 @@ impl Mem {
         self.doorbells[self.id.0 as usize].asleep.store(false, Ordering::Relaxed);
     }
 
-    /// Wakes whoever sleeps and was sent something: one bell a turn, however many frames.
-    fn ring_bells(&mut self) {
-        fence(Ordering::SeqCst);
-        for (touched, bell) in self.touched.iter_mut().zip(&self.doorbells) {
-            self.counters.syscalls += u64::from(std::mem::take(touched) && bell.ring());
+    fn stage(&mut self, peer: NodeId, frame: Frame) {
+        match self.staged.get_mut(peer.0 as usize).filter(|_| peer != self.id) {
+            Some(staged) => staged.push(frame),
+            None => self.counters.dropped_frames += 1,
         }
     }
 }
@@ -133,18 +178,20 @@ impl Mem {
 impl Transport for Mem {
     fn send(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
         for Transmit { to, head, body } in transmits.drain(..) {
-            for peer in to.iter() {
-                let ring = self.outgoing.get(peer.0 as usize).filter(|_| peer != self.id);
-                if ring.is_some_and(|ring| ring.push(Frame { head, body: body.clone() }).is_ok()) {
-                    self.counters.sent_frames += 1;
-                    self.counters.sent_bytes += (Head::BYTES + body.len()) as u64;
-                    self.touched[peer.0 as usize] = true;
-                } else {
-                    self.counters.dropped_frames += 1;
-                }
-            }
+            let mut peers = to.iter();
+            let Some(first) = peers.next() else { continue };
+            peers.for_each(|peer| self.stage(peer, Frame { head, body: body.clone() }));
+            self.stage(first, Frame { head, body });
         }
-        self.ring_bells();
+        for (peer, staged) in self.staged.iter_mut().enumerate().filter(|(_, staged)| !staged.is_empty()) {
+            self.outgoing[peer].push(staged, &mut self.counters);
+            self.touched.push(peer);
+        }
+        // A peer that is woken may take this core, so all have their frames first.
+        fence(Ordering::SeqCst);
+        for peer in self.touched.drain(..) {
+            self.counters.syscalls += u64::from(self.doorbells[peer].ring());
+        }
         Ok(())
     }
 

@@ -181,12 +181,9 @@ impl Lane {
     /// Builds a batch of at most `most` commands. Returns it with the number of its commands, and whether it consists of
     /// reads to be answered without the log.
     pub(super) fn build(&mut self, chunk: &mut BytesMut, most: usize, options: &ClientOptions) -> (Payload, u32, bool) {
-        let most_bytes = options.batch_bytes - BatchHead::PREFIX - self.commands.max_bytes();
         let reads = most > 0 && self.commands.begin_batch();
         let mut writer = self.begin_batch(chunk, reads, options);
-        while (writer.commands() as usize) < most && writer.bytes() <= most_bytes {
-            writer.command(|chunk| self.commands.write(chunk));
-        }
+        self.commands.fill(&mut writer, most, options.batch_bytes);
         let commands = writer.commands();
         (writer.finish().into(), commands, reads)
     }

@@ -60,15 +60,23 @@ impl BatchHead {
 
     /// Parses the head of `body`. Returns `None` if `body` is too short, announces more commands than fit into it, is too
     /// far ahead of the answered batches, or must follow an answered one.
+    #[inline]
     pub fn read(body: &Payload) -> Option<Self> {
-        let mut head = Self::default();
-        let mut reader = Reader::new(body);
-        let read = reader
-            .read(Self::BYTES, |from, bytes| head.as_mut_bytes()[from..from + bytes.len()].copy_from_slice(bytes));
+        let head = match body {
+            Payload::Whole(bytes) => Self::read_from_prefix(bytes).ok()?.0,
+            Payload::Pieces(_) => Self::gather(body)?,
+        };
         let most = (body.len().checked_sub(Self::BYTES)?) / Self::PREFIX;
         let ahead = u64::from(head.unsettled);
         let back = ahead < Self::MAX_AHEAD && ahead <= head.sequence && head.after <= head.unsettled;
-        (read && head.commands as usize <= most && back).then_some(head)
+        (head.commands as usize <= most && back).then_some(head)
+    }
+
+    #[cold]
+    fn gather(body: &Payload) -> Option<Self> {
+        let mut head = Self::default();
+        let copy = |from: usize, bytes: &[u8]| head.as_mut_bytes()[from..from + bytes.len()].copy_from_slice(bytes);
+        Reader::new(body).read(Self::BYTES, copy).then_some(head)
     }
 }
 
@@ -95,6 +103,20 @@ impl<'a> Writer<'a> {
         let len = (self.chunk.len() - at - BatchHead::PREFIX) as u32;
         self.chunk[at..at + BatchHead::PREFIX].copy_from_slice(&len.to_le_bytes());
         self.head.commands += 1;
+    }
+
+    /// Repeats the only command so far, until there are `commands`. Each copy doubles them.
+    pub(super) fn repeat(&mut self, commands: usize) {
+        debug_assert_eq!(self.head.commands, 1);
+        let mut filled = self.chunk.len() - BatchHead::BYTES;
+        self.chunk.resize(BatchHead::BYTES + commands * filled, 0);
+        let all = &mut self.chunk[BatchHead::BYTES..];
+        while filled < all.len() {
+            let more = filled.min(all.len() - filled);
+            all.copy_within(..more, filled);
+            filled += more;
+        }
+        self.head.commands = commands as u32;
     }
 
     /// Number of commands so far.
@@ -125,6 +147,7 @@ pub struct Commands<'a> {
 
 impl<'a> Commands<'a> {
     /// Reads the commands of `body`, whose head is already parsed.
+    #[inline]
     pub fn new(head: &BatchHead, body: &'a Payload) -> Self {
         let mut reader = Reader::new(body);
         reader.read(BatchHead::BYTES, |_, _| ());

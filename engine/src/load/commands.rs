@@ -3,6 +3,7 @@
 use bytes::{BufMut, BytesMut};
 use quorumbench_protocols::Prng;
 
+use super::batch::{BatchHead, Writer};
 use super::kv::KvCommand;
 use super::zipf::Zipf;
 use crate::spec::{Batch, Keys};
@@ -113,6 +114,17 @@ impl CommandStream {
         match self.mix {
             Mix::Opaque { payload } => payload,
             Mix::Kv { payload, .. } => Self::KV_OVERHEAD + payload,
+        }
+    }
+
+    /// Fills an empty batch with the next commands: at most `commands`, while the largest one would fit in `bytes`.
+    pub(crate) fn fill(&mut self, writer: &mut Writer<'_>, commands: usize, bytes: usize) {
+        let each = BatchHead::PREFIX + self.max_bytes();
+        while (writer.commands() as usize) < commands && writer.bytes() + each <= bytes {
+            writer.command(|chunk| self.write(chunk));
+            if commands > 1 && matches!(self.mix, Mix::Opaque { .. }) {
+                writer.repeat(commands.min((bytes - BatchHead::BYTES) / each));
+            }
         }
     }
 
@@ -237,6 +249,18 @@ mod tests {
             deletes += i32::from(matches!(KvCommand::read(&chunk), Some(KvCommand::Delete(_))));
         }
         assert!((1_150..1_350).contains(&deletes), "{deletes}");
+    }
+
+    #[test]
+    fn a_filled_batch_is_like_one_written_command_by_command() {
+        for (payload, asked, fit) in [(16, 0, 0), (16, 1, 1), (16, 7, 7), (16, 64, 48), (0, 64, 64), (972, 9, 1)] {
+            let mut stream = CommandStream::new(Mix::Opaque { payload }, 1);
+            let mut chunks = [BytesMut::new(), BytesMut::new()];
+            let [mut filled, mut written] = chunks.each_mut().map(|chunk| Writer::new(chunk, BatchHead::default()));
+            stream.fill(&mut filled, asked, 1000);
+            (0..fit).for_each(|_| written.command(|chunk| stream.write(chunk)));
+            assert_eq!(filled.finish(), written.finish());
+        }
     }
 
     #[test]

@@ -233,6 +233,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
     pub fn turn(&mut self, now: Nanos) {
         let led_by = self.protocol.leader();
         self.stats.turns += 1;
+        self.outbox.merges_records = self.storage == Storage::Immediate && !self.tracer.is_on();
         self.step_inbox(now);
         if let Some(lsn) = self.durable.take() {
             self.tracer.on_durable(lsn);
@@ -502,7 +503,8 @@ impl<P: Protocol, M: Machine> Node<P, M> {
                 self.stats.applied += u64::from(head.commands);
                 self.tracer.on_applied(slot, head, body);
                 self.machine.apply(head, Commands::new(head, body), &mut self.results);
-                let results = self.results.split().freeze();
+                // A handle on no bytes would still count references.
+                let results = if self.results.is_empty() { Bytes::new() } else { self.results.split().freeze() };
                 self.sessions.apply(head, results.clone());
                 Some(results)
             }

@@ -77,7 +77,7 @@ impl Star {
     /// Appends the batch and records it.
     fn write(&mut self, head: Head, body: &Payload, out: &mut Outbox) {
         let slot = self.log.append(Entry { stamp: 0, kind: DeliveryKind::Batch, body: body.clone() });
-        out.records.push(Record { lsn: Lsn(slot.0), head, body: body.clone() });
+        out.record_slot(Lsn(slot.0), head, body);
     }
 
     fn on_submit(&mut self, body: &Payload, out: &mut Outbox) {

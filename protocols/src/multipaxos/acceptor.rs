@@ -106,7 +106,7 @@ impl Replica {
     /// so a crash loses little of that knowledge, and it needs no record of its own.
     pub(super) fn accept(&mut self, slot: Slot, accepted: Accepted, out: &mut Outbox) {
         let head = self.record_head(slot, &accepted);
-        self.journal.record_slot(self.log.last(), head, accepted.body.clone(), out);
+        self.journal.record_slot(self.log.last(), head, &accepted.body, out);
         let lsn = self.journal.last();
         self.acceptor.put(slot, accepted, lsn);
         self.acceptor.due.push_back((lsn, slot));

@@ -94,7 +94,7 @@ impl Replica {
         self.acceptor.pop();
         self.log.append(entry.clone());
         let head = self.learned_head(learned.slot, &entry);
-        self.journal.record_slot(learned.slot, head, entry.body, out);
+        self.journal.record_slot(learned.slot, head, &entry.body, out);
     }
 
     /// Takes a part of a snapshot. It never replaces slots that are decided here already.

@@ -117,7 +117,7 @@ impl Learner {
         } else {
             (Message::Learn(Proposal { slot, ballot }), body.clone())
         };
-        journal.record_slot(slot, site.head(message), value, out);
+        journal.record_slot(slot, site.head(message), &value, out);
         self.append(ballot, body);
     }
 

@@ -163,10 +163,8 @@ impl Replica {
 
     /// Appends an entry, and records it with `head` as sent on the wire.
     pub(super) fn write(&mut self, entry: Entry, head: Head, out: &mut Outbox) -> Slot {
-        let body = entry.body.clone();
-        let slot = self.append(entry);
-        self.journal.record_slot(slot, head, body, out);
-        slot
+        self.journal.record_slot(self.log.last() + 1, head, &entry.body, out);
+        self.append(entry)
     }
 
     /// Appends an entry. A membership is in force as soon as it is in the log (paper, section 6).

@@ -139,7 +139,7 @@ impl Replica {
     /// Appends a transaction, and records it under the head that it has on the wire.
     pub(super) fn write(&mut self, zxid: Zxid, head: Head, body: &Payload, out: &mut Outbox) -> Slot {
         let slot = self.log.append(Entry { stamp: zxid.0, kind: DeliveryKind::Batch, body: body.clone() });
-        self.journal.record_slot(slot, head, body.clone(), out);
+        self.journal.record_slot(slot, head, body, out);
         slot
     }
 

@@ -18,6 +18,10 @@ pub(super) struct Tracer {
 }
 
 impl Tracer {
+    pub(super) fn is_on(&self) -> bool {
+        self.trace.is_some()
+    }
+
     pub(super) fn on_applied(&mut self, slot: Slot, head: &BatchHead, body: &Payload) {
         if let Some(trace) = &mut self.trace {
             let &BatchHead { client, sequence, commands, .. } = head;
@@ -53,7 +57,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
 
     /// Adds the batches in newly written records.
     pub(super) fn trace_records(&mut self) {
-        if self.tracer.trace.is_none() {
+        if !self.tracer.is_on() {
             return;
         }
         let batches = self.outbox.records.iter().filter(|record| Some(record.head.kind) != P::SNAPSHOT_RECORD);
