@@ -16,8 +16,8 @@
 //! | [`cluster`] | one point, run: threads, processes, virtual time, links, faults |
 //! | [`results`] | stored results, and warnings about their validity |
 //! | [`progress`] | display of a running experiment: bar, full screen, Prometheus |
+//! | [`gossip`] | epidemics: millions of nodes in memory, in virtual time, or over transports; failure detection |
 //! | [`sim`] | the simulator: seeded faults, and checks of every safety property |
-//! | [`gossip`] | epidemics: millions of nodes in memory, in virtual time, or over transports |
 //! | [`crdt`] | replicas that reconcile |
 //! | [`analysis`] | interpretation of results: answer, tables, report, comparison, history, exports |
 //! | [`run`] | an experiment: every point in a fair order, each stored at once |

@@ -5,7 +5,7 @@ use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema};
 use serde_json::Value as Json;
 
-use crate::results::{ConvergenceResult, EpidemicResult, PointResult};
+use crate::results::{ConvergenceResult, DetectionResult, EpidemicResult, PointResult};
 use crate::spec::config_schema;
 
 /// Documents that have a schema.
@@ -19,11 +19,13 @@ pub enum Document {
     Epidemic,
     /// A line of `points.jsonl` of replicas that reconcile.
     Convergence,
+    /// A line of `points.jsonl` of failure detection.
+    Detection,
 }
 
 impl Document {
     /// Every document that has a schema.
-    pub const ALL: [Self; 4] = [Self::Config, Self::Point, Self::Epidemic, Self::Convergence];
+    pub const ALL: [Self; 5] = [Self::Config, Self::Point, Self::Epidemic, Self::Convergence, Self::Detection];
 
     /// Returns the document's JSON Schema, draft 7.
     pub fn schema(self) -> Json {
@@ -32,6 +34,7 @@ impl Document {
             Self::Point => of::<PointResult>(),
             Self::Epidemic => of::<EpidemicResult>(),
             Self::Convergence => of::<ConvergenceResult>(),
+            Self::Detection => of::<DetectionResult>(),
         }
     }
 

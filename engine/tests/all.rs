@@ -21,6 +21,7 @@ mod history;
 mod interleave;
 mod live;
 mod members;
+mod newcomers;
 mod packages;
 #[cfg(feature = "thorough")]
 mod reads;
@@ -34,6 +35,7 @@ mod spec_errors;
 mod splits;
 mod stores;
 mod support;
+mod swim;
 mod terminal;
 #[cfg(feature = "thorough")]
 mod tune;

@@ -81,6 +81,7 @@ fn warning_code(warning: &str) -> &str {
 
 mod commands;
 mod convergences;
+mod detections;
 mod doubts;
 mod epidemics;
 mod faults;
@@ -96,8 +97,9 @@ pub(crate) use commands::commands;
 pub use commands::table;
 pub use convergences::convergence_table;
 pub(crate) use convergences::convergences;
+pub(crate) use detections::detections;
 pub use doubts::warnings_text;
-pub(crate) use epidemics::epidemics;
+pub(crate) use epidemics::{detection_warnings, epidemics};
 pub use epidemics::{epidemic_table, epidemic_warnings};
 pub use faults::fault_table;
 pub(crate) use faults::faults;

@@ -88,7 +88,7 @@ macro_rules! by_name {
                 $body
             })+
             ProtocolName::CrdtStore | ProtocolName::GossipStore => unreachable!("a store has no log"),
-            ProtocolName::Gossip | ProtocolName::Crdt | ProtocolName::Database => {
+            ProtocolName::Gossip | ProtocolName::Swim | ProtocolName::Crdt | ProtocolName::Database => {
                 unreachable!("what orders nothing has no replicas of a log")
             }
         }

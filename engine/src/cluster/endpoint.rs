@@ -212,7 +212,7 @@ pub(super) fn options(point: &Point) -> Options {
             congestion: tuned.quic_congestion,
             ack_every: tuned.ack_every as u32,
             streams: tuned.streams,
-            datagrams: point.cluster.protocol.is_gossip(),
+            datagrams: point.cluster.protocol.shares_hosts(),
             gso: point.network.mover != Mover::Netem,
             idle_timeout: tuned.idle_timeout,
         },

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use crate::cluster::Phase;
 use crate::measure::live::Figures;
-use crate::results::{ConvergenceResult, EpidemicResult, PointResult};
+use crate::results::{ConvergenceResult, DetectionResult, EpidemicResult, PointResult};
 use crate::text::{thousands, time_text};
 
 /// Point that will be run.
@@ -126,6 +126,18 @@ impl Headline for EpidemicResult {
             return format!("nobody was reached, traffic {traffic:.2}");
         }
         format!("{rounds:.2} rounds, residue {missed:.3e}, traffic {traffic:.2}")
+    }
+}
+
+impl Headline for DetectionResult {
+    fn name(&self) -> &str {
+        &self.name
+    }
+
+    fn headline(&self) -> String {
+        let first =
+            self.detection.first_detection.map_or("never".into(), |first| format!("in {:.2} periods", first.mean));
+        format!("detected {first}, {:.2} messages a period", self.detection.messages.mean)
     }
 }
 

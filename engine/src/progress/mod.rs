@@ -8,7 +8,7 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 use crate::cluster::Phase;
 use crate::measure::live::{Gauge, Live};
-use crate::results::{ConvergenceResult, EpidemicResult, PointResult};
+use crate::results::{ConvergenceResult, DetectionResult, EpidemicResult, PointResult};
 use crate::text::console::note;
 use crate::text::terminal::{line_width, width, wrap};
 
@@ -256,6 +256,10 @@ impl Observer for Progress<'_> {
     }
 
     fn converged(&mut self, result: &ConvergenceResult) {
+        self.end(result);
+    }
+
+    fn detected(&mut self, result: &DetectionResult) {
         self.end(result);
     }
 }

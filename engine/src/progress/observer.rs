@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::Planned;
 use crate::cluster::Phase;
 use crate::measure::live::Live;
-use crate::results::{ConvergenceResult, EpidemicResult, PointResult};
+use crate::results::{ConvergenceResult, DetectionResult, EpidemicResult, PointResult};
 
 /// Receives the progress of a run.
 pub trait Observer {
@@ -33,6 +33,8 @@ pub trait Observer {
     fn spread(&mut self, _result: &EpidemicResult) {}
     /// Reports that a point whose replicas reconcile is finished and stored.
     fn converged(&mut self, _result: &ConvergenceResult) {}
+    /// Reports that a point of failure detection is finished and stored.
+    fn detected(&mut self, _result: &DetectionResult) {}
 }
 
 /// Observer that ignores everything.

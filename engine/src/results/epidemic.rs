@@ -110,8 +110,17 @@ pub struct Epidemic {
     pub rounds_mean: Option<Spread>,
     /// The share of nodes never reached.
     pub residue: Spread,
-    /// Updates sent, by the number of nodes.
+    /// Updates sent, by the number of nodes; with `gossip.count_digests`, updates and digests.
     pub traffic: Spread,
+    /// The updates alone, where `traffic` includes digests.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub updates: Option<Spread>,
+    /// Digests sent, by the number of nodes and of updates; absent without anti-entropy.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub digests: Option<Spread>,
+    /// Newcomers and the other nodes apart; absent without newcomers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub newcomers: Option<Newcomers>,
     /// Updates sent beyond one for each node reached, by these: zero if none was sent in vain.
     pub redundancy: Spread,
     /// The share of nodes reached, the origin among them.
@@ -134,6 +143,19 @@ pub struct Epidemic {
     pub curve: Vec<f64>,
     /// Figures that the literature predicts.
     pub theory: Theory,
+}
+
+/// Arrivals at nodes that joined late, beside those at the others.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct Newcomers {
+    /// The share of newcomers that got the update.
+    pub coverage: Spread,
+    /// Their mean number of rounds from joining until then; null if none got it.
+    pub wait: Option<Spread>,
+    /// The share of the other nodes never reached.
+    pub others_residue: Spread,
+    /// The mean round of an arrival at the other nodes; null if there was none.
+    pub others_rounds_mean: Option<Spread>,
 }
 
 /// Predictions of the literature; null where there is none.

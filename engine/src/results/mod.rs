@@ -12,6 +12,7 @@ use crate::host::Interference;
 use crate::spec::{Mover, ProtocolName};
 
 mod convergence;
+mod detection;
 mod encode;
 mod epidemic;
 mod machines;
@@ -22,9 +23,10 @@ mod transactions;
 pub mod warnings;
 
 pub use convergence::{CONVERGENCE_SCHEMA, Convergence, ConvergenceResult, Parts, Remainder, Restored};
+pub use detection::{DETECTION_SCHEMA, Detection, DetectionResult};
 pub use encode::{decode_histogram, encode_histogram};
 pub(crate) use encode::{log_head, log_line};
-pub use epidemic::{EPIDEMIC_SCHEMA, Epidemic, EpidemicResult, NodeLinks, Real, Spread, Theory};
+pub use epidemic::{EPIDEMIC_SCHEMA, Epidemic, EpidemicResult, Newcomers, NodeLinks, Real, Spread, Theory};
 pub(crate) use machines::Machines;
 pub use percentiles::Percentiles;
 pub use store::{Ending, RunDir, StoreError};

@@ -13,7 +13,7 @@ use serde::Serialize;
 use serde_json::{Value as Json, json};
 
 use super::stored::{ReadError, read_lines, read_manifest};
-use super::{ConvergenceResult, EpidemicResult, Percentiles, PointResult, encode};
+use super::{ConvergenceResult, DetectionResult, EpidemicResult, Percentiles, PointResult, encode};
 use crate::measure::{INTERVAL_NS, Recording};
 
 /// Folder of a run: `manifest.json`, `points.jsonl`, `intervals.csv`, `latency.hlog`.
@@ -215,6 +215,14 @@ impl RunDir {
     /// # Errors
     /// [`StoreError`]; then no file has anything of the point.
     pub fn append_convergence(&mut self, result: &ConvergenceResult) -> Result<(), StoreError> {
+        self.points.append(&line(result))
+    }
+
+    /// Appends the results of a point of failure detection, which have no intervals or response times.
+    ///
+    /// # Errors
+    /// [`StoreError`]; then no file has anything of the point.
+    pub fn append_detection(&mut self, result: &DetectionResult) -> Result<(), StoreError> {
         self.points.append(&line(result))
     }
 

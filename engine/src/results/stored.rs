@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Map, Value as Json};
 
-use super::{CONVERGENCE_SCHEMA, EPIDEMIC_SCHEMA, POINT_SCHEMA};
+use super::{CONVERGENCE_SCHEMA, DETECTION_SCHEMA, EPIDEMIC_SCHEMA, POINT_SCHEMA};
 use crate::host::fingerprint::{KERNEL, differences, fingerprint_of};
 use crate::spec::Spec;
 use crate::text::json_text;
@@ -281,12 +281,13 @@ fn damaged_figure(value: &Json) -> Option<&serde_json::Number> {
 }
 
 /// Figures that are compared between runs, as JSON pointers (RFC 6901).
-const FIGURES: [&str; 7] = [
+const FIGURES: [&str; 8] = [
     "/completed_per_s",
     "/response_ns",
     "/cost",
     "/epidemic",
     "/convergence",
+    "/detection",
     "/real/last_ns",
     "/real/wire_bytes_per_node",
 ];
@@ -298,7 +299,7 @@ pub(crate) const WORLD: &str = "world";
 
 fn coordinates(line: &Json) -> Result<Coordinates, String> {
     let schema = line.get("schema").and_then(Json::as_str).unwrap_or("none");
-    let known = [POINT_SCHEMA, EPIDEMIC_SCHEMA, CONVERGENCE_SCHEMA];
+    let known = [POINT_SCHEMA, EPIDEMIC_SCHEMA, CONVERGENCE_SCHEMA, DETECTION_SCHEMA];
     if !known.contains(&schema) {
         return Err(format!("schema {schema}: this program knows {}", known.join(", ")));
     }

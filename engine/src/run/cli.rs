@@ -422,7 +422,7 @@ fn first_failure(codes: impl IntoIterator<Item = u8>) -> u8 {
 /// Formats the answer, the tables and the warnings for `width` columns.
 fn table_text(finished: &Finished, spec: &Spec, width: usize) -> String {
     let mut parts = Vec::new();
-    let answer = answer(&finished.points, &finished.epidemics, &finished.convergences);
+    let answer = answer(&finished.points, &finished.epidemics, &finished.convergences, &finished.detections);
     let answer = partial(answer, finished.count(), finished.planned);
     if !answer.is_empty() {
         parts.push(answer.iter().map(|line| wrap(line, width, "  ")).collect::<Vec<_>>().join("\n"));
@@ -440,8 +440,10 @@ fn table_text(finished: &Finished, spec: &Spec, width: usize) -> String {
     }
     parts.extend(summary::epidemics(&finished.epidemics, spec, width));
     parts.extend(summary::convergences(&finished.convergences, spec, width));
+    parts.extend(summary::detections(&finished.detections, spec, width));
     let doubts = finished.doubts.iter().map(|doubt| format!("during the run, {}", doubt.trim_start_matches("during.")));
-    let warnings = summary::epidemic_warnings(&finished.epidemics, spec);
+    let warnings = summary::epidemic_warnings(&finished.epidemics, spec)
+        + &summary::detection_warnings(&finished.detections, spec);
     let notes: Vec<String> = warnings.lines().map(str::to_owned).chain(doubts).collect();
     if !notes.is_empty() {
         parts.push(notes.iter().map(|note| wrap(&format!(" {note}"), width, "   ")).collect::<Vec<_>>().join("\n"));
@@ -476,13 +478,10 @@ fn how_to_open(is_set: impl Fn(&str) -> bool) -> &'static str {
 }
 
 fn json_text(finished: &Finished) -> String {
-    let mut lines: Vec<_> = finished.points.iter().map(|point| json!(point)).collect();
-    lines.extend(finished.epidemics.iter().map(|epidemic| json!(epidemic)));
-    lines.extend(finished.convergences.iter().map(|convergence| json!(convergence)));
     let document = json!({
         "schema": RUN_SCHEMA,
         "run": finished.dir.display().to_string(),
-        "points": lines,
+        "points": finished.lines(),
         "failed": finished.failed,
         "doubts": finished.doubts,
     });

@@ -4,11 +4,12 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+use serde_json::{Value as Json, json};
 
 use crate::check::witness::Breach;
 use crate::cluster::DriveError;
 use crate::progress::is_same_cause;
-use crate::results::{ConvergenceResult, EpidemicResult, PointResult, StoreError};
+use crate::results::{ConvergenceResult, DetectionResult, EpidemicResult, PointResult, StoreError};
 
 /// Completely or partly finished run, stored on disk.
 #[derive(Debug)]
@@ -21,6 +22,8 @@ pub struct Finished {
     pub epidemics: Vec<EpidemicResult>,
     /// Results of points whose replicas reconcile.
     pub convergences: Vec<ConvergenceResult>,
+    /// Results of points of failure detection.
+    pub detections: Vec<DetectionResult>,
     /// Events on the machine that cast doubt on the whole run, a line each.
     pub doubts: Vec<String>,
     /// Number of planned points, each repetition counted.
@@ -49,6 +52,7 @@ impl Finished {
             points: Vec::new(),
             epidemics: Vec::new(),
             convergences: Vec::new(),
+            detections: Vec::new(),
             doubts: Vec::new(),
             planned,
             failure: None,
@@ -58,7 +62,16 @@ impl Finished {
 
     /// Returns the number of finished points.
     pub fn count(&self) -> usize {
-        self.points.len() + self.epidemics.len() + self.convergences.len()
+        self.points.len() + self.epidemics.len() + self.convergences.len() + self.detections.len()
+    }
+
+    /// Returns the results of all kinds, as in `points.jsonl`.
+    pub(super) fn lines(&self) -> Vec<Json> {
+        let mut lines: Vec<_> = self.points.iter().map(|point| json!(point)).collect();
+        lines.extend(self.epidemics.iter().map(|epidemic| json!(epidemic)));
+        lines.extend(self.convergences.iter().map(|convergence| json!(convergence)));
+        lines.extend(self.detections.iter().map(|detection| json!(detection)));
+        lines
     }
 
     /// Returns true if the run ended before all points were tried.

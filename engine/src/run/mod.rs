@@ -25,6 +25,7 @@ use crate::text::json_text;
 pub(crate) mod cli;
 mod commands;
 mod convergence;
+mod detection;
 mod epidemic;
 pub(crate) mod external;
 mod figures;
@@ -296,6 +297,9 @@ fn measure(
         }
         ExperimentKind::Epidemics => {
             Box::new(epidemic::measure_point(experiment, point, point_run, interrupted, observer)?)
+        }
+        ExperimentKind::Detection => {
+            Box::new(detection::measure_point(experiment, point, point_run, interrupted, observer)?)
         }
         ExperimentKind::Reconciliation => {
             Box::new(convergence::measure_point(experiment, point, point_run, interrupted, observer)?)

@@ -14,8 +14,8 @@ use crate::analysis::compare::INTERLEAVED;
 use crate::host::doctor::{doubts, findings_of};
 use crate::host::fingerprint::differences_to;
 use crate::results::{
-    CONVERGENCE_SCHEMA, EPIDEMIC_SCHEMA, PointResult, ReadError, ReopenError, RunDir, StoreError, read_lines,
-    read_manifest,
+    CONVERGENCE_SCHEMA, DETECTION_SCHEMA, EPIDEMIC_SCHEMA, PointResult, ReadError, ReopenError, RunDir, StoreError,
+    read_lines, read_manifest,
 };
 use crate::spec::{Point, Spec, SpecError};
 
@@ -198,6 +198,7 @@ impl StoppedRun {
                 Some(CONVERGENCE_SCHEMA) => {
                     serde_json::from_value(line).map(|result| finished.convergences.push(result))
                 }
+                Some(DETECTION_SCHEMA) => serde_json::from_value(line).map(|result| finished.detections.push(result)),
                 _ => serde_json::from_value(line).map(|result: PointResult| {
                     references.floors.remember(&points[point_run.point], &result);
                     finished.points.push(result);

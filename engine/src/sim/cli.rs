@@ -1,5 +1,7 @@
 //! The command `quorumbench sim`.
 
+mod swim;
+
 use std::fs::{self, File};
 use std::io::{self, BufWriter, IsTerminal, Write};
 use std::path::{Path, PathBuf};
@@ -95,12 +97,13 @@ const PAUSE: Duration = Duration::from_millis(200);
 fn protocol_named(name: &str) -> Result<ProtocolName, String> {
     let known = || ProtocolName::ALL.iter().filter(|name| name.has_log()).map(|name| name.name()).collect::<Vec<_>>();
     match ProtocolName::named(name) {
+        Some(ProtocolName::Swim) => Ok(ProtocolName::Swim),
         Some(floor) if floor.is_floor() => {
             Err(format!("{floor} is a floor, which survives no faults: there is nothing to check"))
         }
         Some(other) if !other.has_log() => Err(format!("{other} orders nothing: there is nothing to check")),
         Some(protocol) => Ok(protocol),
-        None => Err(format!("there are: {}", known().join(", "))),
+        None => Err(format!("there are: {}, {}", known().join(", "), ProtocolName::Swim)),
     }
 }
 
@@ -117,6 +120,11 @@ fn fault_named(name: &str) -> Result<Fault, String> {
 impl SimArgs {
     /// Runs the command, and reports the result.
     pub fn execute(self) -> ExitCode {
+        let first = self.seed.unwrap_or(1);
+        let count = self.seeds.unwrap_or(if self.seed.is_some() { 1 } else { SEEDS });
+        if self.protocol == Some(ProtocolName::Swim) {
+            return swim::execute(&self, first, count);
+        }
         let clusters = match self.clusters() {
             Ok(clusters) => clusters,
             Err(message) => return fail(exit::USAGE, &message),
@@ -124,8 +132,6 @@ impl SimArgs {
         if let Some(message) = self.unreadable(&clusters) {
             return fail(exit::USAGE, &message);
         }
-        let first = self.seed.unwrap_or(1);
-        let count = self.seeds.unwrap_or(if self.seed.is_some() { 1 } else { SEEDS });
         let jobs = if self.trace { 1 } else { self.jobs.map_or_else(host::cores, usize::from) };
         // The file is created first, so that an error shows before a thousand seeds are run.
         let history = match self.history.as_deref().map(create).transpose() {
@@ -192,6 +198,12 @@ impl SimArgs {
         clusters.dedup();
         if let Some(protocol) = self.protocol {
             clusters.retain(|(name, _)| *name == protocol);
+        }
+        if clusters.iter().all(|&(name, _)| name == ProtocolName::Swim) && self.protocol.is_none() {
+            return Err(format!(
+                "{}: seeds draw their own groups of swim; say `--protocol swim` instead",
+                path.display()
+            ));
         }
         clusters.retain(|(name, _)| name.has_log());
         if clusters.is_empty() {

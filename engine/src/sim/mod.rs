@@ -32,6 +32,7 @@ pub mod protocols;
 pub mod report;
 pub mod runner;
 pub mod shrink;
+pub mod swim;
 
 mod chaos;
 mod client;

@@ -28,6 +28,7 @@ pub fn run(protocol: ProtocolName, seed: u64, overrides: &ScenarioOverrides, pri
         ProtocolName::Echo
         | ProtocolName::Star
         | ProtocolName::Gossip
+        | ProtocolName::Swim
         | ProtocolName::Crdt
         | ProtocolName::CrdtStore
         | ProtocolName::GossipStore
@@ -45,6 +46,7 @@ pub fn abilities(protocol: ProtocolName) -> Option<Abilities> {
         ProtocolName::Echo
         | ProtocolName::Star
         | ProtocolName::Gossip
+        | ProtocolName::Swim
         | ProtocolName::Crdt
         | ProtocolName::CrdtStore
         | ProtocolName::GossipStore

@@ -2,6 +2,7 @@
 
 use quorumbench_protocols::commit::{Scheme, Work};
 
+use super::keys::{ANTI_ENTROPY_EVERY, NEWCOMERS, SLOW_NODES};
 use super::keys::{
     ARRIVAL, CONNECTION_LIMIT, CRASH, DURABILITY, EMULATION, EXCHANGE, GROUPS, INTEREST, JITTER, Key, LOSS, MACHINE,
     MODE, PARTNERS, PROTOCOL, REORDER, ROUNDS, SCHEME, STOP, STYLE, TRANSPORT, VIEW, WORK,
@@ -25,7 +26,19 @@ pub enum Applies {
     Ordered,
     /// With gossip.
     Gossip,
-    /// With gossip on a real transport.
+    /// With SWIM.
+    Swim,
+    /// With SWIM among nodes of which some are slow.
+    SlowNodes,
+    /// With gossip or SWIM.
+    SharedHosts,
+    /// With gossip among nodes of which some join late.
+    Newcomers,
+    /// With rumors that anti-entropy backs up.
+    BackedUp,
+    /// With anti-entropy, alone or beside rumors.
+    Digests,
+    /// With gossip or SWIM on a real transport.
     Hosts,
     /// With gossip of more than one round.
     Lasting,
@@ -123,7 +136,7 @@ pub enum Applies {
     Threads,
     /// In virtual time.
     Sim,
-    /// With nodes that communicate over links: ordered commands, or gossip.
+    /// With nodes that communicate over links: ordered commands, gossip or SWIM.
     Talking,
     /// With such nodes on a real transport.
     Emulable,
@@ -133,7 +146,7 @@ pub enum Applies {
     Links,
     /// With such links between nodes that order commands or gossip. Gossip in virtual time has no links.
     Ways,
-    /// With ordered commands, or with emulated links.
+    /// With ordered commands or SWIM, or with emulated links.
     Shaped,
     /// With links that are emulated packet by packet.
     Packets,
@@ -176,12 +189,18 @@ impl Applies {
         self.rules().iter().any(decides)
     }
 
-    /// Returns whether only gossip can meet the condition.
+    /// Returns whether only gossip or SWIM can meet the condition.
     pub(super) fn asks_for_gossip(self) -> bool {
         matches!(
             self,
             Self::Gossip
                 | Self::Hosts
+                | Self::Swim
+                | Self::SlowNodes
+                | Self::SharedHosts
+                | Self::Newcomers
+                | Self::BackedUp
+                | Self::Digests
                 | Self::Lasting
                 | Self::Partners
                 | Self::Epidemic
@@ -240,7 +259,7 @@ impl Applies {
             Self::Grown => Self::Tree,
             Self::Delayed => Self::Imagined,
             Self::Refused | Self::Judged => Self::Cycles,
-            Self::Hosts => Self::Gossip,
+            Self::Hosts => Self::SharedHosts,
             Self::Streams => Self::ManyGroups,
             Self::Ways => Self::Shaped,
             Self::Emulable | Self::Shaped | Self::Jitter | Self::Reorder => Self::Talking,
@@ -254,7 +273,7 @@ impl Applies {
             Self::Always => return Vec::new(),
             Self::Ordered => (&PROTOCOL, |name| ProtocolName::named(name).is_some_and(ProtocolName::orders)),
             Self::Talking => {
-                (&PROTOCOL, |name| ProtocolName::named(name).is_some_and(|each| each.orders() || each.is_gossip()))
+                (&PROTOCOL, |name| ProtocolName::named(name).is_some_and(|each| each.orders() || each.shares_hosts()))
             }
             Self::Unordered => (&PROTOCOL, |name| ProtocolName::named(name).is_some_and(|each| !each.orders())),
             Self::Replicated => (&PROTOCOL, |name| ProtocolName::named(name).is_some_and(ProtocolName::reconciles)),
@@ -273,6 +292,12 @@ impl Applies {
             Self::DormantCertificates => (&DELETION, |name| name == DeletionName::Dormant.name()),
             Self::Partition => return vec![Rule::more_than_nothing(&PARTITION)],
             Self::Gossip => (&PROTOCOL, |name| name == ProtocolName::Gossip.name()),
+            Self::Swim => (&PROTOCOL, |name| name == ProtocolName::Swim.name()),
+            Self::SlowNodes => return vec![Rule::more_than_nothing(&SLOW_NODES)],
+            Self::SharedHosts => (&PROTOCOL, |name| ProtocolName::named(name).is_some_and(ProtocolName::shares_hosts)),
+            Self::Newcomers => return vec![Rule::more_than_nothing(&NEWCOMERS)],
+            Self::BackedUp => return vec![Rule::more_than_nothing(&ANTI_ENTROPY_EVERY)],
+            Self::Digests => return [vec![Rule::ANTI_ENTROPY], Self::BackedUp.rules()].concat(),
             Self::Lasting => (&STYLE, |name| name != Style::DirectMail.name()),
             Self::Partners => (&STYLE, |name| Style::named(name).is_some_and(Style::chooses_partners)),
             Self::Epidemic => (&STYLE, |name| Style::named(name).is_some_and(Style::has_contacts)),
@@ -330,7 +355,7 @@ impl Applies {
             Self::Emulated => (&EMULATION, |name| name != Emulation::None.name()),
             Self::Packets => (&EMULATION, |name| name == Emulation::Packets.name()),
             Self::Links | Self::Ways => return [Self::Sim.rules(), Self::Emulated.rules()].concat(),
-            Self::Shaped => return [Self::Ordered.rules(), Self::Emulated.rules()].concat(),
+            Self::Shaped => return [vec![Rule::VIRTUAL_LINKS], Self::Emulated.rules()].concat(),
             Self::ManyGroups => return vec![Rule::more_than_nothing(&GROUPS)],
             Self::Jitter => return vec![Rule::more_than_nothing(&JITTER)],
             Self::Loss => return vec![Rule::more_than_nothing(&LOSS)],
@@ -363,6 +388,15 @@ enum Allows {
 }
 
 impl Rule {
+    const ANTI_ENTROPY: Self = Self { key: &STYLE, allows: Allows::Names(|name| name == Style::AntiEntropy.name()) };
+    /// Protocols that have links in virtual time.
+    const VIRTUAL_LINKS: Self = Self {
+        key: &PROTOCOL,
+        allows: Allows::Names(|name| {
+            ProtocolName::named(name).is_some_and(|each| each.orders() || each == ProtocolName::Swim)
+        }),
+    };
+
     const fn more_than_nothing(key: &'static Key) -> Self {
         Self { key, allows: Allows::MoreThanNothing }
     }

@@ -16,6 +16,7 @@ use super::netem;
 use super::parse;
 use super::point::{Batch, Point};
 use super::replication;
+use super::swim;
 use super::tcp;
 use super::transactions;
 use super::units::{duration_text, size_text};
@@ -81,6 +82,7 @@ pub(super) struct Conflict {
 /// Finds two settings of a point that exclude each other.
 pub(super) fn conflict(point: &Point) -> Option<Conflict> {
     gossip::conflict(point)
+        .or_else(|| swim::conflict(point))
         .or_else(|| replication::conflict(point))
         .or_else(|| transactions::conflict(point))
         .or_else(|| copies::conflict(point))

@@ -1,6 +1,7 @@
 //! `[gossip]`: rules by which an update spreads, and combinations of them that are refused.
 
 mod links;
+mod newcomers;
 mod takes;
 mod trips;
 
@@ -17,8 +18,12 @@ use super::names::{
 use super::point::Point;
 use super::units::duration_text;
 
+pub(super) use links::between_nodes;
+pub(super) use takes::too_long;
+
 /// Rules by which an update spreads, described in `docs/gossip.md`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a key of the config")]
 pub struct Gossip {
     /// Algorithm.
     pub style: Style,
@@ -57,6 +62,21 @@ pub struct Gossip {
     pub crash: f64,
     /// Share of the nodes that join in a cycle.
     pub join: f64,
+    /// Nodes that are absent at first.
+    #[serde(default)]
+    pub newcomers: usize,
+    /// Cycles after which they join.
+    #[serde(default)]
+    pub newcomers_after: usize,
+    /// Cycles between a node's contacts of anti-entropy beside its rumors; 0 for none.
+    #[serde(default)]
+    pub anti_entropy_every: usize,
+    /// An update from such a contact becomes a rumor again.
+    #[serde(default)]
+    pub redistribute: bool,
+    /// Traffic includes digests.
+    #[serde(default)]
+    pub count_digests: bool,
     /// Contacts that a node accepts in a cycle; `None` for unlimited.
     pub connection_limit: Option<usize>,
     /// Further partners that a node tries after a refusal; `None` for unlimited.
@@ -104,6 +124,11 @@ impl Gossip {
             rumors: 0,
             crash: 0.0,
             join: 0.0,
+            newcomers: 0,
+            newcomers_after: 0,
+            anti_entropy_every: 0,
+            redistribute: false,
+            count_digests: false,
             connection_limit: None,
             hunt_limit: None,
             minimize: false,
@@ -117,6 +142,11 @@ impl Gossip {
             payload: 0,
             loss: 0.0,
         }
+    }
+
+    /// Returns whether nodes run anti-entropy, alone or beside rumors.
+    pub fn has_digests(&self) -> bool {
+        self.style == Style::AntiEntropy || self.anti_entropy_every > 0
     }
 
     /// Returns whether nodes know only some of the others.
@@ -137,6 +167,7 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
             senders_push,
             one_is_remembered,
             trips::conflict,
+            newcomers::conflict,
             places_exist,
             views_hold_together,
             views_fit,
@@ -163,7 +194,7 @@ fn runs_there(point: &Point) -> Option<Conflict> {
 }
 
 /// Most nodes that can each be a state machine.
-const MAX_MACHINES: usize = 100_000;
+pub(super) const MAX_MACHINES: usize = 100_000;
 
 fn machines_fit(point: &Point) -> Option<Conflict> {
     let (nodes, transport) = (point.cluster.nodes, point.cluster.transport);
@@ -179,7 +210,7 @@ fn machines_fit(point: &Point) -> Option<Conflict> {
 }
 
 /// Requires at least two hosts, so that messages cross the transport, and a node for each.
-fn hosts_exist(point: &Point) -> Option<Conflict> {
+pub(super) fn hosts_exist(point: &Point) -> Option<Conflict> {
     let (hosts, nodes) = (point.cluster.hosts, point.cluster.nodes);
     let conflict = |message, help| Some(Conflict { keys: [&keys::HOSTS, &keys::NODES], message, help });
     match hosts {

@@ -500,15 +500,18 @@ table! {
 
 mod gossip;
 mod replication;
+mod swim;
 mod transactions;
 pub(super) use gossip::*;
 pub(super) use replication::*;
+pub(super) use swim::*;
 pub(super) use transactions::*;
 
 /// All keys, section by section, which is also the order in which points vary.
 pub(super) static TABLE: &[&Key] = &{
-    let parts = [ROWS, transactions::ROWS, gossip::ROWS, replication::ROWS];
-    let mut table = [&NAME; ROWS.len() + transactions::ROWS.len() + gossip::ROWS.len() + replication::ROWS.len()];
+    let parts = [ROWS, transactions::ROWS, gossip::ROWS, replication::ROWS, swim::ROWS];
+    let mut table = [&NAME;
+        ROWS.len() + transactions::ROWS.len() + gossip::ROWS.len() + replication::ROWS.len() + swim::ROWS.len()];
     let (mut part, mut first, mut index) = (0, 0, 0);
     while index < table.len() {
         if index == first + parts[part].len() {
@@ -569,7 +572,8 @@ mod tests {
                 "gossip",
                 "crdt",
                 "database",
-                "replication"
+                "replication",
+                "swim"
             ],
             "each in one piece"
         );

@@ -65,6 +65,7 @@ mod regions;
 mod replication;
 mod resolved;
 mod schema;
+mod swim;
 mod tables;
 mod tcp;
 mod transactions;
@@ -100,6 +101,7 @@ pub use point::{Arrival, Batch, Cluster, Cost, Load, Network, Point, Reads, Run,
 pub use regions::Regions;
 pub use replication::{Crdt, Database, Replication};
 pub use schema::config_schema;
+pub use swim::Swim;
 pub(crate) use tcp::CHOICES as TRANSPORTS;
 pub use transactions::Transactions;
 pub(crate) use units::duration_ns;

@@ -30,6 +30,7 @@ names! {
         Echo = "echo": "floor: one server answers each batch, no replication",
         Star = "star": "floor: a fixed leader and one round trip to a majority, no faults survived",
         Gossip = "gossip": "epidemics: an update spreads from node to node, by the rules in [gossip]",
+        Swim = "swim": "failure detection: SWIM, nodes ping each other and gossip who is down, by the rules in [swim]",
         Crdt = "crdt": "replicated data types: replicas reconcile by states, deltas or operations, by the rules in [crdt]",
         Database = "database": "anti-entropy: replicas of a database resolve differences, by the rules in [database]",
         CrdtStore = "crdt-store": "eventual consistency: each replica answers alone, and sends its writes to all others",
@@ -46,6 +47,8 @@ pub enum ExperimentKind {
     Epidemics,
     /// Replicas are updated apart, and agree again.
     Reconciliation,
+    /// Nodes crash, and the others find out.
+    Detection,
 }
 
 impl ProtocolName {
@@ -53,6 +56,7 @@ impl ProtocolName {
     pub const fn experiment(self) -> ExperimentKind {
         match self {
             Self::Gossip => ExperimentKind::Epidemics,
+            Self::Swim => ExperimentKind::Detection,
             Self::Crdt | Self::Database => ExperimentKind::Reconciliation,
             _ => ExperimentKind::Commands,
         }
@@ -67,6 +71,11 @@ impl ProtocolName {
     /// which nodes it misses.
     pub const fn is_gossip(self) -> bool {
         matches!(self.experiment(), ExperimentKind::Epidemics)
+    }
+
+    /// Returns whether many equal nodes share a few hosts, without clients: gossip and SWIM.
+    pub const fn shares_hosts(self) -> bool {
+        matches!(self, Self::Gossip | Self::Swim)
     }
 
     /// Returns whether replicas are updated separately and reconcile later, without an order. Runs measure the cost of
@@ -333,6 +342,7 @@ names! {
         Uniform = "uniform": "any, with the same probability",
         NotSender = "not-sender": "any but the one that it has the update from",
         NotSent = "not-sent": "any that it has not sent the update to, while there are such",
+        NotSenderNorSent = "not-sender-nor-sent": "any that it neither has the update from nor has sent it to",
         Ring = "ring": "on a ring, with a probability that falls with the distance",
         Grid = "grid": "on a square grid without an edge, with a probability that falls with the distance",
     }
@@ -346,7 +356,7 @@ impl PartnerChoice {
 
     /// Returns whether nodes remember where an update came from or went to.
     pub const fn remembers(self) -> bool {
-        matches!(self, Self::NotSender | Self::NotSent)
+        matches!(self, Self::NotSender | Self::NotSent | Self::NotSenderNorSent)
     }
 }
 

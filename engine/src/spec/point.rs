@@ -19,6 +19,7 @@ use super::names::{
 };
 use super::regions::Regions;
 use super::replication::{self, Crdt, Database, Replication};
+use super::swim::{self, Swim};
 use super::transactions::Transactions;
 use super::value::Value;
 
@@ -49,6 +50,9 @@ pub struct Point {
     pub transactions: Transactions,
     /// Rules by which an update spreads.
     pub gossip: Gossip,
+    /// Rules and trials of failure detection.
+    #[serde(default = "Swim::blank")]
+    pub swim: Swim,
     /// The replicated data type, and how replicas synchronise it.
     pub crdt: Crdt,
     /// Method by which database replicas resolve differences.
@@ -96,6 +100,7 @@ impl Point {
     pub fn estimate(&self) -> Option<Duration> {
         let protocol = self.cluster.protocol;
         let trials = match protocol {
+            ProtocolName::Swim => swim::estimate(self),
             _ if protocol.is_gossip() => self.gossip.takes(self),
             _ => replication::estimate(self),
         };
@@ -205,6 +210,7 @@ impl Point {
             },
             transactions: Transactions::blank(),
             gossip: Gossip::blank(),
+            swim: Swim::blank(),
             crdt: Crdt::blank(),
             database: Database::blank(),
             replication: Replication::blank(),

@@ -131,7 +131,7 @@ impl Point {
 
     /// Number of nodes that are placed in the regions in turn: the replicas, or every node that gossips.
     fn placed(&self) -> usize {
-        if self.cluster.protocol.is_gossip() { usize::MAX } else { self.cluster.replicas }
+        if self.cluster.protocol.shares_hosts() { usize::MAX } else { self.cluster.replicas }
     }
 
     /// Number of regions, at least one.
@@ -143,7 +143,7 @@ impl Point {
     fn ways(&self) -> impl Iterator<Item = Duration> {
         let last = self.cluster.nodes.min(2 * self.regions());
         let among_all = (0..last).flat_map(move |a| (a + 1..last).map(move |b| (a, b)));
-        let is_gossip = self.cluster.protocol.is_gossip();
+        let is_gossip = self.cluster.protocol.shares_hosts();
         let pairs = among_all.filter(move |_| is_gossip).chain(self.pairs().filter(move |_| !is_gossip));
         pairs.map(|(from, to)| self.way(from, to).delay)
     }

@@ -42,6 +42,11 @@ impl<E> Queue<E> {
         self.heap.peek().map(|Reverse(key)| Nanos((key >> 64) as u64))
     }
 
+    /// Takes the next event if its time has come by `now`.
+    pub(crate) fn pop_due(&mut self, now: Nanos) -> Option<(Nanos, E)> {
+        if self.next_at()? <= now { self.pop() } else { None }
+    }
+
     pub(crate) fn pop(&mut self) -> Option<(Nanos, E)> {
         let Reverse(key) = self.heap.pop()?;
         let place = key as u32 & ((1 << PLACE_BITS) - 1);

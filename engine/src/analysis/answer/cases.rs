@@ -7,7 +7,7 @@ use serde_json::{Map, Value as Json};
 
 use crate::analysis::compare::statistics::{ALPHA, Design, least_observations, mann_whitney, median_interval};
 use crate::analysis::summary::{LED_BY, median};
-use crate::results::{ConvergenceResult, EpidemicResult, PointResult};
+use crate::results::{ConvergenceResult, DetectionResult, EpidemicResult, PointResult};
 use crate::spec::{Kind, Spec};
 
 /// Relative difference below which single runs of two points do not differ: runs of the same program vary as much.
@@ -42,6 +42,12 @@ impl Stored for EpidemicResult {
 }
 
 impl Stored for ConvergenceResult {
+    fn axes(&self) -> &Map<String, Json> {
+        &self.axes
+    }
+}
+
+impl Stored for DetectionResult {
     fn axes(&self) -> &Map<String, Json> {
         &self.axes
     }

@@ -95,6 +95,15 @@ fn rounds(case: &Point<'_>) -> f64 {
     mean(case, |epidemic| epidemic.rounds_last.mean)
 }
 
+/// Returns a phrase such as `3.1 updates and 9 digests`.
+pub(super) fn sent(case: &Point<'_>) -> String {
+    let updates = count(mean(case, |epidemic| epidemic.updates.unwrap_or(epidemic.traffic).mean), "update");
+    match case.median(|run| Some(run.epidemic.digests?.mean)) {
+        Some(digests) => format!("{updates} and {}", count(digests, "digest")),
+        None => updates,
+    }
+}
+
 /// Compares two points: the better one misses fewer nodes, then takes fewer rounds, then sends less.
 fn compare(one: &Point<'_>, other: &Point<'_>) -> Ordering {
     let traffic = |case: &Point<'_>| mean(case, |epidemic| epidemic.traffic.mean);
@@ -105,7 +114,7 @@ fn compare(one: &Point<'_>, other: &Point<'_>) -> Ordering {
 
 /// Returns a sentence such as `Everyone knows after 15.4 rounds, with 3.1 updates sent a node`.
 fn outcome(case: &Point<'_>, theory: &str) -> String {
-    let traffic = count(mean(case, |epidemic| epidemic.traffic.mean), "update");
+    let traffic = sent(case);
     let half = case.median(|run| run.epidemic.rounds_last.half_interval).filter(|&half| half >= 0.05);
     let last = match half {
         Some(half) => format!("{} \u{b1}{half:.1} rounds", figure(rounds(case))),
@@ -128,7 +137,7 @@ fn instead(best: &Point<'_>, cases: &[&Point<'_>], axes: &[Axis], varied: &[Axis
         let worst = near.max_by(|a, b| compare(a, b))?;
         let place = with(&axis.name, worst.at(&axis.name));
         let missed = residue(worst);
-        let traffic = count(mean(worst, |epidemic| epidemic.traffic.mean), "update");
+        let traffic = sent(worst);
         let outcome =
             if missed < NOBODY { count(rounds(worst), "round") } else { format!("{} never hear", percent(missed)) };
         Some(format!("{place}: {outcome}, {traffic} a node"))

@@ -4,17 +4,19 @@
 //! outage, an epidemic takes rounds. The first sentence answers it; at most three more give details.
 
 use crate::analysis::summary::{LED_BY, Row};
-use crate::results::{ConvergenceResult, EpidemicResult, PointResult};
+use crate::results::{ConvergenceResult, DetectionResult, EpidemicResult, PointResult};
 use crate::spec::ProtocolName;
 
 mod availability;
 mod cases;
 mod closed;
+mod detections;
 mod duel;
 mod epidemics;
 mod faults;
 mod followers;
 mod members;
+mod newcomers;
 mod open;
 mod reconciliation;
 mod split;
@@ -35,10 +37,13 @@ pub(crate) fn answer<'a>(
     points: impl IntoIterator<Item = &'a PointResult>,
     epidemics: &[EpidemicResult],
     convergences: &[ConvergenceResult],
+    detections: &[DetectionResult],
 ) -> Vec<String> {
     let points: Vec<&PointResult> = points.into_iter().collect();
     let mut lines = of_commands(&points);
-    lines.extend(epidemics::answer(&cases(epidemics)));
+    let epidemics = cases(epidemics);
+    lines.extend(newcomers::answer(&epidemics).unwrap_or_else(|| epidemics::answer(&epidemics)));
+    lines.extend(detections::answer(&cases(detections)));
     lines.extend(reconciliation::answer(&cases(convergences)));
     lines.truncate(MAX_LINES);
     lines

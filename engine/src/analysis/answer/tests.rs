@@ -39,7 +39,7 @@ fn repeated(axes: &Json, rates: &[f64]) -> Vec<PointResult> {
 }
 
 fn of_points(points: &[PointResult]) -> Vec<String> {
-    answer(points, &[], &[])
+    answer(points, &[], &[], &[])
 }
 
 #[test]
@@ -309,9 +309,9 @@ fn an_epidemic_is_told_in_rounds_and_updates() {
         });
         serde_json::from_value(line).expect("an epidemic")
     };
-    let one = answer(&[], &[epidemic(1000, 0.0, 15.4, 3.1)], &[]);
+    let one = answer(&[], &[epidemic(1000, 0.0, 15.4, 3.1)], &[], &[]);
     assert_eq!(one, ["Everyone knows after 15.4 rounds, with 3.1 updates sent a node."]);
-    let two = answer(&[], &[epidemic(1000, 0.0, 15.4, 3.1), epidemic(100, 0.02, 9.0, 3.0)], &[]);
+    let two = answer(&[], &[epidemic(1000, 0.0, 15.4, 3.1), epidemic(100, 0.02, 9.0, 3.0)], &[], &[]);
     assert_eq!(two[1], "Instead among 100 nodes: 2 % never hear, 3 updates a node.");
 }
 
@@ -331,7 +331,7 @@ fn replicas_that_reconcile_are_told_by_rounds_and_bytes() {
         });
         serde_json::from_value(line).expect("a convergence")
     };
-    let said = answer(&[], &[], &[convergence("state", 900.0), convergence("delta", 210.0)]);
+    let said = answer(&[], &[], &[convergence("state", 900.0), convergence("delta", 210.0)], &[]);
     let expected = [
         "All agree after 4 rounds, with 210 bytes sent for an update (best: with crdt_sync=delta).",
         "Bytes by crdt sync: 900 with state, 210 with delta.",

@@ -51,8 +51,8 @@ const fn by_default(metric: Metric) -> Metric {
 }
 
 impl Metric {
-    /// Every metric. A result line has those of commands, of epidemics, or of replicas that reconcile.
-    pub const ALL: [Self; 29] = [
+    /// Every metric. A result line has those of commands, of epidemics, of failure detection, or of replicas that reconcile.
+    pub const ALL: [Self; 37] = [
         by_default(Self { more_is_better: true, ..less("throughput", "/completed_per_s", Unit::PerSecond) }),
         by_default(less("p50", "/response_ns/p50", Unit::Nanoseconds)),
         less("p90", "/response_ns/p90", Unit::Nanoseconds),
@@ -82,6 +82,14 @@ impl Metric {
         less("elements-per-update", "/convergence/elements/mean", Unit::Number),
         less("merged-per-update", "/convergence/merged/mean", Unit::Number),
         less("letters-per-update", "/convergence/letters/mean", Unit::Number),
+        less("digests", "/epidemic/digests/mean", Unit::Number),
+        by_default(less("newcomer-wait", "/epidemic/newcomers/wait/mean", Unit::Number)),
+        by_default(less("first-detection", "/detection/first_detection/mean", Unit::Number)),
+        by_default(less("all-know", "/detection/all_know/mean", Unit::Number)),
+        by_default(less("false-alarms", "/detection/false_alarms/mean", Unit::Number)),
+        by_default(less("false-deaths", "/detection/false_deaths/mean", Unit::Number)),
+        by_default(less("messages-per-period", "/detection/messages/mean", Unit::Number)),
+        less("bytes-per-period", "/detection/bytes/mean", Unit::Number),
     ];
 
     /// Returns the metric with this name.
@@ -125,6 +133,7 @@ pub(crate) fn void(line: &Json) -> Option<&'static str> {
         _ if is_zero("/completed_per_s") => Some("nothing was answered"),
         _ if is_zero("/response_ns/count") => Some("none of the commands due in the window was answered"),
         _ if is_null("/epidemic/rounds_last/mean") => Some("no node was reached"),
+        _ if is_null("/detection/all_know") => Some("no crash became known to all"),
         _ if is_zero("/convergence/settled") => Some("replicas never agreed"),
         _ => None,
     }

@@ -23,7 +23,7 @@ pub(super) fn benchstat(run: &StoredRun) -> Vec<Document> {
         for line in lines {
             let values: Vec<String> =
                 metrics().filter_map(|metric| Some(format!("{} {}", metric.of(line)?, unit(metric)))).collect();
-            let count = ["/commands", "/epidemic/trials", "/convergence/trials"];
+            let count = ["/commands", "/epidemic/trials", "/convergence/trials", "/detection/trials"];
             let count = count.iter().find_map(|pointer| line.pointer(pointer)?.as_u64()).unwrap_or(1).max(1);
             if !values.is_empty() {
                 // benchstat takes a dash and digits at the end for the number of cores, so they must be there.
@@ -40,6 +40,7 @@ fn kind(line: &Json) -> &'static str {
     match line.get("schema").and_then(Json::as_str) {
         Some(crate::results::EPIDEMIC_SCHEMA) => "Epidemic",
         Some(crate::results::CONVERGENCE_SCHEMA) => "Convergence",
+        Some(crate::results::DETECTION_SCHEMA) => "Detection",
         _ => "Commit",
     }
 }

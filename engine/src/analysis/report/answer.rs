@@ -8,7 +8,7 @@ use serde_json::Value as Json;
 use super::document::{Badge, Document, Level, REPORT_SCHEMA, Section};
 use super::material::{Group, Material, Point, run_names};
 use crate::analysis::answer::{answer, partial};
-use crate::results::{CONVERGENCE_SCHEMA, EPIDEMIC_SCHEMA, StoredRun, WORLD, voids};
+use crate::results::{CONVERGENCE_SCHEMA, DETECTION_SCHEMA, EPIDEMIC_SCHEMA, StoredRun, WORLD, voids};
 
 /// Creates the document of these runs from its sections.
 pub(super) fn document(runs: &[StoredRun], material: &Material, sections: Vec<Section>) -> Document {
@@ -44,6 +44,7 @@ fn answers(runs: &[StoredRun], material: &Material) -> Vec<String> {
             commands.flat_map(|point| &point.results),
             &results(lines(), EPIDEMIC_SCHEMA),
             &results(lines(), CONVERGENCE_SCHEMA),
+            &results(lines(), DETECTION_SCHEMA),
         );
         let planned = run.manifest.get("planned_points").and_then(Json::as_u64).unwrap_or_default();
         let said = partial(said, lines().count(), planned as usize);

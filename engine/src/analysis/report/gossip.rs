@@ -8,33 +8,60 @@ use crate::results::WORLD;
 /// Axis for the number of nodes.
 const NODES: &str = "nodes";
 
-/// Charts the share of nodes that know the update, by round.
-pub(super) fn coverage(group: &Group) -> Option<Section> {
+/// A share of the nodes that grows step by step.
+pub(super) struct Curve {
+    id: &'static str,
+    title: &'static str,
+    /// Place in a line, as a JSON pointer (RFC 6901).
+    pointer: &'static str,
+    step: &'static str,
+    text: &'static str,
+}
+
+pub(super) const UPDATE: Curve = Curve {
+    id: "coverage",
+    title: "Coverage by round",
+    pointer: "/epidemic/curve",
+    step: "round",
+    text: "The share of nodes that have the update after each round",
+};
+
+pub(super) const CRASH: Curve = Curve {
+    id: "crash",
+    title: "Members that know of a crash",
+    pointer: "/detection/curve",
+    step: "periods since the crash",
+    text: "The share of the remaining members that hold a crashed node to be dead after each period",
+};
+
+/// Charts the share of nodes that know of an update or a crash, over time.
+pub(super) fn coverage(group: &Group, of: &Curve) -> Option<Section> {
     let (together, apart) = divide(&group.axes_but(&[]), &[WORLD]);
     let figure = |(index, (title, points)): (usize, (String, Vec<&Point>))| {
         let (legend, lines) = lines(&points, &together);
-        let series: Vec<Series> = lines.iter().enumerate().map(|(key, line)| curve(key, line[0])).collect();
+        let series: Vec<Series> = lines.iter().enumerate().map(|(key, line)| curve(key, line[0], of.pointer)).collect();
         let last = series.iter().flat_map(|series| &series.dots).map(|dot| dot.x);
-        let x = Axis::linear("round", Unit::Number, last);
+        let x = Axis::linear(of.step, Unit::Number, last);
         let y = Axis::linear("nodes reached", Unit::Share, [1.0]);
-        let chart = Chart { title: "Coverage by round".into(), x, y, series, marks: Vec::new() };
-        Figure { id: format!("coverage-{}", index + 1), title: titled(title), legend, charts: vec![chart] }
+        let chart = Chart { title: of.title.into(), x, y, series, marks: Vec::new() };
+        Figure { id: format!("{}-{}", of.id, index + 1), title: titled(title), legend, charts: vec![chart] }
     };
     let figures = group.apart(&apart).into_iter().enumerate().map(figure).collect();
-    let text = "The share of nodes that have the update after each round, over all trials; the line is the median of the \
-                repetitions, and the band their least and most.";
-    Section { id: "coverage", title: "Coverage by round", text: vec![text.into()], figures, ..Section::default() }
-        .unless_empty()
+    let text = format!(
+        "{}, over all trials; the line is the median of the repetitions, and the band their least and most.",
+        of.text
+    );
+    Section { id: of.id, title: of.title, text: vec![text], figures, ..Section::default() }.unless_empty()
 }
 
 fn titled(label: String) -> String {
     if label.is_empty() { "All points".into() } else { label }
 }
 
-fn curve(key: usize, point: &Point) -> Series {
+fn curve(key: usize, point: &Point, pointer: &str) -> Series {
     let curves: Vec<Vec<f64>> = (0..point.lines.len())
         .map(|line| {
-            let curve = point.lines[line].pointer("/epidemic/curve").and_then(|curve| curve.as_array());
+            let curve = point.lines[line].pointer(pointer).and_then(|curve| curve.as_array());
             curve.into_iter().flatten().filter_map(serde_json::Value::as_f64).collect()
         })
         .collect();

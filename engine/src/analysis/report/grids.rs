@@ -25,8 +25,12 @@ const OPEN: [Figure; 2] = [P50, P99];
 const CLOSED: [Figure; 2] = [THROUGHPUT, P50];
 const EPIDEMIC: [Figure; 3] = [
     less("round of the last arrival", "/epidemic/rounds_last/mean", Unit::Number),
-    less("updates sent a node", "/epidemic/traffic/mean", Unit::Number),
+    less("traffic a node", "/epidemic/traffic/mean", Unit::Number),
     less("share of nodes left out", "/epidemic/residue/mean", Unit::Share),
+];
+const DETECTION: [Figure; 2] = [
+    less("share of probes that are false alarms", "/detection/false_alarms/mean", Unit::Share),
+    less("share of nodes falsely declared dead", "/detection/false_deaths/mean", Unit::Share),
 ];
 const CONVERGENCE: [Figure; 2] = [
     less("bytes an update", "/convergence/bytes/all/mean", Unit::Bytes),
@@ -94,13 +98,14 @@ fn is_disturbed_echo(warning: &str) -> bool {
 }
 
 /// Returns tables of sweeps over two quantities.
-pub(super) fn heatmaps(groups: [&Group; 3]) -> Option<Section> {
-    let [commands, epidemics, convergences] = groups;
+pub(super) fn heatmaps(groups: [&Group; 4]) -> Option<Section> {
+    let [commands, epidemics, convergences, detections] = groups;
     let is = |closed: bool| move |point: &Point| point.is_closed() == closed;
     let mut tables = of_group(commands, &[THROUGHPUT, P99], &is(true));
     tables.extend(of_group(commands, &OPEN, &is(false)));
     tables.extend(of_group(epidemics, &EPIDEMIC, &|_| true));
     tables.extend(of_group(convergences, &CONVERGENCE, &|_| true));
+    tables.extend(of_group(detections, &DETECTION, &|_| true));
     let text = "Medians over the repetitions. The stronger the shade, the worse.";
     Section { id: "heatmap", title: "Sweeps over two axes", text: vec![text.into()], tables, ..Section::default() }
         .unless_empty()

@@ -8,14 +8,15 @@ use serde_json::Value as Json;
 use super::document::Key;
 use crate::analysis::summary::{LED_BY, median};
 use crate::results::{
-    CONVERGENCE_SCHEMA, Coordinates, EPIDEMIC_SCHEMA, POINT_SCHEMA, PointResult, StoredRun, WORLD, voids,
+    CONVERGENCE_SCHEMA, Coordinates, DETECTION_SCHEMA, EPIDEMIC_SCHEMA, POINT_SCHEMA, PointResult, StoredRun, WORLD,
+    voids,
 };
 use crate::spec::{ProtocolName, Spec};
 
 /// Axis that distinguishes several runs.
 const RUN: &str = "run";
 
-/// Points of one kind: commands, epidemics, or replicas that reconcile.
+/// Points of one kind: commands, epidemics, failure detection, or replicas that reconcile.
 #[derive(Debug)]
 pub(super) struct Group {
     /// Axes that vary, in the order of a config.
@@ -51,6 +52,7 @@ pub(super) struct Material {
     pub(super) commands: Group,
     pub(super) epidemics: Group,
     pub(super) convergences: Group,
+    pub(super) detections: Group,
 }
 
 /// Error for a result line that does not match its schema.
@@ -81,12 +83,13 @@ impl Material {
             commands: Group::of(runs, POINT_SCHEMA)?,
             epidemics: Group::of(runs, EPIDEMIC_SCHEMA)?,
             convergences: Group::of(runs, CONVERGENCE_SCHEMA)?,
+            detections: Group::of(runs, DETECTION_SCHEMA)?,
         })
     }
 
     /// Returns the groups of all kinds.
-    pub(super) fn groups(&self) -> [&Group; 3] {
-        [&self.commands, &self.epidemics, &self.convergences]
+    pub(super) fn groups(&self) -> [&Group; 4] {
+        [&self.commands, &self.epidemics, &self.convergences, &self.detections]
     }
 }
 

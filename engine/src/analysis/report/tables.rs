@@ -54,7 +54,7 @@ const TRANSACTIONS: [Figure; 22] = [
     ("anomalies", "/transactions/counts/anomalies", Unit::Number),
 ];
 
-const EPIDEMICS: [Figure; 14] = [
+const EPIDEMICS: [Figure; 19] = [
     ("last round", "/epidemic/rounds_last/mean", Unit::Number),
     ("theory", "/epidemic/theory/rounds_last", Unit::Number),
     ("p99", "/epidemic/rounds_last/p99", Unit::Number),
@@ -62,6 +62,11 @@ const EPIDEMICS: [Figure; 14] = [
     ("left out", "/epidemic/residue/mean", Unit::Share),
     ("theory", "/epidemic/theory/residue", Unit::Share),
     ("updates/node", "/epidemic/traffic/mean", Unit::Number),
+    ("digests/node", "/epidemic/digests/mean", Unit::Number),
+    ("newcomers told", "/epidemic/newcomers/coverage/mean", Unit::Share),
+    ("their wait, rounds", "/epidemic/newcomers/wait/mean", Unit::Number),
+    ("others left out", "/epidemic/newcomers/others_residue/mean", Unit::Share),
+    ("their mean round", "/epidemic/newcomers/others_rounds_mean/mean", Unit::Number),
     ("redundancy", "/epidemic/redundancy/mean", Unit::Number),
     ("control/node", "/epidemic/control/mean", Unit::Number),
     ("bytes/node", "/epidemic/bytes_per_node/mean", Unit::Bytes),
@@ -69,6 +74,20 @@ const EPIDEMICS: [Figure; 14] = [
     ("over the wire", "/real/travelled", Unit::Share),
     ("time", "/epidemic/last_ns", Unit::Nanoseconds),
     ("time, real", "/real/last_ns/mean", Unit::Nanoseconds),
+];
+
+const DETECTIONS: [Figure; 11] = [
+    ("first detection", "/detection/first_detection/mean", Unit::Number),
+    ("theory", "/detection/first_detection_theory", Unit::Number),
+    ("declared dead", "/detection/declared_dead/mean", Unit::Number),
+    ("all know", "/detection/all_know/mean", Unit::Number),
+    ("p99", "/detection/all_know/p99", Unit::Number),
+    ("time", "/detection/all_know_ns", Unit::Nanoseconds),
+    ("false alarms", "/detection/false_alarms/mean", Unit::Share),
+    ("false deaths", "/detection/false_deaths/mean", Unit::Share),
+    ("messages", "/detection/messages/mean", Unit::Number),
+    ("busiest node", "/detection/busiest/mean", Unit::Number),
+    ("bytes", "/detection/bytes/mean", Unit::Bytes),
 ];
 
 const CONVERGENCES: [Figure; 15] = [
@@ -108,7 +127,19 @@ pub(super) fn transactions(group: &Group) -> Option<Section> {
 pub(super) fn epidemics(group: &Group) -> Option<Section> {
     let text =
         "Means over the trials, medians over the repetitions; beside them what the literature says, where it says it.";
-    section(group, &EPIDEMICS, "epidemics", "Epidemics", text)
+    let counts_digests = group.points.iter().any(|point| point.median("/epidemic/updates/mean").is_some());
+    let figures = EPIDEMICS.map(|figure| match figure {
+        ("updates/node", pointer, unit) if counts_digests => ("traffic/node", pointer, unit),
+        _ => figure,
+    });
+    section(group, &figures, "epidemics", "Epidemics", text)
+}
+
+/// Returns the table of failure detection.
+pub(super) fn detections(group: &Group) -> Option<Section> {
+    let text = "Periods from a crash; false alarms among probes, false deaths among nodes; messages and bytes that a node \
+                sends in a period. Means over the trials, medians over the repetitions.";
+    section(group, &DETECTIONS, "detection", "Failure detection", text)
 }
 
 /// Returns the table of replicas that reconcile.

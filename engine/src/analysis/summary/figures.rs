@@ -3,7 +3,7 @@
 use serde_json::{Map, Value as Json};
 
 use super::Order;
-use crate::results::{ConvergenceResult, EpidemicResult, Spread};
+use crate::results::{ConvergenceResult, DetectionResult, EpidemicResult, Spread};
 use crate::spec::Spec;
 use crate::text::{digits, terminal, two_digits};
 
@@ -26,6 +26,16 @@ impl Line for EpidemicResult {
 }
 
 impl Line for ConvergenceResult {
+    fn place(&self) -> (&Map<String, Json>, usize) {
+        (&self.axes, self.repetition)
+    }
+
+    fn axis(&self, name: &str) -> String {
+        self.axis(name)
+    }
+}
+
+impl Line for DetectionResult {
     fn place(&self) -> (&Map<String, Json>, usize) {
         (&self.axes, self.repetition)
     }

@@ -10,7 +10,7 @@ mod virtual_time;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use quorumbench_protocols::gossip::{self, Config, Mongering};
+use quorumbench_protocols::gossip::{self, Backup, Config, Mongering};
 use quorumbench_protocols::{Nanos, NodeId, Prng};
 
 use crate::gossip::population::{SoFar, epidemic_of, places, stages};
@@ -41,13 +41,25 @@ pub fn epidemic(
 #[derive(Debug)]
 pub(crate) struct Rules {
     config: Config,
+    backup: Option<Backup>,
     /// Set in asynchronous rounds: the cycles of each node have a phase of their own, and its turn comes at their start.
     own_clocks: bool,
 }
 
 impl Rules {
     pub(crate) fn new(nodes: usize, rules: &Gossip) -> Self {
-        Self { config: config(nodes, rules), own_clocks: rules.rounds == Rounds::Asynchronous }
+        let backup = Backup { every: rules.anti_entropy_every as u64, redistributes: rules.redistribute };
+        Self {
+            config: config(nodes, rules),
+            backup: (backup.every > 0).then_some(backup),
+            own_clocks: rules.rounds == Rounds::Asynchronous,
+        }
+    }
+
+    /// Creates one of the [`members`](Self::members).
+    pub(crate) fn node(&self, config: Config, seed: u64) -> gossip::Gossip {
+        let node = gossip::Gossip::new(config, seed);
+        if let Some(backup) = self.backup { node.with_backup(backup) } else { node }
     }
 
     /// Returns the configuration and seed of every node of a trial. Cycles take `interval`; the first begins at
@@ -86,6 +98,7 @@ fn config(nodes: usize, rules: &Gossip) -> Config {
             (_, Some(places)) => gossip::Partners::Near(Arc::new(places)),
             (PartnerChoice::NotSender, _) => gossip::Partners::NotSender,
             (PartnerChoice::NotSent, _) => gossip::Partners::NotSent,
+            (PartnerChoice::NotSenderNorSent, _) => gossip::Partners::NotSenderNorSent,
             _ => gossip::Partners::Uniform,
         },
         connection_limit: rules.connection_limit,

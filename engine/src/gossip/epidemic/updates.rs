@@ -15,6 +15,10 @@ pub(crate) struct Updates {
     /// Index of each update by its number.
     indices: FxHashMap<Slot, usize>,
     seen: Vec<Trial>,
+    /// Nodes that are there from the start; newcomers have the ids after theirs.
+    founders: usize,
+    /// Digests sent, which all updates share.
+    pub(crate) digests: u64,
 }
 
 const ORIGIN: NodeId = NodeId(0);
@@ -22,8 +26,9 @@ const ORIGIN: NodeId = NodeId(0);
 impl Updates {
     /// Creates `rules.rumors` updates: the first begins at node 0, the others at random nodes.
     pub(crate) fn new(nodes: usize, rules: &Gossip, prng: &mut Prng) -> Self {
+        let founders = nodes - rules.newcomers;
         let mut origins = vec![ORIGIN];
-        origins.extend((1..rules.rumors).map(|_| NodeId(prng.below(nodes as u64) as u32)));
+        origins.extend((1..rules.rumors).map(|_| NodeId(prng.below(founders as u64) as u32)));
         let number = |index: usize| {
             let earlier = origins[..index].iter().filter(|&&origin| origin == origins[index]).count() as u64;
             Node::number(origins[index], nodes as u32, earlier + 1)
@@ -31,7 +36,7 @@ impl Updates {
         let indices = (0..origins.len()).map(|index| (number(index), index)).collect();
         let parts = if rules.rounds == Rounds::Asynchronous { PARTS as u64 } else { 1 };
         let seen = vec![Trial { parts, ..Trial::default() }; origins.len()];
-        Self { origins, indices, seen }
+        Self { origins, indices, seen, founders, digests: 0 }
     }
 
     /// Counts an update that was sent.
@@ -41,13 +46,16 @@ impl Updates {
         }
     }
 
-    /// Counts an arrival at the time `after` the start of the first cycle, where cycles take `interval`.
-    pub(crate) fn arrived(&mut self, number: Slot, after: u64, interval: u64) {
+    /// Counts an arrival at `node`, at the time `after` the start of the first cycle, where cycles take `interval`.
+    pub(crate) fn arrived(&mut self, node: NodeId, number: Slot, after: u64, interval: u64) {
         let Some(&index) = self.indices.get(&number) else { return };
         let trial = &mut self.seen[index];
         let part = (u128::from(after) * u128::from(trial.parts) / u128::from(interval)) as usize;
         trial.arrivals.resize(trial.arrivals.len().max(part + 1), 0);
         trial.arrivals[part] += 1;
+        if node.0 as usize >= self.founders {
+            trial.newcomer_arrivals.push(part);
+        }
     }
 
     /// Returns the index of the update with this number.
@@ -88,7 +96,7 @@ impl Updates {
         };
         let mut trials = self.seen.into_iter().map(of);
         let first = trials.next().expect("at least one update spreads");
-        Trial { others: trials.collect(), ..first }
+        Trial { digests: self.digests, others: trials.collect(), ..first }
     }
 }
 
@@ -102,6 +110,8 @@ pub(crate) fn together(one: &Trial, other: &Trial) -> Trial {
     sum.departures = (0..departures.map(Vec::len).into_iter().max().unwrap_or(0)).map(round).collect();
     sum.sent += shorter.sent;
     sum.contacts += shorter.contacts;
+    sum.digests += shorter.digests;
+    sum.newcomer_arrivals.extend(&shorter.newcomer_arrivals);
     sum.control += shorter.control;
     sum.others = one.others.iter().zip(&other.others).map(|(one, other)| together(one, other)).collect();
     sum

@@ -106,7 +106,7 @@ impl<'a> VirtualTime<'a> {
         (self.cycle, self.spreading) = (0, 0);
         self.members.clear();
         let members = self.rules.members(Nanos(CYCLE), CYCLE, &mut prng);
-        self.members.extend(members.map(|(config, seed)| Node::new(config, seed)));
+        self.members.extend(members.map(|(config, seed)| self.rules.node(config, seed)));
         (0..self.nodes as u32).for_each(|id| self.plan(NodeId(id)));
         self.updates = Updates::new(self.nodes, self.gossip, &mut prng);
         if !self.overlay.begin(&mut prng, go_on) {
@@ -139,9 +139,13 @@ impl<'a> VirtualTime<'a> {
         let ends_cycle = self.next_at().0 / CYCLE > self.cycle;
         match self.gossip.style {
             _ if ends_cycle && self.cycle - (self.first - 1) >= self.overlay.last_cycle() => true,
-            Style::AntiEntropy => {
+            _ if self.overlay.awaits_newcomers() => false,
+            _ if self.gossip.has_digests() => {
                 let is_under_way = self.trips.carry_updates();
-                ends_cycle && self.gossip.join == 0.0 && self.updates.are_settled(self.overlay.alive(), is_under_way)
+                ends_cycle
+                    && self.spreading == 0
+                    && self.gossip.join == 0.0
+                    && self.updates.are_settled(self.overlay.alive(), is_under_way)
             }
             // Nodes with nothing left to send still have their turns before the next broadcast.
             Style::Plumtree => ends_cycle && self.spreading == 0,
@@ -223,7 +227,7 @@ impl<'a> VirtualTime<'a> {
         }
         for delivery in self.out.deliveries.drain(..) {
             if let Some(after) = now.0.checked_sub(self.first * CYCLE) {
-                self.updates.arrived(delivery.slot, after, CYCLE);
+                self.updates.arrived(id, delivery.slot, after, CYCLE);
             }
         }
         self.trips.depart(now);
@@ -232,6 +236,7 @@ impl<'a> VirtualTime<'a> {
                 refusal(&Frame { head, body }).into_iter().for_each(|answer| self.trips.push(answer, &mut self.prng));
                 continue;
             }
+            self.updates.digests += u64::from(Message::is_digest(&head));
             self.control += u64::from(Message::is_control(&head));
             if let Some(number) = Message::update(&head) {
                 self.updates.sent(number);

@@ -11,9 +11,10 @@ use quorumbench_protocols::gossip::{Config, Gossip as Node};
 use quorumbench_protocols::{Frame, Head, Input, Nanos, NodeId, Outbox, Payload, Prng, Recipients, Transmit};
 use quorumbench_transports::{Counters, Transport};
 
-use super::links::Links;
+use super::greeting::{self, GREETING};
 use super::stage::{LOOK_NS, News, Plan, Record, Stage};
 use crate::gossip::epidemic::{Rules, Updates, refusal};
+use crate::gossip::links::Links;
 use crate::gossip::population::{Members, Trial};
 use crate::measure::histogram;
 use crate::spec::Point;
@@ -72,9 +73,6 @@ const CHURN: u64 = u64::MAX;
 /// Random stream for the links; differs from every trial's number.
 const LINKS: u64 = u64::MAX;
 
-/// Kind of the frames that hosts exchange until each has heard from all others.
-const GREETING: u8 = Head::FIRST_FOREIGN_KIND + 0x10;
-
 impl Host {
     /// Creates a host. All randomness of its links comes from `seed`.
     pub(super) fn new(id: usize, point: Arc<Point>, stage: Arc<Stage>, seed: u64) -> Self {
@@ -97,7 +95,7 @@ impl Host {
     /// Runs the host until the control stops it. Returns how much later than due frames left the emulated links.
     pub(super) fn run(mut self, transport: &mut dyn Transport) -> io::Result<Histogram<u64>> {
         let (control, mut inbox) = (self.stage.control.clone(), Vec::new());
-        self.greet(transport)?;
+        greeting::greet(self.id, &self.stage, transport)?;
         while !control.stopped() {
             if let Some(plan) = self.stage.next(self.number) {
                 self.begin(&plan, transport.counters());
@@ -120,36 +118,6 @@ impl Host {
         Ok(self.links.map_or_else(histogram, Links::into_lateness))
     }
 
-    /// Greets the other hosts until each has answered, and is therefore connected.
-    fn greet(&mut self, transport: &mut dyn Transport) -> io::Result<()> {
-        let (control, mut inbox) = (self.stage.control.clone(), Vec::new());
-        let mut silent: Vec<_> = (0..self.hosts()).filter(|&host| host != self.id).map(NodeId).collect();
-        while !(control.stopped() || silent.is_empty()) {
-            transport.send(&mut silent.iter().map(|&host| self.greeting(host, true)).collect())?;
-            transport.recv(control.clock().now() + LOOK_NS, &mut inbox)?;
-            for frame in inbox.drain(..) {
-                silent.retain(|&host| host != frame.head.from);
-                self.return_greeting(&frame.head);
-            }
-            transport.send(&mut self.transmits)?;
-        }
-        self.stage.greet();
-        Ok(())
-    }
-
-    fn greeting(&self, to: NodeId, asks: bool) -> Transmit {
-        let words = [u64::from(asks), 0, 0, 0, 0, 0];
-        let head = Head { kind: GREETING, from: NodeId(self.id), words, ..Head::default() };
-        Transmit { to: Recipients::One(to), head, body: Payload::EMPTY }
-    }
-
-    /// Answers a greeting that asks for an answer.
-    fn return_greeting(&mut self, head: &Head) {
-        if head.words[0] > 0 {
-            self.transmits.push(self.greeting(head.from, false));
-        }
-    }
-
     fn hosts(&self) -> u32 {
         self.point.cluster.replicas as u32
     }
@@ -164,7 +132,7 @@ impl Host {
         for (config, seed) in configs {
             if config.id.0 % self.hosts() == self.id {
                 let view = self.overlay.view(config.id.0);
-                let mut node = Node::new(Config { group: plan.number as u16, ..config }, seed);
+                let mut node = self.rules.node(Config { group: plan.number as u16, ..config }, seed);
                 view.into_iter().for_each(|view| node.set_peers(view));
                 if node.deadline() < Nanos::NEVER {
                     turns.push(node.deadline(), members.len() as u32);
@@ -272,7 +240,7 @@ impl Host {
     /// Handles a frame from the transport, and all that follows from it within the host.
     fn hear(&mut self, now: Nanos, mut frame: Frame) {
         if frame.head.kind == GREETING {
-            return self.return_greeting(&frame.head);
+            return self.transmits.extend(greeting::answer(self.id, &frame.head));
         }
         if tells(&frame.head) {
             self.news.activity.under_way -= i32::from(self.is_in(&frame.head));
@@ -365,7 +333,7 @@ impl Host {
                 continue;
             }
             let after = now.saturating_since(running.first_cycle);
-            running.updates.arrived(delivery.slot, after, interval);
+            running.updates.arrived(id, delivery.slot, after, interval);
             running.record.last_ns = running.record.last_ns.max(after);
         }
         let mut said = std::mem::take(&mut self.out.transmits);
@@ -379,6 +347,7 @@ impl Host {
         if !self.overlay.is_up(Message::recipient(&frame.head).0) {
             return self.here.extend(refusal(&frame));
         }
+        running.updates.digests += u64::from(Message::is_digest(&frame.head));
         running.control += u64::from(Message::is_control(&frame.head));
         if let Some(number) = Message::update(&frame.head) {
             running.updates.sent(number);

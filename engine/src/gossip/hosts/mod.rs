@@ -4,11 +4,12 @@
 //! frames within a host are handed over in memory and counted apart. The conductor starts one trial after the other: each
 //! host creates new nodes with new randomness, and their first cycle begins at one time of the shared clock. Emulated links
 //! run between nodes, wherever these live: a frame is held before it goes either way. A trial is over at the end of the
-//! cycle in which nothing more can happen.
+//! cycle in which nothing more can happen. Nodes that detect failures live on the same hosts, for a fixed number of periods.
 
+mod greeting;
 mod host;
-mod links;
 mod stage;
+mod swim;
 
 use std::io;
 use std::sync::Arc;
@@ -18,16 +19,17 @@ use std::time::Duration;
 
 use hdrhistogram::Histogram;
 use quorumbench_protocols::Prng;
-use quorumbench_transports::Clock;
+use quorumbench_transports::{Clock, Transport};
 
 use self::host::Host;
-use self::links::Passed;
 use self::stage::{Record, Stage};
 use crate::cluster::control::{Control, process_cpu_ns};
 use crate::cluster::endpoint::{self, NodeEndpoint, ReservedPort};
 use crate::cluster::packets::Network;
 use crate::cluster::{DriveError, PATIENCE, loops, tcp_congestion};
+use crate::gossip::links::Passed;
 use crate::gossip::population::{SoFar, Tally};
+use crate::gossip::swim::Tally as SwimTally;
 use crate::host::{CoreTimes, Root, core_ids};
 use crate::measure::histogram;
 use crate::results::{Epidemic, NodeLinks, Percentiles, Real, Spread, Theory, encode_histogram};
@@ -48,35 +50,73 @@ pub fn measure(
     interrupted: &AtomicBool,
     progress: &mut dyn FnMut(SoFar),
 ) -> Result<(Epidemic, Real), DriveError> {
-    let point = &as_cluster(point);
-    let tcp_congestion = tcp_congestion(point)?;
-    let control = Control::new(Clock::start());
-    let mut hosts = Hosts::start(point, seed, &control)?;
-    let gossip = &point.gossip;
-    let (seeds, mut tally, mut whole) = (Prng::new(seed), Tally::new(point.cluster.nodes, gossip), Vec::new());
-    hosts.wait(interrupted, &mut |stage| stage.greeted() == point.cluster.replicas)?;
-    let (root, cores) = (Root::default(), core_ids());
-    let (cores_before, cpu_before) = (CoreTimes::read(&root, &cores), process_cpu_ns());
-    for index in 0..gossip.trials {
-        hosts.stage.begin(index as u64 + 1, seeds.fork(index as u64));
-        let so_far = SoFar { finished: index, split: tally.split() };
-        hosts.wait(interrupted, &mut |stage| {
-            progress(so_far);
+    let mut tally = Tally::new(point.cluster.nodes, &point.gossip);
+    let body: Body = |id, point, stage, seed, transport| Host::new(id, point, stage, seed).run(transport);
+    let real = conduct(point, seed, point.gossip.trials, body, interrupted, &mut |index, stage, record| {
+        if let Some(record) = record {
+            tally.add(index, &record.trial);
+        } else {
+            progress(SoFar { finished: index, split: tally.split() });
             stage.look();
-            stage.recorded() == point.cluster.replicas
-        })?;
-        let record = hosts.stage.take();
-        tally.add(index, &record.trial);
-        whole.push(record);
-    }
-    let own_cpu_ns = process_cpu_ns() - cpu_before;
-    let interference = CoreTimes::read(&root, &cores).since(&cores_before, own_cpu_ns);
-    let lateness = hosts.end()?;
-    let real = Real { interference, tcp_congestion, ..real(point, &whole, &lateness) };
+        }
+    })?;
     let epidemic = tally.epidemic();
     // No published theory covers links with latency.
     let theory = if real.link.is_some() { Theory::default() } else { epidemic.theory };
     Ok((Epidemic { last_ns: real.last_ns.mean, theory, ..epidemic }, real))
+}
+
+/// Runs the trials of a point that detects failures on a real transport, like [`measure`].
+pub(crate) fn detect<'a>(
+    point: &'a Point,
+    seed: u64,
+    interrupted: &AtomicBool,
+    progress: &mut dyn FnMut(usize),
+) -> Result<(SwimTally<'a>, Real), DriveError> {
+    let mut tally = SwimTally::new(point);
+    let body: Body = |id, point, stage, _, transport| swim::run(id as u32, &point, &stage, transport);
+    let real = conduct(point, seed, point.swim.trials, body, interrupted, &mut |index, _, record| match record {
+        Some(record) => tally.add(&std::mem::take(&mut record.observed)),
+        None => progress(index),
+    })?;
+    Ok((tally, real))
+}
+
+/// The loop of the host with an id, given the point's seed. Returns how much later than due frames left the emulated links.
+type Body = fn(usize, Arc<Point>, Arc<Stage>, u64, &mut dyn Transport) -> io::Result<Histogram<u64>>;
+
+/// Starts the hosts, and one trial after the other. `watch` receives a trial's index every few milliseconds while it runs,
+/// and once with its record.
+fn conduct(
+    point: &Point,
+    seed: u64,
+    trials: usize,
+    body: Body,
+    interrupted: &AtomicBool,
+    watch: &mut impl FnMut(usize, &Stage, Option<&mut Record>),
+) -> Result<Real, DriveError> {
+    let point = &as_cluster(point);
+    let tcp_congestion = tcp_congestion(point)?;
+    let control = Control::new(Clock::start());
+    let mut hosts = Hosts::start(point, seed, body, &control)?;
+    let mut records = Vec::new();
+    hosts.wait(interrupted, &mut |stage| stage.greeted() == point.cluster.replicas)?;
+    let (root, cores) = (Root::default(), core_ids());
+    let (cores_before, cpu_before) = (CoreTimes::read(&root, &cores), process_cpu_ns());
+    for index in 0..trials {
+        hosts.stage.begin(index as u64 + 1, Prng::new(seed).fork(index as u64));
+        hosts.wait(interrupted, &mut |stage| {
+            watch(index, stage, None);
+            stage.recorded() == point.cluster.replicas
+        })?;
+        let mut record = hosts.stage.take();
+        watch(index, &hosts.stage, Some(&mut record));
+        records.push(record);
+    }
+    let own_cpu_ns = process_cpu_ns() - cpu_before;
+    let interference = CoreTimes::read(&root, &cores).since(&cores_before, own_cpu_ns);
+    let lateness = hosts.end()?;
+    Ok(Real { interference, tcp_congestion, ..real(point, &records, &lateness) })
 }
 
 /// Converts the point to the form that the cluster's code expects: one replica per host, and no clients.
@@ -136,7 +176,7 @@ struct Hosts {
 }
 
 impl Hosts {
-    fn start(point: &Point, seed: u64, control: &Control) -> Result<Self, DriveError> {
+    fn start(point: &Point, seed: u64, body: Body, control: &Control) -> Result<Self, DriveError> {
         let failed = |source| DriveError::Transport { node: point.cluster.transport.name().into(), source };
         let network = Network::of(point, 0, control)?;
         let (ports, endpoints) =
@@ -145,7 +185,7 @@ impl Hosts {
         let cores = core_ids();
         let start = |(id, (endpoint, _)): (usize, NodeEndpoint)| {
             let (stage, rules) = (stage.clone(), Arc::new(point.clone()));
-            let body = move || Host::new(id, rules, stage, seed).run(&mut *endpoint.join()?);
+            let body = move || body(id, rules, stage, seed, &mut *endpoint.join()?);
             loops::spawn(format!("host {id}"), Some(cores[id % cores.len()]), body)
         };
         let threads = endpoints.into_iter().enumerate().map(start).collect();

@@ -6,11 +6,12 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use quorumbench_protocols::{Nanos, Prng};
 use quorumbench_transports::Counters;
 
-use super::links::Passed;
 use crate::cluster::control::Control;
 use crate::gossip::epidemic::together;
+use crate::gossip::links::Passed;
 use crate::gossip::population::Trial;
-use crate::spec::{Point, Style};
+use crate::gossip::swim::Observed;
+use crate::spec::Point;
 
 /// State shared by the hosts and the conductor.
 #[derive(Debug)]
@@ -23,6 +24,10 @@ pub(super) struct Stage {
     interval: u64,
     /// Set if an epidemic ends when every node knows the updates, and not when no node spreads them.
     lasts: bool,
+    /// Set if it must then also wait until no node spreads them.
+    is_backed_up: bool,
+    /// Nodes that are absent at first.
+    newcomers: usize,
     /// Set if nodes join, so that some node never knows the updates.
     grows: bool,
     plan: Mutex<Option<Plan>>,
@@ -62,6 +67,8 @@ pub(super) struct Plan {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Record {
     pub(super) trial: Trial,
+    /// Observations of failure detection; empty in an epidemic.
+    pub(super) observed: Observed,
     /// Arrival of the last update, from the start of the first cycle.
     pub(super) last_ns: u64,
     /// Counters of the transport.
@@ -86,6 +93,7 @@ impl Record {
     fn plus(&self, other: &Self) -> Self {
         Self {
             trial: together(&self.trial, &other.trial),
+            observed: self.observed.plus(&other.observed),
             last_ns: self.last_ns.max(other.last_ns),
             counters: self.counters.plus(other.counters),
             passed: self.passed.plus(other.passed),
@@ -146,7 +154,9 @@ impl Stage {
             nodes: point.cluster.nodes,
             node_ns: if point.gossip.is_partial() { NODE_NS + VIEW_NS } else { NODE_NS },
             interval: point.gossip.interval.as_nanos() as u64,
-            lasts: point.gossip.style == Style::AntiEntropy,
+            lasts: point.gossip.has_digests(),
+            is_backed_up: point.gossip.anti_entropy_every > 0,
+            newcomers: point.gossip.newcomers,
             grows: point.gossip.join > 0.0,
             plan: Mutex::new(None),
             number: AtomicU64::new(0),
@@ -167,7 +177,7 @@ impl Stage {
         let first_cycle = self.control.clock().now() + (LEAD_NS + self.node_ns * self.nodes as u64);
         self.activity.store(0, Ordering::Relaxed);
         self.begun.store(0, Ordering::Relaxed);
-        self.alive.store(self.nodes.cast_signed(), Ordering::Relaxed);
+        self.alive.store((self.nodes - self.newcomers).cast_signed(), Ordering::Relaxed);
         self.known.iter().for_each(|known| known.store(0, Ordering::Relaxed));
         self.ends_at.store(u64::MAX, Ordering::Relaxed);
         self.latest.store(u64::MAX, Ordering::Relaxed);
@@ -228,11 +238,16 @@ impl Stage {
     /// Returns whether the epidemic is over: every node knows all updates, or, in styles where nodes stop, no update will be
     /// sent any more.
     fn is_over(&self, now: Nanos) -> bool {
-        if self.begun.load(Ordering::Acquire) < self.known.len() {
+        let awaits_newcomers = self.newcomers > 0 && self.alive.load(Ordering::Acquire) < self.nodes.cast_signed();
+        if awaits_newcomers || self.begun.load(Ordering::Acquire) < self.known.len() {
             return false;
         }
         let is_quiet = self.is_quiet(now);
-        if self.lasts { !self.grows && self.are_settled(is_quiet) } else { is_quiet }
+        if self.lasts {
+            !self.grows && (is_quiet || !self.is_backed_up) && self.are_settled(is_quiet)
+        } else {
+            is_quiet
+        }
     }
 
     /// Returns whether no node spreads anything, and all messages under way have arrived or count as lost.

@@ -11,6 +11,8 @@ pub(super) enum History {
     Senders(Vec<u32>),
     /// Recipients to which each node sent the update.
     Sent(Vec<Vec<u32>>),
+    /// Sender and recipients of each node, in one list.
+    Both(Vec<Vec<u32>>),
 }
 
 impl History {
@@ -18,6 +20,7 @@ impl History {
         match partners {
             PartnerChoice::NotSender => Self::Senders((0..nodes as u32).collect()),
             PartnerChoice::NotSent => Self::Sent(vec![Vec::new(); nodes]),
+            PartnerChoice::NotSenderNorSent => Self::Both(vec![Vec::new(); nodes]),
             _ => Self::Nothing,
         }
     }
@@ -26,7 +29,7 @@ impl History {
         match self {
             Self::Nothing => {}
             Self::Senders(senders) => (0..).zip(senders).for_each(|(node, sender)| *sender = node),
-            Self::Sent(sent) => sent.iter_mut().for_each(Vec::clear),
+            Self::Sent(sent) | Self::Both(sent) => sent.iter_mut().for_each(Vec::clear),
         }
     }
 
@@ -34,7 +37,7 @@ impl History {
         match self {
             Self::Nothing => {}
             Self::Senders(senders) => senders[node as usize] = node,
-            Self::Sent(sent) => sent[node as usize].clear(),
+            Self::Sent(sent) | Self::Both(sent) => sent[node as usize].clear(),
         }
     }
 
@@ -44,13 +47,16 @@ impl History {
         match self {
             Self::Nothing => false,
             Self::Senders(senders) => senders[node as usize] == partner,
-            Self::Sent(sent) => sent[node as usize].contains(&partner),
+            Self::Sent(sent) | Self::Both(sent) => sent[node as usize].contains(&partner),
         }
     }
 
     /// Records that the update was sent. `is_new` is set if it arrived and the recipient lacked it.
     #[inline]
     pub(super) fn note(&mut self, from: u32, to: u32, is_new: bool) {
+        if is_new && let Self::Both(met) = self {
+            met[to as usize].push(from);
+        }
         match self {
             Self::Nothing => {}
             Self::Senders(senders) => {
@@ -58,7 +64,7 @@ impl History {
                     senders[to as usize] = from;
                 }
             }
-            Self::Sent(sent) => {
+            Self::Sent(sent) | Self::Both(sent) => {
                 let sent = &mut sent[from as usize];
                 if !sent.contains(&to) {
                     sent.push(to);

@@ -12,7 +12,12 @@ pub(crate) struct Members {
     nodes: usize,
     crash: f64,
     join: f64,
-    /// Set of nodes that are up; `None` without crashes.
+    /// Nodes that are absent at first: those with the highest ids.
+    newcomers: usize,
+    /// Cycles before they join, and cycles begun in this trial.
+    newcomers_after: usize,
+    cycles: usize,
+    /// Set of nodes that are up; `None` without crashes and newcomers.
     up: Option<Bits>,
     alive: u64,
     /// Partial views; `None` if every node may talk to every other.
@@ -33,7 +38,10 @@ impl Members {
             nodes,
             crash: gossip.crash,
             join: gossip.join,
-            up: (gossip.crash > 0.0).then(|| Bits::all(nodes)),
+            newcomers: gossip.newcomers,
+            newcomers_after: gossip.newcomers_after,
+            cycles: 0,
+            up: (gossip.crash > 0.0 || gossip.newcomers > 0).then(|| Bits::all(nodes)),
             alive: nodes as u64,
             views: is_partial.then(|| Views::new(nodes, gossip.view_size, gossip.passive_size)),
             was_split: false,
@@ -43,14 +51,16 @@ impl Members {
         }
     }
 
-    /// Begins a trial with all nodes up and new views. Views of millions of nodes take time: returns false if `go_on`,
-    /// called now and then, does.
+    /// Begins a trial with new views, and all nodes up but newcomers. Views of millions of nodes take time: returns false if
+    /// `go_on`, called now and then, does.
     #[must_use]
     pub(crate) fn begin(&mut self, prng: &mut Prng, go_on: &dyn Fn() -> bool) -> bool {
-        self.alive = self.nodes as u64;
+        self.alive = (self.nodes - self.newcomers) as u64;
+        self.cycles = 0;
         self.gone.clear();
         if let Some(up) = &mut self.up {
             *up = Bits::all(self.nodes);
+            (self.alive as u32..self.nodes as u32).for_each(|node| up.drop(node));
         }
         if let Some(views) = &mut self.views {
             if !views.build(prng, go_on) {
@@ -88,6 +98,13 @@ impl Members {
                 }
             });
         }
+        if self.cycles == self.newcomers_after {
+            for node in (self.nodes - self.newcomers) as u32..self.nodes as u32 {
+                up.add(node);
+                self.joined.push(node);
+            }
+        }
+        self.cycles += 1;
         self.alive = self.alive - self.gone.len() as u64 + self.joined.len() as u64;
         if let Some(views) = &mut self.views {
             self.gone.iter().for_each(|&node| views.forget(node));
@@ -101,6 +118,11 @@ impl Members {
                 }
             }
         }
+    }
+
+    /// Returns whether newcomers are still to join.
+    pub(crate) fn awaits_newcomers(&self) -> bool {
+        self.newcomers > 0 && self.cycles <= self.newcomers_after
     }
 
     /// Returns how many nodes are up.
@@ -124,7 +146,7 @@ impl Members {
         self.has_churn() && !self.is_held
     }
 
-    /// Returns whether the rules let nodes crash.
+    /// Returns whether the rules let nodes crash or join.
     pub(crate) fn has_churn(&self) -> bool {
         self.up.is_some()
     }
@@ -148,10 +170,10 @@ impl Members {
         self.views.as_ref().map(|views| self.was_split || views.is_split(self.up.as_ref()))
     }
 
-    /// Returns the cycle in which an epidemic ends at the latest. With churn, or with nodes out of reach, it might go on for
+    /// Returns the cycle in which an epidemic ends at the latest. With crashes, or with nodes out of reach, it might go on for
     /// ever.
     pub(crate) fn last_cycle(&self) -> u64 {
-        if self.has_churn() || self.was_split { Gossip::last_cycle(self.nodes) } else { u64::MAX }
+        if self.crash > 0.0 || self.was_split { Gossip::last_cycle(self.nodes) } else { u64::MAX }
     }
 }
 

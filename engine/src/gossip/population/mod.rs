@@ -29,6 +29,7 @@ mod history;
 mod interest;
 mod median;
 mod members;
+mod newcomers;
 mod partners;
 mod places;
 mod plumtree;
@@ -89,6 +90,10 @@ pub struct Trial {
     pub contacts: u64,
     /// Messages that carry no update, but say where updates are or should go.
     pub control: u64,
+    /// Digests of anti-entropy sent to nodes that are up. All updates share them, and [`others`](Self::others) count none.
+    pub digests: u64,
+    /// Index into [`arrivals`](Self::arrivals) for each newcomer that got the update.
+    pub newcomer_arrivals: Vec<usize>,
     /// Set if the graph of possible partners was in several parts, at the start or at the end; `None` if every node may talk
     /// to every other.
     pub is_split: Option<bool>,
@@ -107,6 +112,8 @@ impl Default for Trial {
             sent: 0,
             contacts: 0,
             control: 0,
+            digests: 0,
+            newcomer_arrivals: Vec::new(),
             is_split: None,
             others: Vec::new(),
         }

@@ -7,7 +7,7 @@ use super::Trial;
 use super::bits::for_each_of;
 use super::partners::Partners;
 use super::update::Update;
-use crate::spec::{Acts, Exchange, Gossip, Rounds};
+use crate::spec::{Acts, Exchange, Gossip, Rounds, Style};
 
 /// Nodes among which updates spread.
 #[derive(Clone, Debug)]
@@ -22,6 +22,10 @@ pub(super) struct Spread<'a> {
     pub(super) prng: Prng,
     /// Contacts that might have carried an update.
     pub(super) contacts: u64,
+    /// Contacts of anti-entropy in which a node had nothing to push, and sent no digest.
+    silent: u64,
+    /// Contacts in which all nodes that are up choose partners that are up too, on average, over the cycles so far.
+    possible: f64,
 }
 
 /// Origin of the first update.
@@ -37,6 +41,8 @@ impl<'a> Spread<'a> {
             queue: Vec::new(),
             prng: Prng::new(0),
             contacts: 0,
+            silent: 0,
+            possible: 0.0,
         }
     }
 
@@ -64,6 +70,8 @@ impl<'a> Spread<'a> {
     /// Begins a trial in which one node knows each update. Returns false if `go_on` does.
     fn begin(&mut self, prng: Prng, go_on: &dyn Fn() -> bool) -> bool {
         (self.prng, self.contacts) = (prng, 0);
+        self.silent = 0;
+        self.possible = 0.0;
         if !self.partners.members.begin(&mut self.prng, go_on) {
             return false;
         }
@@ -94,7 +102,18 @@ impl<'a> Spread<'a> {
         };
         let mut trials = trials.into_iter().zip(&self.updates).map(of);
         let first = trials.next()?;
-        Some(Trial { others: trials.collect(), ..first })
+        Some(Trial { digests: self.digests(), others: trials.collect(), ..first })
+    }
+
+    /// Returns the digests sent in the trial.
+    fn digests(&self) -> u64 {
+        match (self.gossip.style, self.gossip.exchange, self.gossip.connection_limit) {
+            // The turns of nodes that know everything are skipped here, but such nodes cannot tell, and keep asking.
+            (Style::AntiEntropy, Exchange::Pull, None) => self.possible.round() as u64,
+            (Style::AntiEntropy, Exchange::Push, None) => self.contacts - self.silent,
+            (Style::AntiEntropy, ..) => self.contacts,
+            _ => 0,
+        }
     }
 
     /// Runs one cycle, and records the arrivals of each update.
@@ -114,13 +133,16 @@ impl<'a> Spread<'a> {
         }
     }
 
-    /// Lets some nodes crash, and others join, knowing nothing.
+    /// Begins a cycle: some nodes crash, and others join, knowing nothing.
     pub(super) fn apply_churn(&mut self, trials: &mut [Trial]) {
         let members = &mut self.partners.members;
+        members.cycle(&mut self.prng);
+        let alive = members.alive() as f64;
+        let share_up = if members.views().is_some() { 1.0 } else { (alive - 1.0) / (self.nodes - 1) as f64 };
+        self.possible += alive * self.gossip.fanout as f64 * share_up;
         if !members.has_churn() {
             return;
         }
-        members.cycle(&mut self.prng);
         for (update, trial) in self.updates.iter_mut().zip(trials) {
             let lost = members.gone.iter().filter(|&&node| update.forget(node)).count();
             trial.departures.push(lost as u64);
@@ -212,7 +234,11 @@ impl<'a> Spread<'a> {
         let all_have_a_say = !RUMOR || PULL || !self.acts_at_once();
         for &node in &queue {
             if all_have_a_say || self.updates.iter().any(|update| update.spreaders().has(node)) {
+                let before = self.contacts;
                 self.turn::<RUMOR, PUSH, PULL>(node);
+                if !RUMOR && !PULL && !self.updates.iter().any(|update| update.spreaders().has(node)) {
+                    self.silent += self.contacts - before;
+                }
             }
         }
         self.queue = queue;

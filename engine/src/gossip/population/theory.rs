@@ -8,6 +8,8 @@ use crate::spec::{Acts, Exchange, Gossip, Interest, PartnerChoice, Rounds, Stop,
 pub(super) fn of(nodes: usize, gossip: &Gossip, traffic: f64) -> Theory {
     let plain = gossip.connection_limit.is_none()
         && gossip.loss == 0.0
+        && gossip.newcomers == 0
+        && gossip.anti_entropy_every == 0
         && gossip.crash == 0.0
         && gossip.partners == PartnerChoice::Uniform
         && gossip.view == View::Full

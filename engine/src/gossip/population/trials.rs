@@ -5,6 +5,7 @@ use std::sync::atomic::AtomicBool;
 
 use quorumbench_protocols::Prng;
 
+use super::newcomers::{self, Arrivals};
 use super::{Population, Trial, theory};
 use crate::results::{Epidemic, Spread};
 use crate::spec::{Gossip, Style};
@@ -73,6 +74,7 @@ struct Kept {
     arrived: u64,
     sent: u64,
     control: u64,
+    digests: u64,
     /// Times of the last arrivals, in parts of rounds.
     last: u64,
     /// Times of all arrivals, in parts of rounds.
@@ -88,6 +90,7 @@ impl Kept {
         self.arrived += trial.arrivals.iter().sum::<u64>();
         self.sent += trial.sent;
         self.control += trial.control;
+        self.digests += trial.digests;
         self.last += trial.last();
         self.rounds += (1..).zip(&trial.arrivals).map(|(round, arrived)| round * arrived).sum::<u64>();
         self.parts = trial.parts;
@@ -107,6 +110,8 @@ pub(crate) struct Tally<'a> {
     nodes: usize,
     gossip: &'a Gossip,
     kept: Vec<Kept>,
+    /// Arrivals of each update of each trial, if there are newcomers.
+    newcomers: Vec<Arrivals>,
     finished: usize,
     /// Arrivals by round, over all trials.
     arrivals: Vec<u64>,
@@ -122,6 +127,7 @@ impl<'a> Tally<'a> {
             nodes,
             gossip,
             kept: vec![Kept::default(); gossip.trials],
+            newcomers: Vec::new(),
             finished: 0,
             arrivals: Vec::new(),
             departures: Vec::new(),
@@ -137,6 +143,7 @@ impl<'a> Tally<'a> {
     pub(crate) fn add(&mut self, index: usize, trial: &Trial) {
         for each in std::iter::once(trial).chain(&trial.others) {
             self.kept[index].add(self.nodes, each);
+            self.newcomers.extend(Arrivals::of(each, self.nodes, self.gossip));
             let parts = each.parts as usize;
             let rounds = each.last().div_ceil(each.parts) as usize;
             self.arrivals.resize(self.arrivals.len().max(rounds), 0);
@@ -158,7 +165,9 @@ impl<'a> Tally<'a> {
         };
         let spread = |values: Vec<f64>| Spread::of(values).expect("there is a trial");
         let sent = by_node(|kept| kept.sent);
-        let traffic = spread(sent.clone());
+        let updates = spread(sent.clone());
+        let traffic =
+            if self.gossip.count_digests { spread(by_node(|kept| kept.sent + kept.digests)) } else { updates };
         let mut anyone = self.kept.iter().filter(|kept| kept.arrived > 0).peekable();
         let rounds_last = match anyone.peek() {
             Some(_) => spread(over(|kept| kept.last as f64 / (kept.parts * kept.updates) as f64)),
@@ -177,6 +186,9 @@ impl<'a> Tally<'a> {
             coverage: spread(over(|kept| 1.0 - kept.residue())),
             bytes_per_node: spread(sent.iter().map(|sent| sent * self.gossip.payload as f64).collect()),
             control: (self.gossip.style == Style::Plumtree).then(|| spread(by_node(|kept| kept.control))),
+            updates: self.gossip.count_digests.then_some(updates),
+            digests: self.gossip.has_digests().then(|| spread(by_node(|kept| kept.digests))),
+            newcomers: newcomers::figures(&self.newcomers),
             split: self.gossip.is_partial().then_some(self.split),
             curve: self.curve(),
             theory: theory::of(self.nodes, self.gossip, traffic.mean),

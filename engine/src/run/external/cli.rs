@@ -159,7 +159,7 @@ fn text(run: &StoredRun) -> String {
     let lines = run.points.values().flatten();
     let results: Vec<PointResult> = lines.filter_map(|line| PointResult::deserialize(line).ok()).collect();
     let width = width();
-    let mut text: String = answer(&results, &[], &[]).iter().map(|line| wrap(line, width, "  ") + "\n").collect();
+    let mut text: String = answer(&results, &[], &[], &[]).iter().map(|line| wrap(line, width, "  ") + "\n").collect();
     text.push('\n');
     for (point, lines) in &run.points {
         let varied = point.iter().filter(|(axis, _)| run.varies(axis));

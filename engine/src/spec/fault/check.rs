@@ -146,6 +146,10 @@ fn at_point(setting: &Setting, point: &Point, spares: usize) -> Option<Wrong> {
             let complaint = Complaint::new(format!("a fault with {} \"{protocol}\"", &keys::PROTOCOL));
             Some((&KIND, complaint.help("what may go wrong there is in the section [replication]")))
         }
+        _ if protocol == ProtocolName::Swim => {
+            let complaint = Complaint::new(format!("a fault with {} \"{protocol}\"", &keys::PROTOCOL));
+            Some((&KIND, complaint.help(format!("its faults are {} and {}", keys::CRASHES, keys::SLOW_NODES))))
+        }
         _ if protocol.is_gossip() => {
             let complaint = Complaint::new(format!("a fault with {} \"{protocol}\"", &keys::PROTOCOL));
             Some((&KIND, complaint.help("nodes that gossip are no replicas that could fail")))

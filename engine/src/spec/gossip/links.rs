@@ -43,7 +43,7 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
 }
 
 /// Refuses emulation of packets, which go between the sockets of hosts; each host has many nodes.
-fn between_nodes(point: &Point) -> Option<Conflict> {
+pub(in crate::spec) fn between_nodes(point: &Point) -> Option<Conflict> {
     let (emulation, protocol) = (point.network.emulation, point.cluster.protocol);
     (emulation == Emulation::Packets).then(|| Conflict {
         keys: [&keys::EMULATION, &keys::PROTOCOL],

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::super::expand::Conflict;
-use super::super::keys;
+use super::super::keys::{self, Key};
 use super::super::names::{Acts, Interest, PartnerChoice, Rounds, Style, TransportName};
 use super::super::point::Point;
 use super::super::units::duration_text;
@@ -40,7 +40,7 @@ impl Gossip {
     fn cycles(&self, nodes: usize) -> f64 {
         let most = if self.crash > 0.0 { Self::last_cycle(nodes) as f64 } else { f64::INFINITY };
         // Nodes that join know nothing, so the epidemic never ends early.
-        if self.style == Style::AntiEntropy && self.join > 0.0 {
+        if self.has_digests() && self.join > 0.0 {
             return most;
         }
         let nodes = nodes as f64;
@@ -57,7 +57,10 @@ impl Gossip {
             Style::AntiEntropy | Style::MedianCounter => reach,
             Style::Rumor => reach + self.turns_of_interest(),
         };
-        cycles.min(most)
+        // A backup may have to do most of the work, at its own pace.
+        let backup = self.anti_entropy_every as f64 * reach / 4.0;
+        let absence = if self.newcomers > 0 { self.newcomers_after as f64 } else { 0.0 };
+        (cycles + backup + absence).min(most)
     }
 
     /// Turns in which a node spreads a rumor. With feedback, it learns nothing from lost messages, and nothing yet from
@@ -77,7 +80,9 @@ impl Gossip {
             // Updates, announcements and grafts, over every link.
             Style::Plumtree => 2.0 * (self.view_size * self.broadcasts) as f64,
             // With push alone, a node acts only in its own turns, which are few.
-            Style::Rumor if !self.exchange.pulls() => self.turns_of_interest().min(self.cycles(nodes)),
+            Style::Rumor if !self.exchange.pulls() && !self.has_digests() && self.newcomers == 0 => {
+                self.turns_of_interest().min(self.cycles(nodes))
+            }
             _ => self.cycles(nodes),
         };
         // A simple contact takes a few nanoseconds, others a cache miss.
@@ -110,20 +115,24 @@ impl Gossip {
 const LONGEST: Duration = Duration::from_secs(60 * 60);
 
 pub(super) fn conflict(point: &Point) -> Option<Conflict> {
-    let (gossip, nodes) = (&point.gossip, point.cluster.nodes);
-    let takes = gossip.takes(point);
+    too_long(point, point.gossip.takes(point), &keys::TRIALS, point.gossip.trials)
+}
+
+/// Refuses a point that `takes` too long for its `trials`, the value of `key`.
+pub(in crate::spec) fn too_long(point: &Point, takes: Duration, key: &'static Key, trials: usize) -> Option<Conflict> {
+    let nodes = point.cluster.nodes;
     (takes > LONGEST).then(|| {
-        let fit = gossip.trials as f64 * LONGEST.as_secs_f64() / takes.as_secs_f64();
+        let fit = trials as f64 * LONGEST.as_secs_f64() / takes.as_secs_f64();
         let long = match takes.as_secs_f64() / LONGEST.as_secs_f64() {
             hours if hours < 2.0 => format!("{:.0} minutes", hours * 60.0),
             hours => format!("{hours:.0} hours"),
         };
         Conflict {
-            keys: [&keys::TRIALS, &keys::NODES],
-            message: format!("{} {} over {} {nodes} would take about {long}", keys::TRIALS, gossip.trials, keys::NODES),
+            keys: [key, &keys::NODES],
+            message: format!("{key} {trials} over {} {nodes} would take about {long}", keys::NODES),
             help: match fit as u64 {
                 0 => format!("a point may take {}: lower {}", duration_text(LONGEST), keys::NODES),
-                fit => format!("a point may take {}: {} can be about {fit}", duration_text(LONGEST), keys::TRIALS),
+                fit => format!("a point may take {}: {key} can be about {fit}", duration_text(LONGEST)),
             },
         }
     })

@@ -63,6 +63,21 @@ table! {
         JOIN = key("join", Kind::Number { min: 0.0, max: 0.9 }, "0.0",
             "share of the nodes that join in a cycle, as long as that many are down; they know nothing",
             |to, value| to.point.gossip.join = value.number()).axis().when(Applies::Crash);
+        NEWCOMERS = key("newcomers", count(0, 100_000), "0",
+            "nodes, of cluster.nodes, that are absent at first and then join, knowing nothing",
+            |to, value| to.point.gossip.newcomers = value.count()).axis().when(Applies::Epidemic);
+        NEWCOMERS_AFTER = key("newcomers_after", count(1, 10_000), "40",
+            "cycles after which the newcomers join",
+            |to, value| to.point.gossip.newcomers_after = value.count()).axis().when(Applies::Newcomers);
+        ANTI_ENTROPY_EVERY = key("anti_entropy_every", count(0, 1000), "0",
+            "cycles between a node's contacts of push-pull anti-entropy, which back its rumors up; 0 for none",
+            |to, value| to.point.gossip.anti_entropy_every = value.count()).axis().when(Applies::Rumor);
+        REDISTRIBUTE = key("redistribute", Kind::Switch, "false",
+            "true if a node spreads an update as a rumor also when it has it from anti-entropy",
+            |to, value| to.point.gossip.redistribute = value.switch()).axis().when(Applies::BackedUp);
+        COUNT_DIGESTS = key("count_digests", Kind::Switch, "false",
+            "true if traffic includes the digests of anti-entropy; false for updates alone, as in Demers et al",
+            |to, value| to.point.gossip.count_digests = value.switch()).axis().when(Applies::Digests);
         CONNECTION_LIMIT = key("connection_limit", Kind::Limit { min: 1, max: 1024 }, "unlimited",
             "contacts that a node accepts in a cycle",
             |to, value| to.point.gossip.connection_limit = value.limit()).axis().when(Applies::Cycles);

@@ -52,13 +52,13 @@ const MAX_BYTES: usize = 256 << 20;
 const FEW_LINKS: usize = 1 << 10;
 
 impl Links {
-    /// Creates the links of a host, with all their randomness from `seed`; `None` without emulation.
+    /// Creates the links of a host, with all their randomness from `seed`; `None` on a real transport without emulation.
     pub(super) fn of(point: &Point, seed: u64) -> Option<Self> {
         let regions = point.regions();
         // Two nodes per region also cover the links within a region.
         let between = |(from, to)| model(point, from, regions + to);
         let pairs = (0..regions).flat_map(|from| (0..regions).map(move |to| (from, to)));
-        (point.network.emulation == Emulation::Shape).then(|| Self {
+        (point.is_virtual() || point.network.emulation == Emulation::Shape).then(|| Self {
             models: pairs.map(between).collect(),
             regions,
             open: FxHashMap::default(),

@@ -1,0 +1,77 @@
+//! Results of failure detection: the lines that SWIM adds to `points.jsonl`.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value as Json};
+
+use super::epidemic::{Real, Spread};
+
+/// The version of a line of `points.jsonl` about failure detection.
+pub const DETECTION_SCHEMA: &str = "quorumbench.detection/1";
+
+/// A line of `points.jsonl` for a point that detects failures: one run of all its trials.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct DetectionResult {
+    /// [`DETECTION_SCHEMA`].
+    pub schema: String,
+    /// The experiment's name.
+    pub name: String,
+    /// Number of the repetition, from 0.
+    pub repetition: usize,
+    /// `"virtual"` in virtual time, `"real"` on a real transport.
+    pub world: String,
+    /// The seed of this repetition.
+    pub seed: u64,
+    /// The point's full coordinates, varied or not.
+    pub axes: Map<String, Json>,
+    /// The results of the trials.
+    pub detection: Detection,
+    /// Costs on a real transport. A turn is a timeout of a node, and `last_ns` has no values.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub real: Option<Real>,
+    /// Reasons to doubt the figures, a sentence each.
+    #[serde(default)]
+    pub warnings: Vec<String>,
+}
+
+impl DetectionResult {
+    /// A coordinate as text, as the config would have it; empty where the axis does not apply.
+    pub fn axis(&self, name: &str) -> String {
+        super::axis_text(&self.axes, name)
+    }
+}
+
+/// Figures of failure detection. Times are in periods from a crash, over the crashes that got so far, and null if none did.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct Detection {
+    /// Members at the start of a trial.
+    pub nodes: usize,
+    /// Trials.
+    pub trials: usize,
+    /// Crashes in all trials, without those of nodes that had been declared dead before.
+    pub crashes: usize,
+    /// Crashes that not all remaining members knew of at the end of their trial.
+    pub unfinished: usize,
+    /// Time until the first probe of the crashed node has failed.
+    pub first_detection: Option<Spread>,
+    /// Its mean by section 3.1 of the paper; null with asynchronous clocks.
+    pub first_detection_theory: Option<f64>,
+    /// Time until the first member declares the node dead.
+    pub declared_dead: Option<Spread>,
+    /// Time until all remaining members hold it to be dead.
+    pub all_know: Option<Spread>,
+    /// The mean of `all_know` in nanoseconds.
+    pub all_know_ns: Option<f64>,
+    /// Share of all probes that failed although their target was running.
+    pub false_alarms: Spread,
+    /// Share of the nodes that were declared dead while they were running.
+    pub false_deaths: Spread,
+    /// Messages that a node sends in a period, lost ones included.
+    pub messages: Spread,
+    /// The same for the remaining member that sent most.
+    pub busiest: Spread,
+    /// Bytes that a node sends in a period, with heads.
+    pub bytes: Spread,
+    /// Share of the remaining members that hold a crashed node to be dead, after each period from the crash on.
+    pub curve: Vec<f64>,
+}

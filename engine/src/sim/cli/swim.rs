@@ -1,0 +1,61 @@
+//! The command `quorumbench sim --protocol swim`.
+
+use std::io::{self, IsTerminal};
+use std::process::ExitCode;
+use std::time::Instant;
+
+use quorumbench_protocols::mutant::Switch;
+
+use super::{SimArgs, say};
+use crate::sim::{Violation, swim};
+use crate::text::console::{exit, fail};
+use crate::text::terminal::{line_width, wrap};
+use crate::text::thousands;
+
+/// Checks `count` seeds from `first` on, up to the first that fails.
+pub(super) fn execute(args: &SimArgs, first: u64, count: u64) -> ExitCode {
+    if let Some(argument) = unsupported(args) {
+        return fail(exit::USAGE, &format!("{argument}: swim takes only --seed, --seeds and --seconds"));
+    }
+    let begun = Instant::now();
+    let has_time = |_: &u64| args.seconds.is_none_or(|seconds| begun.elapsed().as_secs() < seconds);
+    let mut seeds = 0;
+    let mut messages = 0;
+    let mut false_alarms = 0;
+    for seed in (first..first.saturating_add(count)).take_while(has_time) {
+        let outcome = swim::run(seed, Switch::default());
+        if let Some(Violation { property, detail }) = outcome.violation {
+            let width = line_width(io::stdout().is_terminal());
+            let drawn = wrap(&format!("drawn     {}", outcome.settings.join(" ")), width, &" ".repeat(10));
+            say(&format!("VIOLATED  {property}\n          {detail}\n{drawn}\n"));
+            say(&format!("replay    quorumbench sim --protocol swim --seed {seed}\n"));
+            return exit::FAILED.into();
+        }
+        seeds += 1;
+        messages += outcome.messages;
+        false_alarms += outcome.false_alarms;
+    }
+    for (name, sum) in [("seeds", seeds), ("messages", messages), ("false alarms", false_alarms)] {
+        say(&format!("{name:<15} {}\n", thousands(sum as f64)));
+    }
+    if let Some(seconds) = args.seconds.filter(|_| seeds < count) {
+        say(&format!("stopped         by --seconds {seconds}: {seeds} of {count} seeds were run\n"));
+    }
+    eprintln!("no violation in {:.1} s", begun.elapsed().as_secs_f64());
+    ExitCode::SUCCESS
+}
+
+/// Returns a given argument that only protocols with a log take.
+fn unsupported(args: &SimArgs) -> Option<&'static str> {
+    let given = [
+        ("CONFIG", args.config.is_some()),
+        ("--trace", args.trace),
+        ("--shrink", args.shrink),
+        ("--history", args.history.is_some()),
+        ("--without", !args.without.is_empty()),
+        ("--reads", args.reads.is_some()),
+        ("--length", args.length.is_some()),
+        ("--jobs", args.jobs.is_some()),
+    ];
+    given.into_iter().find_map(|(name, is_given)| is_given.then_some(name))
+}

@@ -1,0 +1,173 @@
+//! `[swim]`: rules and trials of failure detection, and combinations of them that are refused.
+
+use std::time::Duration;
+
+use quorumbench_protocols::swim::Targets;
+use serde::{Deserialize, Serialize};
+
+use super::expand::Conflict;
+use super::gossip::{MAX_MACHINES, between_nodes, hosts_exist, too_long};
+use super::keys;
+use super::names::{ProtocolName, Rounds};
+use super::point::Point;
+
+/// Rules and trials of failure detection, described in `docs/swim.md`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Swim {
+    /// Length of a period.
+    pub period: Duration,
+    /// Timing of the nodes' periods.
+    pub clocks: Rounds,
+    /// Choice of the member to ping.
+    pub targets: Targets,
+    /// Members that are asked for an indirect ping.
+    pub indirect: usize,
+    /// Periods in which a suspected member can refute.
+    pub suspicion: usize,
+    /// Most updates on one message.
+    pub piggyback: usize,
+    /// Messages on which a node sends an update, in multiples of the logarithm of the number of nodes.
+    pub retransmit: usize,
+    /// Nodes that crash: those with the lowest ids.
+    pub crashes: usize,
+    /// Nodes that handle messages late: those with the highest ids.
+    pub slow_nodes: usize,
+    /// Mean wait of a message at a slow node.
+    pub slow_by: Duration,
+    /// Periods of a trial before the crash.
+    pub periods_before: usize,
+    /// Periods of a trial after the crash.
+    pub periods_after: usize,
+    /// Trials of each point.
+    pub trials: usize,
+}
+
+impl Swim {
+    pub(super) const fn blank() -> Self {
+        Self {
+            period: Duration::ZERO,
+            clocks: Rounds::ALL[0],
+            targets: Targets::ALL[0],
+            indirect: 0,
+            suspicion: 0,
+            piggyback: 0,
+            retransmit: 0,
+            crashes: 0,
+            slow_nodes: 0,
+            slow_by: Duration::ZERO,
+            periods_before: 0,
+            periods_after: 0,
+            trials: 0,
+        }
+    }
+
+    /// Periods of a trial.
+    pub const fn periods(&self) -> usize {
+        self.periods_before + self.periods_after
+    }
+}
+
+/// Estimates the time for all trials, to the order of magnitude.
+pub(super) fn estimate(point: &Point) -> Duration {
+    let swim = &point.swim;
+    let trial = if point.is_virtual() {
+        let updates = suspects(point).min(swim.piggyback as f64);
+        Duration::from_secs_f64(point.cluster.nodes as f64 * messages(point) * (1.0 + updates / 4.0) * 1e-6)
+    } else {
+        swim.period * swim.periods() as u32 + Duration::from_millis(30)
+    };
+    trial * swim.trials as u32
+}
+
+/// Estimates the share of exchanges of so many one-way `trips` that fail, or take longer than `patience`.
+fn failing(point: &Point, trips: u32, patience: Duration) -> f64 {
+    let usual = &point.network.usual;
+    if (point.longest_way() + 2 * usual.jitter) * trips > patience {
+        return 1.0;
+    }
+    let slow = point.swim.slow_nodes as f64 / point.cluster.nodes as f64;
+    let held_back = if usual.reorder_delay * trips > patience { usual.reorder } else { 0.0 };
+    1.0 - ((1.0 - usual.loss) * (1.0 - held_back)).powi(trips.cast_signed()) * (1.0 - slow).powi(2)
+}
+
+/// Estimates the messages that a node sends in a trial.
+fn messages(point: &Point) -> f64 {
+    let swim = &point.swim;
+    swim.periods() as f64 * (2.0 + 4.0 * swim.indirect as f64 * failing(point, 2, swim.period / 3))
+}
+
+/// Estimates the members that a node hears to be suspected in a trial.
+fn suspects(point: &Point) -> f64 {
+    let swim = &point.swim;
+    let indirect = failing(point, 4, swim.period * 2 / 3).powf(swim.indirect as f64);
+    let share = (failing(point, 2, swim.period) * indirect * swim.periods() as f64).min(1.0);
+    let all = share * point.cluster.nodes as f64 + (swim.slow_nodes * swim.periods()) as f64;
+    swim.crashes as f64 + all.min(point.cluster.nodes as f64).min(messages(point) * swim.piggyback as f64)
+}
+
+/// Finds settings of SWIM that exclude each other.
+pub(super) fn conflict(point: &Point) -> Option<Conflict> {
+    if point.cluster.protocol != ProtocolName::Swim {
+        return None;
+    }
+    let checks = [nodes_fit, hosts_exist, between_nodes, nodes_suffice, suspicions_end, lists_fit];
+    let conflict = checks.into_iter().find_map(|check| check(point));
+    conflict.or_else(|| too_long(point, estimate(point), &keys::SWIM_TRIALS, point.swim.trials))
+}
+
+fn nodes_fit(point: &Point) -> Option<Conflict> {
+    let nodes = point.cluster.nodes;
+    (nodes > MAX_MACHINES).then(|| Conflict {
+        keys: [&keys::NODES, &keys::PROTOCOL],
+        message: format!("{} {nodes} with {} \"swim\", where each is a state machine", keys::NODES, keys::PROTOCOL),
+        help: format!("it can be at most {MAX_MACHINES}"),
+    })
+}
+
+/// Requires a node that survives the crash, and slow nodes only among the survivors.
+fn nodes_suffice(point: &Point) -> Option<Conflict> {
+    let Swim { crashes, slow_nodes, .. } = point.swim;
+    let nodes = point.cluster.nodes;
+    let (key, count, most, why) = if crashes >= nodes {
+        (&keys::CRASHES, crashes, nodes - 1, "no node is left to notice")
+    } else {
+        (&keys::SLOW_NODES, slow_nodes, nodes - crashes, "more than survive the crash")
+    };
+    (count > most).then(|| Conflict {
+        keys: [key, &keys::NODES],
+        message: format!("{key} {count} of {} {nodes}: {why}", keys::NODES),
+        help: format!("it can be at most {most}"),
+    })
+}
+
+fn suspicions_end(point: &Point) -> Option<Conflict> {
+    let Swim { suspicion, periods_after, .. } = point.swim;
+    (periods_after <= suspicion + 1).then(|| Conflict {
+        keys: [&keys::SUSPICION, &keys::PERIODS_AFTER],
+        message: format!(
+            "{} {suspicion} with {} {periods_after}: a trial ends before a crashed node can be declared dead",
+            keys::SUSPICION,
+            keys::PERIODS_AFTER
+        ),
+        help: format!("set {} to about {}", keys::PERIODS_AFTER, suspicion + 30),
+    })
+}
+
+/// Bounds the memory: each node keeps an entry for every suspect, and a slow one also the messages that wait.
+fn lists_fit(point: &Point) -> Option<Conflict> {
+    let swim = &point.swim;
+    let nodes = point.cluster.nodes;
+    let waiting = (swim.slow_by.div_duration_f64(swim.period) / swim.periods() as f64).min(1.0) * messages(point);
+    let suspects = suspects(point);
+    (nodes as f64 * suspects + 4.0 * swim.slow_nodes as f64 * waiting > MAX_ENTRIES).then(|| Conflict {
+        keys: [&keys::NODES, &keys::PERIODS_AFTER],
+        message: format!(
+            "{} {nodes}, each with about {suspects:.0} suspects in its list, take more than a GiB for each thread",
+            keys::NODES
+        ),
+        help: "use fewer nodes, periods, crashes or slow nodes, or better links".into(),
+    })
+}
+
+/// Most entries in all member lists together, at about 100 bytes each.
+const MAX_ENTRIES: f64 = 12e6;
