@@ -66,6 +66,7 @@ use running::Cluster;
 pub(crate) use setup::pin;
 use setup::{NodeSetup, RecordOptions};
 use threads::Threads;
+use virtual_time::World;
 
 /// Optional records of a run, besides its figures.
 #[derive(Clone, Debug, Default)]
@@ -78,10 +79,6 @@ pub struct Extras {
 
 /// Time limit for a fresh cluster to answer its first request, and for clients to end after their own deadline.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(15);
-/// Time between the first answers and the first command: long enough for every client to learn of the start.
-const LEAD_NS: u64 = control::LOOK_NS + 5_000_000;
-/// Longest sleep of the conductor between two checks of the cluster.
-const TICK: Duration = Duration::from_millis(5);
 
 /// Runs `point` once, on a fresh cluster, with all randomness from `seed`.
 ///
@@ -134,9 +131,6 @@ pub fn measure_with(
 ) -> Result<(Outcome, Trace), DriveError> {
     let fates = faults.iter().any(|fault| matches!(fault.kind, FaultKind::Split { .. }));
     let record = RecordOptions { trace: traced, timeline: !faults.is_empty(), fates, live: live.is_some() };
-    if point.is_virtual() {
-        return virtual_time::measure(point, run, seed, faults, record, interrupted, progress);
-    }
     tcp_congestion(point)?;
     let control = Control::new(Clock::start()).showing(live);
     if !point.remembers() && faults.iter().any(|fault| fault.returns() && fault.target != Target::Client) {
@@ -145,10 +139,11 @@ pub fn measure_with(
     let setups = NodeSetup::all(point, seed, record);
     let network = Network::of(point, seed, &control)?;
     let mut cluster: Box<dyn Cluster> = match point.cluster.placement {
+        _ if point.is_virtual() => Box::new(World::new(point, seed, record, &control)),
         Placement::Threads => Box::new(Threads::start(point, &setups, &control, network)?),
         Placement::Processes | Placement::Hosts => Box::new(Processes::start(point, &setups, &control, network)?),
     };
-    let conducted = conduct(&mut *cluster, point, run, seed, faults, &control, interrupted, progress)?;
+    let conducted = conduct(&mut *cluster, point, run, seed, faults, interrupted, progress)?;
     let Conducted { own_cpu_ns, core_times, window_closed, plan } = conducted;
     let report = cluster.end()?;
     // This process may run on none of the hosts.
@@ -156,8 +151,11 @@ pub fn measure_with(
     let mover_cpu_ns = report.packets.as_ref().and_then(|packets| packets.effort).map_or(0, |effort| effort.cpu_ns);
     let hosts = report.hosts;
     let window = control.window().expect("a point that was conducted has a window");
-    let measured = report.outcome(point, window, Some(plan), control.past(), control.events());
+    let measured = report.outcome(point, window, plan, control.past(), control.events());
     let (outcome, trace) = measured.ok_or(DriveError::Interrupted)?;
+    if point.is_virtual() {
+        return Ok((outcome, trace));
+    }
     let (interference, cores) = match hosts {
         Some(hosts) => (hosts.interference, hosts.cores),
         None => (core_times[1].since(&core_times[0], process_cpu_ns + mover_cpu_ns), host::core_ids().len()),
@@ -188,18 +186,16 @@ struct Conducted {
 }
 
 /// Leads a started cluster through its phases.
-#[expect(clippy::too_many_arguments, reason = "what a point is measured by")]
 fn conduct(
     cluster: &mut dyn Cluster,
     point: &Point,
     run: Run,
     seed: u64,
     faults: &[Fault],
-    control: &Control,
     interrupted: &AtomicBool,
     progress: &mut dyn FnMut(Phase),
 ) -> Result<Conducted, DriveError> {
-    let clock = control.clock();
+    let clients = point.load.clients;
     let mut wait = |cluster: &mut dyn Cluster, phase: Phase, until: &mut Until<'_>| {
         while let Some(again_at) = until(cluster)? {
             if interrupted.load(Ordering::Relaxed) {
@@ -207,31 +203,33 @@ fn conduct(
             }
             cluster.check()?;
             progress(phase);
-            std::thread::sleep(TICK.min(Duration::from_nanos(again_at.saturating_since(clock.now()))));
+            cluster.run_until(again_at);
         }
         Ok(())
     };
 
     wait(cluster, Phase::Starting, &mut |cluster| {
-        if clock.now() > Nanos(PATIENCE.as_nanos() as u64) {
-            return Err(DriveError::NoAnswer { waited: PATIENCE });
+        let limit = Nanos(PATIENCE.as_nanos() as u64);
+        match cluster.now() >= limit {
+            true if point.is_virtual() => Err(DriveError::NoVirtualAnswer { waited: PATIENCE }),
+            true => Err(DriveError::NoAnswer { waited: PATIENCE }),
+            false => Ok((cluster.control().clients_ready() < clients).then_some(limit)),
         }
-        Ok((control.clients_ready() < cluster.clients()).then_some(Nanos::NEVER))
     })?;
 
-    let load_from = clock.now() + LEAD_NS + cluster.notice_ns();
+    let load_from = cluster.now() + cluster.lead_ns();
     let from = load_from + run.warmup.as_nanos() as u64;
     let window = Window { from, until: from + run.duration.as_nanos() as u64 };
     let give_up_at = window.until + drain_limit_ns(point);
     cluster.begin(Begun { load_from, window, give_up_at });
-    wait(cluster, Phase::WarmingUp, &mut |_| Ok((clock.now() < window.from).then_some(window.from)))?;
+    wait(cluster, Phase::WarmingUp, &mut |cluster| Ok((cluster.now() < window.from).then_some(window.from)))?;
 
     let (root, cores) = (Root::default(), host::core_ids());
     let cores_before = CoreTimes::read(&root, &cores);
     let cpu_before = control::process_cpu_ns();
     let mut plan = FaultPlan::new(faults, point, window, seed);
     wait(cluster, Phase::Measuring, &mut |cluster| {
-        let now = clock.now();
+        let now = cluster.now();
         plan.turn(now, cluster)?;
         Ok((now < window.until).then_some(window.until.min(plan.next_at(now))))
     })?;
@@ -239,12 +237,13 @@ fn conduct(
     let core_times = [cores_before, CoreTimes::read(&root, &cores)];
 
     wait(cluster, Phase::Draining, &mut |cluster| {
-        let now = clock.now();
+        let now = cluster.now();
         plan.turn(now, cluster)?;
         if now > give_up_at + PATIENCE.as_nanos() as u64 {
             return Err(DriveError::Stuck { waited: PATIENCE });
         }
-        Ok((control.clients_finished() < cluster.clients()).then_some(plan.next_at(now)))
+        let again_at = plan.next_at(now).min(if now < give_up_at { give_up_at } else { Nanos::NEVER });
+        Ok((cluster.control().clients_finished() < clients).then_some(again_at))
     })?;
     Ok(Conducted { own_cpu_ns, core_times, window_closed, plan })
 }

@@ -88,15 +88,15 @@ impl ClusterReport {
         self,
         point: &Point,
         window: Window,
-        plan: Option<FaultPlan>,
+        plan: FaultPlan,
         past: Past,
         mut events: Vec<Event>,
     ) -> Option<(Outcome, Trace)> {
-        events.extend(plan.iter().flat_map(|plan| &plan.events).map(|&event| Event::new(event, window.from)));
+        events.extend(plan.events.iter().map(|&event| Event::new(event, window.from)));
         events.sort_by_key(|event| event.at_ns);
         let recording = self.recording?.with(past);
-        let timeline = plan.zip(recording.timeline.as_deref());
-        let faults = timeline.map(|(plan, timeline)| faults::reports(plan, point, window, timeline, &events));
+        let timeline = recording.timeline.as_deref();
+        let faults = timeline.map(|timeline| faults::reports(plan, point, window, timeline, &events));
         let outcome = Outcome {
             recording,
             replicas: self.replicas,

@@ -1,18 +1,36 @@
 //! A running cluster, whatever its nodes run on.
 
-use super::control::Begun;
+use std::time::Duration;
+
+use quorumbench_protocols::Nanos;
+
+use super::control::{Begun, Control, LOOK_NS};
 use super::error::DriveError;
 use super::faults::FaultTarget;
 use super::report::ClusterReport;
 
-/// A running cluster with its clients, in threads or processes. Dropping it ends all of them.
-pub(super) trait Cluster: FaultTarget {
-    /// Returns the number of clients.
-    fn clients(&self) -> usize;
+/// Time between the first answers and the first command: long enough for every client on this machine to learn of the start.
+pub(super) const LEAD_NS: u64 = LOOK_NS + 5_000_000;
+/// Longest sleep of the conductor between two checks of the cluster.
+const TICK: Duration = Duration::from_millis(5);
 
-    /// Returns how long it takes at most to tell all nodes something, beyond the time until they look.
-    fn notice_ns(&self) -> u64 {
-        0
+/// A running cluster with its clients, in threads, processes or virtual time. Dropping it ends all of them.
+pub(super) trait Cluster: FaultTarget {
+    /// Returns the state that the nodes share with the conductor.
+    fn control(&self) -> &Control;
+
+    fn now(&self) -> Nanos {
+        self.control().clock().now()
+    }
+
+    /// Lets the nodes run for a moment, and no longer than `until`.
+    fn run_until(&mut self, until: Nanos) {
+        std::thread::sleep(TICK.min(Duration::from_nanos(until.saturating_since(self.now()))));
+    }
+
+    /// Returns how long it takes at most until all nodes know of the start.
+    fn lead_ns(&self) -> u64 {
+        LEAD_NS
     }
 
     /// Tells all clients when load and window begin.

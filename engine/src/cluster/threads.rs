@@ -116,8 +116,8 @@ impl Threads {
 }
 
 impl Cluster for Threads {
-    fn clients(&self) -> usize {
-        self.clients.len()
+    fn control(&self) -> &Control {
+        &self.control
     }
 
     fn begin(&mut self, begun: Begun) {

@@ -33,7 +33,7 @@ use super::{DriveError, EventKind};
 use crate::cluster::endpoint::{self, ReservedPort};
 use crate::cluster::orders::AppliedSlots;
 use crate::cluster::report::ClusterReport;
-use crate::cluster::running::Cluster;
+use crate::cluster::running::{Cluster, LEAD_NS};
 use crate::cluster::setup::NodeSetup;
 use crate::spec::{FaultKind, Placement, Point};
 
@@ -181,12 +181,12 @@ fn lost_host(source: io::Error) -> DriveError {
 }
 
 impl Cluster for Processes {
-    fn clients(&self) -> usize {
-        self.nodes.len() - self.point.cluster.replicas
+    fn control(&self) -> &Control {
+        &self.control
     }
 
-    fn notice_ns(&self) -> u64 {
-        self.hosts.as_ref().map_or(0, PointHosts::notice_ns)
+    fn lead_ns(&self) -> u64 {
+        LEAD_NS + self.hosts.as_ref().map_or(0, PointHosts::notice_ns)
     }
 
     fn begin(&mut self, begun: Begun) {

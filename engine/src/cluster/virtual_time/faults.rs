@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorumbench_protocols::{Frame, Nanos, NodeId};
 
-use super::{Actor, Member, What, World};
+use super::{Actor, Member, World};
 use crate::cluster::faults::{CatchUpTargets, FaultTarget};
 use crate::cluster::orders::{Order, ReplicaStatus};
 use crate::cluster::sides::Sides;
@@ -40,19 +40,6 @@ impl ActiveFaults {
 }
 
 impl World {
-    /// Runs the steps of the fault plan that are due, and schedules the next ones.
-    pub(super) fn fault(&mut self) {
-        let Some(mut plan) = self.plan.take() else { return };
-        if let Err(error) = plan.turn(self.now, self) {
-            unreachable!("nothing fails in virtual time, but {error}");
-        }
-        let next_at = plan.next_at(self.now);
-        if next_at < Nanos::NEVER {
-            self.queue.push(next_at, What::Faults);
-        }
-        self.plan = Some(plan);
-    }
-
     /// Counts a frame that reached a node which is down or isolated.
     pub(super) fn lose(&mut self, frame: &Frame) {
         if let Some(sender) = self.members.get_mut(frame.head.from.0 as usize) {
@@ -67,13 +54,10 @@ impl World {
             && let Some(ReplicaStatus { delivered, .. }) = member.status()
         {
             let caught_up = member.faults.behind.settle(delivered, member.reading.counters.received_bytes);
-            let node = NodeId(index as u32);
-            self.events.extend(caught_up.map(|kind| (self.now, kind, node)));
+            for kind in caught_up.collect::<Vec<_>>() {
+                self.note(index, kind);
+            }
         }
-    }
-
-    fn note(&mut self, index: usize, kind: EventKind) {
-        self.events.push((self.now, kind, NodeId(index as u32)));
     }
 
     fn changed(&mut self, index: usize, kind: FaultKind, on: bool) {
@@ -134,7 +118,6 @@ impl FaultTarget for World {
                 }
                 return self.wake(index);
             }
-            Actor::Gone => return,
         };
         match order {
             Order::Die => unreachable!("the world kills"),

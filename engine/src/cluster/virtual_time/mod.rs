@@ -6,24 +6,21 @@
 //! disk works in parallel with the network. Applying a command costs nothing, and a snapshot costs only its bytes on the
 //! disk. No code here reads a clock, so the same seed gives the same result on every machine.
 
-use std::sync::atomic::{AtomicBool, Ordering};
-
 use quorumbench_protocols::{Frame, Head, Lsn, Nanos, NodeId, Prng, Transmit};
 use quorumbench_transports::Counters;
 
 use super::build;
-use super::faults::FaultPlan;
+use super::control::{Begun, Control, Notice};
 use super::link_model;
 use super::node_report::{NodeReport, Timings};
 use super::replica::Replica;
 use super::report::ClusterReport;
+use super::running::Cluster;
 use super::setup;
-use super::{DriveError, Event, EventKind, Fault, Outcome, PATIENCE, Phase, RecordOptions, Usage, drain_limit_ns};
-use crate::check::witness::Trace;
+use super::{DriveError, EventKind, RecordOptions, Usage};
 use crate::client::Client;
-use crate::measure::{Past, Window};
 use crate::replica::node::{NodeStats, Storage};
-use crate::spec::{Cost, Point, Run};
+use crate::spec::{Cost, Point};
 use crate::virtual_time::disk::{Disk, Written};
 use crate::virtual_time::network::Network;
 use crate::virtual_time::queue::Queue;
@@ -32,71 +29,23 @@ mod faults;
 
 use faults::ActiveFaults;
 
-/// Measures `point` once in virtual time.
-///
-/// # Errors
-/// [`DriveError::NoVirtualAnswer`] and [`DriveError::Interrupted`].
-pub(super) fn measure(
-    point: &Point,
-    run: Run,
-    seed: u64,
-    faults: &[Fault],
-    record: RecordOptions,
-    interrupted: &AtomicBool,
-    progress: &mut dyn FnMut(Phase),
-) -> Result<(Outcome, Trace), DriveError> {
-    let mut world = World::new(point, seed, record);
-    let mut pass = |world: &mut World, phase, until: Nanos, done: &dyn Fn(&World) -> bool| {
-        while !done(world) && world.step(until) {
-            if world.steps.is_multiple_of(LOOK_STEPS) {
-                progress(phase);
-                if interrupted.load(Ordering::Relaxed) {
-                    return Err(DriveError::Interrupted);
-                }
-            }
-        }
-        Ok(())
-    };
-    let ready = |world: &World| world.clients().all(Client::ready);
-    pass(&mut world, Phase::Starting, Nanos(PATIENCE.as_nanos() as u64), &ready)?;
-    if !ready(&world) {
-        return Err(DriveError::NoVirtualAnswer { waited: PATIENCE });
-    }
-
-    let begin = world.now + 1;
-    let from = begin + run.warmup.as_nanos() as u64;
-    let window = Window { from, until: from + run.duration.as_nanos() as u64 };
-    let give_up_at = window.until + drain_limit_ns(point);
-    world.start(point, begin, window, give_up_at);
-    if !faults.is_empty() {
-        world.plan = Some(FaultPlan::new(faults, point, window, seed));
-        world.queue.push(window.from, What::Faults);
-    }
-    pass(&mut world, Phase::WarmingUp, window.from, &|_| false)?;
-    let before = world.readings();
-    pass(&mut world, Phase::Measuring, window.until, &|_| false)?;
-    let after = world.readings();
-    pass(&mut world, Phase::Draining, give_up_at, &|world| world.clients().all(|client| client.finished(world.now)))?;
-    Ok(world.finish(point, window, &before, &after))
-}
-
 /// Events between two calls of `progress` and checks for an interruption.
 const LOOK_STEPS: u64 = 1 << 16;
 
-struct World {
+/// A cluster with its clients in virtual time.
+pub(super) struct World {
+    point: Point,
+    control: Control,
     now: Nanos,
-    steps: u64,
     queue: Queue<What>,
     /// All nodes, replicas first.
     members: Vec<Member>,
     network: Network,
     cost: Cost,
-    events: Vec<(Nanos, EventKind, NodeId)>,
     /// Index of the last leader.
     leader: Option<usize>,
-    plan: Option<FaultPlan>,
-    /// Finished intervals, of all clients together.
-    past: Past,
+    /// Readings of all nodes when the window opened, and when it closed.
+    readings: [Vec<Reading>; 2],
     prng: Prng,
 }
 
@@ -116,8 +65,6 @@ struct Member {
 enum Actor {
     Replica(Box<dyn Replica>),
     Client(Box<Client>),
-    /// A node whose results have been taken.
-    Gone,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -135,11 +82,10 @@ enum What {
     Arrival(usize, Frame),
     Write(usize, Written),
     Synced(usize, Lsn),
-    Faults,
 }
 
 impl World {
-    fn new(point: &Point, seed: u64, record: RecordOptions) -> Self {
+    pub(super) fn new(point: &Point, seed: u64, record: RecordOptions, control: &Control) -> Self {
         let mut prng = Prng::new(seed);
         let replicas = point.cluster.replicas;
         let nodes = replicas + point.load.clients;
@@ -159,16 +105,15 @@ impl World {
         let members = (0..nodes).map(|index| Member::new(actor(index), disk(point.cost))).collect();
         let network = Network::emulated(nodes, link_model::states(point, prng.next_u64()));
         let mut world = Self {
+            point: point.clone(),
+            control: control.clone(),
             now: Nanos::ZERO,
-            steps: 0,
             queue: Queue::new(),
             members,
             network,
             cost: point.cost,
-            events: Vec::new(),
             leader: None,
-            plan: None,
-            past: Past::default(),
+            readings: Default::default(),
             prng,
         };
         (0..nodes).for_each(|index| world.schedule(index, Nanos::ZERO));
@@ -181,19 +126,21 @@ impl World {
             .filter_map(|member| if let Actor::Client(client) = &member.actor { Some(&**client) } else { None })
     }
 
-    fn start(&mut self, point: &Point, begin: Nanos, window: Window, give_up_at: Nanos) {
-        for member in &mut self.members {
-            if let Actor::Replica(replica) = &mut member.actor {
-                replica.measure_staleness(window);
-            }
-        }
-        for index in point.cluster.replicas..self.members.len() {
-            let pace = setup::pace(point, index - point.cluster.replicas, self.prng.next_u64())(begin);
-            if let Actor::Client(client) = &mut self.members[index].actor {
-                client.start(pace, window, give_up_at);
-            }
-            self.schedule(index, begin);
-        }
+    /// Tells the conductor if all clients are ready, or all have finished. Returns whether it did.
+    fn ends_phase(&self) -> bool {
+        let notice = match self.control.begun() {
+            None if self.clients().all(Client::ready) => Notice::Ready,
+            Some(begun) if self.now < begun.window.until => return false,
+            Some(begun) if self.now >= begun.give_up_at => Notice::Finished,
+            Some(_) if self.clients().all(|client| client.finished(self.now)) => Notice::Finished,
+            _ => return false,
+        };
+        self.clients().for_each(|_| self.control.hear(notice));
+        true
+    }
+
+    fn note(&self, index: usize, kind: EventKind) {
+        self.control.hear(Notice::Event { at: self.now, kind, node: NodeId(index as u32) });
     }
 
     /// Handles the next event if it is before `until`; otherwise advances time to `until` and returns false.
@@ -203,7 +150,7 @@ impl World {
             return false;
         }
         let Some((at, what)) = self.queue.pop() else { return false };
-        (self.now, self.steps) = (at, self.steps + 1);
+        self.now = at;
         match what {
             What::Arrival(to, frame) if self.members[to].faults.loses(to, frame.head.from) => self.lose(&frame),
             What::Arrival(to, frame) => {
@@ -220,7 +167,6 @@ impl World {
                 self.sync(index);
             }
             What::Synced(index, last) => self.synced(index, last),
-            What::Faults => self.fault(),
         }
         true
     }
@@ -276,14 +222,12 @@ impl World {
         member.reading.counters.sent_bytes += sent_bytes;
         let leads = matches!(&member.actor, Actor::Replica(replica) if replica.leader() == Some(id));
         if leads && !std::mem::replace(&mut member.leads, leads) {
-            self.events.push((now, EventKind::Leader, id));
+            self.control.hear(Notice::Event { at: now, kind: EventKind::Leader, node: id });
             self.leader = Some(index);
         }
         member.leads = leads;
-        if let Actor::Client(client) = &mut member.actor
-            && let Some(past) = client.take_past()
-        {
-            self.past.merge(&past);
+        if let Actor::Client(client) = &mut member.actor {
+            self.control.take_past(client);
         }
         let (departs, deadline) = (member.busy_until, member.actor.deadline());
         if let Some(written) = member.actor.take_written() {
@@ -325,12 +269,61 @@ impl World {
         };
         self.members.iter().map(read).collect()
     }
+}
 
-    fn finish(mut self, point: &Point, window: Window, before: &[Reading], after: &[Reading]) -> (Outcome, Trace) {
+impl Cluster for World {
+    fn control(&self) -> &Control {
+        &self.control
+    }
+
+    fn now(&self) -> Nanos {
+        self.now
+    }
+
+    fn run_until(&mut self, until: Nanos) {
+        for _ in 0..LOOK_STEPS {
+            let goes_on = self.step(until);
+            if self.ends_phase() || !goes_on {
+                break;
+            }
+        }
+        let edges = self.control.window().into_iter().flat_map(|window| [window.from, window.until]);
+        for (edge, at) in edges.enumerate() {
+            if self.now >= at && self.readings[edge].is_empty() {
+                self.readings[edge] = self.readings();
+            }
+        }
+    }
+
+    fn lead_ns(&self) -> u64 {
+        1
+    }
+
+    fn begin(&mut self, begun: Begun) {
+        self.control.begin(begun);
+        for index in 0..self.members.len() {
+            match &mut self.members[index].actor {
+                Actor::Replica(replica) => replica.measure_staleness(begun.window),
+                Actor::Client(client) => {
+                    let pace = setup::pace(&self.point, index - self.point.cluster.replicas, self.prng.next_u64());
+                    client.start(pace(begun.load_from), begun.window, begun.give_up_at);
+                    self.schedule(index, begun.load_from);
+                }
+            }
+        }
+    }
+
+    /// Nothing fails in virtual time.
+    fn check(&mut self) -> Result<(), DriveError> {
+        Ok(())
+    }
+
+    fn end(self: Box<Self>) -> Result<ClusterReport, DriveError> {
+        let [before, after] = &self.readings;
         let (mut report, timings) = (ClusterReport::default(), Timings::default());
-        for (index, (member, (before, after))) in self.members.iter_mut().zip(before.iter().zip(after)).enumerate() {
+        for (index, (member, (before, after))) in self.members.into_iter().zip(before.iter().zip(after)).enumerate() {
             let node = after.since(before);
-            match std::mem::replace(&mut member.actor, Actor::Gone) {
+            match member.actor {
                 Actor::Replica(mut replica) => {
                     let node = NodeReport { total: replica.stats(), ..node };
                     report.timings.merged(replica.take_staleness().as_ref());
@@ -339,14 +332,12 @@ impl World {
                 Actor::Client(mut client) => {
                     let traces = client.take_traces();
                     let (recording, past) = client.end(self.now).expect("every client was started").end();
-                    self.past.merge(&past);
+                    self.control.add_past(past);
                     report.add_client(&node, &timings, Some(recording), traces);
                 }
-                Actor::Gone => {}
             }
         }
-        let events = self.events.iter().map(|&event| Event::new(event, window.from)).collect();
-        report.outcome(point, window, self.plan, self.past, events).expect("there is a client")
+        Ok(report)
     }
 }
 
@@ -384,7 +375,6 @@ impl Member {
         match &mut self.actor {
             Actor::Replica(replica) => replica.inbox().push(frame),
             Actor::Client(client) => client.inbox.push(frame),
-            Actor::Gone => {}
         }
     }
 }
@@ -394,7 +384,6 @@ impl Actor {
         let inbox = match self {
             Self::Replica(replica) => replica.inbox(),
             Self::Client(client) => &mut client.inbox,
-            Self::Gone => return (0, 0),
         };
         (inbox.len() as u64, inbox.iter().map(|frame| (Head::BYTES + frame.body.len()) as u64).sum())
     }
@@ -409,7 +398,6 @@ impl Actor {
                 client.turn(now);
                 std::mem::take(client.transmits())
             }
-            Self::Gone => Vec::new(),
         }
     }
 
@@ -425,7 +413,6 @@ impl Actor {
         match self {
             Self::Replica(replica) => replica.deadline(),
             Self::Client(client) => client.deadline(),
-            Self::Gone => Nanos::NEVER,
         }
     }
 }
