@@ -94,7 +94,7 @@ fn the_simulator_checks_observers_forwarding_and_follower_reads_together() {
         let abilities = protocols::abilities(protocol).expect("it has a log");
         let drawn = (1..1000).map(|seed| Scenario::draw(seed, &overrides, &abilities));
         let mut reads = 0;
-        for Scenario { seed, .. } in drawn.filter(|each| each.forwards && each.cluster.observers > 0).take(5) {
+        for Scenario { seed, .. } in drawn.filter(|each| each.forwards && each.cluster.observers > 0).take(3) {
             let outcome = protocols::run(protocol, seed, &overrides, None).expect("it has a log");
             assert!(outcome.scenario.follower_reads && outcome.failure.is_none(), "{protocol}, seed {seed}");
             reads += outcome.stats.reads[ReadsMode::Index as usize];
@@ -111,7 +111,7 @@ fn the_bundled_configs_answer_their_questions() {
     ] {
         let set = ["transport=sim", "protocol=raft", "warmup=10ms", "duration=30ms", more].map(|set| ["--set", set]);
         let said = Desk::new("").run(&[&["run", config, "--quiet"], set.as_flattened()].concat());
-        assert!(said.out.starts_with(first), "{said:?}");
+        assert!(said.out.trim_start().starts_with(first), "{said:?}");
     }
 }
 

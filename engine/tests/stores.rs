@@ -133,8 +133,7 @@ fn random_frames_are_counted_as_malformed_and_stop_no_store() {
 /// Measures replicas that are 5 ms apart, with clients 50 us away.
 fn measure(protocol: &str, faults: &[Fault]) -> Outcome {
     let config = format!(
-        "name = 'stores'
-        cluster = {{ protocol = '{protocol}', transport = 'sim', heartbeat = '40ms' }}
+        "cluster = {{ protocol = '{protocol}', transport = 'sim', heartbeat = '40ms' }}
         network = {{ delay = '5ms' }}
         load = {{ rate = 1000, clients = 3, resend = '50ms' }}
         run = {{ warmup = '100ms', duration = '2s' }}"
@@ -186,7 +185,7 @@ fn the_bundled_config_shows_staleness_beside_raft_and_only_raft_is_checked() {
     let desk = Desk::new("");
     let set = ["transport=sim", "rate=[500,1000]", "run.warmup=10ms", "run.duration=300ms"].map(|set| ["--set", set]);
     let said = desk.run(&[&["run", "replicas-that-merge", "--quiet", "--check"], set.as_flattened()].concat());
-    assert!(said.out.starts_with("Median response time at 1,000 commands/s: "), "{said:?}");
+    assert!(said.out.trim_start().starts_with("Median response time at 1,000 commands/s: "), "{said:?}");
     assert!(said.out.contains("stale p99") && said.out.contains("B/cmd"), "{said:?}");
     let run = desk.only_run("results");
     assert!(
