@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
 use quorumbench::sim::runner::run_many;
-use quorumbench::sim::{Cluster, Fault, Outcome, ScenarioOverrides, protocols, report};
+use quorumbench::sim::{Cluster, Fault, Outcome, ScenarioOverrides, protocols, report, swim};
 use quorumbench::spec::{ProtocolName, ReadsMode};
 use quorumbench_protocols::commit::Scheme;
 use quorumbench_protocols::mutant::{Mutant, Switch};
@@ -122,16 +122,37 @@ fn first_to_fail(protocol: ProtocolName, wishes: &ScenarioOverrides, seeds: u64)
     failed.into_inner().expect("nobody panicked in there")
 }
 
+/// Returns the bugs that `MUTANTS` names, separated by spaces; without it, all.
+fn wanted() -> impl Iterator<Item = &'static Mutant> {
+    let wanted = std::env::var("MUTANTS").ok();
+    Mutant::ALL.iter().filter(move |mutant| {
+        wanted.as_ref().is_none_or(|names| names.split_whitespace().any(|name| name == mutant.name()))
+    })
+}
+
+fn is_of_swim(mutant: Mutant) -> bool {
+    mutant.protocol() == ProtocolName::Swim.name()
+}
+
+#[test]
+fn every_planted_bug_of_swim_is_found_by_the_right_name() {
+    for &mutant in wanted().filter(|&&mutant| is_of_swim(mutant)) {
+        let name = mutant.name();
+        let found = (1..=300).find_map(|seed| Some((seed, swim::run(seed, Switch::on(mutant)).violation?)));
+        let (seed, violation) = found.unwrap_or_else(|| panic!("{name}: no seed finds it"));
+        println!("{name}: seed {seed}: {}", violation.property);
+        assert!(mutant.breaks().contains(&violation.property), "{name}: {violation}");
+        assert_eq!(swim::run(seed, Switch::default()).violation, None, "{name}: also without the bug");
+    }
+}
+
 #[test]
 fn every_planted_bug_is_found_by_the_right_name() {
-    // `MUTANTS` selects bugs by name, separated by spaces.
-    let wanted = std::env::var("MUTANTS").ok();
-    let is_wanted = |mutant: &&Mutant| {
-        wanted.as_ref().is_none_or(|names| names.split_whitespace().any(|name| name == mutant.name()))
-    };
     let mut wrong = Vec::new();
     // Bugs of atomic commit are found in `protocols/tests/commit_search`.
-    for mutant in Mutant::ALL.iter().filter(is_wanted).filter(|mutant| Scheme::named(mutant.protocol()).is_none()) {
+    for mutant in
+        wanted().filter(|&&mutant| !is_of_swim(mutant)).filter(|mutant| Scheme::named(mutant.protocol()).is_none())
+    {
         let name = mutant.name();
         let Some((ground, outcome)) = found(*mutant) else {
             println!("{name}: no seed finds it");
