@@ -63,6 +63,7 @@ fn lines_have_the_fields_that_their_schema_has() {
         (Document::Point, format!("{commands}{run}")),
         (Document::Epidemic, gossip.into()),
         (Document::Convergence, replicas.into()),
+        (Document::Detection, "name = 'x'\ncluster = { protocol = 'swim', transport = 'sim', nodes = 3 }".into()),
     ] {
         let (line, schema) = (line(&config), document.schema());
         let fields = line.as_object().expect("an object");

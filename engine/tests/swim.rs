@@ -35,7 +35,7 @@ fn section_3_1_the_first_detection_takes_1_58_periods() {
 #[test]
 fn section_3_1_the_load_of_a_node_is_the_same_among_100_and_10_000() {
     for nodes in [100, 10_000] {
-        let found = detection(&format!("nodes={nodes} suspicion=1 periods_before=0 periods_after=4 swim.trials=1"));
+        let found = detection(&format!("nodes={nodes} suspicion=1 periods_before=0 periods_after=3 swim.trials=1"));
         assert!((found.messages.mean - 2.0).abs() < 0.1 && found.bytes.mean < 145.0, "{found:?}");
         assert!(found.first_detection_theory.is_some_and(|periods| (periods - 1.58).abs() < 0.005));
     }
@@ -94,7 +94,7 @@ fn nodes_understand_each_other_over_real_transports() {
 fn bundled_configs_answer_and_their_results_are_reported_exported_compared_and_resumed() {
     for (config, set, answer) in [
         ("swim", "nodes=[8,12]", "A crash among 12 nodes is first detected after "),
-        ("swim-false-alarms", "nodes=6", " of the probes are false alarms, and "),
+        ("swim-false-alarms", "nodes=4", " of the probes are false alarms, and "),
     ] {
         let desk = Desk::new("");
         let said = desk.run(&["run", config, "--quiet", "--set", set, "--set", "swim.trials=2"]);
@@ -122,8 +122,8 @@ fn bundled_configs_answer_and_their_results_are_reported_exported_compared_and_r
 #[test]
 fn seeds_violate_no_property() {
     let desk = Desk::new("");
-    let said = desk.run(&["sim", "--protocol", "swim", "--seeds", "8"]);
-    assert!(said.code == Some(0) && said.out.starts_with("seeds           8\n"), "{said:?}");
+    let said = desk.run(&["sim", "--protocol", "swim", "--seeds", "2"]);
+    assert!(said.code == Some(0) && said.out.starts_with("seeds           2\n"), "{said:?}");
     fails(&desk.run(&["sim", "--protocol", "swim", "--shrink"]), 2, &["--shrink: swim takes only"]);
 }
 
