@@ -225,7 +225,7 @@ fn coordinates_are_full_and_in_their_shortest_form() {
             .points()[0];
     let expected = serde_json::json!({
         "protocol": "raft", "replicas": 3, "groups": 1, "leader": "auto", "transport": "uring", "machine": "null", "wait": "block",
-        "placement": "threads",
+        "placement": "threads", "observers": 0, "entry": "leader", "client_timeout": "0s",
         "election_timeout": "300ms", "heartbeat": "50ms",
         "snapshot_slots": 1_048_576, "snapshot_bytes": "256MiB", "snapshot_basis": "auto", "durability": "none",
         "commands": 64, "bytes": "64KiB", "linger": "1500us",
@@ -372,16 +372,23 @@ fn bundled_configs_are_valid_and_ask_a_question() {
         ));
     }
     let expected = [
+        ("atomic-commit", 10, 31_000),
         ("batch-sweep", 15, 52_500),
+        ("client-timeout", 3, 47_700),
         ("cluster-size", 9, 31_500),
         ("compare-protocols", 90, 315_000),
+        ("coordinator-dies", 6, 18_600),
         ("durability", 132, 330_000),
         ("failover", 9, 175_500),
         ("follower-reads", 8, 9_600),
         ("forwarding", 18, 45_000),
         ("groups", 20, 50_000),
         ("head-of-line", 9, 108_000),
+        ("hot-accounts", 12, 37_200),
         ("lossy-link", 24, 156_000),
+        ("lost-majority", 3, 15_900),
+        ("members", 1, 18_000),
+        ("minority", 5, 79_500),
         ("paxos-duel", 12, 26_400),
         ("payload-sweep", 18, 63_000),
         ("peak", 10, 105_000),
@@ -393,6 +400,7 @@ fn bundled_configs_are_valid_and_ask_a_question() {
         ("shaped-links", 32, 41_600),
         ("slow-follower", 3, 31_500),
         ("smoke", 24, 9_600),
+        ("split-brain", 3, 47_700),
         ("transports", 80, 104_000),
         ("tune-raft", 24, 31_200),
         ("uneven-links", 8, 24_000),
