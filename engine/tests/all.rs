@@ -37,6 +37,7 @@ mod stores;
 mod support;
 mod swim;
 mod terminal;
+mod transactions;
 #[cfg(feature = "thorough")]
 mod tune;
 #[cfg(feature = "thorough")]

@@ -5,6 +5,8 @@ use quorumbench_protocols::commit::{Call, Reply, Scope, TxnId};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use crate::spec::Transactions;
+
 /// A command in a batch for a bank.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) enum BankCommand {
@@ -29,9 +31,12 @@ impl BankResult {
     pub(crate) const MAX_BYTES: usize = 40;
 }
 
-/// Appends a value's bytes.
+/// Appends a value's bytes. Commands and replies need no allocation.
 pub(crate) fn encode(value: &impl Serialize, out: &mut BytesMut) {
-    *out = postcard::to_extend(value, std::mem::take(out)).expect("a buffer takes any value");
+    match postcard::to_slice(value, &mut [0; Transactions::MAX_COMMAND_BYTES]) {
+        Ok(bytes) => out.extend_from_slice(bytes),
+        Err(_) => out.extend_from_slice(&postcard::to_allocvec(value).expect("a vector takes any value")),
+    }
 }
 
 /// Reads consecutive values, up to the first that is malformed.
@@ -48,7 +53,6 @@ mod tests {
     use quorumbench_protocols::commit::{Command, Members, Part};
 
     use super::*;
-    use crate::spec::Transactions;
 
     #[test]
     fn the_longest_command_and_result_are_within_their_limits() {

@@ -61,6 +61,7 @@ pub struct TransactionTheory {
     /// Commands and replies.
     pub messages: u32,
     /// Share of refused first attempts, `1 - exp(-n² λ H / K)`, with the measured rate and hold time of attempts.
+    /// Three-phase commit looks at each account twice, which doubles the exponent.
     pub refused: f64,
 }
 
@@ -103,6 +104,8 @@ impl TransactionTheory {
         let asking_ns = trips.filter(|_| costs.questions > 0).map_or(0, |trips| trips.question_ns);
         let rounds_ns = |rounds: u32| trips.filter(|_| rounds > 0).map(|trips| u64::from(rounds) * trips.round_ns);
         let accounts = 2 * settings.customers(point.cluster.groups) * u32::from(point.cluster.groups);
+        // A question can meet a lock too. A transfer within one participant takes two accounts.
+        let looks = participants.max(2) + costs.questions;
         Some(Self {
             answered_ns: rounds_ns(costs.rounds_answered).map(|ns| asking_ns + ns),
             settled_ns: rounds_ns(costs.rounds_settled).map(|ns| asking_ns + ns),
@@ -110,8 +113,7 @@ impl TransactionTheory {
             awaited_records: costs.awaited_records,
             records: costs.records,
             messages: costs.messages(),
-            // A transfer within one participant takes two accounts too.
-            refused: 1.0 - (-f64::from(participants.max(2)) * open_branches / f64::from(accounts)).exp(),
+            refused: 1.0 - (-f64::from(looks) * open_branches / f64::from(accounts)).exp(),
         })
     }
 }

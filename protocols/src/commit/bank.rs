@@ -255,8 +255,14 @@ impl Owner {
     fn forget_below(&mut self, settled: u64) {
         if settled > self.settled {
             self.settled = settled;
-            self.tombstones = self.tombstones.split_off(&settled);
-            self.decisions = self.decisions.split_off(&settled);
+            remove_below(&mut self.tombstones, settled);
+            remove_below(&mut self.decisions, settled);
         }
+    }
+}
+
+fn remove_below<T>(records: &mut BTreeMap<u64, T>, number: u64) {
+    while let Some(first) = records.first_entry().filter(|first| *first.key() < number) {
+        first.remove();
     }
 }

@@ -52,7 +52,7 @@ const fn by_default(metric: Metric) -> Metric {
 
 impl Metric {
     /// Every metric. A result line has those of commands, of epidemics, of failure detection, or of replicas that reconcile.
-    pub const ALL: [Self; 37] = [
+    pub const ALL: [Self; 41] = [
         by_default(Self { more_is_better: true, ..less("throughput", "/completed_per_s", Unit::PerSecond) }),
         by_default(less("p50", "/response_ns/p50", Unit::Nanoseconds)),
         less("p90", "/response_ns/p90", Unit::Nanoseconds),
@@ -69,6 +69,10 @@ impl Metric {
         less("messages", "/cost/messages_per_slot", Unit::Number),
         less("staleness", "/staleness_ns/p50", Unit::Nanoseconds),
         less("staleness-p99", "/staleness_ns/p99", Unit::Nanoseconds),
+        less("settled", "/transactions/settled_ns/p50", Unit::Nanoseconds),
+        less("held", "/transactions/held_ns/p50", Unit::Nanoseconds),
+        less("refused", "/transactions/per_user/refused", Unit::Number),
+        less("longest-doubt", "/transactions/longest_doubt_ns", Unit::Nanoseconds),
         by_default(less("rounds", "/epidemic/rounds_last/mean", Unit::Number)),
         less("rounds-mean", "/epidemic/rounds_mean/mean", Unit::Number),
         by_default(less("residue", "/epidemic/residue/mean", Unit::Number)),

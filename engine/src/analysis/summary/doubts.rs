@@ -106,7 +106,11 @@ fn say_checked(rows: &[Row<'_>], say: &mut dyn FnMut(&str)) {
         }
         return;
     }
-    if unverified == 0 {
+    if unverified == 0 && runs.iter().any(|run| run.transactions.is_some()) {
+        let but =
+            if runs.iter().any(|run| run.axis("scheme") == "none") { ", except with the scheme none" } else { "" };
+        say(&format!(" all runs were checked: transactions are atomic and strictly serializable{but}"));
+    } else if unverified == 0 {
         say(" all runs were checked and are linearizable");
     } else {
         say(&format!(" {unverified} of {} runs have no record of a command: nothing was checked in them", runs.len()));

@@ -1,0 +1,224 @@
+//! Transactions over consensus groups, and groups on replicas of their own. Every run is checked.
+
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+
+use quorumbench::check::transactions;
+use quorumbench::check::witness::{Breach, Claim};
+use quorumbench::cluster::{self, Fault, FaultKind, Outcome, Target};
+use quorumbench::results::TransactionResult;
+use quorumbench::spec::{Point, Spec};
+use quorumbench_protocols::commit::{History, Scheme};
+use quorumbench_protocols::{NodeId, Prng};
+
+use crate::support::desk::Desk;
+use crate::support::{self, tries};
+
+const CONFIG: &str = "name = 'bank'
+    cluster = { transport = 'sim', machine = 'bank', replicas = 3, groups = 3, copies = 1 }
+    network = { delay = '1ms', client_delay = '1ms' }
+    cost = { sync = '200us' }
+    load = { arrival = 'closed', outstanding = 1, resend = '40ms' }
+    run = { warmup = '20ms', duration = '400ms' }";
+
+const SAFE: &str = "scheme=[2pc,implicit] work=[prepare,before]";
+const ALL: &str = "scheme=[none,2pc,3pc,implicit] work=[prepare,before]";
+
+struct Ran {
+    point: Point,
+    outcome: Outcome,
+    result: TransactionResult,
+    history: Result<History, Breach>,
+}
+
+impl Ran {
+    /// Asserts every property, and that no transaction was left open.
+    fn assert_correct(&self, what: &str) {
+        let what = format!("{what}, {:?}", self.point.transactions.rules);
+        let history = self.history.as_ref().unwrap_or_else(|breach| panic!("{what}: {breach}"));
+        assert_eq!(history.check_termination(), Ok(()), "{what}");
+        assert_eq!([self.result.unsettled, self.result.split, self.result.counts.anomalies], [0; 3], "{what}");
+    }
+}
+
+fn parse(faults: &str, set: &str) -> Result<Spec, String> {
+    let set: Vec<String> = set.split_whitespace().map(str::to_owned).collect();
+    Spec::parse(&format!("{CONFIG}\n{faults}"), "bank.toml", &set).map_err(|error| error.to_string())
+}
+
+/// Runs and checks each point of the config with these settings.
+fn run(set: &str, faults: &[Fault]) -> Vec<Ran> {
+    let spec = parse("", set).unwrap_or_else(|error| panic!("{error}"));
+    let run = |point: Point| {
+        let never = AtomicBool::new(false);
+        let measured =
+            cluster::measure_and_trace(&point, spec.run(), spec.run().seed, faults, true, &never, &mut |_| ());
+        let (outcome, trace) = measured.unwrap_or_else(|error| panic!("{set}: {error}"));
+        let claim = Claim::of(&point, outcome.recording.tally.completed);
+        trace.verify_claim(point.cluster.machine, claim).unwrap_or_else(|breach| panic!("{set}: {breach}"));
+        let recording = outcome.recording.transactions.as_ref().expect("transactions");
+        let result = TransactionResult::of(&point, recording, outcome.window_ns);
+        let history = transactions::verify(&trace, recording, point.transactions.rules.scheme);
+        Ran { point, outcome, result, history }
+    };
+    spec.points().into_iter().map(run).collect()
+}
+
+fn ms(milliseconds: u64) -> Duration {
+    Duration::from_millis(milliseconds)
+}
+
+#[test]
+fn times_throughput_and_messages_are_those_of_the_arithmetic() {
+    let sets = ["copies=3 participants=3", "decide=first", "cross=0"];
+    for ran in sets.iter().flat_map(|set| run(&format!("{ALL} {set} duration=300ms"), &[])) {
+        ran.assert_correct("one user");
+        let Ran { result, outcome, .. } = ran;
+        let (theory, mean) = result.theory.zip(result.per_user).expect("both");
+        let counted = [mean.awaited_records, mean.records, mean.messages].map(|mean| (100.0 * mean) as u32);
+        assert_eq!(counted, [theory.awaited_records, theory.records, theory.messages].map(|count| 100 * count));
+        for (measured, expected) in [
+            (outcome.window_ns / outcome.recording.tally.completed, theory.answered_ns),
+            (result.settled_ns.p50, theory.settled_ns),
+            (result.held_ns.p50, theory.held_ns),
+        ] {
+            assert!(measured.abs_diff(expected.unwrap_or_default()) <= measured / 20, "{measured}: {result:?}");
+        }
+    }
+}
+
+#[test]
+#[cfg(feature = "thorough")]
+fn refusals_follow_the_formula() {
+    let ran = run("arrival=poisson rate=5000 accounts=900 retry=20ms duration=1s", &[]).remove(0);
+    ran.assert_correct("conflicts");
+    let (theory, mean) = ran.result.theory.zip(ran.result.per_user).expect("both");
+    // 1 - exp(-4 * 5000/s * 4.4 ms / 900) is 9.3 %. Refused attempts and waits for a sync add a little.
+    assert!(
+        (0.09..0.11).contains(&theory.refused) && (mean.refused - theory.refused).abs() < 0.012,
+        "{:?}",
+        ran.result
+    );
+}
+
+#[test]
+fn only_the_floor_shows_audits_a_transfer_half_done() {
+    for ran in run(&format!("{ALL} audits=0.3 accounts=12 jitter=1ms clients=4 outstanding=4 rollback=0.2"), &[]) {
+        let (counts, rules) = (ran.result.counts, ran.point.transactions.rules);
+        assert!(counts.audits > 0 && ran.history.is_ok(), "{rules:?}: {counts:?}");
+        assert_eq!([counts.anomalies > 0, counts.rollbacks > 0], [rules.scheme == Scheme::None, rules.is_xa()]);
+    }
+}
+
+#[test]
+fn others_complete_the_transactions_of_a_dead_or_paused_coordinator() {
+    let fault = |kind| Fault::new(ms(30), kind).on(Target::Client);
+    for fault in [fault(FaultKind::Kill), fault(FaultKind::Restart), fault(FaultKind::Pause).lasting(ms(160))] {
+        for ran in run(&format!("{SAFE} clients=2 outstanding=8 accounts=60 recheck=100ms duration=200ms"), &[fault]) {
+            ran.assert_correct(&format!("{fault:?}"));
+            let longest = Duration::from_nanos(ran.result.longest_doubt_ns.expect("some were in doubt"));
+            assert!((ms(100)..ms(135)).contains(&longest) && ran.result.counts.blocked > 0, "{:?}", ran.result);
+            assert_eq!(ran.outcome.faults[0].at_ns, Some(30_000_000));
+        }
+    }
+}
+
+#[test]
+fn two_phase_commit_blocks_while_its_decision_records_are_away() {
+    let away = Fault::new(ms(20), FaultKind::Partition).on(Target::Id(0)).lasting(ms(300));
+    let ran = run("clients=2 outstanding=8 recheck=40ms vote_timeout=20ms", &[away]).remove(0);
+    ran.assert_correct("a partition");
+    assert!(ran.result.held_ns.max > 290_000_000 && ran.result.counts.timeouts > 0, "{:?}", ran.result);
+}
+
+#[test]
+fn the_check_finds_that_three_phase_commit_disagrees_in_a_partition() {
+    let away = Fault::new(ms(20), FaultKind::Partition).on(Target::Id(0)).lasting(ms(100));
+    let set = "scheme=3pc termination=alone clients=2 arrival=poisson rate=2000 recheck=20ms vote_timeout=60ms duration=130ms";
+    let ran = run(set, &[away]).remove(0);
+    assert_eq!(ran.history.err().map(|breach| breach.property()), Some("AC1"));
+    assert!(ran.result.split > 0);
+}
+
+/// Timers are so short that recovery races with living coordinators, and snapshots replace most of each log.
+#[test]
+fn every_property_holds_under_seeded_faults() {
+    let schemes =
+        ["scheme=implicit", "vote_timeout=30ms", "decide=first", "work=before rollback=0.1 vote_timeout=30ms"];
+    let (mut in_doubt, mut barred, mut restored) = (0, 0, 0);
+    for seed in 0..tries(36, 4) {
+        let mut prng = Prng::new(seed as u64);
+        let draw = |nth: u64| {
+            let kind = [FaultKind::Kill, FaultKind::Pause, FaultKind::Partition][prng.below(3) as usize];
+            let target = if kind != FaultKind::Partition && prng.below(2) == 0 { Target::Client } else { Target::Any };
+            Fault::new(ms(50 * nth + prng.below(50)), kind).on(target).lasting(ms(1 + prng.below(100)))
+        };
+        let faults: Vec<Fault> = (0..5).map(draw).collect();
+        let set = format!(
+            "seed={seed} {} protocol={} replicas=5 copies=3 participants={} election_timeout=40ms heartbeat=10ms \
+             snapshot_slots=30 jitter=300us loss=0.005 clients=2 outstanding=6 accounts=60 audits=0.1 cross=0.8 recheck=30ms",
+            schemes[seed % 4],
+            ["raft", "multipaxos", "zab"][seed % 3],
+            2 + prng.below(2),
+        );
+        let ran = run(&set, &faults).remove(0);
+        ran.assert_correct(&set);
+        in_doubt += ran.result.in_doubt;
+        barred += ran.result.counts.barred;
+        restored += ran.outcome.together.restored;
+    }
+    assert!(in_doubt > 0 && barred > 0 && restored > 0, "{in_doubt}, {barred}, {restored}");
+}
+
+#[test]
+fn groups_and_their_leaders_are_placed_in_turn() {
+    let ran = run("replicas=6 groups=6 copies=3 duration=20ms", &[]).remove(0);
+    assert_eq!([0, 2, 3].map(|replica| ran.point.groups_of(NodeId(replica))), [[0, 2, 4], [0, 2, 4], [1, 3, 5]]);
+    assert_eq!((ran.outcome.groups_led, ran.outcome.together.malformed), (vec![[1, 1]; 6], 0));
+}
+
+#[test]
+fn settings_that_cannot_work_are_refused_with_their_cause() {
+    let fault = |rest: &str| format!("[[faults]]\nat = '1ms'\n{rest}");
+    for (faults, set, cause) in [
+        (String::new(), "participants=4", "too few for `transactions.participants` 4"),
+        (String::new(), "accounts=5", "each group needs two"),
+        (String::new(), "payload=1KiB", "write and time their own commands"),
+        (String::new(), "protocol=echo", "keeps no log"),
+        (String::new(), "scheme=implicit vote_timeout=1s", "does nothing"),
+        (String::new(), "copies=4", "one copy at most"),
+        (String::new(), "replicas=4", "some would hold no group"),
+        (String::new(), "leader=1", "voters of its own"),
+        (fault("kind = 'kill'\ntarget = 'client'"), "", "the only client"),
+        (fault("kind = 'restart'\ntarget = 'client'"), "machine=kv", "without transactions"),
+        (fault("kind = 'kill'\ntarget = 'follower'"), "", "no follower"),
+    ] {
+        let error = parse(&faults, set).expect_err(cause);
+        assert!(error.contains(cause), "{error}");
+    }
+}
+
+#[test]
+fn threads_and_processes_pass_the_check_when_a_client_restarts() {
+    let desk = Desk::new("");
+    let config = format!("{CONFIG}\n[[faults]]\nat = '50ms'\nkind = 'restart'\ntarget = 'client'");
+    std::fs::write(desk.path("bank.toml"), config).expect("written");
+    let set = "transport=tokio-tcp placement=[threads,processes] arrival=constant rate=500 recheck=50ms duration=150ms";
+    let set = set.split(' ').flat_map(|setting| ["--set", setting]);
+    let said = desk.run(&["run", "bank.toml", "--check"].into_iter().chain(set).collect::<Vec<_>>());
+    assert_eq!(said.code, Some(0), "{said:?}");
+    let points = support::points_on_disk(&desk.only_run("results"));
+    assert_eq!(points.iter().filter(|point| point.checked && point.transactions.is_some()).count(), 2);
+}
+
+#[test]
+fn the_bundled_configs_answer_their_questions() {
+    for (config, set, answer) in [
+        ("atomic-commit", ["duration=10ms", "warmup=5ms"], "A transaction over shards is answered after"),
+        ("hot-accounts", ["duration=20ms", "outstanding=2"], "Transactions a second with 80 accounts"),
+        ("coordinator-dies", ["duration=1010ms", "outstanding=1"], "Transactions in doubt with recheck=1s"),
+    ] {
+        let said = Desk::new("").run(&["run", config, "--set", set[0], "--set", set[1]]);
+        assert!(said.code == Some(0) && said.out.contains(answer) && said.out.contains("theory"), "{said:?}");
+    }
+}
