@@ -12,100 +12,48 @@ use quorumbench_protocols::commit::Scheme;
 use quorumbench_protocols::mutant::{Mutant, Switch};
 use quorumbench_protocols::quorum::Quorums;
 
-/// A search for bugs: the fixed settings and the number of seeds. Without a planted bug, no seed fails.
-struct Ground {
-    /// The prefix of the seed's number in the output.
-    name: &'static str,
-    /// The protocols to search; empty for all.
-    protocols: &'static [ProtocolName],
-    cluster: Option<Cluster>,
-    strong: &'static [Fault],
-    length: Option<u64>,
-    reads: Option<ReadsMode>,
-    seeds: u64,
-}
+/// Most seeds that are tried for a bug.
+const MAX_SEEDS: u64 = 5000;
 
-/// The searches, in the order in which they are tried.
-const GROUNDS: [Ground; 4] = [
-    Ground { name: "", protocols: &[], cluster: None, strong: &[], length: None, reads: None, seeds: 3000 },
-    // Four nodes of which some leave: majorities of two different groups of three nodes need not overlap.
-    Ground {
-        name: "leaving ",
-        protocols: &[ProtocolName::Raft],
-        cluster: Some(EVEN),
-        strong: &LEAVING,
-        length: Some(40),
-        reads: Some(ReadsMode::Log),
-        seeds: 2000,
-    },
-    // Long runs of three nodes with one slot in flight, in which logs diverge often. Clients read through the log, which
-    // makes it longer.
-    Ground {
-        name: "narrow ",
-        protocols: &[],
-        cluster: Some(NARROW),
-        strong: &[],
-        length: Some(300),
-        reads: Some(ReadsMode::Log),
-        seeds: 3000,
-    },
-    Ground {
-        name: "leases ",
-        protocols: &[ProtocolName::Raft, ProtocolName::MultiPaxos],
-        cluster: Some(NARROW),
-        strong: &[],
-        length: Some(300),
-        reads: Some(ReadsMode::Lease),
-        seeds: 3000,
-    },
-];
-
-const NARROW: Cluster = Cluster {
-    replicas: 3,
-    observers: 0,
-    window: 1,
-    commands: 1,
-    payload: 8,
-    election_timeout_ns: 50_000_000,
-    heartbeat_ns: 10_000_000,
-    quorums: Quorums::majorities(3),
-};
-const EVEN: Cluster = Cluster { replicas: 4, window: 8, ..NARROW };
-/// Bugs that need reads at followers, or observers. The others are sought without these.
-const ANY_NODE: [Mutant; 2] = [Mutant::Q8, Mutant::MPO];
-const LEAVING: [Fault; 2] = [Fault::Remove, Fault::ShortReign];
-
-impl Ground {
-    fn is_for(&self, protocol: ProtocolName) -> bool {
-        self.protocols.is_empty() || self.protocols.contains(&protocol)
-    }
-
-    fn wishes(&self, mutant: Switch) -> ScenarioOverrides {
-        ScenarioOverrides {
-            cluster: self.cluster,
-            strong: self.strong.to_vec(),
-            length: self.length,
-            reads: self.reads,
-            any_node: ANY_NODE.iter().any(|&bug| mutant.is(bug)).into(),
-            mutant,
-            ..ScenarioOverrides::default()
-        }
-    }
-}
-
-/// Returns the first seed that fails with this bug, and the search that found it.
-fn found(mutant: Mutant) -> Option<(&'static Ground, Outcome)> {
-    let protocol = ProtocolName::named(mutant.protocol()).expect("a protocol");
-    let search = |ground: &'static Ground| {
-        Some((ground, first_to_fail(protocol, &ground.wishes(Switch::on(mutant)), ground.seeds)?))
+/// Returns the worlds in which to look for a bug, without the bug. Some bugs take thousands of the worlds that seeds draw, so
+/// theirs have a small cluster and only the faults that they need, at full strength.
+fn worlds(mutant: Mutant) -> ScenarioOverrides {
+    let (replicas, window, reads, faults) = match mutant {
+        Mutant::R1 => (3, 1, ReadsMode::Log, "short-reign early-timeout loss"),
+        // Majorities of two different groups of three out of four nodes need not overlap.
+        Mutant::R2 => (4, 1, ReadsMode::Log, "short-reign remove crash early-timeout"),
+        Mutant::R3b => (3, 1, ReadsMode::Log, "crash early-timeout transfer slow-disk"),
+        Mutant::R3c => (3, 1, ReadsMode::Log, "crash early-timeout delay short-reign clog"),
+        Mutant::R5a => (3, 8, ReadsMode::Log, "overwrite slow-disk one-way partition"),
+        Mutant::R11a => (3, 1, ReadsMode::Log, "snapshots duplication reordering delay crash"),
+        Mutant::R13c => (3, 1, ReadsMode::Index, "deposed clog"),
+        Mutant::R13d | Mutant::R13e => (3, 1, ReadsMode::Lease, "deposed clog"),
+        Mutant::R14c => (5, 1, ReadsMode::Log, "bridge one-way"),
+        Mutant::R15b => (3, 1, ReadsMode::Log, "add-learner promote replace one-way"),
+        Mutant::Q2 => (3, 1, ReadsMode::Log, "early-timeout delay reordering transfer"),
+        Mutant::Q8 => (3, 1, ReadsMode::Index, "clog delay"),
+        Mutant::MP4 => (3, 1, ReadsMode::Log, "early-timeout delay reordering clog"),
+        _ => return ScenarioOverrides::default(),
     };
-    GROUNDS.iter().filter(|ground| ground.is_for(protocol)).find_map(search)
+    let cluster = Cluster {
+        replicas,
+        observers: 0,
+        window,
+        commands: 1,
+        payload: 8,
+        election_timeout_ns: 50_000_000,
+        heartbeat_ns: 10_000_000,
+        quorums: Quorums::majorities(replicas),
+    };
+    let strong: Vec<Fault> = faults.split(' ').map(|name| Fault::named(name).expect("a fault")).collect();
+    let without = Fault::ALL.iter().copied().filter(|fault| !strong.contains(fault)).collect();
+    ScenarioOverrides { cluster: Some(cluster), strong, without, reads: Some(reads), ..ScenarioOverrides::default() }
 }
 
-/// Runs the same seed without the bug.
-fn without(mutant: Mutant, ground: &Ground, seed: u64) -> Outcome {
-    let protocol = ProtocolName::named(mutant.protocol()).expect("a protocol");
-    run(protocol, seed, &ScenarioOverrides { mutant: Switch::default(), ..ground.wishes(Switch::on(mutant)) })
+/// Returns the wanted bugs of consensus, each with its protocol. Those of atomic commit are in `protocols/tests`.
+fn of_consensus() -> impl Iterator<Item = (Mutant, ProtocolName)> {
+    let bugs = wanted().filter(|&&mutant| !is_of_swim(mutant) && Scheme::named(mutant.protocol()).is_none());
+    bugs.map(|&mutant| (mutant, ProtocolName::named(mutant.protocol()).expect("a protocol")))
 }
 
 fn run(protocol: ProtocolName, seed: u64, wishes: &ScenarioOverrides) -> Outcome {
@@ -149,23 +97,21 @@ fn every_planted_bug_of_swim_is_found_by_the_right_name() {
 #[test]
 fn every_planted_bug_is_found_by_the_right_name() {
     let mut wrong = Vec::new();
-    // Bugs of atomic commit are found in `protocols/tests/commit_search`.
-    for mutant in
-        wanted().filter(|&&mutant| !is_of_swim(mutant)).filter(|mutant| Scheme::named(mutant.protocol()).is_none())
-    {
+    for (mutant, protocol) in of_consensus() {
         let name = mutant.name();
-        let Some((ground, outcome)) = found(*mutant) else {
+        let planted = ScenarioOverrides { mutant: Switch::on(mutant), ..worlds(mutant) };
+        let Some(outcome) = first_to_fail(protocol, &planted, MAX_SEEDS) else {
             println!("{name}: no seed finds it");
             wrong.push(name);
             continue;
         };
         let (violation, seed) = (outcome.failure.expect("it failed").violation, outcome.scenario.seed);
-        println!("{name}: {}seed {seed}: {}", ground.name, violation.property);
+        println!("{name}: seed {seed}: {}", violation.property);
         if !mutant.breaks().contains(&violation.property) {
             println!("  {violation}");
             wrong.push(name);
         }
-        if let Some(failure) = without(*mutant, ground, seed).failure {
+        if let Some(failure) = run(protocol, seed, &worlds(mutant)).failure {
             println!("  also without the bug: {}", failure.violation);
             wrong.push(name);
         }
@@ -222,18 +168,18 @@ impl Table {
     }
 }
 
-/// Every other test checks only the seed that found its bug. This one checks all 30,000 seeds without a bug.
+/// Every other test checks only the seed that found its bug. This one checks all seeds without a bug.
 #[test]
 #[ignore = "minutes of two cores"]
 fn without_a_bug_all_the_seeds_are_clean() {
-    for &protocol in ProtocolName::ALL.iter().filter(|protocol| protocol.has_log()) {
-        for ground in GROUNDS.iter().filter(|ground| ground.is_for(protocol)) {
-            let wishes = ScenarioOverrides { any_node: None, ..ground.wishes(Switch::default()) };
-            run_many(1, ground.seeds, 2, |seed| run(protocol, seed, &wishes), &mut |outcome| {
-                if let Some(failure) = &outcome.failure {
-                    panic!("{protocol}: {}", report::failure(&outcome, failure, ""));
-                }
-            });
+    let mut searched = Vec::new();
+    for (mutant, protocol) in of_consensus() {
+        let search = (protocol, worlds(mutant));
+        if !searched.contains(&search)
+            && let Some(outcome) = first_to_fail(protocol, &search.1, MAX_SEEDS)
+        {
+            panic!("{protocol}: {}", report::failure(&outcome, outcome.failure.as_ref().expect("it failed"), ""));
         }
+        searched.push(search);
     }
 }

@@ -92,7 +92,7 @@ pub(crate) fn json_text(value: &Json) -> String {
 
 /// Formats a share of 1 as a percentage with enough nines that only the whole is 100 %, such as `99.95 %`.
 pub(crate) fn nines_text(share: f64) -> String {
-    let decimals = if share < 1.0 { (-(1.0 - share).log10()).ceil().max(2.0) as usize - 1 } else { 0 };
+    let decimals = if share < 1.0 { (-(1.0 - share).log10()).ceil().max(3.0) as usize - 2 } else { 0 };
     format!("{} %", trimmed(&format!("{:.decimals$}", share * 100.0)))
 }
 

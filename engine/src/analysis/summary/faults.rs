@@ -156,10 +156,9 @@ const COLUMNS: [Column<FaultLine>; 14] = [
     Column { title: "lost", of: |fault| fault.lost.map(|lost| lost as f64), text: thousands, rank: 6 },
 ];
 
-const SERVED: [Column<SideAfter>; 5] = [
+const SERVED: [Column<SideAfter>; 4] = [
     Column { title: "sent", of: |(side, _)| Some(side.sent as f64), text: thousands, rank: 2 },
     Column { title: "answered", of: |(side, _)| Some(side.answered as f64), text: thousands, rank: 0 },
-    Column { title: "share", of: |(side, _)| side.answered_share(), text: nines_text, rank: 1 },
     Column { title: "stale by", of: |(side, _)| side.stale_ns.map(|ns| ns as f64), text: time_text, rank: 0 },
     Column { title: "all agree", of: |(_, agree_ns)| agree_ns.map(|ns| ns as f64), text: time_text, rank: 0 },
 ];

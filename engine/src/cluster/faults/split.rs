@@ -43,13 +43,6 @@ pub struct Side {
     pub rolled_back: Option<u64>,
 }
 
-impl Side {
-    /// Returns the share of the sent commands that were answered, if any were sent.
-    pub fn answered_share(&self) -> Option<f64> {
-        (self.sent > 0).then(|| self.answered as f64 / self.sent as f64)
-    }
-}
-
 impl SplitReport {
     /// Returns the effects of a split that lasted for `during`, in nanoseconds from the start of the window.
     pub(super) fn of(sides: &Sides, done: &Done, during: Range<u64>, fates: &[Fate], point: &Point) -> Self {
