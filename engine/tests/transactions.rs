@@ -212,6 +212,7 @@ fn threads_and_processes_pass_the_check_when_a_client_restarts() {
 }
 
 #[test]
+#[cfg(feature = "thorough")]
 fn the_bundled_configs_answer_their_questions() {
     for (config, set, answer) in [
         ("atomic-commit", ["duration=10ms", "warmup=5ms"], "A transaction over shards is answered after"),
