@@ -80,6 +80,7 @@ fn arithmetic(protocol: ProtocolName) -> Arithmetic {
         ProtocolName::CrdtStore
         | ProtocolName::GossipStore
         | ProtocolName::Gossip
+        | ProtocolName::Swim
         | ProtocolName::Crdt
         | ProtocolName::Database => unreachable!("it orders nothing"),
     }
