@@ -124,7 +124,8 @@ fn answer_and_bars_are_about_the_worst_fault() {
         faults = [{ at = "500ms", kind = "kill", target = "leader" }, { at = "2s", kind = "kill", target = "leader" }]
     "#;
     let ran = Answered::of_text("two faults", config, &[]);
-    let expected = "Service did not come back after the leader died (fault 2 of 2): none for 1 s, up to the end.";
+    let expected =
+        "No majority: 1 of 3 replicas were up after the leader died (fault 2 of 2), and service ended for good.";
     assert_eq!(ran.answer[0], expected);
     assert_eq!(ran.bars, "Time without service after fault 2 of 2");
 }

@@ -81,7 +81,7 @@ fn any_node_answers_over_tcp() {
         cluster = { protocol = ['raft', 'multipaxos'], machine = 'kv', observers = 1, entry = 'forward' }
         load = { rate = 500, reads = 0.5, keys = 'uniform:5' }
         reads = { mode = 'index', followers = true }
-        run = { warmup = '10ms', duration = '200ms' }",
+        run = { warmup = '10ms', duration = '1s' }",
     );
     let said = desk.run(&["run", "x.toml", "--quiet", "--check"]);
     assert_eq!(said.code, Some(0), "{said:?}");

@@ -334,6 +334,13 @@ fn words_do_not_multiply() {
     assert!(outcome.stats.events < 1_000_000, "{:?}", outcome.stats.injected);
 }
 
+/// This seed's clients give up more than a thousand batches, which basic Paxos then orders one at a time.
+#[test]
+#[cfg_attr(not(feature = "thorough"), ignore = "takes long: part two of .ci/run has it")]
+fn a_cluster_that_works_off_abandoned_batches_is_live() {
+    assert_eq!(run::<Paxos>(777_351, &ScenarioOverrides::default(), None).failure, None);
+}
+
 #[test]
 fn reads_are_held_to_what_their_mode_promises() {
     assert_eq!(named(&found::<{ flaw::READS_AT_ONCE }>(20)), property::LINEARIZABLE_READS);

@@ -115,7 +115,41 @@ fn the_third_death_of_five_ends_the_service() {
 fn processes_are_split_too() {
     let story = Story::checked("split-brain", &["protocol=raft", "rate=200", "repetitions=1", "placement=processes"]);
     let small = split(&story, 0).small;
-    assert!(small.sent > 0 && small.answered == 0, "{small:?}");
+    // A process that is stalled carries out its order late.
+    assert!(small.answered < small.sent / 4, "{small:?}");
+}
+
+const FIVE: &str = "name = 'five'
+    cluster = { transport = 'sim', replicas = 5, election_timeout = '100ms', heartbeat = '20ms' }
+    load = { rate = 200, clients = 5, resend = '20ms', timeout = '50ms' }
+    run = { warmup = '100ms', duration = '2s' }\n";
+
+#[test]
+fn a_split_and_other_faults_do_not_hide_each_other() {
+    let faults = "faults = [
+        { at = '200ms', kind = 'split', for = '600ms' },
+        { at = '700ms', kind = 'kill', target = 1 },
+        { at = '1200ms', kind = 'kill', target = 2 },
+        { at = '1400ms', kind = 'kill', target = 3 },
+        { at = '1500ms', kind = 'kill', target = 3 },
+    ]";
+    let story = Story::of_text(&format!("{FIVE}{faults}"), &[]);
+    story.opens_with("No majority: 2 of 5 replicas were up");
+    assert!(story.said.contains("Fault 5 never began") && story.said.contains("During the split"), "{}", story.said);
+    assert!(story.points[0].faults[0].catch_up_ns.is_some());
+}
+
+#[test]
+fn a_client_that_gives_up_leaves_a_dead_entry() {
+    let config = format!("{FIVE}faults = [{{ at = '200ms', kind = 'kill', target = 4 }}]");
+    let availability = Story::of_text(&config, &["entry=forward", "resend=10s"]).points[0].availability;
+    assert!(availability > Some(0.95), "{availability:?}");
+}
+
+#[test]
+fn no_answer_is_stale_without_a_write() {
+    let story = Story::of("minority", &[&VIRTUAL[..], &["protocol=crdt-store", "load.reads=0.999999"]].concat());
+    assert_eq!(split(&story, 0).small.stale_ns, Some(0));
 }
 
 #[test]

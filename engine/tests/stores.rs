@@ -172,7 +172,7 @@ fn processes_answer_over_tcp_and_report_staleness() {
         "name = 'stores'
         cluster = { protocol = ['crdt-store', 'gossip-store'], transport = 'tokio-tcp', placement = 'processes' }
         load = { rate = 500, clients = 2 }
-        run = { warmup = '10ms', duration = '200ms' }",
+        run = { warmup = '10ms', duration = '1s' }",
     );
     let said = desk.run(&["run", "x.toml", "--quiet"]);
     assert_eq!(said.code, Some(0), "{said:?}");

@@ -199,11 +199,31 @@ fn settings_that_cannot_work_are_refused_with_their_cause() {
 }
 
 #[test]
+fn a_dead_participant_leaves_one_open_attempt_a_user() {
+    let config = "name = 'dead'
+        cluster = { transport = 'sim', machine = 'bank', groups = 3, copies = 1 }
+        transactions = { scheme = '2pc', vote_timeout = '20ms' }
+        load = { arrival = 'closed', outstanding = 4 }
+        run = { warmup = '1ms', duration = '100ms' }
+        faults = [{ at = '10ms', kind = 'kill', target = 2 }]";
+    let point = support::story::Story::of_text(config, &[]).points.remove(0);
+    let unsettled = point.transactions.expect("a bank").unsettled;
+    // A user may also leave a committed transaction behind.
+    assert!((4..=8).contains(&unsettled), "{unsettled}");
+}
+
+#[test]
+fn links_on_which_no_vote_arrives_in_time_are_refused() {
+    let said = Desk::new("").run(&["run", "atomic-commit", "--set", "client_delay=70ms"]);
+    support::desk::fails(&said, 2, &["vote_timeout", "280ms"]);
+}
+
+#[test]
 fn threads_and_processes_pass_the_check_when_a_client_restarts() {
     let desk = Desk::new("");
     let config = format!("{CONFIG}\n[[faults]]\nat = '50ms'\nkind = 'restart'\ntarget = 'client'");
     std::fs::write(desk.path("bank.toml"), config).expect("written");
-    let set = "transport=tokio-tcp placement=[threads,processes] arrival=constant rate=500 recheck=50ms duration=150ms";
+    let set = "transport=tokio-tcp placement=[threads,processes] arrival=constant rate=100 recheck=50ms duration=1s";
     let set = set.split(' ').flat_map(|setting| ["--set", setting]);
     let said = desk.run(&["run", "bank.toml", "--check"].into_iter().chain(set).collect::<Vec<_>>());
     assert_eq!(said.code, Some(0), "{said:?}");

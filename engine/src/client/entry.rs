@@ -17,11 +17,15 @@ impl Entry {
 
     /// Returns the recipient of a new batch: the next of `replicas` if the entry was silent for `patience_ns`.
     pub(super) fn recipient(&mut self, now: Nanos, patience_ns: u64, replicas: usize) -> NodeId {
+        self.leave_if_silent(now, patience_ns, replicas);
+        self.silent_since.get_or_insert(now);
+        self.replica
+    }
+
+    pub(super) fn leave_if_silent(&mut self, now: Nanos, patience_ns: u64, replicas: usize) {
         if self.silent_since.is_some_and(|since| now >= since + patience_ns) {
             *self = Self::new(NodeId((self.replica.0 + 1) % replicas as u32));
         }
-        self.silent_since.get_or_insert(now);
-        self.replica
     }
 
     pub(super) fn on_answer(&mut self, from: NodeId) {

@@ -4,6 +4,8 @@ use std::collections::VecDeque;
 
 use quorumbench_protocols::{Nanos, Payload};
 
+use crate::load::KvCommand;
+use crate::load::batch::{BatchHead, Commands};
 use crate::measure::Ending;
 
 /// Batches from the first unanswered one on.
@@ -72,7 +74,14 @@ impl Flight {
     }
 
     pub(super) fn ending(&self) -> Ending {
-        Ending { answered: self.answered, refused: self.refusals > 0, reads: self.reads }
+        Ending { answered: self.answered, refused: self.refusals > 0, writes: self.writes() }
+    }
+
+    fn writes(&self) -> bool {
+        let Some(head) = BatchHead::read(&self.body) else { return false };
+        let mut commands = Commands::new(&head, &self.body);
+        let is_read = |command: &[u8]| matches!(KvCommand::read(command), Some(KvCommand::Get(_)));
+        std::iter::from_fn(|| commands.next_command().map(is_read)).any(|is_read| !is_read)
     }
 }
 

@@ -458,6 +458,9 @@ impl Lane {
     /// leader that was silent for that long is given up too.
     pub(super) fn expire(&mut self, now: Nanos, timeout_ns: u64, shared: &mut Shared) {
         while self.expires_at(timeout_ns) <= now {
+            if let Some(entry) = &mut self.entry {
+                entry.leave_if_silent(now, timeout_ns, shared.options.replicas);
+            }
             if now >= self.trusted_at + timeout_ns {
                 self.target = self.next_replica(self.target);
                 self.trusted_at = now;

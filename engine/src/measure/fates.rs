@@ -22,8 +22,8 @@ pub(crate) struct Ending {
     pub(crate) answered: bool,
     /// A replica turned the batch away before.
     pub(crate) refused: bool,
-    /// The batch consists of reads that bypass the log.
-    pub(crate) reads: bool,
+    /// The batch has a command that is no read.
+    pub(crate) writes: bool,
 }
 
 impl Fate {

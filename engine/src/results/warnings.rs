@@ -271,7 +271,7 @@ pub fn warnings(point: &Point, outcome: &Outcome, disk: Option<&Disk>, core_roun
     [
         some(cfg!(debug_assertions), Warning::DebugBuild),
         fell_behind(point, outcome),
-        generator_limited(point, outcome),
+        generator_limited(point, outcome).filter(|_| !stops_client(point, outcome)),
         littles_law(outcome),
         some(!has_flat_stretch(&completions(outcome)), Warning::NoSteadyState),
         unanswered(tally),
@@ -358,9 +358,16 @@ fn unanswered(tally: &Tally) -> Option<Warning> {
 
 /// Warns if commands were left unanswered. A missing majority explains that better than [`Warning::Overloaded`].
 fn fell_behind(point: &Point, outcome: &Outcome) -> Option<Warning> {
-    let overloaded = overloaded(point, outcome);
+    // Commands that were given up at a time limit have a warning of their own, and build no queue.
+    let has_limit = point.load.timeout.is_some() && outcome.recording.tally.unanswered > 0;
+    let overloaded = overloaded(point, outcome).filter(|_| !has_limit && !stops_client(point, outcome));
     let is_behind = overloaded.is_some() || outcome.recording.tally.unanswered > 0;
     no_majority(point, outcome).filter(|_| is_behind).or(overloaded)
+}
+
+/// Returns whether a fault hit a client, whose users then wait for no failing of the cluster or the generator.
+fn stops_client(point: &Point, outcome: &Outcome) -> bool {
+    outcome.faults.iter().filter_map(|fault| fault.node).any(|node| node.0 as usize >= point.cluster.replicas)
 }
 
 fn no_majority(point: &Point, outcome: &Outcome) -> Option<Warning> {
@@ -380,7 +387,7 @@ fn leader_changed(point: &Point, outcome: &Outcome) -> Option<Warning> {
     }
     let groups_led = |at: usize| outcome.groups_led.iter().map(|led| led[at]).sum::<u32>();
     let is_new_leader = |event: &Event| event.at_ns >= 0 && event.kind == EventKind::Leader;
-    let moved = outcome.groups_led.iter().any(|[start, end]| start != end);
+    let moved = outcome.groups_led.iter().any(|[start, end]| end > start);
     if groups_led(0) > 0 && groups_led(1) == 0 {
         Some(Warning::NoLeader)
     } else {

@@ -10,8 +10,9 @@ use super::world::World;
 /// Number of election timeouts within which everything must be answered and delivered. A healthy cluster needs a few for an
 /// election and a few for clients to find the leader; one that is not done by then never will be.
 ///
-/// There is one exception: in a cluster with a window of one slot, a node that was cut off for long receives only one slot
-/// per round trip. The check waits longer while such a node catches up, for at most `EXTENSIONS` times this number.
+/// There are two exceptions, in which the check waits for at most `EXTENSIONS` times this number. In a cluster with a window of
+/// one slot, a node that was cut off for long receives only one slot per round trip. And clients that gave up may have queued
+/// more batches than the cluster orders in that time.
 const BOUND: u64 = 200;
 const EXTENSIONS: u64 = 10;
 
@@ -21,11 +22,13 @@ impl<P: Subject> World<P> {
     pub(super) fn await_progress(&mut self) -> Result<(), Violation> {
         let timeout = self.scenario.cluster.election_timeout_ns;
         let (mut gap, mut patience) = (self.gap(), BOUND);
+        let mut chosen = self.checks.chosen();
         for waited in 0.. {
             let Some(lacking) = self.lacking() else { return Ok(()) };
             let now = self.gap();
-            if now < gap {
-                (gap, patience) = (now, (waited + BOUND).min(EXTENSIONS * BOUND));
+            let orders = std::mem::replace(&mut chosen, self.checks.chosen()) < chosen;
+            if now < gap || orders && self.scenario.gives_up() > 0 {
+                (gap, patience) = (gap.min(now), (waited + BOUND).min(EXTENSIONS * BOUND));
             }
             if waited >= patience {
                 let healthy: Vec<_> = self.healthy.iter().map(|id| format!("n{id}")).collect();

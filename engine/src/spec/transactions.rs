@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
-use quorumbench_protocols::commit::{Members, Rules, Scheme};
+use quorumbench_protocols::commit::{Members, Rules, Scheme, Work};
 use serde::{Deserialize, Serialize};
 
 use super::expand::{Conflict, excluded};
 use super::keys::{self, Key};
 use super::names::MachineName;
 use super::point::{Batch, Point};
+use super::units::duration_text;
 
 /// Transactions over the consensus groups, with the machine `bank`. `docs/transactions.md` has the rules.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
@@ -85,6 +86,9 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
         (&keys::ACCOUNTS, format!("{accounts}: each group needs two"), format!("set it to at least {}", 2 * groups))
     } else if point.batch.bytes < min_bytes {
         (&keys::BYTES, "too small for one command".into(), format!("set it to at least \"{min_bytes}B\""))
+    } else if voting_time(point) >= point.transactions.vote_timeout {
+        let help = format!("votes take {} on the links alone; set it well above", duration_text(voting_time(point)));
+        (&keys::VOTE_TIMEOUT, "so short that every attempt would abort".into(), help)
     } else {
         let why = format!("{bank}, whose coordinators write and time their own commands");
         return excluded(
@@ -95,4 +99,18 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
         );
     };
     Some(Conflict { keys: [key, &keys::MACHINE], message: format!("{bank} with {key} {wrong}"), help })
+}
+
+/// Returns the time that the rounds before a decision take to the nearest replica; zero if they cannot time out.
+fn voting_time(point: &Point) -> Duration {
+    let rules = point.transactions.rules;
+    let rounds = match rules.scheme {
+        _ if !point.has_links() || point.transactions.cross <= 0.0 => 0,
+        Scheme::TwoPhase if rules.work != Work::Before => 1,
+        Scheme::TwoPhase | Scheme::ThreePhase => 2,
+        _ => 0,
+    };
+    let client = point.cluster.replicas;
+    let round_trips = (0..client).map(|replica| point.way(client, replica).delay + point.way(replica, client).delay);
+    round_trips.min().unwrap_or_default() * rounds
 }

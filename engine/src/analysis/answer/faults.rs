@@ -40,6 +40,20 @@ pub(super) fn answer(cases: &[&Point<'_>], axes: &[Axis]) -> Option<Vec<String>>
     Some(lines)
 }
 
+/// Puts an outage before the `lines` about splits or changes of membership, if another kind of fault caused the worst one.
+pub(super) fn with_outage(lines: Vec<String>, cases: &[&Point<'_>], axes: &[Axis]) -> Vec<String> {
+    let is_other = |fault: &FaultLine| fault.split.is_none() && fault.change_ns.is_none();
+    let mut stopped = cases.to_vec();
+    stopped.retain(|case| !goes_on(case) && case.runs[0].faults.get(worst(case)).is_some_and(is_other));
+    outage(&stopped, axes).into_iter().flatten().take(1).chain(lines).collect()
+}
+
+/// Returns a sentence about the first run in which a fault waited until the end.
+pub(super) fn never_began(runs: &[&PointResult]) -> Option<String> {
+    let index = runs.iter().find_map(|run| run.faults.iter().position(|fault| fault.target.is_none()))?;
+    Some(format!("Fault {} never began in some run: it waited for its target, or for an earlier fault.", index + 1))
+}
+
 /// Returns a figure of the first fault of each repetition that has it.
 fn figures(case: &Point<'_>, of: fn(&FaultLine) -> Option<f64>) -> Vec<f64> {
     case.each(|run| run.faults.first().and_then(of))

@@ -1,6 +1,6 @@
 //! Answer for changes of membership: their duration, the dip in throughput, and the catching up of new members.
 
-use super::cases::{Axis, Case};
+use super::cases::{Axis, Case, sorted};
 use super::words::{place, spread, time};
 use crate::results::{FaultLine, PointResult};
 use crate::spec::FaultName;
@@ -8,16 +8,16 @@ use crate::text::bytes_text;
 
 type Point<'a> = Case<'a, PointResult>;
 
-/// Returns a sentence for each change and point; `None` without a change, or if a lost majority matters more.
+/// Returns a sentence for each change and point; `None` without a change.
 pub(super) fn answer(cases: &[&Point<'_>], axes: &[Axis]) -> Option<Vec<String>> {
     let faults = &cases.first()?.runs[0].faults;
-    let lines = (0..faults.len()).flat_map(|index| cases.iter().filter_map(move |case| change(case, index, axes)));
-    let lines: Vec<String> = lines.collect();
-    (!lines.is_empty() && faults.iter().all(|fault| fault.minority().is_none())).then_some(lines)
+    let changes = |case| (0..faults.len()).filter_map(move |index| change(case, index, axes));
+    let lines: Vec<String> = sorted(cases, axes).into_iter().flat_map(changes).collect();
+    (!lines.is_empty()).then_some(lines)
 }
 
 fn change(case: &Point<'_>, index: usize, axes: &[Axis]) -> Option<String> {
-    let fault = case.runs[0].faults.get(index)?;
+    let fault = case.runs[0].faults.get(index).filter(|fault| fault.at_ns.is_some())?;
     let doing = match FaultName::named(&fault.kind)? {
         FaultName::Add => "Adding",
         FaultName::Remove => "Removing",

@@ -106,6 +106,7 @@ fn of_loop(points: &[&PointResult], is_closed: bool) -> Vec<String> {
     }
     let outage = split::answer(&answered, &axes)
         .or_else(|| members::answer(&answered, &axes))
+        .map(|lines| faults::with_outage(lines, &answered, &axes))
         .or_else(|| faults::answer(&answered, &axes));
     let is_outage = outage.is_some();
     let mut lines = outage
@@ -116,6 +117,9 @@ fn of_loop(points: &[&PointResult], is_closed: bool) -> Vec<String> {
     if let Some(line) = availability::answer(&answered, &axes) {
         let is_asked = axes.iter().any(|axis| axis.name == availability::AXIS);
         lines.insert(if is_asked { 0 } else { lines.len().min(MAX_LINES - 1) }, line);
+    }
+    if let Some(line) = faults::never_began(points) {
+        lines.insert(lines.len().min(1), line);
     }
     let mut silent = asked.iter().filter(|case| case.runs.iter().all(|run| run.completed_per_s == 0.0));
     if let Some(first) = silent.next() {

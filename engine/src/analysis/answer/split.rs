@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::cases::{Axis, Case, sorted};
-use super::words::{place, some_of, spread, time, title};
+use super::words::{percent, place, some_of, spread, time, title};
 use crate::cluster::SplitReport;
 use crate::results::{FaultLine, PointResult};
 use crate::text::thousands;
@@ -27,8 +27,16 @@ pub(super) fn answer(cases: &[&Point<'_>], axes: &[Axis]) -> Option<Vec<String>>
         (commands > 0.0).then(|| format!("{}{}", thousands(commands), place(case, axes, &[])))
     });
     let rolled_back = some_of(rolled_back.collect());
-    let mut lines =
-        vec![who_answers(&cases, axes), format!("From healing until all agree: {}.", some_of(agreed.collect()))];
+    let healed = cases
+        .iter()
+        .flat_map(|case| &case.runs)
+        .any(|run| first_split(run).is_some_and(|split| split.until_ns.is_some()));
+    let healing = if healed {
+        format!("From healing until all agree: {}.", some_of(agreed.collect()))
+    } else {
+        "The split never healed.".into()
+    };
+    let mut lines = vec![who_answers(&cases, axes), healing];
     lines.extend(
         (!rolled_back.is_empty()).then(|| format!("Uncommitted commands that were rolled back: {rolled_back}.")),
     );
@@ -46,13 +54,21 @@ fn who_answers(cases: &[&Point<'_>], axes: &[Axis]) -> String {
         let stale =
             alike.iter().filter_map(|case| figure(case, |split| split.small.stale_ns.max(split.large.stale_ns)));
         let stale = stale.reduce(f64::max).filter(|&ns| ns > 0.0).map(|ns| format!(", up to {} out of date", time(ns)));
+        // Reads under a lease, or stale ones, are answered where writes are not.
+        let shares = alike
+            .iter()
+            .filter_map(|case| Some(figure(case, SMALL_ANSWERED)? / figure(case, |split| Some(split.small.sent))?));
+        let few = shares.reduce(f64::min).filter(|&share| kind == (true, true) && share < 0.9);
+        let few = few
+            .map(|share| format!(" (on the small one as few as {} of the commands)", percent(share)))
+            .unwrap_or_default();
         let differing = if alike.len() < cases.len() { axes } else { &[] };
         let mut names: Vec<String> = alike.iter().map(|case| title(case, differing)).collect();
         let mut seen = BTreeSet::new();
         names.retain(|name| seen.insert(name.clone()));
         let verb = if names.len() == 1 { "answers" } else { "answer" };
         let names = some_of(names);
-        (!alike.is_empty()).then(|| format!("{names} {verb} {sides}{}", stale.unwrap_or_default()))
+        (!alike.is_empty()).then(|| format!("{names} {verb} {sides}{few}{}", stale.unwrap_or_default()))
     });
     format!("During the split, {}.", clauses.collect::<Vec<_>>().join("; "))
 }

@@ -76,7 +76,12 @@ impl<'c, 'a> Schemes<'c, 'a> {
 
     fn doubts(&self) -> Option<String> {
         let times = self.list(time, |_, of| Some(of.longest_doubt_ns? as f64))?;
-        Some(format!("Transactions in doubt{} hold their accounts for up to {times}.", self.place))
+        let mut results = self.cases.iter().flat_map(|(_, case)| &case.runs).flat_map(|run| &run.transactions);
+        Some(if results.any(|result| result.unsettled > 0) {
+            format!("Transactions in doubt{} reach an age of {times}, and some never settle.", self.place)
+        } else {
+            format!("Transactions in doubt{} are settled after at most {times}.", self.place)
+        })
     }
 
     fn blocked(&self) -> Option<String> {

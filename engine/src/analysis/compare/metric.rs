@@ -52,7 +52,7 @@ const fn by_default(metric: Metric) -> Metric {
 
 impl Metric {
     /// Every metric. A result line has those of commands, of epidemics, of failure detection, or of replicas that reconcile.
-    pub const ALL: [Self; 41] = [
+    pub const ALL: [Self; 46] = [
         by_default(Self { more_is_better: true, ..less("throughput", "/completed_per_s", Unit::PerSecond) }),
         by_default(less("p50", "/response_ns/p50", Unit::Nanoseconds)),
         less("p90", "/response_ns/p90", Unit::Nanoseconds),
@@ -73,6 +73,11 @@ impl Metric {
         less("held", "/transactions/held_ns/p50", Unit::Nanoseconds),
         less("refused", "/transactions/per_user/refused", Unit::Number),
         less("longest-doubt", "/transactions/longest_doubt_ns", Unit::Nanoseconds),
+        less("retries", "/transactions/per_user/retries", Unit::Number),
+        less("awaited-records", "/transactions/per_user/awaited_records", Unit::Number),
+        less("in-doubt", "/transactions/in_doubt", Unit::Number),
+        less("unsettled", "/transactions/unsettled", Unit::Number),
+        less("anomalies", "/transactions/counts/anomalies", Unit::Number),
         by_default(less("rounds", "/epidemic/rounds_last/mean", Unit::Number)),
         less("rounds-mean", "/epidemic/rounds_mean/mean", Unit::Number),
         by_default(less("residue", "/epidemic/residue/mean", Unit::Number)),

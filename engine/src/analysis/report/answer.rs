@@ -99,7 +99,16 @@ fn badges(runs: &[StoredRun], material: &Material) -> Vec<Badge> {
         badges.push(badge(level, text, why));
     }
     if !material.commands.points.is_empty() && material.commands.points.iter().all(Point::is_checked) {
-        badges.push(badge(Level::Good, "checked".into(), "all that was measured was verified to be linearizable"));
+        let mut results = material.commands.points.iter().flat_map(|point| &point.results);
+        let (level, why) = if results.any(|result| result.axis("scheme") == "none" || result.axis("mode") == "stale") {
+            (
+                Level::Plain,
+                "all logs were verified, but stale reads are not linearizable and the scheme none is not atomic",
+            )
+        } else {
+            (Level::Good, "all that was measured was verified to be linearizable")
+        };
+        badges.push(badge(level, "checked".into(), why));
     }
     badges.extend(void(&material.commands));
     badges.extend(doubtful(&material.commands));

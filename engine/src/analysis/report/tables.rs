@@ -150,11 +150,11 @@ pub(super) fn convergences(group: &Group) -> Option<Section> {
 
 /// Figures of a fault, with their keys in a result line.
 const FAULTS: [Figure; 14] = [
-    ("voters up", "voters/up", Unit::Number),
     ("no service", "gap_ns", Unit::Nanoseconds),
     ("new leader", "leader_ns", Unit::Nanoseconds),
     ("throughput back", "throughput_back_ns", Unit::Nanoseconds),
     ("p99 back", "p99_back_ns", Unit::Nanoseconds),
+    ("voters up", "voters/up", Unit::Number),
     ("dip, %", "dip_percent", Unit::Number),
     ("took", "change_ns", Unit::Nanoseconds),
     ("caught up", "catch_up_ns", Unit::Nanoseconds),

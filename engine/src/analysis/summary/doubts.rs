@@ -66,7 +66,7 @@ impl<'a> Doubts<'a> {
             say(&format!(" {letter} {}{count}", kind.example));
         }
         for kind in shared.into_iter().filter(|kind| self.rows.iter().any(|row| is_noted(row, kind.code))) {
-            let count = if kind.runs < runs {
+            let count = if kind.runs < runs || runs > 1 && kind.code == "unanswered" {
                 format!(" (in {} of {runs} runs, here the first)", kind.runs)
             } else {
                 String::new()
@@ -100,9 +100,10 @@ impl<'a> Doubts<'a> {
 fn say_checked(rows: &[Row<'_>], say: &mut dyn FnMut(&str)) {
     let runs: Vec<_> = rows.iter().flat_map(|row| &row.runs).collect();
     let unverified = runs.iter().filter(|run| !run.is_verified()).count();
+    let stale = if runs.iter().any(|run| run.axis("mode") == "stale") { ", except for stale reads" } else { "" };
     if !runs.iter().all(|run| run.checked) {
         if unverified < runs.len() && runs.iter().all(|run| run.is_verified() || run.staleness_ns.is_some()) {
-            say(" stores were not checked; all other runs were, and are linearizable");
+            say(&format!(" stores were not checked; all other runs were, and are linearizable{stale}"));
         }
         return;
     }
@@ -111,7 +112,7 @@ fn say_checked(rows: &[Row<'_>], say: &mut dyn FnMut(&str)) {
             if runs.iter().any(|run| run.axis("scheme") == "none") { ", except with the scheme none" } else { "" };
         say(&format!(" all runs were checked: transactions are atomic and strictly serializable{but}"));
     } else if unverified == 0 {
-        say(" all runs were checked and are linearizable");
+        say(&format!(" all runs were checked and are linearizable{stale}"));
     } else {
         say(&format!(" {unverified} of {} runs have no record of a command: nothing was checked in them", runs.len()));
     }

@@ -93,6 +93,7 @@ const TABLES: [(&str, &[Column]); 4] = [
             Column::new("longest", 1, time_text, |_, of| Some(of.longest_doubt_ns? as f64)),
             Column::new("blocked", 2, thousands, |_, of| Some(of.counts.blocked as f64)),
             Column::new("timeouts", 3, thousands, |_, of| Some(of.counts.timeouts as f64)),
+            Column::new("rollbacks", 4, thousands, |_, of| Some(of.counts.rollbacks as f64)),
             Column::new("unsettled", 0, thousands, |_, of| Some(of.unsettled as f64)),
             Column::new("split", 0, thousands, |_, of| Some(of.split as f64)),
             Column::new("anomalies", 0, thousands, |_, of| Some(of.counts.anomalies as f64)),

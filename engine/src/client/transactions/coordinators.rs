@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use quorumbench_protocols::commit::{Call, Command, Coordinator, Participant, Plan, Reply, Scope, TxnId};
+use quorumbench_protocols::commit::{
+    Call, Command, Coordinator, Participant, Plan, Reason, Reply, Scope, TxnId, Verdict,
+};
 use quorumbench_protocols::{Nanos, NodeId, Prng};
 
 use super::users::{User, Users};
@@ -98,7 +100,9 @@ impl Coordinators {
                     return;
                 }
                 running.coordinator.on_timeout(&mut self.commands);
-                self.set_timer(now, txn);
+                if running.coordinator.verdict().is_none() {
+                    self.set_timer(now, txn);
+                }
                 self.after_step(now, txn);
             }
             self.timers.pop_front();
@@ -159,7 +163,8 @@ impl Coordinators {
             self.calls.push((to, Call { txn, settled, command }));
         }
         let is_settled = running.coordinator.is_settled();
-        if let Some(verdict) = verdict
+        // A user waits for an attempt that timed out to end. Otherwise attempts would pile up at a silent participant.
+        if let Some(verdict) = verdict.filter(|&verdict| is_settled || verdict != Verdict::Aborted(Reason::Timeout))
             && let Some(user) = running.user.take()
         {
             if self.users.on_verdict(now, user, (verdict, &running.coordinator), counts) {

@@ -254,6 +254,6 @@ fn dismiss(now: Nanos, user: User, answered: bool, shared: &mut Shared) {
         recorder.gave_up(now, user.intended, user.began, 1);
     }
     if shared.keeps_fates {
-        recorder.ended(now, shared.options.id, user.began, 1, Ending { answered, refused: false, reads: false });
+        recorder.ended(now, shared.options.id, user.began, 1, Ending { answered, refused: false, writes: true });
     }
 }

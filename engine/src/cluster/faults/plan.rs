@@ -91,6 +91,8 @@ pub(crate) struct Done {
     pub(super) sides: Option<Sides>,
     /// The uncommitted commands of each replica when the split ended.
     pub(super) rollbacks: Vec<(NodeId, Rollback)>,
+    /// Replicas that died after the fault ended, and so may have forgotten these counts.
+    pub(super) died_since: PeerSet,
     /// Samples of the replica's lag and log from then on, until the next fault.
     pub(crate) samples: Vec<Sample>,
 }
@@ -379,6 +381,9 @@ impl FaultPlan {
     /// Kills a replica, and notes how many slots it had been delivered.
     fn kill(&mut self, node: usize, cluster: &mut (impl FaultTarget + ?Sized)) -> Result<(), DriveError> {
         cluster.kill(node)?;
+        for done in self.done.iter_mut().filter(|done| done.ended.is_some()) {
+            done.died_since = done.died_since.with(NodeId(node as u32));
+        }
         self.had[node] = self.status(node, cluster).map_or(0, |status| status.delivered);
         Ok(())
     }
@@ -398,7 +403,8 @@ impl FaultPlan {
         let healed = self.done.iter_mut().filter(|done| done.sides.is_some() && done.ended.is_some());
         if let Some(done) = healed.max_by_key(|done| done.ended) {
             let rollback = |id: NodeId| Some((id, cluster.status(id.0 as usize)?.rollback));
-            done.rollbacks = done.catching_up.iter().filter_map(rollback).collect();
+            done.rollbacks.retain(|&(id, _)| done.died_since.contains(id));
+            done.rollbacks.extend(done.catching_up.minus(done.died_since).iter().filter_map(rollback));
         }
         let begun = (0..self.done.len()).filter(|&index| self.done[index].began.is_some());
         let Some(last) = begun.max_by_key(|&index| self.done[index].began) else { return };

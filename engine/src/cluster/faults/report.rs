@@ -234,19 +234,21 @@ impl FaultReport {
 
     /// Finds the new leader and the end of catching up.
     fn see_events(&mut self, scope: Scope, times: &Times, done: &Done, events: &[Event]) {
-        let first = |from: i64, is: &dyn Fn(&Event) -> bool| {
-            let inside = |event: &&Event| event.at_ns >= from && event.at_ns < scope.end.cast_signed() && is(event);
-            events.iter().filter(inside).min_by_key(|event| event.at_ns).copied()
+        let first = |during: std::ops::Range<i64>, is: &dyn Fn(&Event) -> bool| {
+            let inside = events.iter().filter(|event| during.contains(&event.at_ns) && is(event));
+            inside.min_by_key(|event| event.at_ns).copied()
         };
         let at = times.began.unwrap_or_default();
-        let leads = first(at, &|event| event.kind == EventKind::Leader);
+        let leads = first(at..scope.end.cast_signed(), &|event| event.kind == EventKind::Leader);
         self.leader_ns = leads.map(|event| (event.at_ns - at).cast_unsigned());
         let from = if matches!(self.kind, FaultKind::Reconfigure { .. }) { times.began } else { times.ended };
         let Some(from) = from.filter(|_| !done.catching_up.is_empty()) else { return };
         // Another fault may have ended shortly before or after; its slot tells them apart.
         let is_its = |kind| matches!(kind, EventKind::CaughtUp { slot, .. } if Some(slot) == done.behind);
+        // Faults of single replicas do not end one of the whole cluster.
+        let end = if self.kind.needs_voter() { i64::MAX } else { scope.end.cast_signed() };
         let all = done.catching_up.iter().try_fold((0, 0), |(longest, sum), node| {
-            let event = first(from, &|event| is_its(event.kind) && event.node == node)?;
+            let event = first(from..end, &|event| is_its(event.kind) && event.node == node)?;
             let EventKind::CaughtUp { bytes, .. } = event.kind else { return None };
             Some((event.at_ns.abs_diff(from).max(longest), sum + bytes))
         });

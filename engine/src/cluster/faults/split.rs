@@ -53,7 +53,7 @@ impl SplitReport {
         let [near, far] = [true, false].map(|with_target| {
             let is_here = |node: u32| sides.is_with_target(NodeId(node)) == with_target;
             let (own, other): (Vec<Fate>, Vec<Fate>) = sent.clone().partition(|fate| is_here(fate.client.into()));
-            let writes = other.iter().filter(is_answered).filter(|fate| !fate.ending.reads && point.load.reads < 1.0);
+            let writes = other.iter().filter(is_answered).filter(|fate| fate.ending.writes);
             let missed_ms = writes.map(|fate| fate.ended_ms).min().unwrap_or(u32::MAX);
             let last_ms = own.iter().filter(is_answered).map(|fate| fate.ended_ms).max();
             let rollbacks = done.rollbacks.iter().filter(|(id, _)| is_here(id.0)).map(|(_, counts)| counts);

@@ -115,5 +115,5 @@ impl<'a> Tally<'a> {
 fn theory(point: &Point) -> Option<f64> {
     let nodes = point.cluster.nodes as f64;
     let spared = (1.0 - 1.0 / (nodes - 1.0)).powf(nodes - point.swim.crashes as f64);
-    (point.swim.clocks == Rounds::Synchronous).then(|| 1.0 / (1.0 - spared))
+    (point.swim.clocks == Rounds::Synchronous && 2.0 * point.swim.crashes as f64 <= nodes).then(|| 1.0 / (1.0 - spared))
 }

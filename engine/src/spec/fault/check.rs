@@ -188,6 +188,11 @@ fn at_point(setting: &Setting, point: &Point, spares: usize) -> Option<Wrong> {
             let complaint = Complaint::new(format!("{} \"{kind}\" in a cluster of one", &KIND));
             Some((&KIND, complaint.help(format!("set {} to at least 2 voters", &keys::REPLICAS))))
         }
+        _ if setting.first().returns() && !point.remembers() && protocol.merges() => {
+            let what = of_protocol(&KIND, kind.name());
+            let complaint = Complaint::new(format!("{what}, which keeps no log: a process would come back blank"));
+            Some((&KIND, complaint.help(format!("use threads, or \"kill\" without {}", &FOR))))
+        }
         _ if setting.first().returns() && !point.remembers() => {
             let what =
                 if kind == FaultName::Kill { format!("\"{kind}\" with {}", &FOR) } else { format!("\"{kind}\"") };

@@ -5,7 +5,7 @@ use quorumbench_protocols::PeerSet;
 use super::{Fault, FaultKind, KIND, REPLICAS, Setting, Wrong};
 use crate::spec::error::Complaint;
 use crate::spec::keys;
-use crate::spec::names::ProtocolName;
+use crate::spec::names::{ProtocolName, ReadsMode};
 use crate::spec::point::Point;
 
 /// Returns the number of replicas that these faults add.
@@ -38,6 +38,10 @@ fn unable(setting: &Setting, all: &[Fault], point: &Point) -> Option<Wrong> {
         FaultKind::Reconfigure { .. } if !cluster.protocol.changes_members() => (
             format!("{} \"{}\", whose members are fixed in this implementation", keys::PROTOCOL, cluster.protocol),
             format!("leave it out, or use {}", ProtocolName::Raft),
+        ),
+        FaultKind::Reconfigure { .. } if point.reads.followers || point.reads.mode == ReadsMode::Stale => (
+            "reads at every replica: clients would ask those that are no members".to_owned(),
+            "read at the leader".to_owned(),
         ),
         FaultKind::Reconfigure { .. } if cluster.groups > 1 => {
             ("several consensus groups".to_owned(), format!("set {} to 1", keys::GROUPS))
