@@ -96,9 +96,9 @@ fn a_narrow_link_is_the_limit() {
     let network = "delay = '0us'\nclient_delay = '0us'\nbandwidth = '200KB'";
     let load = "[batch]\ncommands = 1\n[load]\narrival = 'closed'\noutstanding = 64\npayload = '936B'";
     let outcome = measure(&shaped("transport = 'mem'\nprotocol = 'echo'", network, load), &[]);
-    // The link from client to server carries 200 kB per second, plus what was sent before the window and arrived in it.
+    // The link from client to server carries 200 kB per second, plus the 64 commands under way when the window began.
     let bytes = 64 + 24 + 4 + 936;
-    let most = (200_000 * 8 / 10) / bytes + 1;
+    let most = (200_000 * 8 / 10) / bytes + 1 + 64;
     assert!((1..=most).contains(&outcome.recording.tally.completed), "{} of {most}", outcome.recording.tally.completed);
     assert_eq!(outcome.clients.counters.dropped_frames, 0, "within what a link holds");
 }
