@@ -1,5 +1,14 @@
 //! Median-counter: Karp, Schindelhauer, Shenker, Vöcking, *Randomized Rumor Spreading* (FOCS 2000), section 3.
 //!
+//! The origin begins in state B-1, and all other nodes in A, without the rumor. Nodes in B-1 to B-M send it in every
+//! contact. So do nodes in C, for M cycles; then they are silent, in D. Runs set M to the larger of 1 and ⌈log2 ln n⌉.
+//! At the end of a cycle, each node looks at all its contacts:
+//!
+//! - If the rumor came from a node in C, a node in A or B goes to C. If it came only from nodes in B, a node in A goes to
+//!   B-1.
+//! - Otherwise a node in B-m goes to B-(m+1), or from B-M to C, if more contacts were in B-m or later states than in
+//!   earlier ones (the median rule). D counts as later, which the paper leaves open.
+//!
 //! In every cycle a node calls its partners. A call and its answer list all rumors that the sender knows. Those that it
 //! still spreads follow, each in a frame with its state; if such a frame is lost, the contact does not count for that
 //! rumor.

@@ -1,5 +1,10 @@
 //! Plumtree: Leitão, Pereira, Rodrigues, *Epidemic Broadcast Trees* (SRDS 2007), algorithms 1 and 2.
 //!
+//! A node sends a new update over its eager links, and announces it with IHAVE over its lazy ones. Links begin eager, and
+//! a duplicate makes its link lazy (PRUNE). A node that still lacks an announced update after the graft timeout asks for
+//! it with GRAFT, which makes that link eager; it asks the next announcer every two cycles. The optimization of section
+//! 3.8 is left out, because every message takes one cycle, so the first path is a shortest one.
+//!
 //! Messages received in a cycle are processed at its end: updates first, then PRUNE, IHAVE and GRAFT. The answers are
 //! sent in the node's next turn.
 
