@@ -93,7 +93,7 @@ impl Journal {
         (self.last, self.durable, self.slot) = (lsn, lsn, slot);
     }
 
-    /// Follows the log in forgetting everything after `slot`.
+    /// Forgets everything after `slot`, as the log has done.
     pub(crate) fn truncate_after(&mut self, slot: Slot) {
         while !self.mutant.is(Mutant::R5a) && self.unsynced.back().is_some_and(|&(_, unsynced)| unsynced > slot) {
             self.unsynced.pop_back();

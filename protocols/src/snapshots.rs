@@ -1,4 +1,4 @@
-//! A node's last snapshot, and how far it lets go of its journal and its log.
+//! A node's last snapshot, and the points up to which it trims its journal and its log.
 
 use crate::io::{Config, Delivery, DeliveryKind, Outbox, Snapshot};
 use crate::journal::Journal;
@@ -59,9 +59,9 @@ impl Snapshots {
         log.stamp(slot).filter(|_| fits && slot > Slot::ZERO && slot <= delivered && self.takes(slot))
     }
 
-    /// Records a snapshot, and behind it `later`: all that the node must remember beside the snapshot. Earlier records can
-    /// then be released. There are few later ones: those of the slots in flight when the state machine was at the
-    /// snapshot's slot. Returns the snapshot's record.
+    /// Records a snapshot, followed by `later`: everything else that the node must remember. Earlier records can then
+    /// be released. `later` is short, because it covers only the slots that were in flight at the snapshot. Returns the
+    /// snapshot's record.
     #[cold]
     pub(crate) fn take(
         &mut self,

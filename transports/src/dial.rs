@@ -1,4 +1,4 @@
-//! When the nodes that are to be reached are dialled, and when again. Knows no socket.
+//! The schedule of connection attempts and their retries, without sockets.
 
 use std::net::SocketAddr;
 
@@ -16,7 +16,7 @@ struct Dial {
     /// The peer that should answer.
     peer: NodeId,
     address: SocketAddr,
-    /// [`Nanos::NEVER`] while an attempt is under way or a connection stands.
+    /// [`Nanos::NEVER`] while an attempt is under way or the peer is connected.
     due: Nanos,
     /// The pause after the next failure.
     back_off_ns: u64,
@@ -34,20 +34,19 @@ impl Dials {
         Self(mesh.dial.iter().map(dial).collect())
     }
 
-    /// When to dial the next one.
+    /// Returns the time of the next attempt.
     pub fn due(&self) -> Nanos {
         self.0.iter().map(|dial| dial.due).min().unwrap_or(Nanos::NEVER)
     }
 
-    /// Somebody who is due, and where. An attempt is under way from now on until
-    /// [`failed`](Self::failed) says otherwise.
+    /// Returns a peer that is due, with its address. Its attempt counts as under way until [`failed`](Self::failed).
     pub fn next(&mut self, now: Nanos) -> Option<(NodeId, SocketAddr)> {
         let dial = self.0.iter_mut().find(|dial| dial.due <= now)?;
         dial.due = Nanos::NEVER;
         Some((dial.peer, dial.address))
     }
 
-    /// `peer` has said hello: its next loss is a first failure again.
+    /// Resets the backoff of `peer`, which has said hello.
     pub fn answered(&mut self, peer: NodeId) {
         self.of(peer).for_each(|dial| dial.back_off_ns = SHORTEST_BACK_OFF_NS);
     }

@@ -20,7 +20,7 @@ pub struct Framer {
 
 /// Bytes of a connection, in order, that payloads can be sliced from.
 pub trait Received: Buf + Deref<Target = [u8]> {
-    /// The next `len` bytes, of which there are that many.
+    /// Takes the next `len` bytes, which must be available.
     fn cut(&mut self, len: usize) -> Bytes;
 }
 
@@ -68,7 +68,7 @@ impl Framer {
         if !matches!(self.begun, Begun::Nothing) {
             return Ok(());
         }
-        // Heads without a payload are stepped over together: moving the chunk's front has its price.
+        // Heads without a payload are skipped together, because advancing the chunk is expensive.
         let mut at = 0;
         let outcome = loop {
             if received.len() - at < Head::BYTES {
@@ -97,7 +97,7 @@ impl Framer {
         outcome
     }
 
-    /// The chunk is full: `rest`, a frame's beginning, goes on in the next one.
+    /// Carries `rest`, the beginning of a frame, over from a full chunk to the next.
     ///
     /// # Errors
     /// [`TooLong`] if its head says so.
@@ -216,7 +216,7 @@ mod tests {
         assert_eq!(body.as_ptr() as usize, chunk + 2 * Head::BYTES, "sliced in place");
     }
 
-    /// Any cutting into reads, any cutting into chunks: the same frames.
+    /// The frames do not depend on how the bytes are cut into reads and chunks.
     #[test]
     fn however_it_is_cut() {
         let mut prng = Prng::new(7);

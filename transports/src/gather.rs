@@ -29,21 +29,21 @@ struct Held {
 }
 
 impl Gather {
-    /// Adds a frame, and says how many payload bytes it copied.
+    /// Adds a frame, and returns how many payload bytes it copied.
     pub fn push(&mut self, head: &Head, body: &Payload, threshold: usize) -> usize {
         self.append(head.as_bytes());
         self.frames += 1;
         self.append_payload(body, threshold)
     }
 
-    /// Adds bytes that are nobody's frame: what opens a connection, a record's header, padding.
+    /// Adds bytes that belong to no frame: a hello, a record's header, or padding.
     pub fn append(&mut self, bytes: &[u8]) {
         self.staged.extend_from_slice(bytes);
         self.bytes += bytes.len();
     }
 
-    /// Adds a payload without a head: pieces of fewer than `threshold` bytes are copied, the others
-    /// held. Says how many bytes it copied.
+    /// Adds a payload without a head: pieces of fewer than `threshold` bytes are copied, the others held. Returns how
+    /// many bytes it copied.
     pub fn append_payload(&mut self, body: &Payload, threshold: usize) -> usize {
         let mut copied = 0;
         if body.is_empty() {
@@ -64,7 +64,7 @@ impl Gather {
 
     /// The contiguous runs in order, after the first `skip` bytes.
     pub fn runs(&self, skip: usize) -> impl Iterator<Item = &[u8]> {
-        // A long list is written in many parts: what is over is not walked through each time.
+        // A long list is written in many parts, so the written ones are skipped without a scan.
         let over = self.held.partition_point(|held| held.end <= skip);
         let (mut from, mut skip) = self.held[..over].last().map_or((0, skip), |held| (held.at, skip - held.end));
         let ends = self.held[over..].iter().map(|held| (held.at, &held.bytes[..]));
@@ -80,7 +80,7 @@ impl Gather {
         })
     }
 
-    /// No fewer than the runs that there are.
+    /// Returns an upper bound on the number of runs.
     pub fn most_runs(&self) -> usize {
         2 * self.held.len() + 1
     }
@@ -100,7 +100,7 @@ impl Gather {
         self.bytes == 0
     }
 
-    /// Lets go of everything and keeps its memory, unless a burst made that large.
+    /// Empties the list and keeps its memory, unless a burst made that large.
     pub fn clear(&mut self) {
         self.staged.clear();
         self.staged.shrink_to(KEPT_BYTES);

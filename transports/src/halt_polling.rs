@@ -1,4 +1,4 @@
-//! A moment of polling before a node sleeps, where input comes that soon.
+//! Brief polling before a node sleeps, if input usually arrives that soon.
 //!
 //! Waking a sleeping core takes microseconds, and tens of them on a virtual machine. So a node whose last waits were short polls
 //! first, as KVM does for its guests (Linux, `Documentation/virt/kvm/halt-polling.rst`). A node whose waits are longer sleeps at

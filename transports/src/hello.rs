@@ -1,11 +1,11 @@
-//! The first frame on every connection, in both directions: who is there, and of which run.
+//! The first frame on every connection, in both directions, which names the sender and its run.
 
 use quorumbench_protocols::{Head, NodeId};
 use zerocopy::IntoBytes;
 
 use crate::{Mesh, Role};
 
-/// A hello, as it stood in a head: `words` are magic, version, run, role.
+/// A hello, decoded from a head whose `words` are magic, version, run and role.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Hello {
     /// The sender.
@@ -21,7 +21,7 @@ const MAGIC: u64 = u64::from_le_bytes(*b"quorumbe");
 pub const VERSION: u64 = 1;
 
 impl Hello {
-    /// The hello that `mesh`'s node says.
+    /// Returns the hello of `mesh`'s node.
     pub fn head(mesh: &Mesh) -> Head {
         let words = [MAGIC, VERSION, mesh.run, mesh.role as u64, 0, 0];
         Head { kind: KIND, from: mesh.id, words, ..Head::default() }
@@ -46,7 +46,7 @@ impl Hello {
     }
 }
 
-/// The bytes of a connection's first head, as they come in. A stranger is worth no receive chunk.
+/// Buffer for a connection's first head, so that unidentified peers take no receive chunk.
 #[derive(Debug, Default)]
 pub struct Greeting {
     head: Head,

@@ -6,15 +6,14 @@
 //! Between one pair of nodes frames arrive in the order sent, or, when a connection was lost or a
 //! peer was full, not at all: then they are counted as dropped.
 //!
-//! A node waits in `recv` and nowhere else, so what it writes to files goes the same way:
-//! [`Transport::write_file`] begins a write and `recv` returns when one is over ([`storage`]).
+//! A node waits only in `recv`, so file writes go through the transport too: [`Transport::write_file`] begins a write,
+//! and `recv` returns when one completes ([`storage`]).
 //!
-//! Payloads travel by handle. [`pool`] holds the chunks that are received into, [`framing`] slices
-//! frames out of them, [`gather`] and [`link`] line up what goes out; [`hello`], [`peers`], [`dial`] and
-//! [`socket`] say who talks to whom; [`shape`] makes links worse than they are, and [`tun`] has packets taken off the
-//! kernel's hands, so that others may. On these stand [`mem`] (rings between
-//! threads: the ceiling) and the transports over sockets: [`uring`] and [`tokio_tcp`] over TCP, and [`quic`], which
-//! encrypts all, asks every peer for its certificate, and copies each payload once more on its way out for that.
+//! Payloads travel by handle. [`pool`] holds the receive chunks, [`framing`] slices frames out of them, and [`gather`]
+//! and [`link`] queue outgoing frames. [`hello`], [`peers`], [`dial`] and [`socket`] set up connections. [`shape`]
+//! delays frames, and [`tun`] takes packets from the kernel for emulated links. The transports build on these: [`mem`]
+//! (rings between threads, the fastest), [`uring`] and [`tokio_tcp`] over TCP, and [`quic`], which authenticates peers
+//! and encrypts everything, at the cost of one more copy.
 //!
 //! ```
 //! use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, Recipients, Transmit};
@@ -64,52 +63,47 @@ pub mod uring;
 
 /// Carries a node's frames to the others.
 pub trait Transport {
-    /// Takes every transmit. Never blocks: what a peer has no room for is dropped and
-    /// counted, as is what goes to a node that is not connected. Their order is kept within a pair of nodes only:
-    /// over sockets what is for clients leaves first, whenever it was handed over (but over
-    /// `quic` after the kernel had no room). What is taken leaves at once or with
-    /// the next [`recv`](Self::recv), so that one system call can do both. Only over `quic` it may stay
-    /// for some that only look ([`MAX_LOOKS`]): what comes meanwhile goes in the same datagram.
+    /// Takes every transmit, and never blocks. Frames to a full or unconnected peer are dropped and counted. Order is
+    /// kept only within a pair of nodes: over sockets, frames to clients leave first (except over `quic` after the
+    /// kernel had no room). Frames leave at once or with the next [`recv`](Self::recv), so that one system call can do
+    /// both. Only `quic` may hold them for up to [`MAX_LOOKS`] polls, to fill a datagram.
     ///
     /// # Errors
-    /// The machine's: the run ends with what is saved.
+    /// A system error, which ends the run.
     fn send(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()>;
 
-    /// Waits until a frame is there, a write to a file is over, or `deadline` has come, then appends
-    /// all that has arrived.
-    /// With a deadline that has passed it only looks. It may also return early with nothing.
+    /// Waits for a frame, a completed file write or `deadline`, then appends all frames that have arrived. With a
+    /// deadline in the past it only polls. It may also return early with nothing.
     ///
     /// # Errors
-    /// The machine's: the run ends with what is saved. A lost connection is not an error here; it
-    /// is dialled again and counted.
+    /// A system error, which ends the run. A lost connection is not an error; it is dialled again and counted.
     fn recv(&mut self, deadline: Nanos, inbox: &mut Vec<Frame>) -> io::Result<()>;
 
-    /// Begins a write to a file, and a sync after it if asked for. Never blocks: it begins at once or
-    /// with the next [`recv`](Self::recv), and goes on while that waits. Writes are over in any order.
+    /// Begins a file write, and a sync after it if asked for. Never blocks: the write begins at once or with the next
+    /// [`recv`](Self::recv). Writes complete in any order.
     ///
     /// # Errors
-    /// The machine's: the run ends with what is saved. An error of the write itself comes with its
-    /// [`FileWritten`].
+    /// A system error, which ends the run. An error of the write itself comes with its [`FileWritten`].
     ///
     /// # Panics
     /// If the write would end beyond what a file can hold, 2^63 bytes.
     fn write_file(&mut self, write: FileWrite) -> io::Result<()>;
 
-    /// Appends to `done` what is over since the last call, each write once. Call it after
-    /// [`recv`](Self::recv), which does not wait while something is over and not taken.
+    /// Appends the writes completed since the last call to `done`. Call it after [`recv`](Self::recv), which does not
+    /// wait while a completed write has not been taken.
     fn written(&mut self, done: &mut Vec<FileWritten>);
 
-    /// Returns what the transport has done and used since it was made.
+    /// Returns the counters since the transport was created.
     fn counters(&self) -> Counters;
 }
 
-/// Looks without waiting after which all that a node sent has left.
+/// The number of polls after which all frames that a node sent have left.
 pub const MAX_LOOKS: u32 = 4;
 /// See [`MAX_LOOKS`].
 #[deprecated(note = "it is called MAX_LOOKS")]
 pub const MOST_LOOKS: u32 = MAX_LOOKS;
 
-/// For what stands on a transport and does not own it.
+/// Lets a wrapper borrow a transport instead of owning it.
 impl<T: Transport + ?Sized> Transport for &mut T {
     fn send(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
         (**self).send(transmits)
@@ -139,8 +133,8 @@ impl<T: Transport + ?Sized> Transport for &mut T {
 #[repr(C)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Counters {
-    /// System calls, but for those that set connections up and close them, and those of `polling_syscalls`. Giving way to
-    /// others ([`Wait::Yield`]) is one.
+    /// System calls, except those that open and close connections, and `polling_syscalls`. Each yield ([`Wait::Yield`])
+    /// counts as one.
     pub syscalls: u64,
     /// Frames handed to the network, once per recipient.
     pub sent_frames: u64,
@@ -161,18 +155,16 @@ pub struct Counters {
     pub lost_connections: u64,
     /// Strangers turned away: no hello, a wrong one, or one of another run.
     pub strangers: u64,
-    /// Connections dropped because of bytes that are no frame.
+    /// Connections dropped because of malformed bytes.
     pub malformed: u64,
-    /// Writes to files that came to their end, with an error or without, syncs aside.
+    /// Completed file writes, failed ones included, without syncs.
     pub file_writes: u64,
-    /// `fdatasync` calls that came to their end, of which one may have served many writes, and writes that synced
-    /// themselves.
+    /// Completed `fdatasync` calls, each of which may serve many writes, and writes that synced themselves.
     pub file_syncs: u64,
     /// Bytes written to files.
     pub file_bytes: u64,
-    /// CPU time of the thread that writes to files where no ring does, in nanoseconds: the node's as
-    /// much as that of its own thread. What a ring's workers in the kernel spend is in nobody's but the
-    /// process's.
+    /// CPU time of the thread that writes files for a transport without a ring, in nanoseconds. It counts as the
+    /// node's. The time of a ring's kernel workers counts only for the process.
     pub storage_cpu_ns: u64,
     /// System calls of polling before a sleep ([`Wait::Block`]), except one for each wait.
     pub polling_syscalls: u64,
@@ -221,7 +213,7 @@ pub struct Mesh {
     /// Peers that this node dials until they answer. One connection joins two nodes: the higher id dials the lower,
     /// and clients dial every replica.
     pub dial: Vec<(NodeId, SocketAddr)>,
-    /// Proof of this node's identity, for transports that ask for it: `quic` cannot do without.
+    /// Proof of this node's identity, which `quic` requires.
     pub credentials: Option<Credentials>,
     /// The run's clock.
     pub clock: Clock,
@@ -240,7 +232,7 @@ pub enum Role {
 }
 
 quorumbench_protocols::names! {
-    /// How a node waits for input.
+    /// The way in which a node waits for input.
     #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
     #[derive(Default)]
     Wait {
@@ -257,7 +249,7 @@ impl Wait {
         self != Self::Block
     }
 
-    /// Between two looks of one that does not sleep. Says how many system calls that took.
+    /// Pauses between two polls, and returns the number of system calls that this took.
     fn pause(self) -> u64 {
         if self == Self::Yield {
             std::thread::yield_now();
@@ -268,7 +260,7 @@ impl Wait {
     }
 }
 
-/// A transport's knobs.
+/// A transport's settings.
 #[derive(Clone, Debug)]
 pub struct Options {
     /// The way to wait for frames.
@@ -322,8 +314,8 @@ impl Options {
     /// Checks that a transport over sockets can keep its promises with these options.
     ///
     /// # Errors
-    /// All chunks together are too small for the longest frame; the congestion control is unknown, or not allowed; or
-    /// the machine's.
+    /// If all chunks together are too small for the longest frame, the congestion control is unknown or not allowed, or
+    /// a system call fails.
     pub fn check(&self) -> io::Result<()> {
         self.check_chunks()?;
         socket::check(&self.congestion)
@@ -370,7 +362,7 @@ impl Clock {
         Self { epoch_ns }
     }
 
-    /// When it started, in nanoseconds of the machine's monotonic clock.
+    /// Returns the clock's start, in nanoseconds of the machine's monotonic clock.
     pub const fn epoch_ns(self) -> u64 {
         self.epoch_ns
     }

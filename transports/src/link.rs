@@ -1,4 +1,4 @@
-//! The outgoing side of one peer: one list in the kernel's hands, and one being filled.
+//! The outgoing side of one peer: one list being written by the kernel, and one being filled.
 
 use quorumbench_protocols::{Head, Payload};
 use zerocopy::IntoBytes;
@@ -17,7 +17,7 @@ pub struct Link {
 }
 
 impl Link {
-    /// Queues the hello of a new connection. It is nobody's frame: no counter sees it.
+    /// Queues the hello of a new connection, which is not counted as a frame.
     pub fn open(&mut self, hello: &Head) {
         debug_assert!(self.is_empty(), "a hello comes first");
         self.filling.append(hello.as_bytes());
@@ -46,7 +46,7 @@ impl Link {
         self.flying.runs(self.written)
     }
 
-    /// No fewer than the runs that [`to_write`](Self::to_write) will come up with.
+    /// Returns an upper bound on the number of runs from [`to_write`](Self::to_write).
     pub fn most_runs(&self) -> usize {
         self.flying.most_runs().max(self.filling.most_runs())
     }
@@ -61,8 +61,8 @@ impl Link {
         }
     }
 
-    /// The connection is gone, and with it what was under way and queued: half a frame cannot be
-    /// continued on another. Says how many frames were lost.
+    /// Drops all unwritten frames of a lost connection, because half a frame cannot be continued on another. Returns
+    /// their number.
     pub fn reset(&mut self) -> usize {
         let lost = self.flying.frames() + self.filling.frames();
         self.flying.clear();

@@ -155,8 +155,8 @@ impl Mem {
         let bell = &self.doorbells[self.id.0 as usize];
         bell.asleep.store(true, Ordering::SeqCst);
         self.writer.listen(&self.waker);
-        // Pairs with the fences before the bell is rung: either who does sees us asleep, or we see what
-        // it has for us.
+        // Pairs with the fences before the bell is rung: either the sender sees this node asleep, or this node sees the
+        // input.
         fence(Ordering::SeqCst);
         if self.incoming.iter().all(|ring| ring.bundles.is_empty()) && !self.writer.any_over() {
             let patience = deadline.saturating_since(self.clock.now());

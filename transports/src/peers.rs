@@ -22,20 +22,20 @@ pub struct Peers {
 pub enum Origin {
     /// This node dialled that one.
     Dialled(NodeId),
-    /// Somebody dialled this node.
+    /// The other end dialled this node.
     Accepted,
 }
 
-/// Why a connection is over.
+/// The reason why a connection ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum End {
     /// The other end closed it, or the network broke it, or a newer one is there.
     Lost,
-    /// The other end sent what is no frame of a peer.
+    /// The other end sent something other than a valid frame.
     Malformed,
 }
 
-/// Node ids stay below this: any `u32` can stand on the wire, and the table of peers is indexed by them.
+/// The limit on node ids, which index the table of peers although a frame can carry any `u32`.
 pub const MAX_NODES: u32 = 1 << 20;
 /// See [`MAX_NODES`].
 #[deprecated(note = "it is called MAX_NODES")]
@@ -45,8 +45,8 @@ pub const MOST_NODES: u32 = MAX_NODES;
 /// node had dialled it.
 pub const HELLO_PATIENCE_NS: u64 = 2_000_000_000;
 
-/// Accepted connections that may be silent at a time. With one more, the longest silent is turned away: a peer says
-/// hello in the moment it connects, so the ones that lose are no peers.
+/// Most accepted connections without a hello. One more closes the oldest, which is unlikely to be a peer: peers say
+/// hello as soon as they connect.
 pub const MAX_SILENT: usize = 256;
 /// See [`MAX_SILENT`].
 #[deprecated(note = "it is called MAX_SILENT")]
@@ -80,8 +80,8 @@ impl Peers {
         (plausible && hello.id.0 < MAX_NODES).then_some(hello)
     }
 
-    /// `peer` is reached over `connection` from now on. Says which older connection that replaces:
-    /// the peer knows better than this node that the older one is dead.
+    /// `peer` is reached over `connection` from now on. Returns which older connection that replaces: the peer knows
+    /// better than this node that the older one is dead.
     pub fn connect(&mut self, peer: NodeId, connection: usize) -> Option<usize> {
         let index = peer.0 as usize;
         if self.reached.len() <= index {
@@ -104,11 +104,11 @@ impl Peers {
     }
 }
 
-/// Counts the frames that `peer` sent, `inbox[first..]`, up to the first that is in another's name or
-/// says hello again, and drops what comes from there on.
+/// Counts the frames that `peer` sent, `inbox[first..]`. A frame with another sender's id, or a second hello, is
+/// dropped with all that follow it.
 ///
 /// # Errors
-/// [`End::Malformed`] if there was such a one.
+/// [`End::Malformed`] if there was such a frame.
 pub fn admit(peer: NodeId, inbox: &mut Vec<Frame>, first: usize, counters: &mut Counters) -> Result<(), End> {
     let good = |frame: &Frame| frame.head.from == peer && frame.head.kind != hello::KIND;
     let bad = inbox[first..].iter().position(|frame| !good(frame));
@@ -117,8 +117,8 @@ pub fn admit(peer: NodeId, inbox: &mut Vec<Frame>, first: usize, counters: &mut 
     bad.map_or(Ok(()), |_| Err(End::Malformed))
 }
 
-/// Returns the connection that makes room for one more. Nobody has to as long as there are fewer than [`MAX_SILENT`];
-/// then it is the one that has been silent for longest. `silent` has each connection with its deadline.
+/// Returns the longest silent connection, to be closed, once there are [`MAX_SILENT`]. `silent` has each connection
+/// with its deadline.
 pub fn makes_room<T>(silent: impl Iterator<Item = (Nanos, T)>) -> Option<T> {
     let mut count = 0;
     let oldest = silent.inspect(|_| count += 1).min_by_key(|(until, _)| *until);

@@ -1,7 +1,7 @@
 //! Chunks to receive into and to build in, used again when the last handle on them is gone.
 //!
-//! The pool keeps one handle on each chunk. A chunk is home when that handle is the only one left:
-//! nobody has to bring it back, from whichever thread its slices were dropped on.
+//! The pool keeps one handle on each chunk. A chunk is free ("home") when that handle is the only one left, so its
+//! slices may be dropped on any thread without returning it.
 
 use std::collections::VecDeque;
 
@@ -9,8 +9,8 @@ use bytes::BytesMut;
 
 /// A bounded set of chunks of one size.
 ///
-/// Pinning is the price of slicing without copies: a small frame holds its whole chunk. The bound
-/// is therefore a written sum of the owners (see [`crate::Options::chunks`]): rings, logs, links.
+/// Slicing avoids copies, but a small frame pins its whole chunk. The bound must therefore cover all owners: rings,
+/// logs and links (see [`crate::Options::chunks`]).
 #[derive(Debug)]
 pub struct Pool {
     chunk_bytes: usize,
@@ -22,11 +22,11 @@ pub struct Pool {
     kept: VecDeque<BytesMut>,
 }
 
-/// The longest sleep while a connection waits for a chunk: nothing announces that one came home.
+/// The longest sleep while a connection waits for a chunk, because no event signals that one is free.
 pub const STARVED_NS: u64 = 500_000;
 /// The number of newest and of oldest chunks that `take` looks at before it makes another.
 const GLANCES: usize = 8;
-/// Takes between two releases of surplus chunks: making one anew costs as much as dozens of uses.
+/// Calls of `take` between two releases of surplus chunks: allocating one costs as much as dozens of uses.
 const SHED_EVERY: u64 = 64;
 
 impl Pool {
@@ -35,10 +35,9 @@ impl Pool {
         Self { chunk_bytes, limit, made: 0, taken: 0, kept: VecDeque::new() }
     }
 
-    /// An empty chunk with all of its capacity, or `None` when every chunk is in somebody's hands.
+    /// Returns an empty chunk with its full capacity, or `None` if all are in use.
     ///
-    /// The one given back last is tried first: what it holds is still in the cache, and a stream that
-    /// went round all chunks there are would find none of them there.
+    /// The chunk returned last is tried first, because it is still in the cache.
     pub fn take(&mut self) -> Option<BytesMut> {
         self.taken = self.taken.wrapping_add(1);
         if self.taken.is_multiple_of(SHED_EVERY) {
@@ -59,7 +58,7 @@ impl Pool {
         })
     }
 
-    /// Lets the coldest chunk go if it is home, and so is the middle one: a burst made more than are needed.
+    /// Releases the coldest chunk if both it and the middle one are free, which means that a burst left too many.
     fn shed(&mut self) {
         let middle = self.kept.len() / 2;
         if middle >= GLANCES
@@ -71,14 +70,13 @@ impl Pool {
         }
     }
 
-    /// Leaves a chunk with the pool. What was sliced from it may live on; what is in `chunk` itself
-    /// is dropped.
+    /// Returns a chunk to the pool, and drops its content. Earlier slices of it stay valid.
     pub fn give(&mut self, mut chunk: BytesMut) {
         chunk.clear();
         self.kept.push_back(chunk);
     }
 
-    /// Returns the number of all chunks, home or not.
+    /// Returns the number of all chunks, free or not.
     pub fn made(&self) -> usize {
         self.made
     }

@@ -8,18 +8,18 @@ use std::os::fd::{AsFd, OwnedFd};
 use rustix::io::Errno;
 use rustix::net::{AddressFamily, SocketFlags, SocketType, connect, ipproto, socket_with, sockopt};
 
-/// A non-blocking socket on its way to `address`; whether it gets there shows when it can be written
-/// to. `None` if it is known already that nobody is there.
+/// Starts a non-blocking connection to `address`; the outcome is known once the socket is writable. `None` if it failed
+/// at once.
 ///
 /// # Errors
-/// The machine's: there is no socket to be had, and trying again would hide that.
+/// If the system cannot create a socket, which a retry would hide.
 pub fn dial(address: SocketAddr, congestion: &str) -> io::Result<Option<OwnedFd>> {
     let socket = open(address, congestion)?;
     let on_its_way = matches!(connect(&socket, &address), Ok(()) | Err(Errno::INPROGRESS));
     Ok(on_its_way.then_some(socket))
 }
 
-/// Finds out whether sockets can be set up as asked, before the first connection has to be.
+/// Checks that sockets can be set up as asked, before the first connection is needed.
 ///
 /// # Errors
 /// As [`tune`].
@@ -27,7 +27,7 @@ pub fn check(congestion: &str) -> io::Result<()> {
     congestion_of(congestion).map(drop)
 }
 
-/// Returns the congestion control that sockets of this process have which ask for `congestion`.
+/// Returns the congestion control that this process's sockets get if they ask for `congestion`.
 ///
 /// # Errors
 /// As [`tune`].
@@ -44,11 +44,11 @@ fn open(address: SocketAddr, congestion: &str) -> io::Result<OwnedFd> {
     Ok(socket)
 }
 
-/// Sends at once what is written, because batching is ours, and under the given congestion control.
+/// Sets the congestion control, and turns off Nagle's algorithm, because the transport batches by itself.
 ///
-/// What is accepted has to be tuned itself. It inherits from its listener as that was when the connection was made,
-/// which is the kernel's doing and may be long before anybody accepts, or tunes a listener: such a connection would
-/// hold small writes back until the last one is acknowledged, which its other end puts off by 40 ms.
+/// Accepted sockets need this too. They inherit the listener's options from the time of the handshake, which may be
+/// before the listener was tuned. Small writes would then wait for an acknowledgement that the other end delays by 40
+/// ms.
 ///
 /// With [`AUTO`] it asks for [`USUAL`], and leaves the socket the system's own where that may not be set: ordinary users
 /// may set only what the system allows.
@@ -85,7 +85,7 @@ fn refused(congestion: &str, errno: Errno) -> io::Error {
     }
 }
 
-/// The congestion control of whoever does not care: [`USUAL`] where it may be set, else the system's own.
+/// The default congestion control: [`USUAL`] where it may be set, else the system's own.
 pub const AUTO: &str = "auto";
 /// The kernel's default, which loopback is fastest with.
 pub const USUAL: &str = "cubic";

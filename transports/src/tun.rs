@@ -4,7 +4,7 @@
 //! Nothing here has a name outside of this process: the kernel removes a namespace with the last thread, process or
 //! descriptor that holds it, and a device with its descriptor, however they end.
 //!
-//! The calls that rustix has no safe form of are here and, but for those of the ring, nowhere else.
+//! Apart from those of the ring, all calls without a safe form in rustix are in this file.
 #![allow(unsafe_code)]
 
 use std::fs::{File, OpenOptions};
@@ -29,17 +29,17 @@ pub struct Namespace(File);
 pub struct Tun(File);
 
 impl Namespace {
-    /// A new one with nothing in it but its loopback, which is down.
+    /// Creates a namespace with only a loopback device, which is down.
     ///
     /// # Errors
-    /// The machine's, saying what could not be done: it takes `CAP_SYS_ADMIN`.
+    /// A system error that names the failed step. This needs `CAP_SYS_ADMIN`.
     pub fn alone() -> io::Result<Self> {
         Self::with(|| Ok(())).map(|(namespace, ())| namespace)
     }
 
-    /// A new one, and what `body` makes in it.
+    /// Creates a namespace, runs `body` in it, and returns both results.
     fn with<T: Send>(body: impl FnOnce() -> io::Result<T> + Send) -> io::Result<(Self, T)> {
-        // On a thread of its own, which ends in there.
+        // A separate thread enters the namespace, and ends there.
         let body = move || {
             // SAFETY: of what threads share by themselves only the network is given up, and no descriptor.
             unsafe { unshare_unsafe(UnshareFlags::NEWNET) }.map_err(|why| told("make a network namespace", why))?;
@@ -49,7 +49,7 @@ impl Namespace {
         thread::scope(|scope| scope.spawn(body).join().expect("it does not panic"))
     }
 
-    /// The one that this thread is in.
+    /// Returns this thread's namespace.
     pub fn current() -> io::Result<Self> {
         File::open("/proc/thread-self/ns/net").map(Self)
     }
@@ -58,10 +58,10 @@ impl Namespace {
     /// there for good; this thread returns to its own namespace before it goes on.
     ///
     /// # Errors
-    /// The machine's, and `body` was not begun.
+    /// If the namespace cannot be entered; `body` has not run then.
     ///
     /// # Panics
-    /// If there is no way back.
+    /// If the thread cannot return to its own namespace.
     pub fn within<T>(&self, body: impl FnOnce() -> T) -> io::Result<T> {
         /// Returns to the thread's own namespace when dropped, after a panic too.
         struct Home(Namespace);
@@ -89,14 +89,13 @@ impl AsFd for Namespace {
 }
 
 impl Tun {
-    /// A new namespace with nothing in it but its loopback and a device with `address`, to which the whole `/8` around
-    /// it leads. Packets are of `mtu` bytes at most: the kernel cuts what is longer, also what it would have left to a
-    /// network card to cut, so that each packet is one on the wire. Up to `queue` of them wait to be
-    /// read, if the kernel lets them.
+    /// Creates a namespace with a loopback, and a device with `address` to which its whole `/8` is routed. Packets have
+    /// at most `mtu` bytes, without segmentation offload. Up to `queue` of them wait to be read, if the kernel allows
+    /// that.
     ///
     /// # Errors
-    /// The machine's, saying what could not be done: it takes `CAP_SYS_ADMIN` to make a namespace, `CAP_NET_ADMIN` to
-    /// make a device, and `/dev/net/tun`.
+    /// A system error that names the failed step. This needs `CAP_SYS_ADMIN` for the namespace, `CAP_NET_ADMIN` for the
+    /// device, and `/dev/net/tun`.
     pub fn alone(address: Ipv4Addr, mtu: u16, queue: u32) -> io::Result<(Namespace, Self)> {
         Namespace::with(|| {
             let tun = Self::open().map_err(|why| told("make a TUN device", why))?;
@@ -180,7 +179,7 @@ const IFF_UP: u16 = 1;
 const NAME: usize = 16;
 const UNION: usize = 24;
 
-/// Asks something about the device of that name. `REQUEST` is one of those above.
+/// Makes an `ioctl` on the named device. `REQUEST` is one of those above.
 fn request<const REQUEST: Opcode>(file: impl AsFd, device: &str, value: &[u8]) -> io::Result<()> {
     let mut bytes = [0; NAME + UNION];
     bytes[..device.len()].copy_from_slice(device.as_bytes());
@@ -200,7 +199,7 @@ mod tests {
     const HERE: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 1);
     const THERE: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 2);
 
-    /// `None`, having said why, where there are no namespaces or devices to be had.
+    /// Prints the reason and returns `None` if namespaces or devices are unavailable.
     fn alone(address: Ipv4Addr) -> Option<(Namespace, Tun)> {
         let made = Tun::alone(address, 1500, 100);
         made.inspect_err(|error| println!("skipped: {error}")).ok()
@@ -210,7 +209,7 @@ mod tests {
         let (mut buffer, begin) = ([0; 2000], Instant::now());
         loop {
             match tun.read(&mut buffer).expect("packets") {
-                // The kernel may have something to say for itself, in version 6.
+                // The kernel may send IPv6 packets of its own.
                 Some(length) if buffer[0] >> 4 == 4 => return buffer[..length].to_vec(),
                 Some(_) => {}
                 None => assert!(begin.elapsed() < Duration::from_secs(10), "nothing came"),

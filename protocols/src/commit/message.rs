@@ -52,7 +52,7 @@ pub enum Command {
     Bar,
 }
 
-/// A participant's reply. A sum is that of the balances which the branch found.
+/// A participant's reply. Sums are over the balances that the branch found.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Reply {

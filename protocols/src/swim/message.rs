@@ -107,8 +107,8 @@ pub struct Update {
 pub(super) const MAX_INCARNATION: u32 = (1 << 30) - 1;
 
 impl Update {
-    /// Returns whether this replaces `known` (section 4.2): death overrides everything, a later incarnation an earlier
-    /// one, and a suspicion the same incarnation alive.
+    /// Returns whether this replaces `known` (section 4.2). Death overrides everything, and a later incarnation
+    /// overrides an earlier one. Within one incarnation, suspected overrides alive.
     pub fn overrides(self, known: Self) -> bool {
         match (self.status, known.status) {
             (_, Status::Dead) => false,

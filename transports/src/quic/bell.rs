@@ -24,7 +24,7 @@ impl Bell {
     /// `patience_ns` have passed.
     ///
     /// # Errors
-    /// The machine's.
+    /// A system error.
     pub(super) fn sleep(
         &self,
         socket: BorrowedFd<'_>,
@@ -51,7 +51,7 @@ impl Bell {
     }
 }
 
-/// The longest wait at a time. Whoever waits longer is woken and looks again.
+/// The longest single sleep; longer waits are made of several.
 const LONGEST_S: u64 = 1 << 30;
 
 impl Wake for Bell {

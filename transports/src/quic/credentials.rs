@@ -11,8 +11,8 @@ use rcgen::{
 use ring::hmac;
 use ring::rand::SystemRandom;
 
-/// The one that a run's nodes trust. Whoever starts the run makes it, gives each node its
-/// [`Credentials`], and drops it: with its key gone, nobody else can join.
+/// The certificate authority of a run. It gives each node its [`Credentials`] and is then dropped with its key, so that
+/// nobody else can join.
 pub struct Authority {
     issuer: Issuer<'static, KeyPair>,
     secret: hmac::Key,
@@ -26,12 +26,11 @@ pub struct Authority {
 pub struct Credentials {
     /// The node's X.509 certificate: its name is [`name`] of its id.
     pub certificate: Vec<u8>,
-    /// The certificate's private key, in PKCS #8. Who has it is the node.
+    /// The certificate's private key, in PKCS #8. Its holder can act as the node.
     pub key: Vec<u8>,
     /// The certificate of the authority that all certificates of the run are signed by.
     pub authority: Vec<u8>,
-    /// A secret of the node alone, the same in all of its lives. It proves what the node says about connections of its
-    /// earlier lives.
+    /// The node's own secret, which survives restarts. It authenticates resets of the node's earlier connections.
     pub secret: Vec<u8>,
 }
 
@@ -40,7 +39,7 @@ const LIFETIME: Duration = Duration::from_secs(30 * 86_400);
 /// The largest difference between the clocks of two machines.
 const SKEW: Duration = Duration::from_secs(86_400);
 
-/// The name that stands in node `id`'s certificate.
+/// Returns the name in node `id`'s certificate.
 pub fn name(id: NodeId) -> String {
     format!("node-{}.quorumbench", id.0)
 }
@@ -49,7 +48,7 @@ impl Authority {
     /// Makes the authority of run `run`, with a key of its own.
     ///
     /// # Errors
-    /// The machine's: it has no randomness to give.
+    /// If the system provides no randomness.
     pub fn new(run: u64) -> io::Result<Self> {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
@@ -63,8 +62,8 @@ impl Authority {
         Ok(Self { issuer: Issuer::new(params, key), secret, certificate })
     }
 
-    /// Proof that its holder is node `id` of the run, for a month. Each call makes a new key, and what
-    /// was given before stays good; the secret is the same each time.
+    /// Issues credentials for node `id`, valid for a month. Each call makes a new key with the same secret, and earlier
+    /// credentials stay valid.
     ///
     /// # Errors
     /// As [`new`](Self::new).

@@ -1,4 +1,4 @@
-//! A connection, and what goes over it.
+//! A QUIC connection and its frames.
 
 use std::time::Instant;
 
@@ -24,21 +24,21 @@ pub(super) struct PeerConnection {
     origin: Origin,
     /// The peer, once it has said hello.
     peer: Option<Hello>,
-    /// Until when that must be.
+    /// The deadline for the hello.
     until: Nanos,
     greeting: Greeting,
     streams: FrameStreams,
     /// Room to put a datagram's frame together.
     stage: Stage,
     max_body: usize,
-    /// Bytes that were pushed since something was sent, and how often the node has looked since.
+    /// Bytes pushed since the last send, and the number of polls since then.
     fresh_bytes: usize,
     looks: u32,
     /// Something has happened that quinn may have a packet for.
     stirred: bool,
     /// There may be something to read.
     readable: bool,
-    /// When quinn wants to be asked again.
+    /// The time of quinn's next timer.
     due: Option<Instant>,
     /// The endpoint has forgotten it.
     forgotten: bool,
@@ -55,7 +55,7 @@ pub(super) enum Progress {
     Going,
     /// The other end has said who it is.
     Known(Hello),
-    /// The other end is none of this run.
+    /// The other end does not belong to this run.
     Stranger,
     /// Closed.
     Over(End),
@@ -88,13 +88,13 @@ impl PeerConnection {
         }
     }
 
-    /// A datagram has come for it.
+    /// Handles a datagram of this connection.
     pub(super) fn handle(&mut self, event: quinn_proto::ConnectionEvent) {
         self.quinn.handle_event(event);
         self.stirred = true;
     }
 
-    /// The other end has said `theirs`, and this one says `ours` if it has not yet.
+    /// Records the peer's hello, `theirs`, and sends `ours` unless it was sent before.
     pub(super) fn welcome(&mut self, theirs: Hello, ours: &Head) {
         self.peer = Some(theirs);
         if self.origin == Origin::Accepted {
@@ -130,7 +130,7 @@ impl PeerConnection {
         self.quinn.datagrams().max_size().is_some_and(|most| Head::BYTES + body.len() <= most)
     }
 
-    /// Queues a frame to go by itself (RFC 9221), or drops and counts it if too much waits.
+    /// Queues a frame as a datagram (RFC 9221), or drops and counts it if the queue is full.
     fn push_datagram(&mut self, head: &Head, body: &Payload, rooms: &mut Pool, counters: &mut Counters) -> bool {
         let frame = self.stage.frame(head, body, rooms);
         let sent = self.quinn.datagrams().send(frame, false);
@@ -171,14 +171,14 @@ impl PeerConnection {
         }
     }
 
-    /// Returns whether pushed frames wait for more: the node looks once more, and will soon look again.
+    /// Counts a poll, and returns whether pushed frames may wait for more.
     pub(super) fn waits(&mut self) -> bool {
         let waits = self.fresh_bytes > 0 && self.fresh_bytes < FULL_BYTES && self.looks + 1 < MAX_LOOKS;
         self.looks += u32::from(waits);
         waits
     }
 
-    /// Sends what there is to send, as far as the kernel takes it. Whether it took nothing.
+    /// Sends pending packets until the kernel is full. Returns whether the kernel took nothing.
     pub(super) fn flush(
         &mut self,
         now: Instant,
@@ -206,7 +206,7 @@ impl PeerConnection {
         left_out
     }
 
-    /// Lets quinn do what is due.
+    /// Runs quinn's expired timers.
     pub(super) fn pass_time(&mut self, now: Instant) {
         if self.due.is_some_and(|due| due <= now) {
             self.quinn.handle_timeout(now);
@@ -215,7 +215,7 @@ impl PeerConnection {
         }
     }
 
-    /// Tells the other end that it is over, and says how many frames were not sent.
+    /// Closes the connection, and returns the number of unsent frames.
     pub(super) fn close(
         mut self,
         endpoint: &mut Endpoint,
@@ -251,12 +251,12 @@ impl PeerConnection {
         self.origin
     }
 
-    /// When it must be known who the other end is, unless that is.
+    /// Returns the deadline for the hello, unless the peer is known.
     pub(super) fn until(&self) -> Option<Nanos> {
         self.peer.is_none().then_some(self.until)
     }
 
-    /// When quinn has something to do.
+    /// Returns the time of quinn's next timer.
     pub(super) fn due(&self) -> Option<Instant> {
         self.due
     }
@@ -266,7 +266,7 @@ impl PeerConnection {
         self.stirred || self.readable
     }
 
-    /// Takes what quinn has to tell, and says why the connection is over if so.
+    /// Handles quinn's events, and returns the reason if the connection has ended.
     fn events(&mut self, endpoint: &mut Endpoint, peers: &Peers) -> Option<ConnectionError> {
         while let Some(event) = self.quinn.poll_endpoint_events() {
             self.forgotten |= event.is_drained();

@@ -1,4 +1,4 @@
-//! State of a node's endpoint that survives from one life to the next.
+//! State of a node's endpoint that survives a restart.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,15 +8,14 @@ use ring::hmac;
 
 use super::options::MAX_MTU;
 
-/// The endpoint of the node whose `secret` that is, and whether it `is_dialled`.
+/// Creates the endpoint of the node with this `secret`. It accepts connections if it `is_dialled`.
 ///
-/// Who is killed says no goodbye, and its next life knows none of the connections that its peers still send to. It
-/// answers with a reset (RFC 9000, section 10.3), and they believe it, and dial again, because it is made with the key
-/// of the life that they knew. Otherwise they would wait for the end of their patience with who is silent
-/// ([`QuicOptions::idle_timeout`](super::QuicOptions::idle_timeout)).
+/// A killed node closes no connections, and knows none of them after its restart. It answers their packets with a
+/// stateless reset (RFC 9000, section 10.3), made with the same key as before, so its peers dial again at once.
+/// Otherwise they would wait for [`QuicOptions::idle_timeout`](super::QuicOptions::idle_timeout).
 ///
-/// quinn answers so to connection ids that this endpoint could have given out, and to no others. What they are made
-/// with must be the same for that; it is a key of its own, because ids are public, and hashed with no great care.
+/// quinn resets only connection ids that this endpoint could have issued, so their key must survive a restart too. It
+/// is a separate key, because ids are public and their hash is weak.
 pub(super) fn endpoint(secret: &[u8], is_dialled: bool) -> EndpointConfig {
     let secret = hmac::Key::new(hmac::HMAC_SHA256, secret);
     let [resets, ids] = [&b"resets"[..], b"connection ids"].map(|what| hmac::sign(&secret, what));
@@ -32,7 +31,7 @@ pub(super) fn endpoint(secret: &[u8], is_dialled: bool) -> EndpointConfig {
     config
 }
 
-/// Each peer needs one of its own, and they come all at once. They are no storm: one is shorter than what it answers,
-/// and what it answers has an id that only this run's nodes are given. (Where nobody may dial, quinn answers strangers'
-/// first packets, too: so not there.)
+/// All peers need a reset at the same time. That amplifies nothing: a reset is shorter than the packet that it answers,
+/// whose id only this run's nodes know. Endpoints that accept no connections are excluded, because there quinn also
+/// answers strangers' first packets.
 const BETWEEN_RESETS: Duration = Duration::from_millis(1);

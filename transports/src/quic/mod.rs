@@ -1,13 +1,12 @@
 //! QUIC (RFC 9000) on the node's own thread: quinn's state machine, without its runtime.
 //!
-//! One UDP socket, one loop: what has come goes into the state machines, frames come out of their
-//! streams, and what they have to say goes out in batches, at the latest before the node waits. What a
-//! node sends that only looks waits for company ([`MAX_LOOKS`](crate::MAX_LOOKS)): datagrams and system
-//! calls are what costs most. An acknowledgement leaves with the next frames if there are some. Each end of
-//! a connection opens one stream, or one for each group ([`Streams`]), and the first bytes of the first are
-//! its hello, as over TCP. Frames may also go as datagrams ([`QuicOptions::datagrams`]).
+//! One loop serves one UDP socket. It feeds datagrams to the state machines, reads frames from their streams, and sends
+//! their packets in batches, at the latest before the node waits. A polling node holds frames back to batch them
+//! ([`MAX_LOOKS`](crate::MAX_LOOKS)), because datagrams and system calls cost most. An acknowledgement leaves with the
+//! next frames if there are some. Each end opens one stream, or one for each group ([`Streams`]), and the first stream
+//! begins with its hello, as over TCP. Frames may also go as datagrams ([`QuicOptions::datagrams`]).
 //!
-//! What it costs beside TCP:
+//! Costs beyond those of TCP:
 //!
 //! - Each byte of a payload is copied once more on its way out, by quinn into its packet: it is
 //!   encrypted there. [`Counters::copied_bytes`] has it, though not what a lost packet costs again.
@@ -16,13 +15,10 @@
 //! - A frame that does not end with its datagram is received in pieces; a datagram has some 40 bytes of
 //!   its own. Both matter at the 1452 bytes of an Ethernet, and hardly at what a loopback carries ([`QuicOptions::mtu`]).
 //!
-//! TLS 1.3 is always on. Both ends prove with a certificate of the run's [`Authority`] that they are the
-//! node that their hello says, and ALPN names the wire's version. Who cannot is turned away and
-//! counted. Datagrams that belong to no connection and begin none are dropped, unless a former life of
-//! this node gave out their id: who sends such hears that it is gone (a stateless reset). There is no 0-RTT and no
-//! resumption: what is sent before the handshake is over can be replayed by anyone who saw it, and a
-//! protocol's frames must not be; connections last as long as a run, so that one round trip for each is
-//! nothing.
+//! TLS 1.3 is always on. Both ends prove the identity in their hello with a certificate of the run's [`Authority`], and
+//! ALPN names the wire version. Other connections are refused and counted. Datagrams of unknown connections are
+//! dropped, or answered with a stateless reset if this node issued their id before a restart. 0-RTT and resumption are
+//! off: early data can be replayed, and saving one round trip does not matter for connections that last a whole run.
 //!
 //! An empty pool stops no acknowledgements: datagrams are copied to be looked at, and streams are not
 //! read, so that flow control holds the senders back.
@@ -81,8 +77,8 @@ use turns::turns;
 /// # Ok::<(), std::io::Error>(())
 /// ```
 ///
-/// A frame that was queued and then lost with its connection counts as sent and as dropped; what quinn
-/// had taken of it nobody can know.
+/// A queued frame that is lost with its connection counts as sent and as dropped. Losses within quinn cannot be
+/// counted.
 pub struct Quic {
     clock: Clock,
     options: Options,
@@ -91,14 +87,15 @@ pub struct Quic {
     tls: Tls,
     port: Port,
     endpoint: Endpoint,
-    /// By quinn's number, which is the one that `peers` knows them by.
+    /// Indexed by quinn's connection number, which `peers` uses too.
     lines: Vec<Option<PeerConnection>>,
-    /// The first that got nothing when the lines were last served, because the kernel was full.
+    /// The first connection that was skipped in the last round because the kernel was full.
     left_out: Option<usize>,
     scratch: Scratch,
-    /// Streams wait for a chunk to come home, which nothing announces.
+    /// Set while streams wait for a free chunk, which no event signals.
     starved: bool,
-    /// The last look found no more than it was woken for: the next one would find nothing before the next wait.
+    /// Set if the last poll found only the input that woke the node, so another before the next wait would find
+    /// nothing.
     calm: bool,
     bell: Arc<Bell>,
     waker: Waker,
@@ -118,11 +115,10 @@ struct Scratch {
 const BATCHES: usize = 64;
 
 impl Quic {
-    /// Takes the node's place in the run. Connections come up as [`recv`](Transport::recv) is called.
+    /// Joins the run. Connections come up as [`recv`](Transport::recv) is called.
     ///
     /// # Errors
-    /// That there are no credentials, or such as are none; those of [`Options::check_chunks`]; or the
-    /// machine's.
+    /// Missing or invalid credentials, the errors of [`Options::check_chunks`], or a system error.
     pub fn join(mut mesh: Mesh) -> io::Result<Self> {
         mesh.options.check_chunks()?;
         let credentials = mesh.credentials.take().ok_or_else(|| {
@@ -163,7 +159,7 @@ impl Quic {
         self.port.chunks_out()
     }
 
-    /// Takes in what has come, and does what is due.
+    /// Handles received datagrams and expired timers.
     fn look(&mut self, inbox: &mut Vec<Frame>) -> io::Result<()> {
         let (now, mut batches) = (Instant::now(), 0);
         while batches < BATCHES
@@ -203,7 +199,7 @@ impl Quic {
         }
     }
 
-    /// Somebody knocks; the longest silent makes room if there are too many.
+    /// Accepts a connection, and closes the longest silent one if there are too many.
     fn accept(&mut self, incoming: Incoming, now: Instant) {
         self.scratch.packets.clear();
         match self.endpoint.accept(incoming, now, &mut self.scratch.packets, None) {
@@ -234,7 +230,7 @@ impl Quic {
         self.lines[handle.0] = Some(PeerConnection::new(handle, connection, origin, now, self.options.max_body));
     }
 
-    /// Sends what the endpoint itself has to say, unless the kernel is behind: nobody relies on it.
+    /// Sends a packet of the endpoint itself, unless the kernel is full: nothing depends on it.
     fn respond(&mut self, transmit: quinn_proto::Transmit) {
         if self.port.flush(&mut self.counters) {
             self.port.send(transmit, &mut self.scratch.packets, &mut self.counters);
@@ -264,7 +260,7 @@ impl Quic {
         }
     }
 
-    /// From here on the line is a peer's.
+    /// Registers the connection as that of an identified peer.
     fn welcome(&mut self, at: usize, hello: Hello, now: Instant, inbox: &mut Vec<Frame>) {
         self.dials.answered(hello.id);
         if let Some(older) = self.peers.connect(hello.id, at) {
@@ -290,7 +286,7 @@ impl Quic {
         self.counters.dropped_frames += lost as u64;
     }
 
-    /// Sends what there is to send; of a node that is `busy` and only looks, what cannot wait for company.
+    /// Sends pending packets. A `busy` node, which only polls, holds back those that can wait for more frames.
     fn flush(&mut self, busy: bool) {
         let now = Instant::now();
         for (at, whom) in turns(self.left_out.take(), self.lines.len()) {
@@ -348,10 +344,10 @@ impl Transport for Quic {
 
     fn recv(&mut self, deadline: Nanos, inbox: &mut Vec<Frame>) -> io::Result<()> {
         let before = inbox.len();
-        // With it goes what acknowledges the last frames, if no answer to them has gone out since.
+        // This also acknowledges the last frames, if no answer to them has gone out since.
         let is_late = self.clock.now() >= deadline;
         self.flush(is_late);
-        // To look for what is not there costs a system call. If it is there after all, the wait is none.
+        // An empty poll costs a system call. If input has arrived after all, the wait ends at once.
         if !is_late && std::mem::take(&mut self.calm) {
             self.wait(deadline)?;
         }
@@ -382,7 +378,7 @@ impl Transport for Quic {
 }
 
 impl Drop for Quic {
-    /// Sends what it may, and tells the peers, once.
+    /// Makes one attempt to send the remaining frames and close the connections.
     fn drop(&mut self) {
         self.flush(false);
         for line in self.lines.drain(..).flatten() {

@@ -8,11 +8,11 @@ use quinn_proto::{AckFrequencyConfig, IdleTimeout, MtuDiscoveryConfig, Transport
 
 use crate::Options;
 
-/// The knobs of `quic`.
+/// The settings of `quic`.
 ///
-/// Figures are CPU of both ends for a frame of 64 B and one of 1 KiB more, in batches of 128 over loopback, on two
-/// cores of an AMD EPYC that others used too, the least of several rounds in turn: only large differences mean
-/// something. Datagrams of 16,300 B: 142 and 1077 ns, where `uring` took 127 and 420.
+/// Pairs of figures below are the CPU time of both ends for a frame of 64 B, and for one with 1 KiB more. They are the
+/// best of several rounds, in batches of 128 over loopback, on two shared cores of an AMD EPYC, so only large
+/// differences matter. With datagrams of 16,300 B they are 142 and 1077 ns, where `uring` took 127 and 420.
 #[derive(Clone, Debug)]
 pub struct QuicOptions {
     /// The cipher of all packets.
@@ -30,10 +30,10 @@ pub struct QuicOptions {
     /// The congestion control. Over loopback, where nothing is lost, CUBIC and `NewReno` do the same, and BBR costs a
     /// little.
     pub congestion: Congestion,
-    /// After how many packets a peer is to acknowledge at once, 1 or more; it does so after 25 ms in
-    /// any case, and with whatever it sends. 30, of datagrams of 16,300 B: 141 and 1228 ns.
+    /// The number of packets after which a peer acknowledges at once, 1 or more. It also does so after 25 ms, and with
+    /// any packet that it sends. With 30, and datagrams of 16,300 B, frames took 141 and 1228 ns.
     pub ack_every: u32,
-    /// Which frames share a stream.
+    /// The assignment of frames to streams.
     pub streams: Streams,
     /// Sends frames as datagrams (RFC 9221), as gossip may: a lost one stays lost, and none waits for another. A frame
     /// that does not fit the path's largest datagram goes by its stream, as all do to a peer that takes no datagrams.
@@ -41,12 +41,12 @@ pub struct QuicOptions {
     /// Gives the kernel several datagrams at once where it takes them (GSO). A queue on their way sees them as one
     /// packet, so this is off where packets are to be lost or delayed one by one.
     pub gso: bool,
-    /// After which silence a connection is lost, at least 10 ms. A quarter of it is never silent.
+    /// The silence after which a connection is lost, at least 10 ms. Keep-alives are sent after a quarter of it.
     pub idle_timeout: Duration,
 }
 
 quorumbench_protocols::names! {
-    /// How packets are encrypted.
+    /// The cipher that encrypts packets.
     #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
     #[derive(Default)]
     Cipher {
@@ -61,7 +61,7 @@ quorumbench_protocols::names! {
 }
 
 quorumbench_protocols::names! {
-    /// How the rate is found that a path carries.
+    /// The congestion control algorithm.
     #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
     #[derive(Default)]
     Congestion {
@@ -77,14 +77,14 @@ quorumbench_protocols::names! {
 }
 
 quorumbench_protocols::names! {
-    /// Which frames to a peer share a stream of QUIC, and with it their order.
+    /// The assignment of a peer's frames to QUIC streams. Order is kept within a stream.
     #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
     #[derive(Default)]
     Streams {
         #[default]
         Peer = "peer": "all of them",
         ///
-        /// Of more than 1024 groups some share a stream.
+        /// With more than 1024 groups, some share a stream.
         Group = "group": "those of a consensus group: what one has lost holds up no other",
     }
 }
@@ -152,7 +152,8 @@ pub(super) fn transport(options: &Options) -> TransportConfig {
     let mut acks = AckFrequencyConfig::default();
     acks.ack_eliciting_threshold(ack_every.saturating_sub(1).into()).max_ack_delay(Some(MAX_ACK_DELAY));
     let mut discovery = MtuDiscoveryConfig::default();
-    // Every byte of a probe's padding is looked at, at both ends of every connection: halfway, and then all.
+    // Both ends of every connection parse each byte of a probe's padding, so there are only two probes: halfway, and
+    // full size.
     discovery.upper_bound(mtu).minimum_change(((mtu - LEAST_MTU) / 3).max(1));
     let mut transport = TransportConfig::default();
     transport
@@ -167,7 +168,7 @@ pub(super) fn transport(options: &Options) -> TransportConfig {
         .congestion_controller_factory(congestion)
         .ack_frequency_config(Some(acks))
         .mtu_discovery_config(Some(discovery))
-        // A peer is near, or else the first answer says so: a lost hello must not cost a second.
+        // Assumes a near peer until the first answer, so that a lost hello does not cost a second.
         .initial_rtt(Duration::from_millis(20))
         .keep_alive_interval(Some(idle_timeout / 4))
         .max_idle_timeout(IdleTimeout::try_from(idle_timeout).ok())

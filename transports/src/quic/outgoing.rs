@@ -44,7 +44,7 @@ pub(super) fn rooms() -> Pool {
 }
 
 impl Outgoing {
-    /// Queues this node's hello. It is nobody's frame: no counter sees it.
+    /// Queues this node's hello, which is not counted as a frame.
     pub(super) fn open(&mut self, hello: &Head) {
         debug_assert!(self.is_empty(), "a hello comes first");
         self.block(Bytes::copy_from_slice(hello.as_bytes()), 0);
@@ -108,13 +108,13 @@ impl Outgoing {
         self.stage.append(bytes, rooms);
     }
 
-    /// Gives back what is staged into, which may be a room of the pool.
+    /// Gives the staging buffer back to the pool, if it came from there.
     pub(super) fn close(&mut self, rooms: &mut Pool) {
         self.stage.close(rooms);
         *self = Self::default();
     }
 
-    /// Makes a block of what is staged.
+    /// Turns the staged bytes into a block.
     fn seal(&mut self) {
         if !self.stage.is_empty() {
             let bytes = self.stage.take();
@@ -147,7 +147,8 @@ impl Stage {
         self.0.capacity() - self.0.len() >= len
     }
 
-    /// Adds `bytes`, of which a room holds as many; what is staged must have been taken if they do not fit.
+    /// Adds `bytes`, which must fit into an empty buffer. If they do not fit into this one, take the staged bytes
+    /// first.
     pub(super) fn append(&mut self, bytes: &[u8], rooms: &mut Pool) {
         if !self.fits(bytes.len()) {
             debug_assert!(self.is_empty(), "it would be lost");
@@ -174,7 +175,7 @@ impl Stage {
         self.0.split().freeze()
     }
 
-    /// Gives its room back.
+    /// Returns the buffer to the pool.
     pub(super) fn close(&mut self, rooms: &mut Pool) {
         if self.0.capacity() > 0 {
             rooms.give(std::mem::take(&mut self.0));

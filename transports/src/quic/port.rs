@@ -13,18 +13,18 @@ use super::options::MAX_MTU;
 use crate::pool::Pool;
 use crate::{Counters, Mesh, Options};
 
-/// A socket, and what is received into.
+/// A socket with its receive buffers.
 #[derive(Debug)]
 pub(super) struct Port {
     socket: UdpSocket,
     state: UdpSocketState,
     /// Allows several datagrams to be sent as one.
     gso: bool,
-    /// The TCP port of the same number: whoever is given a free one is given both.
+    /// Reserves the TCP port of the same number, so that a free port is free for both protocols.
     _held: OwnedFd,
     pool: Pool,
-    /// The chunk that is being filled: what of it is still to be received into, its front written once
-    /// already. With room for less than [`MAX_BYTES`] if there is none.
+    /// The unused rest of the current receive chunk, with an initialized front. Shorter than [`MAX_BYTES`] if there is
+    /// no chunk.
     chunk: BytesMut,
     /// The receive buffer while every chunk is in use.
     spare: Vec<u8>,
@@ -41,9 +41,9 @@ pub(super) struct Batch {
     each: usize,
 }
 
-/// No more than this comes with one system call.
+/// The most bytes that one system call receives.
 const MAX_BYTES: usize = 64 << 10;
-/// A chunk takes several such.
+/// The smallest chunk, which holds several receives.
 const LEAST_CHUNK_BYTES: usize = 4 * MAX_BYTES;
 /// The requested size of the socket's buffers; the kernel may give less.
 const SOCKET_BYTES: usize = 8 << 20;
@@ -54,10 +54,10 @@ pub(super) fn chunk_bytes(options: &Options) -> usize {
 }
 
 impl Port {
-    /// The node's port, or any if nobody is to find it.
+    /// Binds the node's port, or any free one if no peer dials this node.
     ///
     /// # Errors
-    /// The machine's: above all, that the port is taken.
+    /// A system error, most often that the port is taken.
     pub(super) fn open(mesh: &mut Mesh) -> io::Result<Self> {
         let held = match mesh.listener.take() {
             Some(listener) => listener.into(),
@@ -91,8 +91,8 @@ impl Port {
         (usize::from(MAX_MTU) / usize::from(mtu)).clamp(1, if self.gso { self.state.max_gso_segments() } else { 1 })
     }
 
-    /// Hands `contents` to the kernel; what it does not take now goes out with
-    /// [`flush`](Self::flush). A network that cannot carry it has lost it, as any network may.
+    /// Hands `contents` to the kernel, or keeps them for [`flush`](Self::flush) if it is full. A network error counts
+    /// as packet loss.
     pub(super) fn send(&mut self, transmit: quinn_proto::Transmit, contents: &mut Vec<u8>, counters: &mut Counters) {
         debug_assert!(self.held.is_none(), "one after the other");
         if !self.try_send(&transmit, contents, counters) {
@@ -137,7 +137,7 @@ impl Port {
     /// is counted.
     ///
     /// # Errors
-    /// The machine's.
+    /// A system error.
     pub(super) fn receive(&mut self, counters: &mut Counters) -> io::Result<Option<Batch>> {
         let starved = self.is_starved();
         let room = if starved { &mut self.spare[..] } else { &mut self.chunk[..] };
@@ -165,8 +165,7 @@ impl Port {
             };
             self.chunk = chunk;
         }
-        // Kernels write where something was written before, if `unsafe` is not to be: a twentieth of all that
-        // frames of 1 KiB cost.
+        // Safe code can only receive into initialized memory. Zeroing it takes 5 % of the CPU time of 1 KiB frames.
         self.chunk.resize(MAX_BYTES.max(self.chunk.len()), 0);
         false
     }
@@ -213,7 +212,7 @@ fn receive(
     match state.recv(socket.into(), &mut [IoSliceMut::new(room)], &mut meta) {
         Ok(_) => Ok(Some(meta[0])),
         Err(error) if error.kind() == ErrorKind::WouldBlock => Ok(None),
-        // An earlier datagram did not arrive; whoever waits for an answer finds out.
+        // An earlier datagram did not arrive; its connection will notice the missing answer.
         Err(error) if matches!(error.kind(), ErrorKind::Interrupted | ErrorKind::ConnectionRefused) => Ok(None),
         Err(error) => Err(error),
     }

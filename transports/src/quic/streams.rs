@@ -1,4 +1,4 @@
-//! The streams of a connection, in both directions, and which frames go by which.
+//! The streams of a connection in both directions, and the assignment of frames to them.
 
 use bytes::Bytes;
 use quinn_proto::{Connection, Dir, ReadError, StreamId};
@@ -19,14 +19,14 @@ pub(super) struct FrameStreams {
     inward: Vec<Inward>,
     /// Bytes that wait on all streams.
     queued_bytes: usize,
-    /// Which is written to first: who was last for the others.
+    /// The stream that is written first; it rotates for fairness.
     turn: usize,
     max_body: usize,
 }
 
 #[derive(Debug, Default)]
 struct Outward {
-    /// Once it is open.
+    /// Set once the stream is open.
     id: Option<StreamId>,
     outgoing: Outgoing,
 }
@@ -39,7 +39,7 @@ struct Inward {
     readable: bool,
 }
 
-/// Streams that a peer may open. Groups that are more share some.
+/// Most streams that a peer may open. Further groups share them.
 pub(super) const MAX_STREAMS: u16 = 1024;
 
 impl FrameStreams {
@@ -55,7 +55,7 @@ impl FrameStreams {
         self.queued_bytes += Head::BYTES;
     }
 
-    /// Queues a frame, or drops and counts it if too much waits. Says whether it is queued.
+    /// Queues a frame, or drops and counts it if too much waits. Returns whether it is queued.
     pub(super) fn push(
         &mut self,
         head: &Head,
@@ -81,7 +81,7 @@ impl FrameStreams {
         true
     }
 
-    /// Gives the streams what they take.
+    /// Writes as many queued bytes as the streams accept.
     pub(super) fn write(&mut self, quinn: &mut Connection) {
         // Nothing goes ahead of the hello.
         if self.queued_bytes == 0 || self.outward[0].id.is_none() {
@@ -106,7 +106,7 @@ impl FrameStreams {
         }
     }
 
-    /// Something has come by stream `id`, or it has been opened.
+    /// Notes that stream `id` was opened or has data.
     pub(super) fn stirred(&mut self, quinn: &mut Connection, id: Option<StreamId>) {
         while let Some(id) = quinn.streams().accept(Dir::Uni) {
             self.inward.push(Inward { id, framer: Framer::new(self.max_body), readable: true });
@@ -121,16 +121,15 @@ impl FrameStreams {
         self.inward.first().map(|inward| inward.id)
     }
 
-    /// All may have something to read.
+    /// Marks all streams as readable.
     pub(super) fn read_again(&mut self) {
         self.inward.iter_mut().for_each(|inward| inward.readable = true);
     }
 
-    /// Appends all frames that have come. Says whether quinn has something to tell the other end of it.
+    /// Appends all received frames. Returns whether quinn has something to send as a result.
     ///
     /// # Errors
-    /// That a stream is over, which ends the connection, or that it carries what are no frames. What came
-    /// before that is in `inbox`.
+    /// If a stream has ended, which ends the connection, or is malformed. Earlier frames are in `inbox`.
     pub(super) fn read(&mut self, quinn: &mut Connection, inbox: &mut Vec<Frame>) -> Result<bool, End> {
         let mut stirred = false;
         for inward in self.inward.iter_mut().filter(|inward| inward.readable) {
@@ -159,7 +158,7 @@ impl FrameStreams {
         self.outward.iter().map(|outward| outward.outgoing.frames()).sum()
     }
 
-    /// Gives back what is staged into.
+    /// Returns the staging buffers to the pool.
     pub(super) fn close(&mut self, rooms: &mut Pool) {
         self.outward.iter_mut().for_each(|outward| outward.outgoing.close(rooms));
         self.queued_bytes = 0;

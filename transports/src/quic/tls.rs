@@ -32,10 +32,10 @@ fn protocol() -> Vec<u8> {
 }
 
 impl Tls {
-    /// Both for the node that `credentials` are of.
+    /// Creates both configurations for the node with these `credentials`.
     ///
     /// # Errors
-    /// If they are no credentials.
+    /// If the credentials are invalid.
     pub(super) fn new(credentials: &Credentials, options: &Options) -> io::Result<Self> {
         Self::speaking(vec![protocol()], credentials, options)
     }
@@ -57,7 +57,7 @@ impl Tls {
             .with_single_cert(chain.clone(), key.clone_key())
             .map_err(invalid)?;
         server.alpn_protocols.clone_from(&protocols);
-        // No session goes on: each connection proves anew who it is, and nothing can be replayed.
+        // Sessions are not resumed: each connection authenticates anew, and nothing can be replayed.
         server.session_storage = Arc::new(NoServerSessionStorage {});
         server.send_tls13_tickets = 0;
         server.max_early_data_size = 0;

@@ -1,10 +1,10 @@
-//! Which line is served first, of all that share the node's socket.
+//! The order in which connections get to use the node's socket.
 
-/// The slots of lines in the order in which they are served, each with whom it is served for: a client, anyone else, or
-/// whoever is there. Clients come first, who wait for nothing but their answers.
+/// Returns the slots of connections in serving order, each with the kind of peer to serve there: a client, another
+/// node, or any. Clients come first, because they only wait for their answers.
 ///
-/// Only after a round in which the kernel was full all go on from who was `left_out` of it, whatever they are: if those
-/// that fill it always came first, others would starve.
+/// After a round in which the kernel was full, serving starts at the connection that was `left_out`, whatever its kind.
+/// Otherwise those that fill the kernel would starve the others.
 pub(super) fn turns(left_out: Option<usize>, slots: usize) -> impl Iterator<Item = (usize, Whom)> {
     let (from, rounds) = left_out.map_or((0, &[Whom::Client, Whom::Other][..]), |at| (at, &[Whom::Any]));
     rounds.iter().flat_map(move |&whom| (from..slots).chain(0..from).map(move |at| (at, whom)))
@@ -40,7 +40,7 @@ mod tests {
         assert_eq!(served(Some(0)), [0, 1, 2, 3, 4]);
     }
 
-    /// Each fills the kernel whenever it is served.
+    /// Each connection fills the kernel's buffer whenever it is served.
     #[test]
     fn nobody_starves() {
         let (mut left_out, mut first) = (None, Vec::new());

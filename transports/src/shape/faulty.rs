@@ -1,4 +1,4 @@
-//! A node's faults on its way to the others, injected and taken back while it runs: cut off from peers, or late.
+//! Link faults that are injected into a running node and undone again: partitions and delays.
 
 use std::collections::VecDeque;
 use std::io;
@@ -9,10 +9,9 @@ use quorumbench_protocols::{Frame, Nanos, NodeId, PeerSet, Recipients, Transmit}
 use crate::storage::{FileWrite, FileWritten};
 use crate::{Clock, Counters, Transport};
 
-/// A transport, and what is done to what passes through it.
+/// A transport with injected link faults.
 ///
-/// Left alone it costs one branch a call. It takes effect on one side only, which is enough: what a cut-off node sends
-/// and what it is sent pass here.
+/// Without faults it costs one branch per call. Wrapping one side is enough, because both directions pass through it.
 ///
 /// ```
 /// use std::time::Duration;
@@ -46,13 +45,13 @@ pub struct Faulty<T> {
     delay_ns: u64,
     /// Held frames in order, each with the time at which it leaves.
     held: VecDeque<(Nanos, Transmit)>,
-    /// Scratch: what leaves now.
+    /// Scratch space for the frames that leave now.
     leaving: Vec<Transmit>,
     dropped: u64,
 }
 
 impl<T: Transport> Faulty<T> {
-    /// The link as it is.
+    /// Wraps a transport, with no fault active.
     pub fn new(inner: T, clock: Clock) -> Self {
         Self {
             inner,
@@ -66,8 +65,8 @@ impl<T: Transport> Faulty<T> {
         }
     }
 
-    /// From now on, nothing is sent to these peers, and what comes from them is lost; from and to all others
-    /// it is not, or not any more. What is dropped on the way out is counted as dropped.
+    /// Cuts off exactly these peers, in both directions, and reconnects all others. Outgoing frames to them count as
+    /// dropped.
     pub fn cut_off(&mut self, peers: impl IntoIterator<Item = NodeId>) {
         self.cut.clear();
         self.cut.extend(peers);
@@ -75,8 +74,8 @@ impl<T: Transport> Faulty<T> {
         self.look();
     }
 
-    /// From now on, everything leaves so much later than it is sent, to within what
-    /// [`recv`](Transport::recv) oversleeps; with zero at once. The order stays.
+    /// Sets the delay of all later frames, which keep their order. It is as precise as the wake-up of
+    /// [`recv`](Transport::recv).
     pub fn delay(&mut self, extra: Duration) {
         self.delay_ns = extra.as_nanos() as u64;
         self.look();
@@ -172,7 +171,7 @@ mod tests {
         Transmit { to, head, body: Payload::EMPTY }
     }
 
-    /// The numbers of what has arrived.
+    /// Returns the numbers of the received frames.
     fn arrived(node: &mut mem::Mem) -> Vec<u64> {
         let mut inbox = Vec::new();
         node.recv(Nanos::ZERO, &mut inbox).expect("rings do not fail");

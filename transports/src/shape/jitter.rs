@@ -8,7 +8,7 @@ use std::f64::consts::{LN_2, SQRT_2};
 use quorumbench_protocols::Prng;
 
 quorumbench_protocols::names! {
-    /// How what comes on top of a link's delay is distributed around its mean.
+    /// The distribution of a link's random extra delay.
     #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
     #[derive(Default)]
     Distribution {
@@ -34,7 +34,7 @@ impl Distribution {
     }
 }
 
-/// Standard deviations to where the bell ends.
+/// Standard deviations at which the normal distribution is cut off.
 const BELL: f64 = 3.0;
 
 /// Normally distributed, up to [`BELL`] either way, by Marsaglia's polar method.

@@ -1,12 +1,10 @@
-//! Links made worse than they are, inside the process and on top of any [`Transport`].
+//! Emulated delay, loss and bandwidth, inside the process and on top of any [`Transport`].
 //!
-//! [`Shape`] makes a node far from the others for as long as it lives: each frame that it sends is held back for as long
-//! as a [`LinkModel`] of that direction says. Both ends shape what they send, so that a frame passes one model. What it
-//! cannot do is to lose, or to reorder, what the transport beneath it sends to carry a frame: segments, packets. To the
-//! transport the link is as fast and as sound as ever. Frames themselves may be lost and overtaken, where whoever
-//! sends them can bear it.
+//! [`Shape`] holds each frame that a node sends for as long as the [`LinkModel`] of that direction says. Both ends
+//! shape what they send, so a frame passes one model. It cannot lose or reorder the packets of the transport beneath,
+//! which still sees a fast and reliable link. Whole frames may be lost or reordered if the protocol tolerates that.
 //!
-//! [`Faulty`] is for faults that come and go. It stands on top.
+//! [`Faulty`] adds temporary faults on top.
 
 mod faulty;
 mod jitter;
@@ -26,7 +24,7 @@ pub use jitter::Distribution;
 pub use model::{Fate, LinkModel, LinkState};
 use queue::Queue;
 
-/// A node whose peers are further away than they are.
+/// A transport that delays outgoing frames.
 ///
 /// ```
 /// use std::time::Duration;
@@ -57,9 +55,9 @@ pub struct Shape<T> {
     clock: Clock,
     /// By peer.
     queues: Vec<Queue>,
-    /// When the next of all that is held leaves, or before.
+    /// A lower bound on the time at which the next held frame leaves.
     next: Nanos,
-    /// Scratch: what leaves now.
+    /// Scratch space for the frames that leave now.
     leaving: Vec<Transmit>,
     lateness: Histogram<u64>,
     lost: u64,
@@ -69,9 +67,8 @@ pub struct Shape<T> {
 const LONGEST_NS: u64 = 3_600_000_000_000;
 
 impl<T: Transport> Shape<T> {
-    /// A node on `inner`, with a link to each node in the order of their ids; to whom there is none, it is as near as
-    /// ever. So many bytes may be on the way to one peer. Beyond that a frame is dropped and counted, as a transport
-    /// does whose peer does not read.
+    /// Wraps `inner`, with a link to each node in the order of their ids; frames to nodes without a link are not
+    /// delayed. Beyond the limit on bytes under way to one peer, frames are dropped and counted.
     pub fn new(inner: T, clock: Clock, links: impl IntoIterator<Item = LinkState>, link_bytes: usize) -> Self {
         Self {
             inner,
@@ -95,7 +92,7 @@ impl<T: Transport> Shape<T> {
         self.lost
     }
 
-    /// Frames that went no further: these, and those for which there was no room.
+    /// Frames that were lost, or dropped for lack of room.
     pub fn dropped_frames(&self) -> u64 {
         self.lost + self.full
     }
@@ -104,7 +101,7 @@ impl<T: Transport> Shape<T> {
         let Some(queue) = self.queues.get_mut(peer.0 as usize) else { return self.leaving.push(transmit) };
         let bytes = Head::BYTES + transmit.body.len();
         match queue.pass(now, bytes) {
-            // Most often that is what a link does that does nothing.
+            // This is the usual case on a link without delay.
             Fate::Arrives(at) if at <= now && queue.is_empty() => self.leaving.push(transmit),
             Fate::Arrives(at) => {
                 self.next = self.next.min(at);
@@ -119,7 +116,7 @@ impl<T: Transport> Shape<T> {
         }
     }
 
-    /// Hands on what is due.
+    /// Sends the frames that are due.
     fn release(&mut self, now: Nanos) -> io::Result<()> {
         if self.next <= now {
             let due = self.queues.iter_mut().map(|queue| queue.release(now, &mut self.leaving, &mut self.lateness));

@@ -9,16 +9,15 @@ use super::jitter::Distribution;
 /// Properties of one direction between two nodes.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct LinkModel {
-    /// From the moment at which the last byte has left.
+    /// The delay from the moment at which the last byte has left.
     pub delay: Duration,
-    /// The mean of what comes on top.
+    /// The mean of the random extra delay.
     pub jitter: Duration,
     /// The distribution of the jitter. Jitter never lets later frames arrive earlier.
     pub distribution: Distribution,
     /// Bytes a second; `None` for no bound.
     pub rate: Option<u64>,
-    /// Bytes that may wait for their turn where there is a rate. What comes then is dropped from the tail. `None` for
-    /// no bound.
+    /// Bytes that may queue on a link with a rate; further ones are dropped from the tail. `None` for no bound.
     pub queue: Option<u64>,
     /// The share that is lost on the way, 0 to 1.
     pub loss: f64,
@@ -29,7 +28,7 @@ pub struct LinkModel {
     /// The share that is held back, 0 to 1: it arrives [`reorder_delay`](Self::reorder_delay) later, past what is sent
     /// meanwhile, which does not wait for it.
     pub reorder: f64,
-    /// For how long.
+    /// The extra delay of frames that are held back.
     pub reorder_delay: Duration,
 }
 
@@ -59,31 +58,31 @@ impl LinkModel {
 /// The fate of a frame or a packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fate {
-    /// Arrives then: after all that did before it, unless that was held back.
+    /// Arrives at this time, after all earlier frames that were not held back.
     Arrives(Nanos),
-    /// Arrives then, held back: later frames may arrive earlier.
+    /// Arrives at this time, but is held back: later frames may arrive earlier.
     HeldBack(Nanos),
     /// Lost on its way.
     Lost,
-    /// Dropped, because too much waits for its turn.
+    /// Dropped, because the queue is full.
     Full,
 }
 
-/// A link at work: its model, its dice, and when it is free.
+/// The state of a link: its model, its random generators, and the time at which it is free.
 #[derive(Clone, Debug)]
 pub struct LinkState {
     delay_ns: u64,
     jitter_ns: u64,
     distribution: Distribution,
     line: Option<Line>,
-    /// By whether the last one was lost: the chance that the next one is, in parts of 2^64.
+    /// The chance of a loss in parts of 2^64, indexed by whether the last frame was lost.
     loss: [u64; 2],
     lost: bool,
     reorder: u64,
     reorder_ns: u64,
-    /// When the latest that keeps its order arrives.
+    /// The arrival time of the last frame that keeps its order.
     last: Nanos,
-    /// When the latest that is held back does.
+    /// The arrival time of the last frame that is held back.
     last_held_back: Nanos,
     /// Separate generators, so that losses do not depend on the jitter.
     loss_dice: Prng,
@@ -95,7 +94,7 @@ impl LinkState {
     /// A link on which nothing was sent yet.
     ///
     /// # Panics
-    /// If a share is none, or a rate is zero.
+    /// If a share is not between 0 and 1, or a rate is zero.
     pub fn new(model: &LinkModel, seed: u64) -> Self {
         let LinkModel { loss, loss_burst, reorder, .. } = *model;
         assert!((0.0..=1.0).contains(&loss) && (0.0..=1.0).contains(&reorder) && loss_burst >= 1.0, "{model:?}");
@@ -179,7 +178,7 @@ impl Line {
         Self { rate, patience_ns, free_at: Nanos::ZERO, rest: 0 }
     }
 
-    /// When the last of `bytes` has left; `None` if they are not taken.
+    /// Returns the time at which the last of `bytes` has left; `None` if the queue is full.
     fn pass(&mut self, now: Nanos, bytes: usize) -> Option<Nanos> {
         if self.free_at <= now {
             (self.free_at, self.rest) = (now, 0);

@@ -12,14 +12,14 @@ use super::{Fate, LinkState};
 pub(super) struct Queue {
     peer: NodeId,
     link: LinkState,
-    /// In the order in which they leave; then those that others may overtake, in theirs.
+    /// Two queues, each in the order of departure: ordinary frames, and those that others may overtake.
     lanes: [VecDeque<Held>; 2],
     /// Bytes of all held frames, heads included.
     bytes: usize,
     most_bytes: usize,
 }
 
-/// A [`Transmit`] without its peer, which all of a queue share: so many are held that their size is their cost.
+/// A [`Transmit`] without its peer, which is the same for a whole queue. Many are held, so their size matters.
 #[derive(Debug)]
 struct Held {
     head: Head,
@@ -49,12 +49,12 @@ impl Queue {
         if self.bytes + bytes > self.most_bytes { Fate::Full } else { self.link.pass(now, bytes) }
     }
 
-    /// Holds a frame until then: no earlier than any before it.
+    /// Holds a frame until the given time, which is no earlier than that of any frame before it.
     pub(super) fn hold(&mut self, leaves: Nanos, head: Head, body: Payload) {
         self.push(0, Held { head, body, leaves });
     }
 
-    /// Holds a frame back until then: no earlier than any that was, before it.
+    /// Holds a frame back for reordering, until a time no earlier than that of the last such frame.
     pub(super) fn hold_back(&mut self, leaves: Nanos, head: Head, body: Payload) {
         self.push(1, Held { head, body, leaves });
     }
@@ -64,7 +64,7 @@ impl Queue {
         self.lanes[lane].push_back(held);
     }
 
-    /// Appends what is due, and says when the next is.
+    /// Appends the frames that are due, and returns the time of the next.
     pub(super) fn release(&mut self, now: Nanos, due: &mut Vec<Transmit>, lateness: &mut Histogram<u64>) -> Nanos {
         let to = Recipients::One(self.peer);
         for lane in &mut self.lanes {

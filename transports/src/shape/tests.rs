@@ -1,4 +1,4 @@
-//! Over rings, whose own delay is small: what is early is wrong, and what is late is the machine's affair.
+//! Tests over `mem`, whose own delay is small. An early frame is a bug; a late one may be due to a busy machine.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use quorumbench_protocols::{Payload, PeerSet};
 
 const MS: Duration = Duration::from_millis(1);
 
-/// Node 0 of so many with these links to all, itself included, and the others.
+/// Returns node 0, with these links to all nodes including itself, and the other nodes.
 fn joined(links: &[LinkModel], link_bytes: usize) -> (Clock, Shape<Mem>, Vec<Mem>) {
     let clock = Clock::start();
     let mut nodes = mem::mesh(links.len(), clock, &Options { link_frames: 1 << 17, ..Options::default() });
@@ -26,14 +26,14 @@ fn to_one(numbers: impl Iterator<Item = u64>) -> Vec<Transmit> {
     numbers.map(|number| transmit(Recipients::One(NodeId(1)), number)).collect()
 }
 
-/// The numbers of what has arrived.
+/// Returns the numbers of the received frames.
 fn arrived(node: &mut Mem) -> Vec<u64> {
     let mut inbox = Vec::new();
     node.recv(Nanos::ZERO, &mut inbox).expect("rings do not fail");
     inbox.iter().map(|frame| frame.head.words[0]).collect()
 }
 
-/// Lets it be until nothing is held.
+/// Runs the node until no frame is held.
 fn settle(link: &mut Shape<Mem>, clock: Clock) {
     while link.next < Nanos::NEVER {
         link.recv(clock.now() + 1_000_000, &mut Vec::new()).expect("rings do not fail");

@@ -18,7 +18,7 @@ use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout};
 /// ```
 #[derive(Default)]
 pub struct AlignedBuffer {
-    /// Never fewer than `len` fills; what is behind `len` is anything.
+    /// At least enough pages for `len` bytes; the bytes after those are arbitrary.
     pages: Vec<Page>,
     len: usize,
 }

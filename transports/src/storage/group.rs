@@ -18,7 +18,7 @@ pub(crate) struct Groups {
 #[derive(Debug, Default)]
 struct Group {
     file: Option<Arc<File>>,
-    /// For the next sync.
+    /// Writes that wait for the next sync.
     waiting: Vec<FileWritten>,
     /// Writes served by the sync under way; empty without one.
     served: Vec<FileWritten>,
@@ -37,7 +37,7 @@ impl Groups {
         self.files[place].waiting.push(written);
     }
 
-    /// The next file that is to be synced, and the number to say that it [is](Self::synced) with.
+    /// Returns the next file to sync, and the number to pass to [`synced`](Self::synced).
     pub(crate) fn start(&mut self) -> Option<(usize, &File)> {
         let ready = |group: &Group| group.served.is_empty() && !group.waiting.is_empty();
         let place = self.files.iter().position(ready)?;
@@ -46,7 +46,7 @@ impl Groups {
         Some((place, group.file.as_deref().expect("it is waited for")))
     }
 
-    /// A sync is over, and with it the writes that it served.
+    /// Completes a sync, and the writes that it served.
     pub(crate) fn synced(&mut self, place: usize, result: Result<(), Errno>, over: &mut Vec<FileWritten>) {
         let group = &mut self.files[place];
         let result = |written| FileWritten { result: result.map_err(|error| FileError::Sync(error.into())), ..written };

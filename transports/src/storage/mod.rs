@@ -1,11 +1,9 @@
-//! Writing to files from the place where a node waits: what a durable log stands on.
+//! Asynchronous file writes in a node's own loop, for durable logs.
 //!
-//! A node has one thread and waits in one place, [`Transport::recv`](crate::Transport::recv). So that
-//! the protocol goes on while a disk works, a write is begun by
-//! [`Transport::write_file`](crate::Transport::write_file), ends the wait when it is over, and is taken
-//! with [`Transport::written`](crate::Transport::written). Many may be under way, and they are over in
-//! any order: what must not overlap, or must be in the file before something else is, the caller
-//! holds back.
+//! A node has one thread and waits only in [`Transport::recv`](crate::Transport::recv). So that the protocol goes on
+//! while the disk works, [`Transport::write_file`](crate::Transport::write_file) only begins a write. Its completion
+//! ends the wait, and [`Transport::written`](crate::Transport::written) returns it. Writes complete in any order, so
+//! the caller must hold back those that depend on others.
 //!
 //! **One sync for many writes.** A file that is not written directly has one `fdatasync` under way at a
 //! time, and it serves every write that was in the file when it began; what is written meanwhile shares
@@ -19,19 +17,18 @@
 //! | 4 KiB, `O_DIRECT` | 10.2 k, 25 k, 85 k | 10.3 k, 22 k, 61 k | 11.4 k, 27 k, 73 k |
 //! | 64 KiB, `O_DIRECT` | 8.8 k, 19 k, 46 k | 7.7 k, 19 k, 43 k | 9.0 k, 24 k, 50 k |
 //!
-//! That is while a sync takes 0.1 ms. The disk's host holds back whoever syncs much, and then one takes
-//! 4 ms: what counts is how few there are. At 16 in flight a sync serves 7 writes.
+//! These figures are for syncs of 0.1 ms. The disk's host throttles frequent syncs to 4 ms each, and then only their
+//! number matters. At 16 in flight a sync serves 7 writes.
 //!
 //! A gathered write that syncs itself holds the file's lock until the disk has answered, so those share
 //! syncs. A direct one syncs itself: the disk's answer to the write starts the flush, without a worker of the
 //! kernel's that has to be woken for it, and without the node in between. Three replicas of Raft that shared a disk
 //! took 10 to 25 % less CPU a command for it.
 //!
-//! **Errors of a sync** are told once, to the writes that it served, and never tried again: the kernel
-//! may have dropped what it could not write, and a second sync would say that all is well. For the
-//! same reason syncs of one file do not overlap: the kernel tells an error to whichever sees it first.
-//! Whoever is told must take nothing for durable that was written to that file since its last good
-//! sync, whatever a later one says.
+//! **Errors of a sync** are reported once, to the writes that it served. The sync is never retried: the kernel may have
+//! dropped the data, and a second sync would succeed. Syncs of one file do not overlap either, because the kernel
+//! reports an error only to the first. After an error, nothing written to that file since its last good sync may count
+//! as durable.
 
 use std::fs::File;
 use std::io;
@@ -74,14 +71,14 @@ pub struct FileWrite {
 /// The bytes of a write.
 #[derive(Debug)]
 pub enum FileBytes {
-    /// From wherever it lies, gathered by the kernel.
+    /// Separate pieces of memory, gathered by the kernel.
     Gathered(Gather),
     /// From one aligned block, as a file opened with `O_DIRECT` wants it: then its length and the
     /// write's offset must be multiples of the file's block, too.
     Aligned(AlignedBuffer),
 }
 
-/// A write that is over.
+/// A completed write.
 #[derive(Debug)]
 pub struct FileWritten {
     /// The number that its [`FileWrite`] had.
@@ -129,7 +126,7 @@ impl From<FileError> for io::Error {
 }
 
 impl FileBytes {
-    /// None yet: for a file opened with `O_DIRECT` if `direct`.
+    /// Creates an empty buffer, aligned for `O_DIRECT` if `direct`.
     pub fn new(direct: bool) -> Self {
         if direct { Self::Aligned(AlignedBuffer::default()) } else { Self::Gathered(Gather::default()) }
     }
@@ -173,7 +170,7 @@ impl FileBytes {
     }
 }
 
-/// A write that has begun: what of it is in the file.
+/// A write under way, and its progress.
 #[derive(Debug)]
 pub(crate) struct Begun {
     write: FileWrite,
@@ -203,7 +200,7 @@ impl Begun {
         self.write.sync && matches!(self.write.bytes, FileBytes::Aligned(_)) && !self.write.bytes.is_empty()
     }
 
-    /// With which flags the rest is written.
+    /// Returns the flags for writing the rest.
     pub(crate) fn flags(&self) -> ReadWriteFlags {
         if self.syncs_itself() { ReadWriteFlags::DSYNC } else { ReadWriteFlags::empty() }
     }
@@ -213,8 +210,7 @@ impl Begun {
         self.write.bytes.runs(self.taken)
     }
 
-    /// Takes what a try to write some of the rest came to. How the write ended, if it has; otherwise
-    /// there is a rest to go on with.
+    /// Records the result of one system call. Returns the write's outcome, unless bytes remain to be written.
     pub(crate) fn took(&mut self, took: Result<usize, Errno>) -> Option<io::Result<()>> {
         match took {
             Ok(0) if !self.is_whole() => Some(Err(io::ErrorKind::WriteZero.into())),
@@ -232,7 +228,7 @@ impl Begun {
         self.taken == self.write.bytes.len()
     }
 
-    /// The write is over, but for the sync: to `groups` if it asked for one, to `over` otherwise.
+    /// Passes a finished write to `groups` if it needs a sync, and otherwise to `over`.
     pub(crate) fn end(self, result: io::Result<()>, groups: &mut Groups, over: &mut Vec<FileWritten>) {
         let syncs_itself = self.syncs_itself();
         let wants_sync = self.write.sync && result.is_ok() && !syncs_itself;

@@ -67,7 +67,7 @@ impl Writer {
     /// Hands a write to the thread.
     ///
     /// # Errors
-    /// The machine's, if there can be no thread.
+    /// If the thread cannot be started.
     pub(crate) fn write(&mut self, write: FileWrite) -> io::Result<()> {
         if self.running.is_none() {
             let shared = Arc::<Shared>::default();
@@ -94,7 +94,7 @@ impl Writer {
         self.running.as_ref().is_some_and(|(shared, _)| shared.any_over.load(Ordering::SeqCst))
     }
 
-    /// Takes what is over.
+    /// Takes the completed writes.
     pub(crate) fn written(&mut self, done: &mut Vec<FileWritten>) {
         if self.any_over()
             && let Some((shared, _)) = &self.running
@@ -125,7 +125,7 @@ impl Writer {
         }
     }
 
-    /// `counters`, and what the thread has cost.
+    /// Returns `counters` with the thread's costs added.
     pub(crate) fn add_to(&self, counters: Counters) -> Counters {
         let Some((shared, _)) = &self.running else { return counters };
         let Spent { syscalls, writes, bytes, syncs, cpu_ns } = &shared.spent;
@@ -143,7 +143,7 @@ impl Writer {
 }
 
 impl Drop for Writer {
-    /// Lets the thread finish what was begun, for a while. A disk that does not answer keeps only it.
+    /// Waits a limited time for the remaining writes, so that a hung disk blocks only their thread.
     fn drop(&mut self) {
         let Some((shared, handle)) = self.running.take() else { return };
         let mut orders = lock(&shared.orders);
@@ -197,7 +197,7 @@ impl Shared {
         !writes.is_empty()
     }
 
-    /// Brings a write to its end, but for the sync.
+    /// Writes all bytes, without the sync.
     fn write(&self, mut begun: Begun, groups: &mut Groups, over: &mut Vec<FileWritten>) {
         if begun.is_whole() {
             return begun.end(Ok(()), groups, over);
@@ -221,7 +221,7 @@ impl Shared {
         begun.end(result, groups, over);
     }
 
-    /// Tells the node what is over.
+    /// Reports completed writes to the node.
     fn report(&self, over: &mut Vec<FileWritten>) {
         if over.is_empty() {
             return;
@@ -246,7 +246,7 @@ impl Shared {
     }
 }
 
-/// The lock, also after a panic: nothing in here is left half done by one.
+/// Takes the lock even if it is poisoned: a panic leaves no inconsistent state here.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

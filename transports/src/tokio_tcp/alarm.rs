@@ -18,7 +18,7 @@ pub(super) struct Alarm {
     set_to: Nanos,
 }
 
-/// The longest wait at a time. Whoever waits longer is woken and looks again.
+/// The longest single sleep; longer waits are made of several.
 const LONGEST_NS: u64 = 1 << 62;
 
 impl Alarm {
@@ -32,10 +32,9 @@ impl Alarm {
         Ok(Self { timer, set_to: Nanos::ZERO })
     }
 
-    /// Wakes the node at `until`, or at once if that has passed, or once before. Whether that took a
-    /// system call: deadlines move ahead with every turn, so a timer that is set is left to ring, for
-    /// nothing if it was early, and only then set again. (To set it each time doubled the time of a
-    /// round trip, from 15 to 28 us: a virtual machine's timer is its host's affair.)
+    /// Wakes the node at `until` at the latest, and returns whether that took a system call. Deadlines move ahead with
+    /// every turn, so a running timer is left to fire early, and only then set again. Setting it each time raised a
+    /// round trip from 15 to 28 us, because a virtual machine's timers go through its host.
     pub(super) fn set(&mut self, cx: &mut Context<'_>, now: Nanos, until: Nanos) -> io::Result<bool> {
         if until <= now {
             cx.waker().wake_by_ref();

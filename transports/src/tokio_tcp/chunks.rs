@@ -1,4 +1,4 @@
-//! Which chunk a connection reads into.
+//! The choice of the chunk that a connection reads into.
 
 use bytes::BytesMut;
 
@@ -20,7 +20,7 @@ impl Chunks {
         Self { pool: Pool::new(options.chunk_bytes, options.chunks), begun: Vec::new() }
     }
 
-    /// A chunk with room at its end, or `None` when every one is in somebody's hands.
+    /// Returns a chunk with room at its end, or `None` if all are in use.
     pub(super) fn take(&mut self) -> Option<BytesMut> {
         self.begun.pop().or_else(|| self.pool.take())
     }

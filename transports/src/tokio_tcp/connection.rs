@@ -31,7 +31,7 @@ pub(super) enum More {
     No,
     /// At once: it had its share for now.
     AtOnce,
-    /// When a chunk has come home.
+    /// Once a chunk is free.
     WithAChunk,
 }
 
@@ -54,7 +54,7 @@ impl Connection {
         self.line.write(counters).map_err(|_| End::Lost)
     }
 
-    /// Writes and reads what can be. Frames that came before the end are in `inbox`.
+    /// Writes and reads as far as the socket allows. If the connection ends, earlier frames are in `inbox`.
     pub(super) fn look(
         &mut self,
         cx: &mut Context<'_>,
@@ -95,7 +95,7 @@ impl Connection {
         self.origin
     }
 
-    /// Gives back what it holds, and says how many frames were not sent.
+    /// Releases the connection's chunk, and returns the number of unsent frames.
     pub(super) fn close(mut self, chunks: &mut Chunks) -> usize {
         if let Some(mut rest) = self.rest.take() {
             rest.clear();

@@ -1,4 +1,4 @@
-//! A socket with what is to be written to it.
+//! A socket with its outgoing queue.
 
 use std::io::{self, ErrorKind, IoSlice};
 use std::task::{Context, Poll, ready};

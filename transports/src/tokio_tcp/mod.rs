@@ -1,8 +1,8 @@
 //! TCP on tokio: what most users would write, and the fallback wherever tokio runs.
 //!
-//! A current-thread runtime belongs to the node, and there are no tasks: `recv` is one future that
-//! looks at every socket, because a loop that takes all that is ready is what batching lives from.
-//! Readiness is tokio's; reads go into pool chunks and writes out of gather lists, in place.
+//! Each node has a current-thread runtime without tasks. `recv` is one future that polls every socket, because batching
+//! depends on taking all ready input at once. Tokio only reports readiness; reads go straight into pool chunks, and
+//! writes come from gather lists.
 
 use std::future::poll_fn;
 use std::io;
@@ -48,9 +48,8 @@ use newcomer::{Newcomer, Progress};
 /// # Ok::<(), std::io::Error>(())
 /// ```
 ///
-/// Its counters know the reads, the writes, the rounds of polling and the settings of its timer as
-/// system calls. A frame that was queued and then lost with
-/// its connection counts as sent and as dropped; what was in the kernel's hands nobody can know.
+/// Reads, writes, rounds of polling and settings of the timer count as system calls. A queued frame that is lost with
+/// its connection counts as sent and as dropped. Losses within the kernel cannot be counted.
 #[derive(Debug)]
 pub struct TokioTcp {
     /// Before the runtime, which its sockets are registered with.
@@ -66,14 +65,14 @@ struct Node {
     peers: Peers,
     dials: Dials,
     listener: Option<TcpListener>,
-    /// When to accept again, after the machine had nothing left to accept with.
+    /// The time to accept again, after an accept failed for lack of resources.
     accept_from: Nanos,
     /// Connections whose other end has not said who it is; oldest first.
     newcomers: Vec<Newcomer>,
-    /// By the number that `peers` knows them by.
+    /// Indexed by the connection number that `peers` uses.
     connections: Vec<Option<Connection>>,
     chunks: Chunks,
-    /// A connection waits for a chunk to come home, which nothing announces.
+    /// Set while a connection waits for a free chunk, which no event signals.
     starved: bool,
     alarm: Alarm,
     writer: Writer,
@@ -85,10 +84,10 @@ struct Node {
 const ACCEPTS: usize = MAX_SILENT / 4;
 
 impl TokioTcp {
-    /// Takes the node's place in the run. Connections come up as [`recv`](Transport::recv) is called.
+    /// Joins the run. Connections come up as [`recv`](Transport::recv) is called.
     ///
     /// # Errors
-    /// Those of [`Options::check`], or the machine's.
+    /// Those of [`Options::check`], or a system error.
     pub fn join(mesh: Mesh) -> io::Result<Self> {
         mesh.options.check()?;
         let runtime = Builder::new_current_thread().enable_io().build()?;
@@ -207,8 +206,7 @@ impl Node {
         }
     }
 
-    /// Looks once at every socket and does what can be done. Whether there is more to do at once; if
-    /// not, each socket has left its waker.
+    /// Polls every socket once. Returns whether more work is ready; if not, each socket has registered its waker.
     fn look(&mut self, cx: &mut Context<'_>, inbox: &mut Vec<Frame>) -> io::Result<bool> {
         let now = self.clock.now();
         self.dial(now)?;
@@ -227,7 +225,7 @@ impl Node {
         Ok(more)
     }
 
-    /// When something is to be done although no socket says so.
+    /// Returns the time of the next timer.
     fn due(&self, now: Nanos) -> Nanos {
         let newcomers = self.newcomers.iter().map(Newcomer::until);
         let accept = (self.accept_from > now).then_some(self.accept_from);
@@ -270,7 +268,7 @@ impl Node {
         true
     }
 
-    /// Sees which newcomers have said who they are, and closes those whose time is up.
+    /// Admits the newcomers that have said hello, and closes those that have timed out.
     fn greet(&mut self, cx: &mut Context<'_>, now: Nanos) {
         let mut at = 0;
         while at < self.newcomers.len() {
@@ -293,7 +291,7 @@ impl Node {
         }
     }
 
-    /// From here on the newcomer is a peer.
+    /// Registers a newcomer as a peer.
     fn welcome(&mut self, newcomer: Newcomer, hello: Hello) {
         if let Origin::Dialled(peer) = newcomer.origin() {
             self.dials.answered(peer);

@@ -38,14 +38,14 @@ pub(super) enum Progress {
 }
 
 impl Newcomer {
-    /// Connects to the node, which may take a while yet, unless nobody can be there.
+    /// Starts to connect to the node, unless that fails at once.
     pub(super) fn dial(peer: NodeId, address: SocketAddr, congestion: &str, now: Nanos) -> io::Result<Option<Self>> {
         let Some(socket) = socket::dial(address, congestion)? else { return Ok(None) };
         let stream = TcpStream::from_std(StdTcpStream::from(socket))?;
         Ok(Some(Self::new(stream, Origin::Dialled(peer), now)))
     }
 
-    /// Somebody has connected to this node.
+    /// Wraps an accepted connection.
     pub(super) fn accepted(stream: TcpStream, now: Nanos) -> Self {
         Self::new(stream, Origin::Accepted, now)
     }
@@ -71,7 +71,7 @@ impl Newcomer {
         }
     }
 
-    /// When its time is up.
+    /// Returns the deadline for the hello.
     pub(super) fn until(&self) -> Nanos {
         self.until
     }
@@ -80,7 +80,7 @@ impl Newcomer {
         self.origin
     }
 
-    /// The connection, for what a peer does with it.
+    /// Returns the connection, for use as a peer's.
     pub(super) fn into_line(self) -> Line {
         self.line
     }

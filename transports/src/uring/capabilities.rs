@@ -53,8 +53,8 @@ fn disabled() -> Option<u8> {
     std::fs::read_to_string("/proc/sys/kernel/io_uring_disabled").ok()?.trim().parse().ok()
 }
 
-/// Returns whether a call that "is not there" may be there behind a seccomp filter: the kernel is new enough to have
-/// `io_uring`, and a filter is in force, or nobody says.
+/// Returns whether a seccomp filter may explain a missing system call: the kernel is new enough for `io_uring`, and a
+/// filter is in force or its state is unknown.
 fn may_be_filtered() -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     has_io_uring(&uname().release().to_string_lossy()) && !status.lines().any(|line| line == "Seccomp:\t0")

@@ -16,7 +16,7 @@ use crate::peers::{self, End, Origin};
 use crate::pool::Pool;
 use crate::{Counters, Options};
 
-/// A connection from the first try to reach somebody until the kernel has let go of it.
+/// A connection, from the first attempt until the kernel has released its memory.
 pub(super) struct Connection {
     pub(super) tag: Tag,
     pub(super) phase: Phase,
@@ -44,7 +44,7 @@ pub(super) enum Phase {
     Closing,
 }
 
-/// The receiving side, once it is known who is there.
+/// The receiving side, once the peer is identified.
 struct Inbound {
     peer: NodeId,
     framer: Framer,
@@ -105,12 +105,12 @@ impl Connection {
         self.greeting.start(ring, self.socket.as_fd())
     }
 
-    /// Part of the hello has come: its head, if that was the last.
+    /// Takes a part of the hello, and returns its head once it is complete.
     pub(super) fn greeted(&mut self, completion: &Completion) -> Result<Option<&Head>, End> {
         self.greeting.complete(completion).map_err(|_| End::Lost)
     }
 
-    /// When its time to say who is there is up, if it is not known and the other end has dialled.
+    /// Returns the deadline for the hello of an accepted connection whose peer is still unknown.
     pub(super) fn silent_until(&self) -> Option<Nanos> {
         match self.phase {
             Phase::Unidentified { until } if self.origin == Origin::Accepted => Some(until),
@@ -172,7 +172,7 @@ impl Connection {
         outcome.map(|()| !inbound.buffers.is_receiving())
     }
 
-    /// Gives the connection up: nothing more goes out or comes in, and the kernel is asked to let go.
+    /// Gives the connection up, and cancels its operations in the kernel.
     pub(super) fn close(&mut self, ring: &mut Ring) -> io::Result<()> {
         self.phase = Phase::Closing;
         let receiving = self.inbound.as_ref().is_some_and(|inbound| inbound.buffers.is_receiving());
@@ -188,13 +188,13 @@ impl Connection {
         Ok(())
     }
 
-    /// Returns whether the kernel has let go of everything.
+    /// Returns whether the kernel has released all of the connection's memory.
     pub(super) fn is_idle(&self) -> bool {
         let receiving = self.inbound.as_ref().is_some_and(|inbound| inbound.buffers.is_receiving());
         !(self.connecting || self.greeting.is_reading() || receiving || self.flight.is_under_way())
     }
 
-    /// Brings the chunks home and closes the socket, and says how many frames did not get out.
+    /// Returns the chunks to the pool and closes the socket. The result is the number of unsent frames.
     pub(super) fn release(mut self, ring: &mut Ring, pool: &mut Pool) -> usize {
         if let Some(Inbound { buffers, landing, .. }) = self.inbound.take() {
             buffers.unregister(ring).into_iter().flatten().chain(landing).for_each(|chunk| pool.give(chunk));
@@ -247,7 +247,7 @@ impl Inbound {
         inbox: &mut Vec<Frame>,
         counters: &mut Counters,
     ) -> Result<(), TooLong> {
-        // A chunk that is done with is full where receives take only what they fill.
+        // A finished chunk is full if receives take only the bytes that they fill.
         let mut outcome = Ok(());
         if chunk.len() < (chunk.capacity() - chunk.len()) / (SMALL_RECEIVE - 1) {
             let copied;
@@ -266,7 +266,7 @@ impl Inbound {
         outcome
     }
 
-    /// Takes the frames of a chunk that nothing more comes into, and what it begins.
+    /// Takes the frames of a finished chunk, and the beginning of an incomplete one.
     fn frames(&mut self, chunk: &mut BytesMut, inbox: &mut Vec<Frame>) -> Result<(), TooLong> {
         if let Some(landing) = &mut self.landing {
             self.framer.turn_over(landing.split())?;
@@ -275,7 +275,7 @@ impl Inbound {
         self.framer.turn_over(chunk.split())
     }
 
-    /// Copies `bytes` to the landing, and says how many of them: fewer if the pool is empty.
+    /// Copies `bytes` to the landing, and returns how many of them: fewer if the pool is empty.
     fn copy(&mut self, bytes: &[u8], pool: &mut Pool, inbox: &mut Vec<Frame>) -> (usize, Result<(), TooLong>) {
         let (mut copied, mut outcome) = (0, Ok(()));
         while copied < bytes.len() && outcome.is_ok() {

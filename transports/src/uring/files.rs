@@ -13,9 +13,9 @@ use crate::storage::{Begun, FileWrite, FileWritten, Groups};
 pub(super) struct Files {
     /// By the number that their operations carry.
     flights: Vec<FileFlight>,
-    /// Flights that have nothing on its way.
+    /// Idle flights.
     free: Vec<usize>,
-    /// Flights that have begun, and of which the kernel was not told.
+    /// Flights that have begun, but are not yet queued in the ring.
     ready: Vec<usize>,
     groups: Groups,
     over: Vec<FileWritten>,
@@ -38,8 +38,8 @@ impl Files {
         self.ready.push(place);
     }
 
-    /// Starts what was taken: call it when all that goes to peers is queued. A disk makes the kernel wait for its
-    /// doorbell, and what is behind that, with it.
+    /// Starts the pending writes. Call it after all frames are queued: submitting to a disk delays the operations
+    /// behind it.
     pub(super) fn start(&mut self, ring: &mut Ring) -> io::Result<()> {
         for place in self.ready.drain(..) {
             self.flights[place].submit(ring)?;
@@ -47,7 +47,7 @@ impl Files {
         self.sync(ring)
     }
 
-    /// Takes what the kernel says of a write or a sync.
+    /// Handles the completion of a write or a sync.
     pub(super) fn complete(
         &mut self,
         completion: &Completion,
@@ -89,7 +89,7 @@ impl Files {
         !self.over.is_empty()
     }
 
-    /// Takes what is over.
+    /// Takes the completed writes.
     pub(super) fn written(&mut self, done: &mut Vec<FileWritten>) {
         done.append(&mut self.over);
     }

@@ -1,14 +1,12 @@
 //! TCP on `io_uring`: one system call a turn, whatever is sent and received in it.
 //!
-//! Each connection receives into chunks of its own, in order, so that its bytes lie side by side and
-//! are sliced where the kernel put them. What is sent is gathered per peer, and one write is under
-//! way per socket. [`Transport::recv`] submits the writes and waits in the same call: writes do not
-//! wait for room in their sockets, so they are over as soon as they are submitted, and the wait is
-//! for one completion more than there are writes. Writes to files take longer, and are what such a wait
-//! is for: their completions, too, end it.
+//! Each connection receives into its own chunks, in order, so frames are sliced where the kernel put them. Outgoing
+//! frames are gathered per peer, with one write under way per socket. [`Transport::recv`] submits the writes and waits
+//! in the same call. Socket writes never wait for room, so they complete on submission, and the call waits for one
+//! completion more than there are such writes. File writes take longer, and their completions end the wait too.
 //!
-//! `ring` is the boundary to the kernel and the only file of this module with `unsafe`; `connection` is one socket's
-//! life; `peers` is who is there; `files` is what is written to files.
+//! `ring` is the boundary to the kernel, and the only file here with `unsafe`. `connection` handles one socket, `peers`
+//! opens and closes connections, and `files` writes to files.
 
 use std::fmt;
 use std::io;
@@ -98,9 +96,8 @@ fn open() -> io::Result<(Ring, Capabilities)> {
     patiently(|| Ring::new().and_then(|mut ring| ring.capabilities().map(|capabilities| (ring, capabilities))))
 }
 
-/// Asks the kernel again for what it has no memory for. It wants the pages at once and does not wait for them: while files
-/// are written at full speed there may be none for a moment; and what a process that died had locked comes back a little
-/// later.
+/// Retries a call that failed for lack of memory. The kernel does not wait for pages, which may run out briefly while
+/// files are written at full speed, and it frees the locked memory of a dead process only after a delay.
 fn patiently<T>(mut ask: impl FnMut() -> io::Result<T>) -> io::Result<T> {
     let mut asked = ask();
     for _ in 0..TRIES {
@@ -126,8 +123,7 @@ impl Uring {
     /// Joins a run, on the thread that will use it.
     ///
     /// # Errors
-    /// With an [`Unavailable`] inside if there is no ring to be had; those of [`Options::check`]; or the
-    /// machine's.
+    /// An [`Unavailable`] inside if there is no ring, the errors of [`Options::check`], or a system error.
     pub fn join(mesh: Mesh) -> io::Result<Self> {
         Self::join_with(mesh, Capabilities { incremental: true, zero_copy: true })
     }
@@ -143,7 +139,7 @@ impl Uring {
         let (peers, dials) = (Peers::new(&mesh), Dials::new(&mesh));
         let Mesh { listener, clock, options, .. } = mesh;
         if let Some(listener) = &listener {
-            // A ring gives up at once on a socket that says it must not wait.
+            // A ring fails at once on a non-blocking socket, instead of waiting.
             listener.set_nonblocking(false)?;
         }
         Ok(Self {
@@ -261,7 +257,7 @@ impl Uring {
         Ok(())
     }
 
-    /// Submits, and waits for something until `deadline`.
+    /// Submits, and waits for a completion until `deadline`.
     fn enter(&mut self, now: Nanos, deadline: Nanos) -> io::Result<()> {
         let until = deadline.min(self.alarm);
         match (self.options.wait, until) {
@@ -269,14 +265,13 @@ impl Uring {
             (Wait::Block, until) if now < until && self.poll(now, until)? => Ok(()),
             (Wait::Block, Nanos::NEVER) => self.ring.enter(Patience::Forever),
             (Wait::Block, until) if now < until => self.ring.enter(Patience::For(until.saturating_since(now))),
-            // Only a look: the kernel need not be asked if it has nothing to say.
+            // A poll need not enter the kernel if no work is pending there.
             (Wait::Block, _) if self.ring.has_work() => self.ring.enter(Patience::None),
             (Wait::Block, _) => Ok(()),
         }
     }
 
-    /// Submits, and looks for something until `until`, for as long as a node polls before it sleeps. Returns false if it is to
-    /// sleep.
+    /// Submits, and polls until `until` or the limit of halt polling. Returns false if the node should sleep.
     fn poll(&mut self, mut now: Nanos, until: Nanos) -> io::Result<bool> {
         while self.polling.goes_on(now) {
             if self.ring.has_work() {
@@ -293,9 +288,9 @@ impl Uring {
         Ok(false)
     }
 
-    /// Looks for something, at least once, until `until`; enters the kernel only when that does something.
+    /// Polls at least once, until `until`, and enters the kernel only if work is pending there.
     fn look(&mut self, until: Nanos) -> io::Result<()> {
-        // Others may have run for long between two.
+        // Other threads may have run for long between two polls.
         let looks = if self.options.wait == Wait::Yield { 1 } else { LOOKS };
         loop {
             for _ in 0..looks {
@@ -380,7 +375,7 @@ impl Transport for Uring {
 }
 
 impl Drop for Uring {
-    /// Memory that the kernel does not let go of in time is leaked.
+    /// Memory that the kernel does not release in time is leaked.
     fn drop(&mut self) {
         let _ = self.leave();
     }

@@ -9,8 +9,8 @@ use io_uring::types::Timespec;
 use crate::framing::TooLong;
 use crate::storage::Begun;
 
-/// Which connection an operation belongs to: its slot, and a number that no later user of the slot has.
-/// Or which place among the file writes, or among the syncs: nobody else has it until that is over.
+/// The owner of an operation: a connection's slot, with a number that no later user of the slot has; or the index of a
+/// file write or sync, which is not reused until that completes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Tag {
     pub(super) slot: u16,
@@ -41,7 +41,7 @@ pub(super) enum Received {
     Starved,
 }
 
-/// A write, and how it ended but for its sync.
+/// A file write and its outcome, before any sync.
 pub(super) type FileEnd = (Begun, io::Result<()>);
 
 /// The longest sleep of an enter.

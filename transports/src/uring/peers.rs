@@ -54,7 +54,7 @@ impl Uring {
     }
 
     fn dial(&mut self, peer: NodeId, address: SocketAddr, now: Nanos) -> io::Result<()> {
-        // A ring gives up at once on a socket that says it must not wait, and does not wait itself.
+        // A ring fails at once on a non-blocking socket, instead of waiting.
         let Some(socket) = socket::dial(address, &self.options.congestion)? else {
             self.dials.failed(peer, now);
             return Ok(());
@@ -92,7 +92,7 @@ impl Uring {
         if !self.accepting {
             self.alarm = self.alarm.min(now + ACCEPT_PAUSE_NS);
         }
-        // Out of descriptors, or gone before it was taken: the next one may do better.
+        // Descriptors ran out, or the connection closed before it was accepted. The next accept may succeed.
         let Ok(socket) = completion.accepted() else { return Ok(()) };
         if self.listener.is_none() || socket::tune(&socket, &self.options.congestion).is_err() {
             return Ok(());
@@ -143,7 +143,7 @@ impl Uring {
     }
 
     fn establish(&mut self, slot: u16, hello: Hello) -> io::Result<()> {
-        // The peer has begun anew: what it left open is dead.
+        // The peer has reconnected, so its old connection is dead.
         if let Some(older) = self.peers.connect(hello.id, usize::from(slot)) {
             self.give_up(older as u16)?;
         }

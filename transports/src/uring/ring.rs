@@ -38,8 +38,8 @@ pub(super) struct Ring {
     /// Borrows `*inner`, and is gone before it.
     submitter: Submitter<'static>,
     inner: NonNull<IoUring>,
-    /// Writes queued since the last enter that complete while they are submitted, whatever happens:
-    /// a wait for something else has to wait for that many more.
+    /// Writes queued since the last enter that always complete on submission. A wait for another event must ask for
+    /// that many more completions.
     inline_writes: usize,
     /// Times that the kernel was entered.
     pub(super) syscalls: u64,
@@ -152,7 +152,7 @@ impl Ring {
         unsafe { self.push(entry, Op::Connect, tag) }
     }
 
-    /// Makes durable what was written to a file, which the caller keeps open meanwhile.
+    /// Syncs a file, which the caller keeps open meanwhile.
     pub(super) fn sync_file(&mut self, file: BorrowedFd<'_>, tag: Tag) -> io::Result<()> {
         let entry = opcode::Fsync::new(Fd(file.as_raw_fd())).flags(FsyncFlags::DATASYNC).build();
         // SAFETY: the operation points to no memory.
@@ -188,7 +188,7 @@ impl Ring {
 
 impl Drop for Ring {
     fn drop(&mut self) {
-        // The registration would keep the ring alive for as long as the thread is.
+        // The registration would keep the ring alive until the thread ends.
         let _ = self.submitter.unregister_ring_fd();
         // SAFETY: made from a box in `new`, freed only here; `submitter` is not used again, and
         // dropping it does nothing.
@@ -245,7 +245,7 @@ impl<T> Drop for KernelOwned<T> {
     }
 }
 
-/// The other side's first head, on its way in. Read by itself: a stranger is worth no chunk.
+/// The peer's first head, read separately so that unidentified peers take no chunk.
 #[derive(Debug)]
 pub(super) struct Greeting {
     tag: Tag,
@@ -322,7 +322,7 @@ impl SendOp {
         self.load.value.link.open(hello);
     }
 
-    /// Queues a frame. What flies is not touched by that.
+    /// Queues a frame, without touching the write under way.
     pub(super) fn push(&mut self, head: &Head, body: &Payload, options: &Options, counters: &mut Counters) {
         self.load.value.link.push(head, body, options, counters);
     }
@@ -375,7 +375,7 @@ impl SendOp {
         Ok(())
     }
 
-    /// Takes what the kernel says of a write. `Ok(true)` if it is over and more is queued.
+    /// Handles a write's completion. `Ok(true)` if it is finished and more is queued.
     ///
     /// A zero-copy write locks its memory, of which ordinary users may lock little. One that the kernel refuses for that is
     /// written again, copied, and counts as copied.
@@ -405,7 +405,7 @@ impl SendOp {
         Ok(!link.is_empty())
     }
 
-    /// Gives up what is queued, when nothing is under way, and says how many frames that were.
+    /// Drops the queued frames and returns their number. No write may be under way.
     pub(super) fn abandon(&mut self) -> usize {
         assert!(!self.load.out, "the kernel has it");
         self.load.value.link.reset()
@@ -460,7 +460,7 @@ impl FileFlight {
         Ok(())
     }
 
-    /// Takes what the kernel says of the write: how it ended, unless it goes on with the rest.
+    /// Handles a completion, and returns the write's outcome unless bytes remain to be written.
     pub(super) fn complete(&mut self, completion: &Completion, ring: &mut Ring) -> io::Result<Option<FileEnd>> {
         assert_eq!((completion.op, completion.tag), (Op::WriteFile, self.tag));
         self.load.out = false;
@@ -554,7 +554,7 @@ impl Buffers {
     /// the chunk: then they are the caller's to take.
     ///
     /// # Errors
-    /// What ended the connection; its end is `CONNRESET`.
+    /// The error that ended the connection; `CONNRESET` for the end of the stream.
     pub(super) fn received(
         &mut self,
         completion: &Completion,
