@@ -7,12 +7,12 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use hdrhistogram::Histogram;
 use quorumbench_protocols::{Nanos, NodeId};
 use quorumbench_transports::{Clock, Counters};
-use rustix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
 
+use super::node_report::{NodeReport, Timings};
 use super::{Event, EventKind, Usage};
 use crate::client::Client;
-use crate::cluster::node_report::{NodeReport, Timings};
+use crate::host::{process_cpu_ns, thread_cpu_ns};
 use crate::measure::live::{Live, Slot};
 use crate::measure::{Past, Staleness, Window};
 use crate::replica::node::NodeStats;
@@ -393,20 +393,6 @@ impl Meter {
         let groups_led = [self.before, self.after].map(|read| read.map_or(0, |read| read.groups_led));
         NodeReport { usage, process_cpu_ns, stats: after.stats.since(before.stats), total, groups_led }
     }
-}
-
-/// Returns the CPU time of this process so far, including threads that have ended.
-pub(crate) fn process_cpu_ns() -> u64 {
-    cpu_ns(ClockId::ProcessCPUTime)
-}
-
-pub(super) fn thread_cpu_ns() -> u64 {
-    cpu_ns(ClockId::ThreadCPUTime)
-}
-
-fn cpu_ns(clock: ClockId) -> u64 {
-    let time = clock_gettime(clock);
-    time.tv_sec as u64 * 1_000_000_000 + time.tv_nsec as u64
 }
 
 /// Returns the second number of a thread's `schedstat` (proc(5)): how long it was runnable without a core. `None` where the

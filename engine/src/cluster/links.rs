@@ -7,8 +7,7 @@ use quorumbench_transports::shape::{LinkState, Shape};
 use quorumbench_transports::{Clock, Counters, Transport};
 
 use super::endpoint;
-use super::link_model::state;
-use crate::cluster::setup::NodeSetup;
+use super::setup::NodeSetup;
 use crate::measure::histogram;
 use crate::spec::{Emulation, Point};
 
@@ -23,7 +22,7 @@ pub(super) struct Shaped {
 impl Shaped {
     /// Returns the links of `setup`'s node; `None` unless nodes shape their links.
     pub(super) fn of(point: &Point, setup: NodeSetup, clock: Clock) -> Option<Self> {
-        let link = |to: usize| state(point, setup.id().0 as usize, to, setup.seed);
+        let link = |to: usize| point.link_state(setup.id().0 as usize, to, setup.seed);
         (point.network.emulation == Emulation::Shape).then(|| Self {
             links: (0..point.nodes()).map(link).collect(),
             link_bytes: endpoint::options(point).link_bytes,

@@ -8,19 +8,20 @@ use quorumbench_protocols::{Nanos, NodeId};
 use quorumbench_transports::{Counters, Transport};
 use rustix::thread::{CpuSet, sched_setaffinity, set_current_timer_slack};
 
-use super::control::{Control, LOOK_NS, Meter, thread_cpu_ns};
+use super::build::ReplicaWithLog;
+use super::control::{Control, LOOK_NS, Meter};
+use super::endpoint::Endpoint;
+use super::faults::FaultInjector;
 use super::links::{self, Shaped, Shaping};
 use super::log::Log;
+use super::node_report::NodeReport;
 use super::orders::{Order, Orders};
 use super::replica::Replica;
 use super::shared::Shared;
 use super::{DriveError, EventKind};
 use crate::check::witness::ClientTrace;
 use crate::client::{Client, Pace};
-use crate::cluster::build::ReplicaWithLog;
-use crate::cluster::endpoint::Endpoint;
-use crate::cluster::faults::FaultInjector;
-use crate::cluster::node_report::NodeReport;
+use crate::host::thread_cpu_ns;
 use crate::measure::Recording;
 use crate::replica::node::NodeStats;
 

@@ -15,8 +15,9 @@ use crate::check::witness::Trace;
 use crate::host::{self, CoreTimes, Root};
 use crate::measure::Window;
 use crate::measure::live::Live;
-pub use crate::spec::{Fault, FaultKind, Target};
 use crate::spec::{Placement, Point, Run};
+
+pub use crate::spec::{Fault, FaultKind, Target};
 
 mod build;
 mod channel;
@@ -28,7 +29,6 @@ mod event;
 mod faults;
 mod groups;
 pub mod hosts;
-pub(crate) mod link_model;
 mod links;
 mod log;
 pub(crate) mod loops;
@@ -137,7 +137,7 @@ pub fn measure_with(
         return Err(DriveError::Blank);
     }
     let setups = NodeSetup::all(point, seed, record);
-    let network = Network::of(point, seed, &control)?;
+    let network = Network::of(point, seed, control.clock())?;
     let mut cluster: Box<dyn Cluster> = match point.cluster.placement {
         _ if point.is_virtual() => Box::new(World::new(point, seed, record, &control)),
         Placement::Threads => Box::new(Threads::start(point, &setups, &control, network)?),
@@ -226,14 +226,14 @@ fn conduct(
 
     let (root, cores) = (Root::default(), host::core_ids());
     let cores_before = CoreTimes::read(&root, &cores);
-    let cpu_before = control::process_cpu_ns();
+    let cpu_before = host::process_cpu_ns();
     let mut plan = FaultPlan::new(faults, point, window, seed);
     wait(cluster, Phase::Measuring, &mut |cluster| {
         let now = cluster.now();
         plan.turn(now, cluster)?;
         Ok((now < window.until).then_some(window.until.min(plan.next_at(now))))
     })?;
-    let (own_cpu_ns, window_closed) = (control::process_cpu_ns() - cpu_before, SystemTime::now());
+    let (own_cpu_ns, window_closed) = (host::process_cpu_ns() - cpu_before, SystemTime::now());
     let core_times = [cores_before, CoreTimes::read(&root, &cores)];
 
     wait(cluster, Phase::Draining, &mut |cluster| {

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::client::{Client, ClientOptions, Pace, TransactionManager};
 use crate::host;
 use crate::load::{Arrivals, CommandStream, Mix, Schedule};
-use crate::spec::{Arrival, Durability, EntryName, MachineName, Pin, Point, Transactions};
+use crate::spec::{Arrival, EntryName, MachineName, Pin, Point, Transactions};
 
 /// Optional records that nodes keep.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,7 +40,7 @@ impl NodeSetup {
     pub(super) fn all(point: &Point, seed: u64, record: RecordOptions) -> Vec<Self> {
         let (cores, mut prng) = (host::core_ids(), Prng::new(seed));
         let setup = |index: usize| {
-            let core = pinned(point, &cores, point.nodes(), index);
+            let core = point.pinned(&cores, point.nodes(), index);
             let seed = prng.next_u64();
             let pace_seed = if index < point.cluster.replicas { 0 } else { prng.next_u64() };
             Self { id: index as u32, seed, pace_seed, core, record }
@@ -75,26 +75,9 @@ impl NodeSetup {
     }
 }
 
-/// Returns the core that node `index` of `nodes` on a machine with these cores is pinned to, if it is.
-pub(super) fn pinned(point: &Point, cores: &[usize], nodes: usize, index: usize) -> Option<usize> {
-    (pin_on(point, cores.len(), nodes) == Pin::Spread).then(|| cores[index % cores.len()])
-}
-
 /// Returns how a point's threads are pinned on this machine.
 pub(crate) fn pin(point: &Point) -> Pin {
-    pin_on(point, host::core_ids().len(), point.nodes())
-}
-
-/// Returns how threads are pinned on a machine: as configured, or what [`Pin::Auto`] means there.
-fn pin_on(point: &Point, cores: usize, nodes: usize) -> Pin {
-    // With more nodes than cores, a thread pinned to the core of one that writes a log would wait while another core is
-    // free.
-    let is_crowded = nodes > cores && point.storage.durability != Durability::None;
-    match point.cluster.pin {
-        Pin::Auto if is_crowded => Pin::Off,
-        Pin::Auto => Pin::Spread,
-        chosen => chosen,
-    }
+    point.pin_on(host::core_ids().len(), point.nodes())
 }
 
 pub(super) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions) -> Client {

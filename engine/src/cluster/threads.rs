@@ -6,22 +6,21 @@ use std::thread::JoinHandle;
 
 use quorumbench_protocols::NodeId;
 
+use super::build::ReplicaWithLog;
 use super::control::{Begun, Control, Meter};
+use super::endpoint::{self, Endpoint, EndpointConfig, ReservedPort};
 use super::faults::FaultTarget;
 use super::links::Shaped;
 use super::log::LogFolder;
 use super::loops::{self, ClientEnd, ReplicaEnd};
-use super::orders::{Order, Orders, ReplicaStatus};
+use super::orders::{AppliedSlots, Order, Orders, ReplicaStatus};
 use super::packets::Network;
+use super::report::ClusterReport;
+use super::running::Cluster;
+use super::setup::NodeSetup;
 use super::shared::Shared;
 use super::{DriveError, EventKind};
 use crate::check::witness::ReplicaTrace;
-use crate::cluster::build::ReplicaWithLog;
-use crate::cluster::endpoint::{self, Endpoint, EndpointConfig, ReservedPort};
-use crate::cluster::orders::AppliedSlots;
-use crate::cluster::report::ClusterReport;
-use crate::cluster::running::Cluster;
-use crate::cluster::setup::NodeSetup;
 use crate::spec::{Durability, Point};
 
 /// A cluster with its clients, one thread for each node.
@@ -122,7 +121,7 @@ impl Cluster for Threads {
 
     fn begin(&mut self, begun: Begun) {
         self.control.begin(begun);
-        self.network.begin(begun);
+        self.network.begin(begun.window);
     }
 
     fn check(&mut self) -> Result<(), DriveError> {

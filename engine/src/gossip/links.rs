@@ -9,7 +9,6 @@ use quorumbench_protocols::{Frame, Head, Nanos, Prng};
 use quorumbench_transports::shape::{Fate, LinkModel, LinkState};
 use rustc_hash::FxHashMap;
 
-use crate::cluster::link_model::model;
 use crate::measure::histogram;
 use crate::spec::{Emulation, Point};
 use crate::virtual_time::queue::Queue;
@@ -56,7 +55,7 @@ impl Links {
     pub(super) fn of(point: &Point, seed: u64) -> Option<Self> {
         let regions = point.regions();
         // Two nodes per region also cover the links within a region.
-        let between = |(from, to)| model(point, from, regions + to);
+        let between = |(from, to)| point.link_model(from, regions + to);
         let pairs = (0..regions).flat_map(|from| (0..regions).map(move |to| (from, to)));
         (point.is_virtual() || point.network.emulation == Emulation::Shape).then(|| Self {
             models: pairs.map(between).collect(),

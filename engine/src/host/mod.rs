@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use quorumbench_transports::socket;
 use rustix::thread::{CpuSet, sched_getaffinity};
+use rustix::time::{ClockId, clock_gettime};
 use serde_json::{Value as Json, json};
 
 mod addresses;
@@ -194,6 +195,20 @@ fn first_line(path: &str, key: &str) -> Option<String> {
 
 fn read(path: &str) -> Option<String> {
     fs::read_to_string(path).ok().map(|text| text.trim().to_owned())
+}
+
+/// Returns the CPU time of this process so far, including threads that have ended.
+pub(crate) fn process_cpu_ns() -> u64 {
+    cpu_ns(ClockId::ProcessCPUTime)
+}
+
+pub(crate) fn thread_cpu_ns() -> u64 {
+    cpu_ns(ClockId::ThreadCPUTime)
+}
+
+fn cpu_ns(clock: ClockId) -> u64 {
+    let time = clock_gettime(clock);
+    time.tv_sec as u64 * 1_000_000_000 + time.tv_nsec as u64
 }
 
 #[cfg(test)]

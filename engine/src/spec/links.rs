@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use quorumbench_protocols::Prng;
+use quorumbench_transports::shape::{LinkModel, LinkState};
 use serde::{Deserialize, Serialize};
 
 use super::error::{Complaint, SpecError};
@@ -78,6 +80,34 @@ impl Point {
         let usual = Way { delay: self.distance(from, to), ..self.network.usual };
         let about = self.network.links.iter().filter(|link| link.is_about(from, to, self.cluster.replicas));
         about.fold(usual, |way, link| link.over(way))
+    }
+
+    /// Returns the link from one node to another in a run with this seed. Replicas have the first indices.
+    pub(crate) fn link_state(&self, from: usize, to: usize, seed: u64) -> LinkState {
+        let dice = Prng::new(seed).fork(from as u64).fork(to as u64).next_u64();
+        LinkState::new(&self.link_model(from, to), dice)
+    }
+
+    /// Returns the links from every node to every node, in order.
+    pub(crate) fn link_states(&self, seed: u64) -> Vec<LinkState> {
+        let nodes = self.nodes();
+        (0..nodes * nodes).map(|link| self.link_state(link / nodes, link % nodes, seed)).collect()
+    }
+
+    /// Returns the model of the link from one node to another.
+    pub(crate) fn link_model(&self, from: usize, to: usize) -> LinkModel {
+        let way = self.way(from, to);
+        LinkModel {
+            jitter: way.jitter,
+            distribution: way.jitter_distribution,
+            rate: way.bandwidth.map(|bytes| bytes as u64),
+            queue: way.bandwidth.filter(|_| self.network.emulation == Emulation::Packets).map(queue),
+            loss: way.loss,
+            loss_burst: way.loss_burst,
+            reorder: way.reorder,
+            reorder_delay: way.reorder_delay,
+            ..LinkModel::late(way.delay)
+        }
     }
 
     /// Directed links between all replicas, and between them and one client: every kind of link occurs at least once.
@@ -366,3 +396,12 @@ pub(super) fn idle(drafts: &[Draft], is_set: impl Fn(&Key) -> bool) -> Option<Co
 }
 
 const MOMENT: Duration = Duration::from_nanos(1);
+
+/// Returns the queue limit in bytes of a link with this bandwidth in bytes a second: a tenth of a second's traffic, as in
+/// routers, but at least [`MIN_QUEUE`].
+fn queue(bandwidth: usize) -> u64 {
+    (bandwidth as u64 / 10).max(MIN_QUEUE)
+}
+
+/// Room for several initial bursts of ten segments of a new connection (RFC 6928).
+const MIN_QUEUE: u64 = 64 << 10;

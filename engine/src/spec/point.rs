@@ -128,6 +128,29 @@ impl Point {
         has_sockets && self.network.emulation != Emulation::Packets
     }
 
+    /// Returns the core that node `index` of `nodes` on a machine with these cores is pinned to, if it is.
+    pub(crate) fn pinned(&self, cores: &[usize], nodes: usize, index: usize) -> Option<usize> {
+        (self.pin_on(cores.len(), nodes) == Pin::Spread).then(|| cores[index % cores.len()])
+    }
+
+    /// Returns how threads are pinned on a machine: as configured, or what [`Pin::Auto`] means there.
+    pub(crate) fn pin_on(&self, cores: usize, nodes: usize) -> Pin {
+        // With more nodes than cores, a thread pinned to the core of one that writes a log would wait while another core is
+        // free.
+        let is_crowded = nodes > cores && self.storage.durability != Durability::None;
+        match self.cluster.pin {
+            Pin::Auto if is_crowded => Pin::Off,
+            Pin::Auto => Pin::Spread,
+            chosen => chosen,
+        }
+    }
+
+    /// Returns the port of replica `id`; with 0 the system chooses one.
+    pub(crate) fn port(&self, id: usize) -> u16 {
+        let base = self.cluster.base_port;
+        if base == 0 { 0 } else { base + id as u16 }
+    }
+
     /// Returns whether replicas and clients communicate through the memory of one process.
     pub(super) fn shares_memory(&self) -> bool {
         self.cluster.protocol.orders() && self.cluster.transport == TransportName::Mem

@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 use serde_json::Value as Json;
 
 use super::message::{Answer, Link, Question};
-use super::{Host, Hosts, HostsError, description, in_parallel, port};
+use super::{Host, Hosts, HostsError, description, in_parallel};
 use crate::host::doctor::Finding;
 use crate::spec::{Point, TransportName};
 use crate::text::{json_text, thousands, time_text};
@@ -136,7 +136,7 @@ impl Hosts {
         let mut echoes = Vec::new();
         let mut failed = Vec::new();
         for (id, &host) in replicas.iter().enumerate() {
-            match self.all[host].echo(port(point, id), datagrams) {
+            match self.all[host].echo(point.port(id), datagrams) {
                 Ok(address) => echoes.push((host, id, address)),
                 Err(error) => failed.push(error.to_string()),
             }

@@ -20,6 +20,10 @@ use std::thread;
 use quorumbench_transports::socket;
 use serde_json::{Value as Json, json};
 
+use crate::host::disk::Disk;
+use crate::spec::{Placement, Point};
+use crate::text::json_text;
+
 mod agent;
 mod clock;
 mod connection;
@@ -40,10 +44,6 @@ pub(crate) use list::{pass_to_children, passed_to_children};
 use message::{Answer, Hello, Question};
 pub(super) use point::{HostsReport, PointHosts};
 use reach::Program;
-
-use crate::host::disk::Disk;
-use crate::spec::{Placement, Point};
-use crate::text::json_text;
 
 /// The hosts of a run, with a connection to the agent on each.
 #[derive(Debug)]
@@ -276,12 +276,6 @@ fn own_address(hello: &Hello, network: Option<Subnet>) -> Result<IpAddr, String>
         (None, []) => Err("it has no address that other hosts could use".into()),
         _ => Err(format!("it has several addresses ({}); say which with `network` in a file of hosts", all())),
     }
-}
-
-/// Returns the port of replica `id`; with 0 the system chooses one.
-fn port(point: &Point, id: usize) -> u16 {
-    let base = point.cluster.base_port;
-    if base == 0 { 0 } else { base + id as u16 }
 }
 
 fn description(host: &Host) -> Json {

@@ -11,9 +11,7 @@ use quorumbench_transports::Clock;
 
 use super::clock::Offset;
 use super::message::{Answer, Question};
-use super::{Host, Hosts, RemoteChild, connected, in_parallel, port};
-use crate::cluster::control::Begun;
-use crate::cluster::setup::{NodeSetup, pinned};
+use super::{Host, Hosts, RemoteChild, connected, in_parallel};
 use crate::host::Interference;
 use crate::measure::Window;
 use crate::spec::{Durability, Point, TransportName};
@@ -85,7 +83,7 @@ impl PointHosts {
         let (mut listen, mut dial) = (Vec::new(), Vec::new());
         for id in 0..point.cluster.replicas {
             let host = self.host(id);
-            let wanted = vec![SocketAddr::new(host.listens_at, port(point, id))];
+            let wanted = vec![SocketAddr::new(host.listens_at, point.port(id))];
             let datagrams = point.cluster.transport == TransportName::Quic;
             let reserved = match host.connection.ask(Question::Reserve { wanted, datagrams })? {
                 Answer::Addresses(reserved) => reserved[0],
@@ -97,11 +95,11 @@ impl PointHosts {
         Ok([listen, dial])
     }
 
-    /// Adapts a node's settings and its point to the host that it runs on.
-    pub(in crate::cluster) fn adapt(&self, node: usize, setup: &mut NodeSetup, point: &mut Point) {
+    /// Adapts a node's core and its point to the host that it runs on.
+    pub(in crate::cluster) fn adapt(&self, node: usize, core: &mut Option<usize>, point: &mut Point) {
         let hello = &self.host(node).connection.hello;
         let beside = |nodes: &[usize]| nodes.iter().filter(|&&place| self.machine(place) == hello.machine).count();
-        setup.core = pinned(point, &hello.cores, beside(&self.places), beside(&self.places[..node]));
+        *core = point.pinned(&hello.cores, beside(&self.places), beside(&self.places[..node]));
         if let Some(logs) = &self.logs[self.places[node]] {
             point.storage.path = Some(logs.clone());
         }
@@ -130,10 +128,10 @@ impl PointHosts {
     }
 
     /// Makes each host observe its cores in the window.
-    pub(in crate::cluster) fn begin(&self, begun: Begun, clock: Clock) {
+    pub(in crate::cluster) fn begin(&self, window: Window, clock: Clock) {
         for (host, offset) in self.hosts.all.iter().zip(&self.offsets) {
             let theirs = |at: Nanos| Nanos(offset.theirs(clock.epoch_ns() + at.0));
-            let window = Window { from: theirs(begun.window.from), until: theirs(begun.window.until) };
+            let window = Window { from: theirs(window.from), until: theirs(window.until) };
             let _ = host.connection.ask(Question::Observe(window));
         }
     }

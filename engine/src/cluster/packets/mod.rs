@@ -13,11 +13,11 @@ use std::net::{IpAddr, SocketAddr};
 
 use hdrhistogram::Histogram;
 use quorumbench_protocols::NodeId;
+use quorumbench_transports::Clock;
 use quorumbench_transports::tun::Namespace;
 
 use super::DriveError;
-use super::control::{Begun, Control};
-use crate::measure::histogram;
+use crate::measure::{Window, histogram};
 use crate::spec::{Emulation, Mover, Point};
 
 mod descriptors;
@@ -68,13 +68,13 @@ fn failed(mover: Mover) -> impl Fn(io::Error) -> DriveError {
 
 impl Network {
     /// Sets up the network that `point` asks for, with all randomness from `seed`. The calling thread must outlive it.
-    pub(crate) fn of(point: &Point, seed: u64, control: &Control) -> Result<Self, DriveError> {
+    pub(crate) fn of(point: &Point, seed: u64, clock: Clock) -> Result<Self, DriveError> {
         if point.network.emulation != Emulation::Packets {
             return Ok(Self(None));
         }
         let mover = point.network.mover;
         let laid = match mover {
-            Mover::Tun => Moving::start(point, seed, control).map(|(namespaces, by)| (namespaces, By::Tun(by))),
+            Mover::Tun => Moving::start(point, seed, clock).map(|(namespaces, by)| (namespaces, By::Tun(by))),
             Mover::Netem => netem::start(point, seed).map(|namespaces| (namespaces, By::Netem)),
         };
         laid.map(|(namespaces, by)| Self(Some(Links { namespaces, by }))).map_err(failed(mover))
@@ -82,9 +82,8 @@ impl Network {
 
     /// Returns the address on which a node is to listen; with port 0 the system chooses one.
     pub(super) fn address(&self, point: &Point, id: NodeId) -> SocketAddr {
-        let base = point.cluster.base_port;
         let host = if self.0.is_some() { IpAddr::V4(mover::address(id.0 as usize)) } else { point.cluster.bind };
-        SocketAddr::new(host, if base == 0 { 0 } else { base + id.0 as u16 })
+        SocketAddr::new(host, point.port(id.0 as usize))
     }
 
     /// Runs `body` in the node's network: see [`Namespace::within`].
@@ -96,9 +95,9 @@ impl Network {
     }
 
     /// Tells the mover when the window begins and ends.
-    pub(super) fn begin(&self, begun: Begun) {
+    pub(super) fn begin(&self, window: Window) {
         if let Some(Links { by: By::Tun(moving), .. }) = &self.0 {
-            moving.begin(begun);
+            moving.begin(window);
         }
     }
 

@@ -7,14 +7,16 @@ use std::process::Child;
 use std::thread::{self, JoinHandle};
 
 use hdrhistogram::Histogram;
+use quorumbench_transports::Clock;
 use quorumbench_transports::tun::{Namespace, Tun};
 
-use super::super::DriveError;
-use super::super::control::{Begun, Control};
+use super::descriptors;
+use super::mover;
 use super::process::{self, Assignment, MoverReport, ToMover};
-use super::{Effort, LinkCounts, LinkLine, PacketsReport, descriptors, failed, mover};
+use super::{Effort, LinkCounts, LinkLine, PacketsReport, failed};
 use crate::cluster::channel::{Inlet, Outlet};
-use crate::cluster::child;
+use crate::cluster::{DriveError, child};
+use crate::measure::Window;
 use crate::spec::{Mover, Point};
 
 /// A process that moves packets between the devices of all nodes.
@@ -37,7 +39,7 @@ pub(super) fn probe() -> io::Result<()> {
 
 impl Moving {
     /// Creates the nodes' namespaces, and starts the mover between them.
-    pub(super) fn start(point: &Point, seed: u64, control: &Control) -> io::Result<(Vec<Namespace>, Self)> {
+    pub(super) fn start(point: &Point, seed: u64, clock: Clock) -> io::Result<(Vec<Namespace>, Self)> {
         let mtu = point.network.mtu as u16;
         let nodes = point.nodes();
         let made: Vec<_> =
@@ -47,8 +49,7 @@ impl Moving {
         let outlet = Outlet::new(stream.try_clone()?);
         let mut moving = Self { process, outlet, reader: None };
         descriptors::send(&stream, &devices)?;
-        let epoch_ns = control.clock().epoch_ns();
-        let assignment = Assignment { point: Cow::Borrowed(point), seed, epoch_ns };
+        let assignment = Assignment { point: Cow::Borrowed(point), seed, epoch_ns: clock.epoch_ns() };
         moving.outlet.send(&ToMover::Assignment(Box::new(assignment)))?;
         let mut inlet = Inlet::new(stream);
         moving.reader = Some(thread::Builder::new().name("ear for the mover".into()).spawn(move || inlet.receive())?);
@@ -56,9 +57,9 @@ impl Moving {
     }
 
     /// Tells the mover when the window begins and ends.
-    pub(super) fn begin(&self, begun: Begun) {
+    pub(super) fn begin(&self, window: Window) {
         // If the mover has ended, its reader thread finds out.
-        let _ = self.outlet.send(&ToMover::Begin(begun));
+        let _ = self.outlet.send(&ToMover::Begin(window));
     }
 
     /// # Errors

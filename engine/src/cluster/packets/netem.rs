@@ -10,8 +10,8 @@ use quorumbench_transports::shape::{Distribution, LinkModel};
 use quorumbench_transports::tun::Namespace;
 use serde::Deserialize;
 
-use super::super::link_model;
-use super::{LinkCounts, LinkLine, mesh};
+use super::mesh;
+use super::{LinkCounts, LinkLine};
 use crate::spec::Point;
 
 /// Checks whether this machine and user can have such links.
@@ -39,7 +39,7 @@ pub(super) fn start(point: &Point, seed: u64) -> io::Result<Vec<Namespace>> {
     for (from, namespace) in namespaces.iter().enumerate() {
         let line = |to: usize| {
             let seed = dice.as_ref().map(|dice| dice.fork(from as u64).fork(to as u64).next_u64());
-            added(to, &arguments(&link_model::model(point, from, to), mtu, seed))
+            added(to, &arguments(&point.link_model(from, to), mtu, seed))
         };
         let lines: String = (0..nodes).filter(|&to| to != from).map(line).collect();
         namespace.within(|| mesh::batch("tc", &lines))??;

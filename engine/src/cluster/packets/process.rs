@@ -5,21 +5,22 @@ use std::ffi::CString;
 use std::io;
 use std::num::NonZeroU64;
 use std::process;
+use std::sync::mpsc::{self, Receiver};
 use std::thread;
 
 use hdrhistogram::Histogram;
 use quorumbench_protocols::Nanos;
-use quorumbench_transports::{Clock, Counters};
+use quorumbench_transports::Clock;
 use rustix::thread::set_current_timer_slack;
 use serde::{Deserialize, Serialize};
 
-use super::super::control::{Begun, Control, LOOK_NS, Meter};
-use super::super::link_model;
+use super::LinkCounts;
+use super::descriptors;
 use super::mover::Mover;
-use super::{LinkCounts, descriptors};
 use crate::cluster::channel::{Inlet, Outlet};
 use crate::cluster::child::{self, ChildError};
-use crate::replica::node::NodeStats;
+use crate::host::thread_cpu_ns;
+use crate::measure::Window;
 use crate::spec::{Emulation, Point, Wait};
 use crate::text::console::exit;
 
@@ -28,8 +29,8 @@ use crate::text::console::exit;
 pub(super) enum ToMover<'a> {
     /// The links between the devices.
     Assignment(Box<Assignment<'a>>),
-    /// The times of load and window.
-    Begin(Begun),
+    /// The measured window.
+    Begin(Window),
     /// The end of the run.
     Stop,
 }
@@ -76,10 +77,9 @@ pub fn mover() -> Result<(), ChildError> {
     let _ = rustix::thread::set_name(&CString::new(SUBCOMMAND).unwrap_or_default());
     // By default the kernel lets a thread oversleep by 50 us. If this call fails, only precision suffers.
     let _ = set_current_timer_slack(NonZeroU64::new(1));
-    let control = Control::new(Clock::since(epoch_ns));
-    obey(inlet, control.clone())?;
-    let mover = Mover::new(&devices, link_model::states(&point, seed), point.network.mtu, control.clock());
-    let report = serve(mover, &point, &control);
+    let clock = Clock::since(epoch_ns);
+    let mover = Mover::new(&devices, point.link_states(seed), point.network.mtu, clock);
+    let report = serve(mover, point.cluster.wait, clock, &listen(inlet)?);
     report.and_then(|report| outlet.send(&report)).map_err(|error| {
         // The run cannot report this error, because it receives no message.
         eprintln!("the mover of packets: {error}");
@@ -88,33 +88,43 @@ pub fn mover() -> Result<(), ChildError> {
 }
 
 /// Moves packets until the run ends.
-fn serve(mut mover: Mover<'_>, point: &Point, control: &Control) -> io::Result<MoverReport> {
-    let mut meter = Meter::default();
-    let wait = point.cluster.wait;
-    while !control.stopped() {
-        let (now, window) = (control.clock().now(), control.window());
-        meter.turn(now, window, Counters::default, Default::default);
-        mover.count(window.is_some_and(|window| window.contains(now)));
-        let deadline = if wait.polls() { Nanos::ZERO } else { meter.deadline(now, window).min(now + LOOK_NS) };
-        mover.turn(deadline)?;
+fn serve(mut mover: Mover<'_>, wait: Wait, clock: Clock, messages: &Receiver<ToMover<'_>>) -> io::Result<MoverReport> {
+    let mut edges = [Nanos::NEVER; 2];
+    // CPU time at each edge of the window that has passed.
+    let mut cpu_ns = Vec::new();
+    loop {
+        match messages.try_recv() {
+            Ok(ToMover::Begin(window)) => edges = [window.from, window.until],
+            Ok(_) => break,
+            Err(_) => {}
+        }
+        let next_edge = edges.get(cpu_ns.len()).copied().unwrap_or(Nanos::NEVER);
+        let now = clock.now();
+        if now >= next_edge {
+            cpu_ns.push(thread_cpu_ns());
+            mover.count(cpu_ns.len() == 1);
+        }
+        mover.turn(if wait.polls() { Nanos::ZERO } else { next_edge.min(now + LOOK_NS) })?;
         if wait == Wait::Yield {
-            std::thread::yield_now();
+            thread::yield_now();
         }
     }
+    cpu_ns.resize(2, thread_cpu_ns());
     let (counts, late) = mover.counted();
-    Ok(MoverReport { counts, late, cpu_ns: meter.report(NodeStats::default()).usage.cpu_ns })
+    Ok(MoverReport { counts, late, cpu_ns: cpu_ns[1] - cpu_ns[0] })
 }
 
-/// Starts a thread that carries out the run's messages. The process ends if the connection does.
-fn obey(mut inlet: Inlet, control: Control) -> io::Result<()> {
-    let body = move || {
-        loop {
-            match inlet.receive() {
-                Ok(Some(ToMover::Begin(begun))) => control.begin(begun),
-                Ok(Some(ToMover::Stop)) => control.stop(),
-                _ => process::exit(exit::FAILED.into()),
-            }
+/// Starts a thread that passes on the run's messages. The process ends if the connection does.
+fn listen(mut inlet: Inlet) -> io::Result<Receiver<ToMover<'static>>> {
+    let (sender, messages) = mpsc::channel();
+    thread::Builder::new().name("control".into()).spawn(move || {
+        while let Ok(Some(message)) = inlet.receive() {
+            let _ = sender.send(message);
         }
-    };
-    thread::Builder::new().name("control".into()).spawn(body).map(drop)
+        process::exit(exit::FAILED.into());
+    })?;
+    Ok(messages)
 }
+
+/// Longest time between two checks for a message.
+const LOOK_NS: u64 = 20_000_000;

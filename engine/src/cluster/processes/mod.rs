@@ -22,19 +22,17 @@ use quorumbench_transports::quic::Credentials;
 use rustix::process::Signal;
 
 use super::channel::{Inlet, Outlet};
-use super::child;
 use super::control::{Begun, Control};
+use super::endpoint::{self, ReservedPort};
 use super::faults::FaultTarget;
 use super::hosts::PointHosts;
 use super::log::LogFolder;
-use super::orders::{Order, ReplicaStatus};
+use super::orders::{AppliedSlots, Order, ReplicaStatus};
 use super::packets::Network;
-use super::{DriveError, EventKind};
-use crate::cluster::endpoint::{self, ReservedPort};
-use crate::cluster::orders::AppliedSlots;
-use crate::cluster::report::ClusterReport;
-use crate::cluster::running::{Cluster, LEAD_NS};
-use crate::cluster::setup::NodeSetup;
+use super::report::ClusterReport;
+use super::running::{Cluster, LEAD_NS};
+use super::setup::NodeSetup;
+use super::{DriveError, EventKind, child};
 use crate::spec::{FaultKind, Placement, Point};
 
 mod child_report;
@@ -139,7 +137,7 @@ impl Processes {
         let (mut name, index) = (setup.name(&self.point), setup.id().0 as usize);
         let (mut point, mut epoch_ns) = (Cow::Borrowed(&self.point), self.control.clock().epoch_ns());
         if let Some(hosts) = &self.hosts {
-            hosts.adapt(index, &mut setup, point.to_mut());
+            hosts.adapt(index, &mut setup.core, point.to_mut());
             epoch_ns = hosts.epoch_ns(index, self.control.clock());
             name = format!("{name} on {}", hosts.name(index));
         }
@@ -191,9 +189,9 @@ impl Cluster for Processes {
 
     fn begin(&mut self, begun: Begun) {
         self.control.begin(begun);
-        self.network.begin(begun);
+        self.network.begin(begun.window);
         self.tell_all(&ToNode::Begin(begun));
-        self.hosts.iter().for_each(|hosts| hosts.begin(begun, self.control.clock()));
+        self.hosts.iter().for_each(|hosts| hosts.begin(begun.window, self.control.clock()));
     }
 
     fn check(&mut self) -> Result<(), DriveError> {

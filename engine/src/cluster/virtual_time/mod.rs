@@ -9,15 +9,12 @@
 use quorumbench_protocols::{Frame, Head, Lsn, Nanos, NodeId, Prng, Transmit};
 use quorumbench_transports::Counters;
 
-use super::build;
 use super::control::{Begun, Control, Notice};
-use super::link_model;
 use super::node_report::{NodeReport, Timings};
 use super::replica::Replica;
 use super::report::ClusterReport;
 use super::running::Cluster;
-use super::setup;
-use super::{DriveError, EventKind, RecordOptions, Usage};
+use super::{DriveError, EventKind, RecordOptions, Usage, build, setup};
 use crate::client::Client;
 use crate::replica::node::{NodeStats, Storage};
 use crate::spec::{Cost, Point};
@@ -103,7 +100,7 @@ impl World {
             }
         };
         let members = (0..nodes).map(|index| Member::new(actor(index), disk(point.cost))).collect();
-        let network = Network::emulated(nodes, link_model::states(point, prng.next_u64()));
+        let network = Network::emulated(nodes, point.link_states(prng.next_u64()));
         let mut world = Self {
             point: point.clone(),
             control: control.clone(),

@@ -23,13 +23,14 @@ use quorumbench_transports::{Clock, Transport};
 
 use self::host::Host;
 use self::stage::{Record, Stage};
-use crate::cluster::control::{Control, process_cpu_ns};
+use crate::cluster::control::Control;
 use crate::cluster::endpoint::{self, NodeEndpoint, ReservedPort};
 use crate::cluster::packets::Network;
 use crate::cluster::{DriveError, PATIENCE, loops, tcp_congestion};
 use crate::gossip::links::Passed;
 use crate::gossip::population::{SoFar, Tally};
 use crate::gossip::swim::Tally as SwimTally;
+use crate::host::process_cpu_ns;
 use crate::host::{CoreTimes, Root, core_ids};
 use crate::measure::histogram;
 use crate::results::{Epidemic, NodeLinks, Percentiles, Real, Spread, Theory, encode_histogram};
@@ -178,7 +179,7 @@ struct Hosts {
 impl Hosts {
     fn start(point: &Point, seed: u64, body: Body, control: &Control) -> Result<Self, DriveError> {
         let failed = |source| DriveError::Transport { node: point.cluster.transport.name().into(), source };
-        let network = Network::of(point, 0, control)?;
+        let network = Network::of(point, 0, control.clock())?;
         let (ports, endpoints) =
             endpoint::endpoints(point, endpoint::fresh_run(), control.clock(), &network).map_err(failed)?;
         let stage = Arc::new(Stage::new(point, control));
