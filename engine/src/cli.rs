@@ -13,6 +13,7 @@ use crate::bundled;
 use crate::cluster::{self, ChildError};
 use crate::host;
 use crate::host::doctor::cli::DoctorArgs;
+use crate::remote;
 use crate::run::cli::RunArgs;
 use crate::run::external::cli::MeasureArgs;
 use crate::run::hosts::examine;
@@ -130,7 +131,7 @@ impl Cli {
                 Err(error) => fail(exit::USAGE, &error),
             },
             Command::Node => child(cluster::node()),
-            Command::Host => child(cluster::hosts::host()),
+            Command::Host => child(remote::host()),
             Command::Mover => child(cluster::mover()),
         }
     }

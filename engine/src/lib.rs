@@ -13,6 +13,9 @@
 //! | [`client`] | one client: lanes, redirects, resends |
 //! | [`host`] | the machine: description, disk, doctor |
 //! | `virtual_time` | events, network and disks in virtual time, and trials on all cores |
+//! | `process` | child processes of a run: start, messages, ports, failures |
+//! | `packets` | emulated links that carry real packets |
+//! | [`remote`] | other machines: reaching them, and the agent on each |
 //! | [`cluster`] | one point, run: threads, processes, virtual time, links, faults |
 //! | [`results`] | stored results, and warnings about their validity |
 //! | [`progress`] | display of a running experiment: bar, full screen, Prometheus |
@@ -76,6 +79,10 @@ pub mod client;
 
 pub mod host;
 mod virtual_time;
+
+mod packets;
+mod process;
+pub mod remote;
 
 pub mod cluster;
 pub mod results;

@@ -17,8 +17,8 @@ use std::sync::OnceLock;
 use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
-use quorumbench::cluster::hosts::{Connected, HostList};
 use quorumbench::cluster::{self, DriveError, EventKind, Fault, FaultKind, Outcome, Target};
+use quorumbench::remote::{self, Connected, HostList};
 use quorumbench_protocols::NodeId;
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use serde_json::Value as Json;
@@ -60,7 +60,7 @@ fn placed() -> &'static str {
         return "placement=processes";
     }
     let list = HostList::parse(hosts()[1]).expect("a list");
-    CONNECTED.get_or_init(|| cluster::hosts::connect(&list).expect("they are here"));
+    CONNECTED.get_or_init(|| remote::connect(&list).expect("they are here"));
     "placement=hosts"
 }
 

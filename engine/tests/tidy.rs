@@ -102,7 +102,7 @@ fn every_bundled_config_asks_a_question_first() {
 }
 
 /// The folders and files of `engine/src`, lowest layer first. `lib.rs` describes each of them.
-const ROOMS: [&str; 22] = [
+const ROOMS: [&str; 25] = [
     "text",
     "spec",
     "bundled",
@@ -113,6 +113,9 @@ const ROOMS: [&str; 22] = [
     "client",
     "host",
     "virtual_time",
+    "process",
+    "packets",
+    "remote",
     "cluster",
     "results",
     "progress",

@@ -12,10 +12,9 @@ use quorumbench_protocols::{Config, Malformed, Nanos, NodeId, Prng, Protocol, Re
 
 use super::groups::{self, Groups};
 use super::log::{Log, LogPlace};
-use super::replica::Replica;
+use super::orders::AppliedSlots;
+use super::replica::{MeasuredStore, Replica};
 use super::setup::NodeSetup;
-use super::store::MeasuredStore;
-use crate::cluster::orders::AppliedSlots;
 use crate::replica::machine::{Bank, Kv, Machine, Null};
 use crate::replica::node::{Node, SnapshotPolicy, Storage};
 use crate::spec::{EntryName, MachineName, Point, ProtocolName};

@@ -1,21 +1,16 @@
 //! State that the nodes of a point share with its conductor: phases, events, and how many clients are ready or finished.
 
-use std::fs;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
-use hdrhistogram::Histogram;
-use quorumbench_protocols::{Nanos, NodeId};
-use quorumbench_transports::{Clock, Counters};
+use quorumbench_protocols::{Nanos, NodeId, PeerSet};
+use quorumbench_transports::Clock;
 use serde::{Deserialize, Serialize};
 
-use super::node_report::{NodeReport, Timings};
-use super::{Event, EventKind, Usage};
 use crate::client::Client;
-use crate::host::{process_cpu_ns, thread_cpu_ns};
 use crate::measure::live::{Live, Slot};
-use crate::measure::{Past, Staleness, Window};
-use crate::replica::node::NodeStats;
+use crate::measure::{Past, Window};
+use crate::spec::FaultKind;
 
 /// Phase of a point.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -237,263 +232,108 @@ impl Control {
     }
 }
 
-/// Measures the resources that one thread uses in the window. It stays on that thread.
-#[derive(Debug, Default)]
-pub(super) struct Meter {
-    /// Start of the node's life, if it started during the run.
-    born: Nanos,
-    before: Option<Reading>,
-    after: Option<Reading>,
-    /// Latest reading. It replaces `after` if the node dies before the window closes.
-    latest: Option<Reading>,
-    looked_at: Nanos,
-    /// Resources that earlier threads of the same node used.
-    carried: Reading,
-    /// Durations that the node measured itself.
-    timings: Timings,
+/// An event while a point was measured.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Event {
+    /// Time from the start of the measured window in nanoseconds; negative before it.
+    pub at_ns: i64,
+    /// Kind of event.
+    pub kind: EventKind,
+    /// The replica concerned.
+    pub node: NodeId,
 }
 
-#[derive(Clone, Copy, Debug, Default)]
-struct Reading {
-    cpu_ns: u64,
-    /// Time that the thread waited for a core since it began; read only when the window opens and closes.
-    core_wait_ns: Option<u64>,
-    process_cpu_ns: u64,
-    counters: Counters,
-    stats: NodeStats,
-    /// Consensus groups that the node led.
-    groups_led: u32,
+impl Event {
+    /// Returns the event that happened to `node` at `at`, in a window that opened at `from`.
+    pub(super) fn new((at, kind, node): (Nanos, EventKind, NodeId), from: Nanos) -> Self {
+        Self { at_ns: at.0.cast_signed() - from.0.cast_signed(), kind, node }
+    }
 }
 
-impl Reading {
-    /// Returns the reading to subtract for a node that started within the window: zeros. A node whose first turn came only
-    /// after the window subtracts all its counters, and its CPU time in proportion to the part of its life after the window.
-    fn of_newborn(self, born: Nanos, window: Window, now: Nanos) -> Self {
-        if now < window.until {
-            return Self::default();
+/// Kind of event in a cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum EventKind {
+    /// A replica became leader; with several consensus groups, of the first one.
+    Leader,
+    /// A replica died.
+    Killed,
+    /// A killed replica is back.
+    Restarted,
+    /// A leader was asked to hand over.
+    Transfer,
+    /// A replica was paused.
+    Paused,
+    /// A paused replica continues.
+    Resumed,
+    /// A replica was cut off from the others.
+    Isolated,
+    /// A partition ended.
+    Healed,
+    /// A replica, its disk or its link was slowed down.
+    Slowed,
+    /// A slowdown ended.
+    Recovered,
+    /// A replica has been delivered all slots that the others had when its fault ended.
+    CaughtUp {
+        /// The last of these slots.
+        slot: u64,
+        /// Bytes received since the fault ended, frame heads included, for whatever purpose.
+        bytes: u64,
+    },
+    /// The cluster was split.
+    Split {
+        /// The replicas on this one's side.
+        side: PeerSet,
+    },
+    /// A split ended.
+    Joined,
+    /// A change of membership began, which adds or removes this replica.
+    Reconfiguring,
+    /// A change of membership is committed.
+    Reconfigured {
+        /// The new voters.
+        voters: PeerSet,
+    },
+}
+
+impl EventKind {
+    /// Returns the event that marks the start of a fault (`on`), or its end. Its sets of replicas are empty.
+    pub(super) fn of_fault(kind: FaultKind, on: bool) -> Self {
+        let [begins, ends] = match kind {
+            FaultKind::Kill | FaultKind::Restart => [Self::Killed, Self::Restarted],
+            FaultKind::Pause => [Self::Paused, Self::Resumed],
+            FaultKind::Partition => [Self::Isolated, Self::Healed],
+            FaultKind::SlowDisk { .. } | FaultKind::SlowLink { .. } | FaultKind::Slow { .. } => {
+                [Self::Slowed, Self::Recovered]
+            }
+            FaultKind::Transfer => [Self::Transfer; 2],
+            FaultKind::Split { .. } => [Self::Split { side: PeerSet::EMPTY }, Self::Joined],
+            FaultKind::Reconfigure { .. } => [Self::Reconfiguring, Self::Reconfigured { voters: PeerSet::EMPTY }],
+        };
+        if on { begins } else { ends }
+    }
+
+    /// Returns the name used in results.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Leader => "leader",
+            Self::Killed => "killed",
+            Self::Restarted => "restarted",
+            Self::Transfer => "transfer",
+            Self::Paused => "paused",
+            Self::Resumed => "resumed",
+            Self::Isolated => "isolated",
+            Self::Healed => "healed",
+            Self::Slowed => "slowed",
+            Self::Recovered => "recovered",
+            Self::CaughtUp { .. } => "caught-up",
+            Self::Split { .. } => "split",
+            Self::Joined => "joined",
+            Self::Reconfiguring => "reconfiguring",
+            Self::Reconfigured { .. } => "reconfigured",
         }
-        let beyond = now.saturating_since(window.until) as f64 / now.saturating_since(born).max(1) as f64;
-        let share = |cpu_ns: u64| (cpu_ns as f64 * beyond) as u64;
-        Self { cpu_ns: share(self.cpu_ns), process_cpu_ns: share(self.process_cpu_ns), groups_led: 0, ..self }
     }
 }
 
 /// Longest time between two checks of the phase by a node's thread.
 pub(super) const LOOK_NS: u64 = 20_000_000;
-
-impl Meter {
-    /// Creates the meter of a restarted node whose process knows nothing of its earlier lives.
-    pub(super) fn born(at: Nanos) -> Self {
-        Self { born: at, ..Self::default() }
-    }
-
-    /// Takes a reading when the window opens, when it closes, and every [`LOOK_NS`] from its opening on. Returns whether it
-    /// took one. Call it every turn. `stats` also returns the number of groups led.
-    pub(super) fn turn(
-        &mut self,
-        now: Nanos,
-        window: Option<Window>,
-        counters: impl Fn() -> Counters,
-        stats: impl Fn() -> (NodeStats, u32),
-    ) -> bool {
-        let Some(window) = window else { return false };
-        let opens = self.before.is_none() && now >= window.from;
-        let closes = self.after.is_none() && now >= window.until;
-        let looks = self.before.is_some() && now >= self.looked_at + LOOK_NS;
-        if !(opens || closes || looks) {
-            return false;
-        }
-        let (stats, groups_led) = stats();
-        let reading = Reading {
-            cpu_ns: self.carried.cpu_ns + thread_cpu_ns(),
-            core_wait_ns: if opens || closes { self.core_wait_ns() } else { None },
-            process_cpu_ns: process_cpu_ns(),
-            counters: self.carried.counters.plus(counters()),
-            stats: self.carried.stats.plus(stats),
-            groups_led,
-        };
-        if opens {
-            self.before =
-                Some(if window.contains(self.born) { reading.of_newborn(self.born, window, now) } else { reading });
-        }
-        if closes {
-            self.after = Some(reading);
-        }
-        (self.latest, self.looked_at) = (Some(reading), now);
-        true
-    }
-
-    /// Keeps the totals of a thread that ends, for the next thread of the same node. `counters` are those of a transport
-    /// that ends with the thread.
-    pub(super) fn carry(&mut self, counters: Counters) {
-        self.carried.core_wait_ns = self.core_wait_ns();
-        self.carried.cpu_ns += thread_cpu_ns();
-        self.carried.counters = self.carried.counters.plus(counters);
-    }
-
-    /// Returns how long this thread and earlier ones of its node waited for a core.
-    fn core_wait_ns(&self) -> Option<u64> {
-        let own = core_wait_ns(&fs::read_to_string("/proc/thread-self/schedstat").ok()?)?;
-        Some(self.carried.core_wait_ns.unwrap_or_default() + own)
-    }
-
-    /// Records how long each write of the log took.
-    pub(super) fn wrote(&mut self, took_ns: &[u64]) {
-        self.timings.wrote(took_ns);
-    }
-
-    /// Records the lateness of frames that emulated links released.
-    pub(super) fn held(&mut self, lateness: &Histogram<u64>) {
-        self.timings.lateness.add(lateness).expect("all have the same bounds");
-    }
-
-    /// Records the staleness of a replica that merges.
-    pub(super) fn merged(&mut self, staleness: Option<&Staleness>) {
-        self.timings.merged(staleness);
-    }
-
-    /// Keeps the statistics of a node that loses its memory.
-    pub(super) fn carry_stats(&mut self, stats: NodeStats) {
-        self.carried.stats = self.carried.stats.plus(stats);
-    }
-
-    /// Returns the durations that the node measured, over all its lives.
-    pub(super) fn timings(&self) -> &Timings {
-        &self.timings
-    }
-
-    /// Returns the latest time to which the thread may sleep and still take its next reading in time.
-    pub(super) fn deadline(&self, now: Nanos, window: Option<Window>) -> Nanos {
-        let boundary = match window {
-            Some(window) if self.before.is_none() => window.from,
-            Some(window) if self.after.is_none() => window.until,
-            _ => Nanos::NEVER,
-        };
-        boundary.min(now + LOOK_NS)
-    }
-
-    /// Returns what the node used and did, over all its lives. `stats` are its statistics since it last lost its memory.
-    pub(super) fn report(&self, stats: NodeStats) -> NodeReport {
-        let before = self.before.unwrap_or_default();
-        let after = self.after.or(self.latest).unwrap_or(before);
-        let mut counters = after.counters.since(before.counters);
-        // The cost of polling is an estimate, and no more than what the kernel measured.
-        let all_cpu_ns = after.cpu_ns - before.cpu_ns;
-        counters.polling_cpu_ns = counters.polling_cpu_ns.min(all_cpu_ns);
-        let own_cpu_ns = all_cpu_ns - counters.polling_cpu_ns;
-        let core_wait_ns = after.core_wait_ns.map(|after| {
-            let all_ns = after - before.core_wait_ns.unwrap_or_default();
-            counters.polling_core_wait_ns = counters.polling_core_wait_ns.min(all_ns);
-            all_ns - counters.polling_core_wait_ns
-        });
-        let cpu_ns = own_cpu_ns + counters.storage_cpu_ns;
-        let usage = Usage { cpu_ns, busiest_cpu_ns: own_cpu_ns, core_wait_ns, counters };
-        let process_cpu_ns = after.process_cpu_ns - before.process_cpu_ns;
-        let total = self.carried.stats.plus(stats);
-        let groups_led = [self.before, self.after].map(|read| read.map_or(0, |read| read.groups_led));
-        NodeReport { usage, process_cpu_ns, stats: after.stats.since(before.stats), total, groups_led }
-    }
-}
-
-/// Returns the second number of a thread's `schedstat` (proc(5)): how long it was runnable without a core. `None` where the
-/// kernel does not count, which shows as zeros, also for the time that the thread ran.
-fn core_wait_ns(schedstat: &str) -> Option<u64> {
-    let mut numbers = schedstat.split_ascii_whitespace().map(str::parse::<u64>);
-    let (ran, waited) = (numbers.next()?.ok()?, numbers.next()?.ok()?);
-    (ran > 0).then_some(waited)
-}
-
-#[cfg(test)]
-mod tests {
-    use std::path::Path;
-    use std::thread;
-
-    use rustix::thread::{CpuSet, sched_setaffinity};
-
-    use super::*;
-
-    const WINDOW: Window = Window { from: Nanos(1000 * MS), until: Nanos(2000 * MS) };
-    const MS: u64 = 1_000_000;
-
-    /// Returns the report of a meter that takes turns at the given milliseconds, with the given number of bytes sent by
-    /// then.
-    fn report(mut meter: Meter, looks: &[(u64, u64)]) -> NodeReport {
-        for &(at, sent_bytes) in looks {
-            // The file-writing thread has used as much CPU time as the clock shows.
-            let counters = Counters { sent_bytes, storage_cpu_ns: at * MS, ..Counters::default() };
-            meter.turn(Nanos(at * MS), Some(WINDOW), || counters, Default::default);
-        }
-        meter.report(NodeStats::default())
-    }
-
-    #[test]
-    fn the_window_counts_and_of_one_that_died_in_it_what_was_seen() {
-        let sent = |meter, looks: &[_]| report(meter, looks).usage.counters.sent_bytes;
-        let new = Meter::default;
-        assert_eq!(sent(new(), &[(990, 1), (1000, 2), (1500, 30), (2000, 400), (2100, 5000)]), 398);
-        assert_eq!(sent(new(), &[(1000, 2), (1500, 30), (1510, 31), (1520, 50)]), 48, "it was looked at every 20 ms");
-        assert_eq!((sent(new(), &[(1000, 2)]), sent(new(), &[(990, 2)]), sent(new(), &[])), (0, 0, 0));
-        let born = |at: u64| Meter::born(Nanos(at * MS));
-        assert_eq!(sent(born(1400), &[(1500, 30), (2000, 400)]), 400, "all of its life");
-        assert_eq!(sent(born(900), &[(1000, 2), (2000, 400)]), 398);
-        assert_eq!(sent(born(2050), &[(2100, 30), (2200, 400)]), 0);
-    }
-
-    /// Until its first turn, the node read its log.
-    #[test]
-    fn whose_first_turn_is_after_the_end_has_worked_and_done_nothing() {
-        let counters = Counters { sent_bytes: 30, ..Counters::default() };
-        let reading = Reading { cpu_ns: 80 * MS, process_cpu_ns: 120 * MS, counters, ..Reading::default() };
-        let before = reading.of_newborn(Nanos(1900 * MS), WINDOW, Nanos(2300 * MS));
-        assert_eq!((before.cpu_ns, before.process_cpu_ns, before.counters.sent_bytes), (60 * MS, 90 * MS, 30));
-        assert_eq!(report(Meter::born(Nanos(1900 * MS)), &[(2300, 30), (2400, 50)]).usage.counters.sent_bytes, 0);
-        assert_eq!(reading.of_newborn(Nanos(1900 * MS), WINDOW, Nanos(1950 * MS)).cpu_ns, 0);
-    }
-
-    #[test]
-    fn a_threads_wait_for_a_core_is_the_second_number_of_its_schedstat() {
-        assert_eq!(core_wait_ns("81260301 402317 212\n"), Some(402_317));
-        for unknown in ["0 0 0\n", "", "81260301", "x y z"] {
-            assert_eq!(core_wait_ns(unknown), None, "{unknown:?}");
-        }
-    }
-
-    /// Runs two threads on one core, each of which could use all of it.
-    #[test]
-    fn a_thread_that_shares_its_core_has_waited() {
-        let busy = || {
-            let mut core = CpuSet::new();
-            core.set(crate::host::core_ids()[0]);
-            sched_setaffinity(None, &core).expect("the core is ours");
-            let mut meter = Meter::default();
-            let clock = Clock::start();
-            let window = Window { from: Nanos(10 * MS), until: Nanos(200 * MS) };
-            while clock.now() < window.until {
-                meter.turn(clock.now(), Some(window), Counters::default, Default::default);
-            }
-            meter.turn(clock.now(), Some(window), Counters::default, Default::default);
-            meter.report(NodeStats::default()).usage.core_wait_ns
-        };
-        let threads = [thread::spawn(busy), thread::spawn(busy)];
-        let waited = threads.map(|thread| thread.join().expect("it ends"));
-        if Path::new("/proc/thread-self/schedstat").exists() {
-            let together = waited.iter().map(|waited| waited.expect("it is counted")).sum::<u64>();
-            assert!(together > 100 * MS, "one of them always waits: {waited:?}");
-        }
-    }
-
-    #[test]
-    fn polling_before_a_sleep_is_left_out() {
-        let counters = Counters { polling_cpu_ns: 30, polling_core_wait_ns: 60, ..Counters::default() };
-        let after = Reading { cpu_ns: 100, core_wait_ns: Some(50), counters, ..Reading::default() };
-        let usage = Meter { after: Some(after), ..Meter::default() }.report(NodeStats::default()).usage;
-        assert_eq!((usage.cpu_ns, usage.busiest_cpu_ns, usage.counters.polling_cpu_ns), (70, 70, 30));
-        assert_eq!((usage.core_wait_ns, usage.counters.polling_core_wait_ns), (Some(0), 50), "all that there was");
-    }
-
-    #[test]
-    fn who_writes_files_works_for_the_node() {
-        let usage = report(Meter::default(), &[(1000, 0), (2000, 0)]).usage;
-        assert!(usage.cpu_ns >= 1000 * MS && usage.busiest_cpu_ns < 1000 * MS, "{usage:?}");
-    }
-}

@@ -1,25 +1,26 @@
-//! Addresses of a point's nodes, and how each gets its transport.
+//! Addresses of a point's nodes, and how each gets its transport and shapes its links.
 
 use std::collections::hash_map::RandomState;
 use std::hash::{BuildHasher, Hasher};
 use std::io;
-use std::net::{SocketAddr, TcpListener, UdpSocket};
-use std::os::fd::OwnedFd;
-use std::thread;
-use std::time::{Duration, Instant};
+use std::net::{SocketAddr, TcpListener};
 
+use hdrhistogram::Histogram;
 use quorumbench_protocols::{Config, Head, NodeId};
 use quorumbench_transports::mem::{self, Mem};
 use quorumbench_transports::quic::{Authority, Credentials, Quic, QuicOptions};
+use quorumbench_transports::shape::{LinkState, Shape};
 use quorumbench_transports::tokio_tcp::TokioTcp;
 use quorumbench_transports::uring::Uring;
-use quorumbench_transports::{Clock, Mesh, Options, Role, Transport, socket};
-use rustix::net::{AddressFamily, SocketFlags, SocketType, getsockname, ipproto, socket_with, sockopt};
+use quorumbench_transports::{Clock, Counters, Mesh, Options, Role, Transport, socket};
 
-use super::DriveError;
-use super::packets::Network;
+use super::setup::NodeSetup;
 use crate::load::CommandStream;
 use crate::load::bank::BankResult;
+use crate::measure::histogram;
+use crate::packets::Network;
+use crate::process::error::DriveError;
+use crate::process::ports::{ReservedPort, bind, bind_again, reserve};
 use crate::replica::machine::Kv;
 use crate::spec::{Arrival, Batch, Emulation, MachineName, Mover, Point, Transactions, TransportName};
 
@@ -99,48 +100,11 @@ fn mem_seats(nodes: usize, clock: Clock, options: &Options) -> Vec<Endpoint> {
     mem::mesh(nodes, clock, options).into_iter().map(|mem| Endpoint::Mem(Box::new(mem))).collect()
 }
 
-/// Reserves a replica's port while this value lives: nobody else can listen on it while the replica is down, and the kernel
-/// does not pick it as the source port of a connection.
-#[derive(Debug)]
-pub(crate) struct ReservedPort {
-    pub(super) address: SocketAddr,
-    _socket: OwnedFd,
-}
-
 /// Reserves the ports of all replicas.
 pub(super) fn hold(point: &Point, network: &Network) -> io::Result<Vec<ReservedPort>> {
     let hold = |wanted: SocketAddr| reserve(wanted, point.cluster.transport == TransportName::Quic);
     let ids = (0..point.cluster.replicas).map(|id| NodeId(id as u32));
     ids.map(|id| network.at(id, || hold(network.address(point, id)))?).collect()
-}
-
-/// Reserves a port, free for UDP too if `datagrams` is set; with port 0 the system chooses one.
-pub(super) fn reserve(wanted: SocketAddr, datagrams: bool) -> io::Result<ReservedPort> {
-    if datagrams && wanted.port() == 0 { hold_for_datagrams(wanted) } else { hold_port(wanted) }
-}
-
-fn hold_port(wanted: SocketAddr) -> io::Result<ReservedPort> {
-    let family = if wanted.is_ipv4() { AddressFamily::INET } else { AddressFamily::INET6 };
-    let socket = socket_with(family, SocketType::STREAM, SocketFlags::CLOEXEC, Some(ipproto::TCP))?;
-    // This socket is bound but never listens, so another one with SO_REUSEADDR can bind the port and listen.
-    sockopt::set_socket_reuseaddr(&socket, true)?;
-    rustix::net::bind(&socket, &wanted).map_err(|error| explained(wanted, &error.into()))?;
-    let address = getsockname(&socket)?.try_into()?;
-    Ok(ReservedPort { address, _socket: socket })
-}
-
-/// Reserves a port that is free for both TCP and UDP. The kernel only looks for one that is free for TCP.
-fn hold_for_datagrams(wanted: SocketAddr) -> io::Result<ReservedPort> {
-    // Ports that UDP cannot use stay reserved until the search ends, or the kernel would offer them again.
-    let mut taken = Vec::new();
-    loop {
-        let held = hold_port(wanted)?;
-        match UdpSocket::bind(held.address) {
-            Ok(_) => return Ok(held),
-            Err(error) if error.kind() == io::ErrorKind::AddrInUse => taken.push(held),
-            Err(error) => return Err(explained(held.address, &error)),
-        }
-    }
 }
 
 /// An endpoint, with its settings if it uses sockets.
@@ -304,35 +268,52 @@ fn frames_on_the_way(point: &Point) -> usize {
     if point.load.arrival.is_open() { slots } else { slots.max(commands_in_flight(point)) }
 }
 
-/// Binds the port of a replica that has died. Its listener may outlive it briefly, because the kernel releases the resources
-/// of a ring asynchronously.
-pub(super) fn bind_again(address: SocketAddr) -> io::Result<TcpListener> {
-    let begin = Instant::now();
-    loop {
-        match bind(address) {
-            Err(error) if error.kind() == io::ErrorKind::AddrInUse && begin.elapsed() < LET_GO => thread::sleep(RETRY),
-            bound => return bound,
-        }
+/// Links from one node to all others, for a node that delays its own frames.
+#[derive(Clone, Debug)]
+pub(super) struct Shaped {
+    links: Vec<LinkState>,
+    link_bytes: usize,
+    clock: Clock,
+}
+
+impl Shaped {
+    /// Returns the links of `setup`'s node; `None` unless nodes shape their links.
+    pub(super) fn of(point: &Point, setup: NodeSetup, clock: Clock) -> Option<Self> {
+        let link = |to: usize| point.link_state(setup.id().0 as usize, to, setup.seed);
+        (point.network.emulation == Emulation::Shape).then(|| Self {
+            links: (0..point.nodes()).map(link).collect(),
+            link_bytes: options(point).link_bytes,
+            clock,
+        })
     }
 }
 
-/// Longest time to wait for a port to become free.
-const LET_GO: Duration = Duration::from_secs(2);
-const RETRY: Duration = Duration::from_millis(1);
-
-/// Binds a port.
-pub(super) fn bind(address: SocketAddr) -> io::Result<TcpListener> {
-    TcpListener::bind(address).map_err(|error| explained(address, &error))
+/// Statistics of shaped links.
+#[derive(Debug)]
+pub(super) struct Shaping {
+    /// Time between when each frame was due and when it was released.
+    pub(super) lateness: Histogram<u64>,
+    /// Counters to add to the transport's.
+    pub(super) counters: Counters,
 }
 
-/// Explains why an address cannot be bound.
-pub(super) fn explained(address: SocketAddr, error: &io::Error) -> io::Error {
-    let hint = match error.kind() {
-        io::ErrorKind::AddrInUse => "; stop what listens there, or set `cluster.base_port = 0` for free ports",
-        io::ErrorKind::AddrNotAvailable => "; `cluster.bind` must be an address of this machine",
-        _ => "",
-    };
-    io::Error::new(error.kind(), format!("cannot listen on {address}: {error}{hint}"))
+impl Default for Shaping {
+    fn default() -> Self {
+        Self { lateness: histogram(), counters: Counters::default() }
+    }
+}
+
+/// Runs `body` on `transport`, through the shaped links if there are any.
+pub(super) fn over<R>(
+    shaped: Option<&Shaped>,
+    transport: &mut dyn Transport,
+    body: impl FnOnce(&mut dyn Transport) -> io::Result<R>,
+) -> io::Result<(R, Shaping)> {
+    let Some(Shaped { links, link_bytes, clock }) = shaped else { return Ok((body(transport)?, Shaping::default())) };
+    let mut shape = Shape::new(transport, *clock, links.iter().cloned(), *link_bytes);
+    let done = body(&mut shape)?;
+    let counters = Counters { dropped_frames: shape.dropped_frames(), ..Counters::default() };
+    Ok((done, Shaping { lateness: shape.lateness().clone(), counters }))
 }
 
 #[cfg(test)]
@@ -351,18 +332,5 @@ mod tests {
         };
         assert_eq!(of_node(5), 5 * (256 << 10));
         assert!(of_node(31) <= 4 << 20 && of_node(63) <= 4 << 20);
-    }
-
-    #[test]
-    fn a_port_is_waited_for_while_its_last_listener_goes() {
-        let before = bind((std::net::Ipv4Addr::LOCALHOST, 0).into()).expect("a free port");
-        let address = before.local_addr().expect("an address");
-        assert_eq!(bind(address).expect_err("it is taken").kind(), io::ErrorKind::AddrInUse);
-        let goes = thread::spawn(move || {
-            thread::sleep(Duration::from_millis(50));
-            drop(before);
-        });
-        assert_eq!(bind_again(address).and_then(|again| again.local_addr()).expect("it is free again"), address);
-        goes.join().expect("it went");
     }
 }

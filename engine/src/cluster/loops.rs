@@ -9,20 +9,19 @@ use quorumbench_transports::{Counters, Transport};
 use rustix::thread::{CpuSet, sched_setaffinity, set_current_timer_slack};
 
 use super::build::ReplicaWithLog;
-use super::control::{Control, LOOK_NS, Meter};
-use super::endpoint::Endpoint;
+use super::control::{Control, EventKind, LOOK_NS};
+use super::endpoint::{self, Endpoint, Shaped, Shaping};
 use super::faults::FaultInjector;
-use super::links::{self, Shaped, Shaping};
 use super::log::Log;
+use super::meter::Meter;
 use super::node_report::NodeReport;
-use super::orders::{Order, Orders};
+use super::orders::{Order, Orders, Shared};
 use super::replica::Replica;
-use super::shared::Shared;
-use super::{DriveError, EventKind};
 use crate::check::witness::ClientTrace;
 use crate::client::{Client, Pace};
 use crate::host::thread_cpu_ns;
 use crate::measure::Recording;
+use crate::process::error::DriveError;
 use crate::replica::node::NodeStats;
 
 /// State of a replica that outlives the thread that ran it.
@@ -66,7 +65,7 @@ pub(super) fn run_replica(
     let ReplicaWithLog { mut replica, mut log } = body;
     let clock = shared.control.clock();
     let mut run = |transport: &mut dyn Transport| {
-        links::over(shared.shaped.as_ref(), transport, |transport| {
+        endpoint::over(shared.shaped.as_ref(), transport, |transport| {
             replica_loop(&mut *replica, log.as_mut(), &mut meter, transport, id, led, shared)
         })
     };
@@ -169,7 +168,7 @@ pub(super) fn run_client(
 ) -> io::Result<ClientEnd> {
     let mut transport = endpoint.join()?;
     let (mut end, Shaping { lateness, .. }) =
-        links::over(shaped, &mut *transport, |transport| client_loop(client, pace, transport, orders, control))?;
+        endpoint::over(shaped, &mut *transport, |transport| client_loop(client, pace, transport, orders, control))?;
     end.meter.held(&lateness);
     Ok(end)
 }

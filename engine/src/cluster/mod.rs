@@ -15,51 +15,40 @@ use crate::check::witness::Trace;
 use crate::host::{self, CoreTimes, Root};
 use crate::measure::Window;
 use crate::measure::live::Live;
+use crate::packets::Network;
+use crate::remote;
 use crate::spec::{Placement, Point, Run};
 
 pub use crate::spec::{Fault, FaultKind, Target};
 
 mod build;
-mod channel;
-mod child;
 pub(crate) mod control;
 pub(crate) mod endpoint;
-mod error;
-mod event;
 mod faults;
 mod groups;
-pub mod hosts;
-mod links;
 mod log;
 pub(crate) mod loops;
-mod membership;
+mod meter;
 mod node_report;
 mod orders;
 mod outcome;
-pub(crate) mod packets;
 mod processes;
 mod replica;
-mod report;
 mod running;
 mod setup;
-mod shared;
-mod sides;
-mod store;
 mod threads;
 mod virtual_time;
 
-pub use child::{ChildError, set_program};
-pub use control::Phase;
+pub use crate::packets::{Effort, LinkCounts, LinkLine, PacketsReport, mover, probe_packets};
+pub use crate::process::child::{ChildError, set_program};
+pub use crate::process::error::DriveError;
 use control::{Begun, Control};
-pub use error::DriveError;
-pub use event::{Event, EventKind};
+pub use control::{Event, EventKind, Phase};
 use faults::FaultPlan;
 pub(crate) use faults::voters_up;
 pub use faults::{FaultReport, Side, SplitReport, VotersUp};
 pub use node_report::{Memory, Usage};
 pub use outcome::Outcome;
-use packets::Network;
-pub use packets::{Effort, LinkCounts, LinkLine, PacketsReport, mover, probe_packets};
 use processes::Processes;
 pub use processes::node;
 use running::Cluster;
@@ -168,7 +157,7 @@ pub fn measure_with(
 /// # Errors
 /// The configured congestion control is missing, or not permitted to this user.
 pub fn tcp_congestion(point: &Point) -> Result<Option<String>, DriveError> {
-    match hosts::of(point) {
+    match remote::of(point) {
         // Nodes on other hosts check theirs when they start.
         Some(hosts) => Ok(hosts.tcp_congestion(point)),
         None => endpoint::tcp_congestion_here(point),

@@ -2,17 +2,17 @@
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
-use quorumbench_protocols::{LogSize, PeerSet, Slot};
+use quorumbench_protocols::{Change, LogSize, NodeId, PeerSet, Slot};
 use serde::{Deserialize, Serialize};
 
-use super::membership::WantedVoters;
+use super::control::Control;
+use super::endpoint::Shaped;
 use super::node_report::NodeReport;
-use super::sides::Sides;
 use crate::check::witness::ReplicaTrace;
 use crate::replica::rollback::Rollback;
-use crate::spec::FaultKind;
+use crate::spec::{FaultKind, Point};
 
 /// An order from the conductor to a replica's thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -183,6 +183,86 @@ impl StatsSlot {
     pub(super) fn take(&self) -> Option<PartialStats> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
+}
+
+/// The nodes on the side of a split's target. All others are on the other side.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Sides {
+    pub(super) target: NodeId,
+    pub(super) replicas: PeerSet,
+    /// Clients by their index.
+    pub(super) clients: PeerSet,
+    first_client: u32,
+}
+
+impl Sides {
+    /// Places the clients beside the `voters`, in turn. Fewer clients than voters are divided in the same proportion, with
+    /// at least one on each side.
+    pub(super) fn new(target: NodeId, replicas: PeerSet, voters: PeerSet, point: &Point) -> Self {
+        let count = point.load.clients;
+        let clients = if count < voters.len() {
+            PeerSet::first((count * replicas.len() / voters.len()).max(1))
+        } else {
+            let voters: Vec<NodeId> = voters.iter().collect();
+            let beside = (0..count).filter(|index| replicas.contains(voters[index % voters.len()]));
+            beside.map(|index| NodeId(index as u32)).collect()
+        };
+        Self { target, replicas, clients, first_client: point.cluster.replicas as u32 }
+    }
+
+    /// Returns whether a replica or client is on the target's side.
+    pub(super) fn is_with_target(&self, node: NodeId) -> bool {
+        match node.0.checked_sub(self.first_client) {
+            Some(index) => self.clients.contains(NodeId(index)),
+            None => self.replicas.contains(node),
+        }
+    }
+
+    /// Returns whether two nodes are on different sides.
+    pub(super) fn separates(&self, one: NodeId, other: NodeId) -> bool {
+        self.is_with_target(one) != self.is_with_target(other)
+    }
+}
+
+/// The voters that a cluster is to have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct WantedVoters {
+    pub(super) voters: PeerSet,
+    /// Changes all voters at once (section 4.3) instead of one at a time (section 4.1).
+    pub(super) joint: bool,
+}
+
+impl WantedVoters {
+    /// Returns the next change to ask `leader` for. New replicas catch up as learners (section 4.2.1), and vote before old
+    /// ones leave (section 4.4). The leader leaves last, so that there is one election at most.
+    pub(super) fn next_change(self, leader: NodeId, voters: PeerSet, learners: PeerSet) -> Option<Change> {
+        let joining = self.voters.minus(voters);
+        if let Some(stranger) = joining.minus(learners).iter().next() {
+            return Some(Change::AddLearner(stranger));
+        }
+        if self.joint {
+            return (voters != self.voters).then_some(Change::Replace { voters: self.voters });
+        }
+        let leaving = voters.minus(self.voters).iter().min_by_key(|&voter| voter == leader);
+        joining.iter().next().map(Change::Promote).or(leaving.map(Change::Remove))
+    }
+}
+
+/// State that a replica's thread shares with the conductor.
+#[derive(Clone, Debug)]
+pub(super) struct Shared {
+    pub(super) control: Control,
+    pub(super) orders: Arc<Orders>,
+    /// Receives the replica's status each turn, if anybody reads it.
+    pub(super) status_slot: Option<Arc<StatusSlot>>,
+    /// Receives the applied commands each turn, where the process may be killed and lose them.
+    pub(super) trace_buffer: Option<Arc<TraceBuffer>>,
+    /// Receives usage and statistics now and then, where the process may be killed and lose them.
+    pub(super) stats_slot: Option<Arc<StatsSlot>>,
+    /// Number of nodes, clients included.
+    pub(super) nodes: usize,
+    /// Links to the other nodes, if this node shapes them.
+    pub(super) shaped: Option<Shaped>,
 }
 
 #[cfg(test)]

@@ -5,9 +5,9 @@ use std::time::Duration;
 use quorumbench_protocols::Nanos;
 
 use super::control::{Begun, Control, LOOK_NS};
-use super::error::DriveError;
 use super::faults::FaultTarget;
-use super::report::ClusterReport;
+use super::outcome::ClusterReport;
+use crate::process::error::DriveError;
 
 /// Time between the first answers and the first command: long enough for every client on this machine to learn of the start.
 pub(super) const LEAD_NS: u64 = LOOK_NS + 5_000_000;

@@ -7,20 +7,20 @@ use std::thread::JoinHandle;
 use quorumbench_protocols::NodeId;
 
 use super::build::ReplicaWithLog;
-use super::control::{Begun, Control, Meter};
-use super::endpoint::{self, Endpoint, EndpointConfig, ReservedPort};
+use super::control::{Begun, Control, EventKind};
+use super::endpoint::{self, Endpoint, EndpointConfig, Shaped};
 use super::faults::FaultTarget;
-use super::links::Shaped;
 use super::log::LogFolder;
 use super::loops::{self, ClientEnd, ReplicaEnd};
-use super::orders::{AppliedSlots, Order, Orders, ReplicaStatus};
-use super::packets::Network;
-use super::report::ClusterReport;
+use super::meter::Meter;
+use super::orders::{AppliedSlots, Order, Orders, ReplicaStatus, Shared};
+use super::outcome::ClusterReport;
 use super::running::Cluster;
 use super::setup::NodeSetup;
-use super::shared::Shared;
-use super::{DriveError, EventKind};
 use crate::check::witness::ReplicaTrace;
+use crate::packets::Network;
+use crate::process::error::DriveError;
+use crate::process::ports::ReservedPort;
 use crate::spec::{Durability, Point};
 
 /// A cluster with its clients, one thread for each node.

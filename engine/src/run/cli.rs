@@ -26,10 +26,10 @@ use crate::analysis::report::cli::{beside, report_in};
 use crate::analysis::summary;
 use crate::bundled;
 use crate::cluster;
-use crate::cluster::hosts::{self, pass_to_children};
 use crate::host::doctor::Watch;
 use crate::progress::metrics::{self, Metrics};
 use crate::progress::{self, Progress};
+use crate::remote::{self, pass_to_children};
 use crate::results::{self, PointResult, RUN_SCHEMA};
 use crate::spec::Spec;
 use crate::text::console::{exit, fail, note, print, say, stop_on_signals, typed};
@@ -513,7 +513,7 @@ fn conclude(finished: &Finished) -> u8 {
         if finished.dir.join("points.jsonl").exists() {
             note(&format!("{done} of {planned} points are finished and stored in {dir}"));
             if done > 0 && !is_violated {
-                let hosts = hosts::connected().map_or(String::new(), |hosts| format!(" --hosts {}", hosts.typed()));
+                let hosts = remote::connected().map_or(String::new(), |hosts| format!(" --hosts {}", hosts.typed()));
                 note(&format!("to measure the others:\n  quorumbench run --resume {dir}{hosts}"));
             }
         } else {

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use clap::Args;
 
 use crate::cluster;
-use crate::cluster::hosts::{self, Connected, HostList};
 use crate::host::doctor::cli::DoctorArgs;
+use crate::remote::{self, Connected, HostList};
 use crate::spec::{Placement, Point, Spec, TransportName};
 use crate::text::console::note;
 
@@ -80,8 +80,8 @@ impl HostsArgs {
     /// A line for each host that cannot be used, and for each link that is blocked.
     pub(crate) fn connect(&self, specs: &[Spec], quiet: bool) -> Result<Option<Connected>, String> {
         let Some(list) = &self.hosts else { return Ok(None) };
-        let connected = hosts::connect(list).map_err(|error| error.to_string())?;
-        let all = hosts::connected().expect("they are connected");
+        let connected = remote::connect(list).map_err(|error| error.to_string())?;
+        let all = remote::connected().expect("they are connected");
         let mut lines = Vec::new();
         for point in needing_most(specs) {
             lines.push(all.overview(&point).map_err(|error| error.to_string())?);
@@ -111,8 +111,8 @@ fn needing_most(specs: &[Spec]) -> Vec<Point> {
 pub(crate) fn examine(list: &str, arguments: &DoctorArgs) -> Result<String, String> {
     let list = HostList::parse(list).map_err(|error| error.to_string())?;
     cluster::set_program("/proc/self/exe");
-    let _connected = hosts::connect(&list).map_err(|error| error.to_string())?;
-    let hosts = hosts::connected().expect("they are connected");
+    let _connected = remote::connect(&list).map_err(|error| error.to_string())?;
+    let hosts = remote::connected().expect("they are connected");
     let set = [
         "cluster.placement=hosts".to_owned(),
         "cluster.transport=tcp".to_owned(),

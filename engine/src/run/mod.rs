@@ -12,12 +12,12 @@ use serde_json::{Value as Json, json};
 
 use crate::bundled;
 use crate::check::witness::Breach;
-use crate::cluster::hosts::Hosts;
 use crate::cluster::{self, DriveError};
 use crate::host;
 use crate::host::doctor::Watch;
 use crate::host::fingerprint::{fingerprint_hash, fingerprint_of};
 use crate::progress::Planned;
+use crate::remote::{self, Hosts};
 use crate::results::{Ending, RunDir, StoreError};
 use crate::spec::{Emulation, ExperimentKind, Mover, Placement, Point, ProtocolName, Run, Spec, question};
 use crate::text::json_text;
@@ -315,7 +315,7 @@ fn question_of(config: &Path) -> Option<String> {
 
 /// Returns the other hosts that points run on, if they do.
 fn hosts_of(points: &[Point]) -> Option<Arc<Hosts>> {
-    points.iter().find_map(cluster::hosts::of)
+    points.iter().find_map(remote::of)
 }
 
 /// Describes the machine that `points` run on, or all of their hosts as one.

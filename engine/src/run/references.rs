@@ -5,8 +5,8 @@ use std::collections::btree_map::Entry;
 use std::path::PathBuf;
 
 use super::{PointError, without_protocol};
-use crate::cluster::hosts;
 use crate::host::disk::Disk;
+use crate::remote;
 use crate::results::warnings::Warning;
 use crate::results::{self, Floor, Percentiles, PointResult};
 use crate::spec::{Durability, Point, ProtocolName};
@@ -29,7 +29,7 @@ impl Disks {
     /// on a disk.
     pub(super) fn under(&mut self, point: &Point) -> Result<Option<Disk>, PointError> {
         let storage = &point.storage;
-        let hosts = hosts::of(point);
+        let hosts = remote::of(point);
         let folder = hosts.as_ref().map(|hosts| hosts.folder(point)).or_else(|| storage.path.clone());
         let Some(folder) = folder.filter(|_| storage.durability != Durability::None) else {
             return Ok(None);

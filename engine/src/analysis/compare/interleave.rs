@@ -15,9 +15,9 @@ use rustix::process::{Pid, Signal, kill_process, set_parent_process_death_signal
 use side::Side;
 
 use crate::bundled;
-use crate::cluster::hosts::passed_to_children;
 use crate::host::MEASURED_COMMIT;
 use crate::progress::is_same_cause;
+use crate::remote::passed_to_children;
 use crate::results::Ending;
 pub use crate::results::SIDES;
 use crate::text::console::exit::{INVALID, USAGE};

@@ -5,10 +5,9 @@
 
 use quorumbench_protocols::{Nanos, NodeId};
 
-use super::majority::{VotersUp, voters_up};
 use super::plan::{Done, FaultPlan, Sample};
-use super::split::SplitReport;
-use crate::cluster::{Event, EventKind};
+use super::split::{SplitReport, VotersUp, voters_up};
+use crate::cluster::control::{Event, EventKind};
 use crate::measure::{BIN_NS, SLICE_NS, Timeline, Window};
 use crate::spec::{Fault, FaultKind, Point};
 

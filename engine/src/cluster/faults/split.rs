@@ -1,13 +1,15 @@
-//! Effects of a split on each of its sides.
+//! Effects of a split on each of its sides, and the voters that could decide together.
 
 use std::ops::Range;
 
-use quorumbench_protocols::NodeId;
+use quorumbench_protocols::quorum::majority;
+use quorumbench_protocols::{NodeId, PeerSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::plan::Done;
-use crate::cluster::sides::Sides;
+use crate::cluster::control::{Event, EventKind};
+use crate::cluster::orders::Sides;
 use crate::measure::{BIN_NS, Fate};
 use crate::spec::Point;
 
@@ -75,4 +77,49 @@ impl SplitReport {
 
 fn commands<'a>(fates: impl Iterator<Item = &'a Fate>) -> u64 {
     fates.map(|fate| u64::from(fate.commands)).sum()
+}
+
+/// The voters that were up.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct VotersUp {
+    /// Most voters that ran and could reach each other.
+    pub up: usize,
+    /// All voters.
+    pub of: usize,
+}
+
+impl VotersUp {
+    /// Returns whether more than half of the voters were up.
+    pub fn is_majority(self) -> bool {
+        self.up >= majority(self.of)
+    }
+}
+
+/// Returns the time of each event, with the voters that were up from then on; nothing for a protocol without votes, or
+/// if each group has voters of its own.
+pub(crate) fn voters_up(point: &Point, events: &[Event]) -> Vec<(i64, VotersUp)> {
+    if !point.cluster.protocol.has_log() || point.is_sharded() {
+        return Vec::new();
+    }
+    let mut voters = PeerSet::first(point.voters());
+    let [mut dead, mut paused, mut isolated, mut split_off] = [PeerSet::EMPTY; 4];
+    let after = |&Event { at_ns, kind, node }: &Event| {
+        match kind {
+            EventKind::Killed => dead = dead.with(node),
+            // A fault that outlasts a restart is reported again after it.
+            EventKind::Restarted => [dead, paused, isolated] = [dead, paused, isolated].map(|set| set.without(node)),
+            EventKind::Paused => paused = paused.with(node),
+            EventKind::Resumed => paused = paused.without(node),
+            EventKind::Isolated => isolated = isolated.with(node),
+            EventKind::Healed => isolated = isolated.without(node),
+            EventKind::Split { side } => split_off = side,
+            EventKind::Joined => split_off = PeerSet::EMPTY,
+            EventKind::Reconfigured { voters: new } => voters = new,
+            _ => {}
+        }
+        let running = voters.minus(dead | paused | isolated);
+        let beyond = running.minus(split_off).len();
+        (at_ns, VotersUp { up: beyond.max(running.len() - beyond), of: voters.len() })
+    };
+    events.iter().filter(|event| (event.node.0 as usize) < point.cluster.replicas).map(after).collect()
 }

@@ -5,16 +5,15 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::super::control::Control;
-use super::super::orders::StatusSlot;
 use super::message::{Failure, Recorded, ToConductor};
 use crate::check::witness::{Asked, ClientTrace, ReplicaTrace, Served};
-use crate::cluster::channel::Inlet;
+use crate::cluster::control::Control;
 use crate::cluster::node_report::{NodeReport, Timings};
-use crate::cluster::orders::AppliedSlots;
-use crate::cluster::report::ClusterReport;
+use crate::cluster::orders::{AppliedSlots, StatusSlot};
+use crate::cluster::outcome::ClusterReport;
 use crate::cluster::setup::NodeSetup;
 use crate::measure::live::Slot;
+use crate::process::channel::Inlet;
 use crate::spec::Point;
 
 /// State of a child during the run, as it last reported.

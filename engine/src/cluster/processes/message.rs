@@ -8,16 +8,15 @@ use hdrhistogram::Histogram;
 use quorumbench_transports::quic::Credentials;
 use serde::{Deserialize, Serialize};
 
-use super::super::DriveError;
-use super::super::control::{Begun, Conductor, Notice};
-use super::super::orders::{Order, ReplicaStatus};
 use crate::check::witness::{Applied, Asked, Served, Skipped, Stored};
-use crate::cluster::channel::Outlet;
+use crate::cluster::control::{Begun, Conductor, Notice};
 use crate::cluster::node_report::{NodeReport, Timings};
-use crate::cluster::orders::{AppliedSlots, PartialStats};
+use crate::cluster::orders::{AppliedSlots, Order, PartialStats, ReplicaStatus};
 use crate::cluster::setup::NodeSetup;
 use crate::measure::live::Snapshot;
 use crate::measure::{Past, Recording, Tally, TransactionRecording};
+use crate::process::channel::Outlet;
+use crate::process::error::DriveError;
 use crate::spec::Point;
 
 /// A message to a node, in this order.

@@ -12,6 +12,7 @@ use std::io;
 use std::mem;
 use std::net::SocketAddr;
 use std::os::unix::net::UnixStream;
+use std::process::{Child, ExitStatus};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::thread::{self, JoinHandle};
@@ -19,31 +20,32 @@ use std::time::{Duration, Instant};
 
 use quorumbench_protocols::NodeId;
 use quorumbench_transports::quic::Credentials;
-use rustix::process::Signal;
+use rustix::process::{Pid, Signal, kill_process};
 
-use super::channel::{Inlet, Outlet};
-use super::control::{Begun, Control};
-use super::endpoint::{self, ReservedPort};
+use super::control::{Begun, Control, EventKind};
+use super::endpoint;
 use super::faults::FaultTarget;
-use super::hosts::PointHosts;
 use super::log::LogFolder;
 use super::orders::{AppliedSlots, Order, ReplicaStatus};
-use super::packets::Network;
-use super::report::ClusterReport;
+use super::outcome::ClusterReport;
 use super::running::{Cluster, LEAD_NS};
 use super::setup::NodeSetup;
-use super::{DriveError, EventKind, child};
+use crate::host;
+use crate::packets::Network;
+use crate::process::channel::{Inlet, Outlet};
+use crate::process::child;
+use crate::process::error::DriveError;
+use crate::process::ports::ReservedPort;
+use crate::remote::{PointHosts, RemoteChild};
 use crate::spec::{FaultKind, Placement, Point};
 
 mod child_report;
 mod message;
 mod node;
-mod process;
 
 use child_report::{ChildReport, Past, Shown};
 use message::{Assignment, ToNode};
 pub use node::node;
-use process::Process;
 
 /// A cluster with its clients, one process for each node.
 #[derive(Debug)]
@@ -375,6 +377,71 @@ impl Node {
                 Err(DriveError::Died { node: name, process: self.process.id(), status })
             }
             (None, Ok(_)) => Ok(Some(heard)),
+        }
+    }
+}
+
+#[derive(Debug)]
+pub(super) enum Process {
+    /// A child of this process.
+    Here(Child),
+    /// A child of an agent on another host.
+    Remote(RemoteChild),
+}
+
+impl Process {
+    /// Starts the process of node `index`, on this machine or on its host. Returns it with the socket to it.
+    pub(super) fn start(index: usize, hosts: Option<&PointHosts>) -> io::Result<(Self, UnixStream)> {
+        match hosts {
+            None => child::start(child::NODE).map(|(process, stream)| (Self::Here(process), stream)),
+            Some(hosts) => hosts.start(index).map(|(process, stream)| (Self::Remote(process), stream)),
+        }
+    }
+
+    /// Returns the process id on its machine.
+    pub(super) fn id(&self) -> u32 {
+        match self {
+            Self::Here(process) => process.id(),
+            Self::Remote(process) => process.id(),
+        }
+    }
+
+    /// Sends a signal to a process that has not been waited for.
+    pub(super) fn signal(&self, signal: Signal) {
+        match self {
+            Self::Here(process) => drop(kill_process(Pid::from_child(process), signal)),
+            Self::Remote(process) => process.signal(signal),
+        }
+    }
+
+    pub(super) fn has_ended(&mut self) -> bool {
+        match self {
+            Self::Here(process) => matches!(process.try_wait(), Ok(Some(_))),
+            Self::Remote(process) => process.has_ended(),
+        }
+    }
+
+    /// Kills the process and waits for its end. Returns its peak memory in bytes.
+    pub(super) fn kill(&mut self) -> u64 {
+        match self {
+            Self::Here(process) => {
+                let peak_rss_bytes = host::peak_rss_bytes_of(process.id());
+                let _ = process.kill();
+                let _ = process.wait();
+                peak_rss_bytes
+            }
+            Self::Remote(process) => {
+                process.signal(Signal::KILL);
+                process.wait().map_or(0, |(_, peak_rss_bytes)| peak_rss_bytes)
+            }
+        }
+    }
+
+    /// Waits for the end of the process.
+    pub(super) fn wait(&mut self) -> io::Result<ExitStatus> {
+        match self {
+            Self::Here(process) => process.wait(),
+            Self::Remote(process) => process.wait().map(|(status, _)| status),
         }
     }
 }

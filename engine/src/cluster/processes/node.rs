@@ -10,20 +10,19 @@ use std::time::Duration;
 
 use quorumbench_transports::Clock;
 
-use super::super::control::{Control, Meter};
-use super::super::links::Shaped;
-use super::super::loops::{self, ClientEnd, ReplicaEnd};
-use super::super::orders::{ReplicaStatus, StatusSlot, TraceBuffer};
-use super::super::shared::Shared;
 use super::message::{Assignment, Failure, ToConductor, ToNode, send_pieces, send_recording};
 use crate::check::witness::{ClientTrace, ReplicaTrace};
 use crate::cluster::build::ReplicaWithLog;
-use crate::cluster::channel::{Inlet, Outlet};
-use crate::cluster::child::{self, ChildError};
-use crate::cluster::endpoint::{self, EndpointConfig};
-use crate::cluster::orders::StatsSlot;
+use crate::cluster::control::Control;
+use crate::cluster::endpoint::{self, EndpointConfig, Shaped};
+use crate::cluster::loops::{self, ClientEnd, ReplicaEnd};
+use crate::cluster::meter::Meter;
+use crate::cluster::orders::{ReplicaStatus, Shared, StatsSlot, StatusSlot, TraceBuffer};
 use crate::host;
 use crate::measure::live::Live;
+use crate::process::channel::{Inlet, Outlet};
+use crate::process::child::{self, ChildError};
+use crate::process::ports;
 use crate::spec::{Placement, Point};
 use crate::text::console::exit;
 
@@ -53,7 +52,7 @@ pub fn node() -> Result<(), ChildError> {
 /// Runs the node from listening to its final report.
 fn serve(assignment: &Assignment<'_>, outlet: &Outlet, mut inlet: Inlet) -> Result<(), Failure> {
     let Assignment { ref point, setup, run, life, ref reached, epoch_ns, ref credentials, address } = *assignment;
-    let listener = address.map(if life == 0 { endpoint::bind } else { endpoint::bind_again }).transpose()?;
+    let listener = address.map(if life == 0 { ports::bind } else { ports::bind_again }).transpose()?;
     if listener.is_some() {
         outlet.send(&ToConductor::Listening)?;
     }

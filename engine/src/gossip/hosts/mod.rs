@@ -24,8 +24,7 @@ use quorumbench_transports::{Clock, Transport};
 use self::host::Host;
 use self::stage::{Record, Stage};
 use crate::cluster::control::Control;
-use crate::cluster::endpoint::{self, NodeEndpoint, ReservedPort};
-use crate::cluster::packets::Network;
+use crate::cluster::endpoint::{self, NodeEndpoint};
 use crate::cluster::{DriveError, PATIENCE, loops, tcp_congestion};
 use crate::gossip::links::Passed;
 use crate::gossip::population::{SoFar, Tally};
@@ -33,6 +32,8 @@ use crate::gossip::swim::Tally as SwimTally;
 use crate::host::process_cpu_ns;
 use crate::host::{CoreTimes, Root, core_ids};
 use crate::measure::histogram;
+use crate::packets::Network;
+use crate::process::ports::ReservedPort;
 use crate::results::{Epidemic, NodeLinks, Percentiles, Real, Spread, Theory, encode_histogram};
 use crate::spec::{Emulation, Point};
 

@@ -37,12 +37,12 @@ mod reach;
 
 pub use agent::host;
 use connection::Connection;
-pub(super) use connection::RemoteChild;
+pub(crate) use connection::RemoteChild;
 use list::{HERE, HostEntry, HostRole, Subnet};
 pub use list::{HostList, HostListError};
 pub(crate) use list::{pass_to_children, passed_to_children};
 use message::{Answer, Hello, Question};
-pub(super) use point::{HostsReport, PointHosts};
+pub(crate) use point::{HostsReport, PointHosts};
 use reach::Program;
 
 /// The hosts of a run, with a connection to the agent on each.
@@ -209,7 +209,7 @@ impl Hosts {
     }
 
     /// Returns the congestion control of a point's TCP sockets; `None` without TCP.
-    pub(super) fn tcp_congestion(&self, point: &Point) -> Option<String> {
+    pub(crate) fn tcp_congestion(&self, point: &Point) -> Option<String> {
         let chosen = &point.transport_options.congestion;
         let own = || json_text(&self.description()["tcp_congestion"]);
         point.cluster.transport.is_tcp().then(|| if chosen == socket::AUTO { own() } else { chosen.clone() })

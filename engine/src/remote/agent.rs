@@ -23,13 +23,13 @@ use super::connection::SILENCE;
 use super::echo::{self, Echo};
 use super::logs::Logs;
 use super::message::{Answer, FromAgent, Hello, Question, ToAgent};
-use crate::cluster::channel::{Inlet, Outlet};
-use crate::cluster::child::{self, ChildError};
-use crate::cluster::endpoint::{self, ReservedPort};
 use crate::host::disk::Disk;
 use crate::host::doctor::{Watch, examine, try_out};
 use crate::host::{self, CoreTimes, CoreUse, Root};
 use crate::measure::Window;
+use crate::process::channel::{Inlet, Outlet};
+use crate::process::child::{self, ChildError};
+use crate::process::ports::{self, ReservedPort};
 use crate::spec::Placement;
 use crate::text::console::{STOPS, exit};
 
@@ -228,7 +228,7 @@ impl Agent {
             Question::Time => Answer::Time(now_ns()),
             Question::Start { child } => Answer::Started(self.start(child)?),
             Question::Reserve { wanted, datagrams } => {
-                let reserve = |&wanted: &SocketAddr| endpoint::reserve(wanted, datagrams);
+                let reserve = |&wanted: &SocketAddr| ports::reserve(wanted, datagrams);
                 let ports = wanted.iter().map(reserve).collect::<io::Result<Vec<_>>>()?;
                 let addresses = ports.iter().map(|port| port.address).collect();
                 lock(&self.point).ports.extend(ports);

@@ -16,8 +16,8 @@ use quorumbench_protocols::NodeId;
 use quorumbench_transports::Clock;
 use quorumbench_transports::tun::Namespace;
 
-use super::DriveError;
 use crate::measure::{Window, histogram};
+use crate::process::error::DriveError;
 use crate::spec::{Emulation, Mover, Point};
 
 mod descriptors;
@@ -81,13 +81,13 @@ impl Network {
     }
 
     /// Returns the address on which a node is to listen; with port 0 the system chooses one.
-    pub(super) fn address(&self, point: &Point, id: NodeId) -> SocketAddr {
+    pub(crate) fn address(&self, point: &Point, id: NodeId) -> SocketAddr {
         let host = if self.0.is_some() { IpAddr::V4(mover::address(id.0 as usize)) } else { point.cluster.bind };
         SocketAddr::new(host, point.port(id.0 as usize))
     }
 
     /// Runs `body` in the node's network: see [`Namespace::within`].
-    pub(super) fn at<T>(&self, id: NodeId, body: impl FnOnce() -> T) -> io::Result<T> {
+    pub(crate) fn at<T>(&self, id: NodeId, body: impl FnOnce() -> T) -> io::Result<T> {
         match &self.0 {
             None => Ok(body()),
             Some(links) => links.namespaces[id.0 as usize].within(body),
@@ -95,7 +95,7 @@ impl Network {
     }
 
     /// Tells the mover when the window begins and ends.
-    pub(super) fn begin(&self, window: Window) {
+    pub(crate) fn begin(&self, window: Window) {
         if let Some(Links { by: By::Tun(moving), .. }) = &self.0 {
             moving.begin(window);
         }
@@ -103,7 +103,7 @@ impl Network {
 
     /// # Errors
     /// The mover has ended.
-    pub(super) fn check(&mut self) -> Result<(), DriveError> {
+    pub(crate) fn check(&mut self) -> Result<(), DriveError> {
         match &mut self.0 {
             Some(Links { by: By::Tun(moving), .. }) => moving.check(),
             _ => Ok(()),
@@ -112,7 +112,7 @@ impl Network {
 
     /// Ends the network. Returns its statistics and the lateness of its packets, if it carried any. Call it when no node
     /// uses the network any more.
-    pub(super) fn end(&mut self) -> Result<Option<(PacketsReport, Histogram<u64>)>, DriveError> {
+    pub(crate) fn end(&mut self) -> Result<Option<(PacketsReport, Histogram<u64>)>, DriveError> {
         match self.0.take() {
             None => Ok(None),
             Some(Links { namespaces, by: By::Tun(moving) }) => moving.end(&namespaces).map(Some),

@@ -23,7 +23,7 @@ use crate::text::console::STOPS;
 static PROGRAM: OnceLock<PathBuf> = OnceLock::new();
 
 /// Subcommand of a process that runs a node.
-pub(super) const NODE: &str = "node";
+pub(crate) const NODE: &str = "node";
 
 /// Sets the path of the `quorumbench` program, which child processes run; other programs that link this library cannot take
 /// its place. The program sets its own path. Others need not call this if a `quorumbench` of the same commit is in their
@@ -33,7 +33,7 @@ pub fn set_program(path: impl Into<PathBuf>) {
 }
 
 /// Starts a child and returns the socket to it. The calling thread must outlive the child, or the kernel kills it.
-pub(super) fn start(subcommand: &str) -> io::Result<(Child, UnixStream)> {
+pub(crate) fn start(subcommand: &str) -> io::Result<(Child, UnixStream)> {
     let program = program()?;
     let (ours, theirs) = UnixStream::pair()?;
     let process = Command::new(program)
@@ -47,7 +47,7 @@ pub(super) fn start(subcommand: &str) -> io::Result<(Child, UnixStream)> {
 }
 
 /// Returns the path of the program that children run.
-pub(super) fn program() -> io::Result<&'static Path> {
+pub(crate) fn program() -> io::Result<&'static Path> {
     static INSTALLED: OnceLock<Option<PathBuf>> = OnceLock::new();
     let look = || {
         let own = env::current_exe().ok().and_then(|program| program.parent().map(Path::to_owned));
@@ -112,13 +112,13 @@ impl From<io::Error> for ChildError {
 }
 
 /// Time limit for a run to send a new child its assignment, which it does at once.
-pub(super) const PATIENCE: Duration = Duration::from_secs(10);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(10);
 
 /// Returns the socket to the run, in a new child; `None` if the command was typed by hand.
 ///
 /// # Errors
 /// Setting up the child to end with the run failed.
-pub(super) fn parent() -> io::Result<Option<UnixStream>> {
+pub(crate) fn parent() -> io::Result<Option<UnixStream>> {
     let Some(stream) = standard_input() else { return Ok(None) };
     stay_with_parent()?;
     let _ = stream.set_read_timeout(Some(PATIENCE));

@@ -17,7 +17,7 @@ use rustix::process::Signal;
 use super::clock::{Offset, Reading};
 use super::message::{Answer, FromAgent, Hello, Question, ToAgent};
 use super::reach::{self, NewAgent};
-use crate::cluster::channel::{Inlet, Outlet};
+use crate::process::channel::{Inlet, Outlet};
 
 /// Connection to the agent on a host. Dropping it ends the agent, and with it everything that the agent started.
 #[derive(Debug)]
@@ -250,7 +250,7 @@ impl Shared {
 
 /// A node's process on another host.
 #[derive(Debug)]
-pub(in crate::cluster) struct RemoteChild {
+pub(crate) struct RemoteChild {
     connection: Arc<Connection>,
     child: u32,
     process: u32,
@@ -258,21 +258,21 @@ pub(in crate::cluster) struct RemoteChild {
 
 impl RemoteChild {
     /// Returns the process id on its host.
-    pub(in crate::cluster) fn id(&self) -> u32 {
+    pub(crate) fn id(&self) -> u32 {
         self.process
     }
 
     /// Sends a signal, unless the process has ended.
-    pub(in crate::cluster) fn signal(&self, signal: Signal) {
+    pub(crate) fn signal(&self, signal: Signal) {
         let _ = self.connection.outlet.send(&ToAgent::Signal { child: self.child, signal: signal.as_raw() });
     }
 
-    pub(in crate::cluster) fn has_ended(&self) -> bool {
+    pub(crate) fn has_ended(&self) -> bool {
         self.connection.shared.lock().children.get(&self.child).is_none_or(|child| child.ended.is_some())
     }
 
     /// Waits for the end of the process. Returns its exit status and its peak memory in bytes.
-    pub(in crate::cluster) fn wait(&self) -> io::Result<(ExitStatus, u64)> {
+    pub(crate) fn wait(&self) -> io::Result<(ExitStatus, u64)> {
         let shared = &self.connection.shared;
         let mut state = shared.lock();
         loop {

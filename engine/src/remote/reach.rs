@@ -19,9 +19,9 @@ use super::agent::SUBCOMMAND;
 use super::connection::SILENCE;
 use super::list::{HERE, HostList, PLACEHOLDER};
 use super::message::{FromAgent, Hello};
-use crate::cluster::channel::Inlet;
-use crate::cluster::child;
 use crate::host;
+use crate::process::channel::Inlet;
+use crate::process::child;
 use crate::text::console::note;
 
 /// An agent that has just been started.

@@ -18,16 +18,16 @@ const MAX_BYTES: usize = 16 << 20;
 
 /// Sending end of a channel. Clones share it, and messages do not interleave.
 #[derive(Clone, Debug)]
-pub(super) struct Outlet {
+pub(crate) struct Outlet {
     stream: Arc<Mutex<File>>,
 }
 
 impl Outlet {
-    pub(super) fn new(stream: impl Into<OwnedFd>) -> Self {
+    pub(crate) fn new(stream: impl Into<OwnedFd>) -> Self {
         Self { stream: Arc::new(Mutex::new(File::from(stream.into()))) }
     }
 
-    pub(super) fn send(&self, message: &impl Serialize) -> io::Result<()> {
+    pub(crate) fn send(&self, message: &impl Serialize) -> io::Result<()> {
         let mut bytes = postcard::to_extend(message, vec![0; PREFIX]).map_err(io::Error::other)?;
         let length = bytes.len() - PREFIX;
         assert!(length <= MAX_BYTES, "what is long goes in pieces");
@@ -36,35 +36,35 @@ impl Outlet {
     }
 
     /// Sends no more, if it is a socket.
-    pub(super) fn end(&self) {
+    pub(crate) fn end(&self) {
         let _ = shutdown(&*self.stream.lock().unwrap_or_else(PoisonError::into_inner), Shutdown::Write);
     }
 
     /// Closes the channel in both directions, if it is a socket.
-    pub(super) fn close(&self) {
+    pub(crate) fn close(&self) {
         let _ = shutdown(&*self.stream.lock().unwrap_or_else(PoisonError::into_inner), Shutdown::Both);
     }
 }
 
 /// Receiving end of a channel.
 #[derive(Debug)]
-pub(super) struct Inlet {
+pub(crate) struct Inlet {
     stream: File,
     buffer: Vec<u8>,
 }
 
 impl Inlet {
-    pub(super) fn new(stream: impl Into<OwnedFd>) -> Self {
+    pub(crate) fn new(stream: impl Into<OwnedFd>) -> Self {
         Self { stream: File::from(stream.into()), buffer: Vec::new() }
     }
 
     /// Removes the time limit on receiving.
-    pub(super) fn wait_for_ever(&self) {
+    pub(crate) fn wait_for_ever(&self) {
         let _ = set_socket_timeout(&self.stream, Timeout::Recv, None);
     }
 
     /// Waits for the next message. `None` once the other end is closed and everything has been received.
-    pub(super) fn receive<T: DeserializeOwned>(&mut self) -> io::Result<Option<T>> {
+    pub(crate) fn receive<T: DeserializeOwned>(&mut self) -> io::Result<Option<T>> {
         let mut prefix = [0; PREFIX];
         if self.stream.read(&mut prefix[..1])? == 0 {
             return Ok(None);

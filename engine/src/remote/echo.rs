@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use rustix::net::{Shutdown, shutdown};
 
 use super::message::Link;
-use crate::cluster::endpoint::explained;
+use crate::process::ports::explained;
 
 /// A port that sends back what arrives. Dropping it closes the port.
 #[derive(Debug)]

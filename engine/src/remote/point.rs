@@ -18,7 +18,7 @@ use crate::spec::{Durability, Point, TransportName};
 
 /// The hosts of one point. Dropping it gives back ports and removes logs.
 #[derive(Debug)]
-pub(in crate::cluster) struct PointHosts {
+pub(crate) struct PointHosts {
     hosts: Arc<Hosts>,
     /// Index of the host of each node, replicas first.
     places: Vec<usize>,
@@ -30,13 +30,13 @@ pub(in crate::cluster) struct PointHosts {
 
 /// Observations on the hosts of a point.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::cluster) struct HostsReport {
+pub(crate) struct HostsReport {
     /// The worst interference of any host.
-    pub(in crate::cluster) interference: Option<Interference>,
+    pub(crate) interference: Option<Interference>,
     /// Cores of the machine that has fewest for each of its nodes, times the number of all nodes.
-    pub(in crate::cluster) cores: usize,
+    pub(crate) cores: usize,
     /// Largest error between times of clients on different hosts; 0 if one host runs all clients.
-    pub(in crate::cluster) clock_error_ns: u64,
+    pub(crate) clock_error_ns: u64,
 }
 
 impl PointHosts {
@@ -44,7 +44,7 @@ impl PointHosts {
     ///
     /// # Errors
     /// No hosts are connected, or one of them is lost or has no room.
-    pub(in crate::cluster) fn of(point: &Point) -> io::Result<Self> {
+    pub(crate) fn of(point: &Point) -> io::Result<Self> {
         let hosts = connected().ok_or_else(|| {
             io::Error::new(io::ErrorKind::InvalidInput, "`cluster.placement` \"hosts\" needs to know them: add --hosts")
         })?;
@@ -79,7 +79,7 @@ impl PointHosts {
     }
 
     /// Reserves a port for each replica. Returns the addresses on which they listen, and those that other nodes dial.
-    pub(in crate::cluster) fn reserve(&self, point: &Point) -> io::Result<[Vec<SocketAddr>; 2]> {
+    pub(crate) fn reserve(&self, point: &Point) -> io::Result<[Vec<SocketAddr>; 2]> {
         let (mut listen, mut dial) = (Vec::new(), Vec::new());
         for id in 0..point.cluster.replicas {
             let host = self.host(id);
@@ -96,7 +96,7 @@ impl PointHosts {
     }
 
     /// Adapts a node's core and its point to the host that it runs on.
-    pub(in crate::cluster) fn adapt(&self, node: usize, core: &mut Option<usize>, point: &mut Point) {
+    pub(crate) fn adapt(&self, node: usize, core: &mut Option<usize>, point: &mut Point) {
         let hello = &self.host(node).connection.hello;
         let beside = |nodes: &[usize]| nodes.iter().filter(|&&place| self.machine(place) == hello.machine).count();
         *core = point.pinned(&hello.cores, beside(&self.places), beside(&self.places[..node]));
@@ -106,29 +106,29 @@ impl PointHosts {
     }
 
     /// Returns the run's epoch on the clock of a node's host.
-    pub(in crate::cluster) fn epoch_ns(&self, node: usize, clock: Clock) -> u64 {
+    pub(crate) fn epoch_ns(&self, node: usize, clock: Clock) -> u64 {
         self.offsets[self.places[node]].theirs(clock.epoch_ns())
     }
 
     /// Returns the name of a node's host.
-    pub(in crate::cluster) fn name(&self, node: usize) -> &str {
+    pub(crate) fn name(&self, node: usize) -> &str {
         self.host(node).connection.name()
     }
 
     /// Starts a node's process on its host.
-    pub(in crate::cluster) fn start(&self, node: usize) -> io::Result<(RemoteChild, UnixStream)> {
+    pub(crate) fn start(&self, node: usize) -> io::Result<(RemoteChild, UnixStream)> {
         self.host(node).connection.start()
     }
 
     /// Returns how long a message to all hosts takes at most.
-    pub(in crate::cluster) fn notice_ns(&self) -> u64 {
+    pub(crate) fn notice_ns(&self) -> u64 {
         let slowest = self.offsets.iter().map(|offset| offset.bound_ns).max().unwrap_or_default();
         // A round trip is twice the bound, and a busy host may need a few.
         8 * slowest
     }
 
     /// Makes each host observe its cores in the window.
-    pub(in crate::cluster) fn begin(&self, window: Window, clock: Clock) {
+    pub(crate) fn begin(&self, window: Window, clock: Clock) {
         for (host, offset) in self.hosts.all.iter().zip(&self.offsets) {
             let theirs = |at: Nanos| Nanos(offset.theirs(clock.epoch_ns() + at.0));
             let window = Window { from: theirs(window.from), until: theirs(window.until) };
@@ -138,12 +138,12 @@ impl PointHosts {
 
     /// # Errors
     /// A host is lost.
-    pub(in crate::cluster) fn check(&self) -> io::Result<()> {
+    pub(crate) fn check(&self) -> io::Result<()> {
         self.hosts.all.iter().try_for_each(|host| host.connection.check())
     }
 
     /// Returns the observations of all hosts. `cpu_ns` has the CPU time of each node in the window.
-    pub(in crate::cluster) fn report(&self, point: &Point, cpu_ns: &[u64]) -> io::Result<HostsReport> {
+    pub(crate) fn report(&self, point: &Point, cpu_ns: &[u64]) -> io::Result<HostsReport> {
         let hosts: Vec<usize> = (0..self.hosts.all.len()).filter(|host| self.places.contains(host)).collect();
         let of_host = in_parallel(&hosts, |&host| {
             let connection = &self.hosts.all[host].connection;

@@ -14,9 +14,10 @@ use super::descriptors;
 use super::mover;
 use super::process::{self, Assignment, MoverReport, ToMover};
 use super::{Effort, LinkCounts, LinkLine, PacketsReport, failed};
-use crate::cluster::channel::{Inlet, Outlet};
-use crate::cluster::{DriveError, child};
 use crate::measure::Window;
+use crate::process::channel::{Inlet, Outlet};
+use crate::process::child;
+use crate::process::error::DriveError;
 use crate::spec::{Mover, Point};
 
 /// A process that moves packets between the devices of all nodes.

@@ -17,10 +17,10 @@ use serde::{Deserialize, Serialize};
 use super::LinkCounts;
 use super::descriptors;
 use super::mover::Mover;
-use crate::cluster::channel::{Inlet, Outlet};
-use crate::cluster::child::{self, ChildError};
 use crate::host::thread_cpu_ns;
 use crate::measure::Window;
+use crate::process::channel::{Inlet, Outlet};
+use crate::process::child::{self, ChildError};
 use crate::spec::{Emulation, Point, Wait};
 use crate::text::console::exit;
 

@@ -1,0 +1,6 @@
+//! The processes of a run: their start, their messages, the ports that they listen on, and their failures.
+
+pub(crate) mod channel;
+pub(crate) mod child;
+pub(crate) mod error;
+pub(crate) mod ports;
