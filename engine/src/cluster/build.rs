@@ -9,6 +9,7 @@ use quorumbench_protocols::paxos::Paxos;
 use quorumbench_protocols::raft::Raft;
 use quorumbench_protocols::zab::Zab;
 use quorumbench_protocols::{Config, Malformed, Nanos, NodeId, Prng, Protocol, Record};
+use serde::{Deserialize, Serialize};
 
 use super::groups::{self, Groups};
 use super::log::{Log, LogPlace};
@@ -43,12 +44,7 @@ pub(super) fn build(point: &Point, id: NodeId, seed: u64, storage: Storage) -> B
 ///
 /// # Errors
 /// [`Malformed`] for a record that the protocol never wrote.
-pub(super) fn recover(
-    point: &Point,
-    id: NodeId,
-    seed: u64,
-    records: Vec<Record>,
-) -> Result<Box<dyn Replica>, Malformed> {
+fn recover(point: &Point, id: NodeId, seed: u64, records: Vec<Record>) -> Result<Box<dyn Replica>, Malformed> {
     by_name!(point.cluster.protocol, P => by_machine!(point.cluster.machine, M => {
         let make = |group, records: &[Record]| {
             let protocol = P::recover(&config(point, id, group), seed_of(point, seed, group), records)?;
@@ -68,11 +64,6 @@ pub(super) fn recover(
 /// Returns the seed of one group's node.
 fn seed_of(point: &Point, seed: u64, group: u16) -> u64 {
     if point.cluster.groups == 1 { seed } else { Prng::new(seed).fork(group.into()).next_u64() }
-}
-
-/// Returns the kind of record that holds snapshots in a protocol's log.
-pub(super) fn snapshot_record(protocol: ProtocolName) -> Option<u8> {
-    by_name!(protocol, P => P::SNAPSHOT_RECORD)
 }
 
 /// Evaluates `$body` for the protocol in `$name`, with `$protocol` as the protocol's type.
@@ -98,19 +89,14 @@ use by_name;
 /// Evaluates `$body` for the state machine in `$name`, with `$machine` as the machine's type.
 macro_rules! by_machine {
     ($name:expr, $machine:ident => $body:expr) => {
+        by_machine!(@ $name, $machine, $body, Null Bank Kv)
+    };
+    (@ $name:expr, $machine:ident, $body:expr, $($each:ident)+) => {
         match $name {
-            MachineName::Null => {
-                type $machine = Null;
+            $(MachineName::$each => {
+                type $machine = $each;
                 $body
-            }
-            MachineName::Bank => {
-                type $machine = Bank;
-                $body
-            }
-            MachineName::Kv => {
-                type $machine = Kv;
-                $body
-            }
+            })+
         }
     };
 }
@@ -153,6 +139,24 @@ fn config(point: &Point, id: NodeId, group: u16) -> Config {
     }
 }
 
+/// The earlier lives of a replica.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Lives {
+    pub(super) count: u64,
+    /// Slots delivered in them; `None` if none got as far as having a log.
+    reached: Option<AppliedSlots>,
+}
+
+impl Lives {
+    /// Adds a life, with the slots delivered in it if it had a log.
+    pub(super) fn add(&mut self, delivered: Option<&AppliedSlots>) {
+        self.count += 1;
+        if let Some(delivered) = delivered {
+            self.reached.get_or_insert_default().add(delivered);
+        }
+    }
+}
+
 /// A replica and its log, as run by one thread.
 pub(super) struct ReplicaWithLog {
     pub(super) replica: Box<dyn Replica>,
@@ -161,51 +165,37 @@ pub(super) struct ReplicaWithLog {
 }
 
 impl ReplicaWithLog {
-    /// Makes the replica for its `life`th life, counted from 0. Without `reached` its log starts empty. With `reached`, the
-    /// slots delivered in earlier lives, it starts from the log of those lives and nothing else, and does not count these
-    /// slots again.
+    /// Makes the replica for its next life. If earlier ones left a log, it starts from that and nothing else, and does not
+    /// count their slots again.
     ///
     /// # Errors
     /// The log cannot be created or read, or a replica is to restart without a log. Having forgotten its promises, it would
     /// be another node under the same name.
-    pub(super) fn make(
-        setup: NodeSetup,
-        point: &Point,
-        run: u64,
-        life: u64,
-        reached: Option<&AppliedSlots>,
-    ) -> io::Result<Self> {
-        let mut body = match (LogPlace::of(point, run, setup.id()), reached) {
-            (None, None) if life == 0 => {
-                Self { replica: build(point, setup.id(), setup.seed, Storage::Immediate), log: None }
-            }
+    pub(super) fn make(setup: NodeSetup, point: &Point, run: u64, lives: &Lives) -> io::Result<Self> {
+        let place = LogPlace::of(point, run, setup.id(), || by_name!(point.cluster.protocol, P => P::SNAPSHOT_RECORD));
+        let (mut replica, log) = match (place, &lives.reached) {
+            (None, _) if lives.count == 0 => (build(point, setup.id(), setup.seed, Storage::Immediate), None),
             (None, _) => return Err(io::Error::other("a replica without a log on a disk cannot come back")),
             (Some(place), None) => {
-                if life > 0 {
+                if lives.count > 0 {
                     place.clear()?;
                 }
-                let log = Some(place.create()?);
-                Self { replica: build(point, setup.id(), setup.seed, Storage::Deferred), log }
+                (build(point, setup.id(), setup.seed, Storage::Deferred), Some(place.create()?))
             }
             (Some(place), Some(reached)) => {
-                let mut body = Self::from_log(place, setup, point, life)?;
-                body.replica.count_from(reached);
-                body
+                let (log, recovered) = place.open()?;
+                let seed = Prng::new(setup.seed).fork(lives.count).next_u64();
+                let mut replica = recover(point, setup.id(), seed, recovered.records).map_err(|why| {
+                    io::Error::new(io::ErrorKind::InvalidData, format!("its log is not one of this protocol: {why}"))
+                })?;
+                replica.count_from(reached);
+                (replica, Some(log))
             }
         };
         if setup.record.trace {
-            body.replica.keep_trace();
+            replica.keep_trace();
         }
-        Ok(body)
-    }
-
-    fn from_log(place: LogPlace, setup: NodeSetup, point: &Point, life: u64) -> io::Result<Self> {
-        let (log, recovered) = place.open()?;
-        let seed = Prng::new(setup.seed).fork(life).next_u64();
-        let replica = recover(point, setup.id(), seed, recovered.records).map_err(|malformed| {
-            io::Error::new(io::ErrorKind::InvalidData, format!("its log is not one of this protocol: {malformed}"))
-        })?;
-        Ok(Self { replica, log: Some(log) })
+        Ok(Self { replica, log })
     }
 }
 
@@ -223,14 +213,16 @@ mod tests {
         let spec = Spec::parse("name = 'lives'", "lives.toml", &set).expect("a valid config");
         let point = &spec.points()[0];
         let setup = NodeSetup::all(point, 1, RecordOptions { timeline: true, ..RecordOptions::default() })[0];
-        let make =
-            |life, reached: Option<&AppliedSlots>| ReplicaWithLog::make(setup, point, 7, life, reached).map(drop);
-        let error = |made: io::Result<()>| made.expect_err("it is refused").to_string();
+        let make = |earlier: &[Option<&AppliedSlots>]| {
+            let mut lives = Lives::default();
+            earlier.iter().for_each(|&life| lives.add(life));
+            ReplicaWithLog::make(setup, point, 7, &lives).map(drop)
+        };
         let began = AppliedSlots::default();
-        assert!(make(1, Some(&began)).is_err(), "it had one, and it is gone");
-        make(1, None).expect("it had none");
-        assert!(error(make(0, None)).contains("there is a log already"), "another's");
-        make(2, None).expect("what it was about to begin is in its way");
-        make(3, Some(&began)).expect("it left one");
+        assert!(make(&[Some(&began), None]).is_err(), "it had one, and it is gone");
+        make(&[None]).expect("it had none");
+        assert!(make(&[]).expect_err("another's").to_string().contains("there is a log already"));
+        make(&[None, None]).expect("what it was about to begin is in its way");
+        make(&[None, Some(&began)]).expect("it left one");
     }
 }

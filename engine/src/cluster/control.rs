@@ -1,8 +1,9 @@
 //! State that the nodes of a point share with its conductor: phases, events, and how many clients are ready or finished.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
+use parking_lot::Mutex;
 use quorumbench_protocols::{Nanos, NodeId, PeerSet};
 use quorumbench_transports::Clock;
 use serde::{Deserialize, Serialize};
@@ -35,7 +36,7 @@ pub(crate) struct Control {
     /// Channel to the conductor, if that is in another process.
     conductor: Option<Arc<dyn Conductor>>,
     /// Live counters of the clients, if they are displayed.
-    live: Option<Arc<Live>>,
+    pub(super) live: Option<Arc<Live>>,
 }
 
 /// The conductor, as seen by a node in another process. If it is gone, that process is about to end too.
@@ -107,16 +108,6 @@ impl Control {
         Self { conductor: Some(Arc::new(conductor)), ..Self::new(clock) }
     }
 
-    /// Adds live counters for the clients.
-    pub(super) fn showing(self, live: Option<Arc<Live>>) -> Self {
-        Self { live, ..self }
-    }
-
-    /// Returns the live counters.
-    pub(super) fn live(&self) -> Option<Arc<Live>> {
-        self.live.clone()
-    }
-
     /// Returns a new client's slot among the live counters.
     pub(super) fn slot(&self) -> Option<Arc<Slot>> {
         self.live.as_ref().map(|live| live.slot())
@@ -169,7 +160,6 @@ impl Control {
     fn tell(&self, notice: Notice) {
         match &self.conductor {
             None => self.hear(notice),
-            // If the conductor is gone, this process is about to end too.
             Some(conductor) => conductor.notice(notice),
         }
     }
@@ -179,10 +169,7 @@ impl Control {
         match notice {
             Notice::Ready => drop(self.shared.clients_ready.fetch_add(1, Ordering::Relaxed)),
             Notice::Finished => drop(self.shared.clients_finished.fetch_add(1, Ordering::Relaxed)),
-            Notice::Event { at, kind, node } => {
-                let mut events = self.shared.events.lock().unwrap_or_else(PoisonError::into_inner);
-                events.push((at, kind, node));
-            }
+            Notice::Event { at, kind, node } => self.shared.events.lock().push((at, kind, node)),
         }
     }
 
@@ -193,7 +180,7 @@ impl Control {
             if let Some(past) = client.take_past() {
                 self.add_past(past);
             }
-        } else if let Ok(mut all) = self.shared.past.try_lock()
+        } else if let Some(mut all) = self.shared.past.try_lock()
             && let Some(past) = client.take_past()
         {
             all.merge(&past);
@@ -203,32 +190,30 @@ impl Control {
     /// Adds finished intervals of a client to those of all.
     pub(super) fn add_past(&self, past: Past) {
         match &self.conductor {
-            None => self.shared.past.lock().unwrap_or_else(PoisonError::into_inner).merge(&past),
-            // If the conductor is gone, this process is about to end too.
+            None => self.shared.past.lock().merge(&past),
             Some(conductor) => conductor.past(past),
         }
     }
 
     /// Takes the finished intervals of all clients, once these have ended.
     pub(super) fn past(&self) -> Past {
-        std::mem::take(&mut self.shared.past.lock().unwrap_or_else(PoisonError::into_inner))
+        std::mem::take(&mut self.shared.past.lock())
     }
 
-    /// Returns the replica that became leader last.
-    pub(super) fn leader(&self) -> Option<NodeId> {
-        let events = self.shared.events.lock().unwrap_or_else(PoisonError::into_inner);
+    /// Returns the replica that became leader last, even if it is down.
+    pub(super) fn leader(&self) -> Option<usize> {
+        let events = self.shared.events.lock();
         let leads = events.iter().filter(|(_, kind, _)| *kind == EventKind::Leader);
-        leads.max_by_key(|(at, ..)| *at).map(|&(.., node)| node)
+        leads.max_by_key(|(at, ..)| *at).map(|&(.., node)| node.0 as usize)
     }
 
-    /// Returns all events in order of time, relative to the start of the window.
-    pub(super) fn events(&self) -> Vec<Event> {
-        let from = self.window().map_or(Nanos::ZERO, |window| window.from);
-        let events = self.shared.events.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut events: Vec<Event> = events.iter().map(|&event| Event::new(event, from)).collect();
+    /// Returns the nodes' events and `more`, in order of time, relative to the start of the window.
+    pub(super) fn events(&self, more: &[(Nanos, EventKind, NodeId)]) -> Vec<Event> {
+        let from = self.window().map_or(0, |window| window.from.0.cast_signed());
+        let mut events = [&self.shared.events.lock()[..], more].concat();
         // Events from other processes may arrive out of order.
-        events.sort_by_key(|event| event.at_ns);
-        events
+        events.sort_by_key(|&(at, ..)| at);
+        events.into_iter().map(|(at, kind, node)| Event { at_ns: at.0.cast_signed() - from, kind, node }).collect()
     }
 }
 
@@ -241,13 +226,6 @@ pub struct Event {
     pub kind: EventKind,
     /// The replica concerned.
     pub node: NodeId,
-}
-
-impl Event {
-    /// Returns the event that happened to `node` at `at`, in a window that opened at `from`.
-    pub(super) fn new((at, kind, node): (Nanos, EventKind, NodeId), from: Nanos) -> Self {
-        Self { at_ns: at.0.cast_signed() - from.0.cast_signed(), kind, node }
-    }
 }
 
 /// Kind of event in a cluster.

@@ -12,29 +12,17 @@ use quorumbench_transports::quic::{Authority, Credentials, Quic, QuicOptions};
 use quorumbench_transports::shape::{LinkState, Shape};
 use quorumbench_transports::tokio_tcp::TokioTcp;
 use quorumbench_transports::uring::Uring;
-use quorumbench_transports::{Clock, Counters, Mesh, Options, Role, Transport, socket};
+use quorumbench_transports::{Clock, Counters, Mesh, Options, Role, Transport};
+use serde::{Deserialize, Serialize};
 
 use super::setup::NodeSetup;
 use crate::load::CommandStream;
 use crate::load::bank::BankResult;
 use crate::measure::histogram;
 use crate::packets::Network;
-use crate::process::error::DriveError;
-use crate::process::ports::{ReservedPort, bind, bind_again, reserve};
+use crate::process::ports::{ReservedPort, bind, reserve};
 use crate::replica::machine::Kv;
 use crate::spec::{Arrival, Batch, Emulation, MachineName, Mover, Point, Transactions, TransportName};
-
-/// Returns the congestion control of a point's TCP sockets on this machine; `None` without TCP.
-///
-/// # Errors
-/// The configured congestion control is missing, or not permitted to this user.
-pub(super) fn tcp_congestion_here(point: &Point) -> Result<Option<String>, DriveError> {
-    if !point.cluster.transport.is_tcp() {
-        return Ok(None);
-    }
-    let failed = |source| DriveError::Transport { node: "`transport.congestion`".into(), source };
-    socket::congestion_of(&point.transport_options.congestion).map(Some).map_err(failed)
-}
 
 /// Everything a node needs to join a transport. It is made before the node's thread starts, so that every address is known
 /// and every port is bound before the first node dials.
@@ -44,19 +32,6 @@ pub(crate) enum Endpoint {
     Mem(Box<Mem>),
     /// A mesh of sockets.
     Socket(TransportName, Box<Mesh>),
-}
-
-/// Settings of a socket endpoint, kept to make it again when the replica restarts.
-#[derive(Clone, Debug)]
-pub(crate) struct EndpointConfig {
-    pub(super) transport: TransportName,
-    pub(super) run: u64,
-    pub(super) id: NodeId,
-    pub(super) replicas: Vec<SocketAddr>,
-    /// Credentials for the other nodes; `None` if the transport needs none.
-    pub(super) credentials: Option<Credentials>,
-    pub(super) clock: Clock,
-    pub(super) options: Options,
 }
 
 impl Endpoint {
@@ -71,34 +46,41 @@ impl Endpoint {
     }
 }
 
+/// Settings of a socket endpoint, kept to make it again when the replica restarts.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct EndpointConfig {
+    pub(super) run: u64,
+    id: NodeId,
+    /// Addresses under which the replicas are reached.
+    pub(super) replicas: Vec<SocketAddr>,
+    /// Credentials for the other nodes; `None` if the transport needs none.
+    credentials: Option<Credentials>,
+}
+
 impl EndpointConfig {
-    /// Makes the endpoint. A replica passes its `listener`, a client `None`.
-    pub(super) fn endpoint(&self, listener: Option<TcpListener>) -> Endpoint {
-        let role = if listener.is_some() { Role::Replica } else { Role::Client };
-        let below = self.replicas.iter().take(self.id.0 as usize);
-        let mesh = Mesh {
-            run: self.run,
-            id: self.id,
-            role,
-            listener,
-            dial: below.enumerate().map(|(id, &address)| (NodeId(id as u32), address)).collect(),
-            credentials: self.credentials.clone(),
-            clock: self.clock,
-            options: self.options.clone(),
+    /// Returns the settings of all nodes. No other node can join, since the authority that signs their credentials is
+    /// dropped here.
+    pub(super) fn all(point: &Point, run: u64, replicas: &[SocketAddr]) -> io::Result<Vec<Self>> {
+        let authority = (point.cluster.transport == TransportName::Quic).then(|| Authority::new(run)).transpose()?;
+        let config = |id| {
+            let credentials = authority.as_ref().map(|authority| authority.admit(id)).transpose()?;
+            Ok(Self { run, id, replicas: replicas.to_vec(), credentials })
         };
-        Endpoint::Socket(self.transport, Box::new(mesh))
+        (0..point.nodes() as u32).map(NodeId).map(config).collect()
     }
 
-    /// Binds a replica's port again, after its first listener is gone.
-    pub(super) fn rebind(&self) -> io::Result<TcpListener> {
-        bind_again(self.replicas[self.id.0 as usize])
+    /// Makes the endpoint. A replica passes its `listener`, a client `None`.
+    pub(super) fn endpoint(&self, point: &Point, clock: Clock, listener: Option<TcpListener>) -> Endpoint {
+        let Self { run, id, replicas, credentials } = self.clone();
+        let role = if listener.is_some() { Role::Replica } else { Role::Client };
+        let dial = (0..id.0).map(NodeId).zip(replicas).collect();
+        let mesh = Mesh { run, id, role, listener, dial, credentials, clock, options: options(point) };
+        Endpoint::Socket(point.cluster.transport, Box::new(mesh))
     }
 }
 
-/// Makes the endpoints of `nodes` nodes on the `mem` transport.
-fn mem_seats(nodes: usize, clock: Clock, options: &Options) -> Vec<Endpoint> {
-    mem::mesh(nodes, clock, options).into_iter().map(|mem| Endpoint::Mem(Box::new(mem))).collect()
-}
+/// An endpoint, with its settings if it uses sockets.
+pub(crate) type NodeEndpoint = (Endpoint, Option<EndpointConfig>);
 
 /// Reserves the ports of all replicas.
 pub(super) fn hold(point: &Point, network: &Network) -> io::Result<Vec<ReservedPort>> {
@@ -107,9 +89,6 @@ pub(super) fn hold(point: &Point, network: &Network) -> io::Result<Vec<ReservedP
     ids.map(|id| network.at(id, || hold(network.address(point, id)))?).collect()
 }
 
-/// An endpoint, with its settings if it uses sockets.
-pub(crate) type NodeEndpoint = (Endpoint, Option<EndpointConfig>);
-
 /// Returns the reserved ports and the endpoints of all nodes, replicas first. Every port is bound before any node dials.
 pub(crate) fn endpoints(
     point: &Point,
@@ -117,30 +96,16 @@ pub(crate) fn endpoints(
     clock: Clock,
     network: &Network,
 ) -> io::Result<(Vec<ReservedPort>, Vec<NodeEndpoint>)> {
-    let (options, nodes) = (options(point), point.nodes());
     if point.cluster.transport == TransportName::Mem {
-        return Ok((
-            Vec::new(),
-            mem_seats(nodes, clock, &options).into_iter().map(|endpoint| (endpoint, None)).collect(),
-        ));
+        let rings = mem::mesh(point.nodes(), clock, &options(point));
+        return Ok((Vec::new(), rings.into_iter().map(|mem| (Endpoint::Mem(Box::new(mem)), None)).collect()));
     }
     let held = hold(point, network)?;
     let addresses: Vec<_> = held.iter().map(|held| held.address).collect();
     let bind = |(id, &address)| network.at(NodeId(id), || bind(address))?;
     let mut listeners = (0..).zip(&addresses).map(bind).collect::<io::Result<Vec<_>>>()?.into_iter();
-    let endpoint = |(id, credentials): (usize, _)| {
-        let place = EndpointConfig {
-            transport: point.cluster.transport,
-            run,
-            id: NodeId(id as u32),
-            replicas: addresses.clone(),
-            credentials,
-            clock,
-            options: options.clone(),
-        };
-        (place.endpoint(listeners.next()), Some(place))
-    };
-    Ok((held, credentials(point, run, nodes)?.into_iter().enumerate().map(endpoint).collect()))
+    let endpoint = |config: EndpointConfig| (config.endpoint(point, clock, listeners.next()), Some(config));
+    Ok((held, EndpointConfig::all(point, run, &addresses)?.into_iter().map(endpoint).collect()))
 }
 
 /// Returns a random id for a run. It does not come from the seed: two runs of one config must not connect to each other's
@@ -149,18 +114,8 @@ pub(crate) fn fresh_run() -> u64 {
     RandomState::new().build_hasher().finish()
 }
 
-/// Returns the credentials of each of `nodes` nodes of run `run`, where the transport needs them. No other node can join,
-/// since the authority that signed them is dropped here.
-pub(super) fn credentials(point: &Point, run: u64, nodes: usize) -> io::Result<Vec<Option<Credentials>>> {
-    if point.cluster.transport != TransportName::Quic {
-        return Ok(vec![None; nodes]);
-    }
-    let authority = Authority::new(run)?;
-    (0..nodes).map(|id| authority.admit(NodeId(id as u32)).map(Some)).collect()
-}
-
 /// Returns the transport's options for `point`.
-pub(super) fn options(point: &Point) -> Options {
+fn options(point: &Point) -> Options {
     let tuned = &point.transport_options;
     let defaults = Options::default();
     let chunk_bytes = chunk_bytes(point, defaults.chunk_bytes);

@@ -11,7 +11,6 @@ use quorumbench_protocols::{Nanos, NodeId};
 use quorumbench_transports::storage::{FileWrite, FileWritten};
 use quorumbench_transports::{Clock, Counters, Transport};
 
-use super::build;
 use super::control::LOOK_NS;
 use super::replica::Replica;
 use crate::measure::Window;
@@ -43,7 +42,7 @@ pub(super) struct LogPlace {
 
 impl LogPlace {
     /// Returns the place of replica `id`'s log in run `run`; `None` where nothing is written to a disk.
-    pub(super) fn of(point: &Point, run: u64, id: NodeId) -> Option<Self> {
+    pub(super) fn of(point: &Point, run: u64, id: NodeId, snapshot_kind: impl Fn() -> Option<u8>) -> Option<Self> {
         let storage = &point.storage;
         let durability = match storage.durability {
             spec::Durability::None => return None,
@@ -59,14 +58,8 @@ impl LogPlace {
             segment_bytes: storage.segment,
             in_flight: storage.in_flight,
         };
-        let protocol = point.cluster.protocol;
-        let identity = Identity {
-            run,
-            node: id,
-            group: 0,
-            protocol: Identity::protocol(protocol.name()),
-            snapshot_kind: build::snapshot_record(protocol),
-        };
+        let protocol = Identity::protocol(point.cluster.protocol.name());
+        let identity = Identity { run, node: id, group: 0, protocol, snapshot_kind: snapshot_kind() };
         Some(Self { options, identity })
     }
 

@@ -25,22 +25,45 @@ pub(super) struct Meter {
     /// Resources that earlier threads of the same node used.
     carried: Reading,
     /// Durations that the node measured itself.
-    timings: Timings,
+    pub(super) timings: Timings,
 }
 
+/// A node's counters at one moment.
 #[derive(Clone, Copy, Debug, Default)]
-struct Reading {
-    cpu_ns: u64,
+pub(super) struct Reading {
+    pub(super) cpu_ns: u64,
     /// Time that the thread waited for a core since it began; read only when the window opens and closes.
-    core_wait_ns: Option<u64>,
-    process_cpu_ns: u64,
-    counters: Counters,
-    stats: NodeStats,
+    pub(super) core_wait_ns: Option<u64>,
+    pub(super) process_cpu_ns: u64,
+    pub(super) counters: Counters,
+    pub(super) stats: NodeStats,
     /// Consensus groups that the node led.
-    groups_led: u32,
+    pub(super) groups_led: u32,
 }
 
 impl Reading {
+    /// Returns what the node used and did between two readings.
+    pub(super) fn since(&self, before: &Self) -> NodeReport {
+        let mut counters = self.counters.since(before.counters);
+        // The cost of polling is an estimate, and no more than what the kernel measured.
+        let all_cpu_ns = self.cpu_ns - before.cpu_ns;
+        counters.polling_cpu_ns = counters.polling_cpu_ns.min(all_cpu_ns);
+        let own_cpu_ns = all_cpu_ns - counters.polling_cpu_ns;
+        let core_wait_ns = self.core_wait_ns.map(|after| {
+            let all_ns = after - before.core_wait_ns.unwrap_or_default();
+            counters.polling_core_wait_ns = counters.polling_core_wait_ns.min(all_ns);
+            all_ns - counters.polling_core_wait_ns
+        });
+        let cpu_ns = own_cpu_ns + counters.storage_cpu_ns;
+        NodeReport {
+            usage: Usage { cpu_ns, busiest_cpu_ns: own_cpu_ns, core_wait_ns, counters },
+            process_cpu_ns: self.process_cpu_ns - before.process_cpu_ns,
+            stats: self.stats.since(before.stats),
+            groups_led: [before.groups_led, self.groups_led],
+            ..NodeReport::default()
+        }
+    }
+
     /// Returns the reading to subtract for a node that started within the window: zeros. A node whose first turn came only
     /// after the window subtracts all its counters, and its CPU time in proportion to the part of its life after the window.
     fn of_newborn(self, born: Nanos, window: Window, now: Nanos) -> Self {
@@ -129,11 +152,6 @@ impl Meter {
         self.carried.stats = self.carried.stats.plus(stats);
     }
 
-    /// Returns the durations that the node measured, over all its lives.
-    pub(super) fn timings(&self) -> &Timings {
-        &self.timings
-    }
-
     /// Returns the latest time to which the thread may sleep and still take its next reading in time.
     pub(super) fn deadline(&self, now: Nanos, window: Option<Window>) -> Nanos {
         let boundary = match window {
@@ -147,23 +165,9 @@ impl Meter {
     /// Returns what the node used and did, over all its lives. `stats` are its statistics since it last lost its memory.
     pub(super) fn report(&self, stats: NodeStats) -> NodeReport {
         let before = self.before.unwrap_or_default();
-        let after = self.after.or(self.latest).unwrap_or(before);
-        let mut counters = after.counters.since(before.counters);
-        // The cost of polling is an estimate, and no more than what the kernel measured.
-        let all_cpu_ns = after.cpu_ns - before.cpu_ns;
-        counters.polling_cpu_ns = counters.polling_cpu_ns.min(all_cpu_ns);
-        let own_cpu_ns = all_cpu_ns - counters.polling_cpu_ns;
-        let core_wait_ns = after.core_wait_ns.map(|after| {
-            let all_ns = after - before.core_wait_ns.unwrap_or_default();
-            counters.polling_core_wait_ns = counters.polling_core_wait_ns.min(all_ns);
-            all_ns - counters.polling_core_wait_ns
-        });
-        let cpu_ns = own_cpu_ns + counters.storage_cpu_ns;
-        let usage = Usage { cpu_ns, busiest_cpu_ns: own_cpu_ns, core_wait_ns, counters };
-        let process_cpu_ns = after.process_cpu_ns - before.process_cpu_ns;
-        let total = self.carried.stats.plus(stats);
-        let groups_led = [self.before, self.after].map(|read| read.map_or(0, |read| read.groups_led));
-        NodeReport { usage, process_cpu_ns, stats: after.stats.since(before.stats), total, groups_led }
+        // A node that died in the window leads no group at its end.
+        let after = self.after.unwrap_or(Reading { groups_led: 0, ..self.latest.unwrap_or(before) });
+        NodeReport { total: self.carried.stats.plus(stats), ..after.since(&before) }
     }
 }
 

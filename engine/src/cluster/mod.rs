@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime};
 
 use quorumbench_protocols::Nanos;
-use quorumbench_transports::Clock;
+use quorumbench_transports::{Clock, socket};
 
 use crate::check::witness::Trace;
 use crate::host::{self, CoreTimes, Root};
@@ -121,7 +121,8 @@ pub fn measure_with(
     let fates = faults.iter().any(|fault| matches!(fault.kind, FaultKind::Split { .. }));
     let record = RecordOptions { trace: traced, timeline: !faults.is_empty(), fates, live: live.is_some() };
     tcp_congestion(point)?;
-    let control = Control::new(Clock::start()).showing(live);
+    let mut control = Control::new(Clock::start());
+    control.live = live;
     if !point.remembers() && faults.iter().any(|fault| fault.returns() && fault.target != Target::Client) {
         return Err(DriveError::Blank);
     }
@@ -137,14 +138,12 @@ pub fn measure_with(
     let report = cluster.end()?;
     // This process may run on none of the hosts.
     let process_cpu_ns = if report.hosts.is_some() { 0 } else { own_cpu_ns } + report.elsewhere_cpu_ns;
-    let mover_cpu_ns = report.packets.as_ref().and_then(|packets| packets.effort).map_or(0, |effort| effort.cpu_ns);
     let hosts = report.hosts;
-    let window = control.window().expect("a point that was conducted has a window");
-    let measured = report.outcome(point, window, plan, control.past(), control.events());
-    let (outcome, trace) = measured.ok_or(DriveError::Interrupted)?;
+    let (outcome, trace) = report.outcome(point, plan, &control).ok_or(DriveError::Interrupted)?;
     if point.is_virtual() {
         return Ok((outcome, trace));
     }
+    let mover_cpu_ns = outcome.packets.as_ref().and_then(|packets| packets.effort).map_or(0, |effort| effort.cpu_ns);
     let (interference, cores) = match hosts {
         Some(hosts) => (hosts.interference, hosts.cores),
         None => (core_times[1].since(&core_times[0], process_cpu_ns + mover_cpu_ns), host::core_ids().len()),
@@ -158,9 +157,12 @@ pub fn measure_with(
 /// The configured congestion control is missing, or not permitted to this user.
 pub fn tcp_congestion(point: &Point) -> Result<Option<String>, DriveError> {
     match remote::of(point) {
+        _ if !point.cluster.transport.is_tcp() => Ok(None),
         // Nodes on other hosts check theirs when they start.
-        Some(hosts) => Ok(hosts.tcp_congestion(point)),
-        None => endpoint::tcp_congestion_here(point),
+        Some(hosts) => Ok(Some(hosts.tcp_congestion(point))),
+        None => socket::congestion_of(&point.transport_options.congestion)
+            .map(Some)
+            .map_err(DriveError::at("`transport.congestion`")),
     }
 }
 

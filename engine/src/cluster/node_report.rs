@@ -1,11 +1,14 @@
 //! Reports of single nodes.
 
+use std::iter::Sum;
+
 use hdrhistogram::Histogram;
 use quorumbench_transports::Counters;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::measure::{Staleness, histogram};
+use crate::check::witness::{ClientTrace, ReplicaTrace};
+use crate::measure::{Recording, Staleness, histogram};
 use crate::replica::node::NodeStats;
 
 /// Resources that threads used between two moments.
@@ -45,8 +48,8 @@ pub struct Memory {
     pub client_rss_bytes: Option<u64>,
 }
 
-/// Resources and statistics of a node.
-#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+/// Results of a node, whether it ran on a thread, in a process or in virtual time.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct NodeReport {
     /// Resources that the node's own threads used in the window.
     pub(super) usage: Usage,
@@ -58,6 +61,17 @@ pub(super) struct NodeReport {
     pub(super) total: NodeStats,
     /// Consensus groups that the node led when the window opened, and when it closed; 0 while it was down.
     pub(super) groups_led: [u32; 2],
+    /// Peak memory, if the node had a process of its own.
+    pub(super) peak_rss_bytes: Option<u64>,
+    pub(super) timings: Option<Timings>,
+    /// Recording of a client that began, without its finished intervals.
+    pub(super) recording: Option<Recording>,
+    /// Traces of a replica, for each group and life. Processes send traces in pieces instead.
+    #[serde(skip)]
+    pub(super) applied: Vec<ReplicaTrace>,
+    /// Traces of a client, for each group.
+    #[serde(skip)]
+    pub(super) asked: Vec<ClientTrace>,
 }
 
 /// Durations that a node measured, other than those of commands. Each histogram may be empty.
@@ -85,6 +99,10 @@ impl NodeReport {
             stats: self.stats.plus(later.stats),
             total: self.total.plus(later.total),
             groups_led: [self.groups_led[0], later.groups_led[1]],
+            peak_rss_bytes: self.peak_rss_bytes.max(later.peak_rss_bytes),
+            timings: Some(self.timings.iter().chain(&later.timings).sum()),
+            applied: later.applied.into_iter().chain(self.applied).collect(),
+            ..later
         }
     }
 }
@@ -100,17 +118,22 @@ impl Timings {
             staleness.add_to(&mut self.staleness);
         }
     }
-
-    pub(super) fn add(&mut self, more: &Self) {
-        self.merged(more.staleness.as_deref());
-        for (sum, more) in [(&mut self.log_writes, &more.log_writes), (&mut self.lateness, &more.lateness)] {
-            sum.add(more).expect("all have the same bounds");
-        }
-    }
 }
 
 impl Default for Timings {
     fn default() -> Self {
         Self { log_writes: histogram(), lateness: histogram(), staleness: None }
+    }
+}
+
+impl<'a> Sum<&'a Self> for Timings {
+    fn sum<I: Iterator<Item = &'a Self>>(all: I) -> Self {
+        let mut sum = Self::default();
+        for more in all {
+            sum.merged(more.staleness.as_deref());
+            sum.log_writes += &more.log_writes;
+            sum.lateness += &more.lateness;
+        }
+        sum
     }
 }

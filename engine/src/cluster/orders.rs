@@ -1,18 +1,20 @@
 //! State shared between a replica's thread and the conductor: orders to the replica; its status, trace and statistics back.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use quorumbench_protocols::{Change, LogSize, NodeId, PeerSet, Slot};
 use serde::{Deserialize, Serialize};
 
 use super::control::Control;
 use super::endpoint::Shaped;
 use super::node_report::NodeReport;
+use super::setup::NodeSetup;
 use crate::check::witness::ReplicaTrace;
 use crate::replica::rollback::Rollback;
-use crate::spec::{FaultKind, Point};
+use crate::spec::{FaultKind, Placement, Point};
 
 /// An order from the conductor to a replica's thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -20,17 +22,9 @@ pub(super) enum Order {
     /// End, and lose every connection.
     Die,
     /// Hand leadership to another replica.
-    Transfer {
-        /// Id of the new leader.
-        to: u32,
-    },
-    /// Begin or end a fault.
-    Fault {
-        /// The fault. [`Die`](Self::Die) and [`Transfer`](Self::Transfer) are orders of their own.
-        kind: FaultKind,
-        /// True to begin, false to end.
-        on: bool,
-    },
+    Transfer { to: u32 },
+    /// Begin (`on`) or end a fault that has no order of its own.
+    Fault { kind: FaultKind, on: bool },
     /// Lose all frames from and to the other side.
     Split(Sides),
     /// End a split, and follow what is uncommitted.
@@ -38,10 +32,7 @@ pub(super) enum Order {
     /// Take the next step towards these voters.
     Reconfigure(WantedVoters),
     /// Report when this slot is delivered. The other replicas had reached it when this one's fault ended.
-    CatchUp {
-        /// The slot.
-        slot: u64,
-    },
+    CatchUp { slot: u64 },
 }
 
 /// Queue of orders to one replica, which its thread checks each turn.
@@ -55,7 +46,7 @@ pub(super) struct Orders {
 impl Orders {
     /// Appends an order.
     pub(super) fn send(&self, order: Order) {
-        let mut queue = self.queue.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut queue = self.queue.lock();
         queue.push_back(order);
         self.waiting.store(true, Ordering::Relaxed);
     }
@@ -65,7 +56,7 @@ impl Orders {
         if !self.waiting.load(Ordering::Relaxed) {
             return None;
         }
-        let mut queue = self.queue.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut queue = self.queue.lock();
         let order = queue.pop_front();
         self.waiting.store(!queue.is_empty(), Ordering::Relaxed);
         order
@@ -97,20 +88,6 @@ impl ReplicaStatus {
     }
 }
 
-/// Latest [`ReplicaStatus`] of one replica, written by its thread each turn.
-#[derive(Debug, Default)]
-pub(super) struct StatusSlot(Mutex<ReplicaStatus>);
-
-impl StatusSlot {
-    pub(super) fn write(&self, status: ReplicaStatus) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = status;
-    }
-
-    pub(super) fn read(&self) -> ReplicaStatus {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
 /// Applied commands of one replica that have not been taken yet. Emptied all the time where the replica's process may be
 /// killed.
 #[derive(Debug, Default)]
@@ -119,14 +96,14 @@ pub(super) struct TraceBuffer(Mutex<Vec<ReplicaTrace>>);
 impl TraceBuffer {
     /// Appends the latest entries.
     pub(super) fn write(&self, latest: impl IntoIterator<Item = ReplicaTrace>) {
-        let mut entries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut entries = self.0.lock();
         let latest = latest.into_iter().filter(|latest| !latest.is_empty());
         latest.for_each(|latest| ReplicaTrace::of_group(&mut entries, latest.group).extend(latest));
     }
 
     /// Passes all entries to `to`. The lock is held meanwhile, so that concurrent calls keep the order.
     pub(super) fn hand_on<T>(&self, to: impl FnOnce(Vec<ReplicaTrace>) -> T) -> T {
-        let mut entries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut entries = self.0.lock();
         to(std::mem::take(&mut *entries))
     }
 }
@@ -173,15 +150,15 @@ pub(super) struct StatsSlot(Mutex<Option<PartialStats>>);
 impl StatsSlot {
     /// Replaces report and slots, and appends the log writes since the last call.
     pub(super) fn write(&self, report: &NodeReport, applied_slots: AppliedSlots, log_writes: &[u64]) {
-        let mut page = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut page = self.0.lock();
         let so_far = page.get_or_insert_default();
-        (so_far.report, so_far.applied_slots) = (*report, applied_slots);
+        (so_far.report, so_far.applied_slots) = (report.clone(), applied_slots);
         so_far.log_writes.extend_from_slice(log_writes);
     }
 
     /// Takes the statistics published since the last call; `None` if there are none.
     pub(super) fn take(&self) -> Option<PartialStats> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).take()
+        self.0.lock().take()
     }
 }
 
@@ -248,21 +225,36 @@ impl WantedVoters {
     }
 }
 
-/// State that a replica's thread shares with the conductor.
-#[derive(Clone, Debug)]
+/// State that a node's thread shares with the conductor.
+#[derive(Debug)]
 pub(super) struct Shared {
     pub(super) control: Control,
-    pub(super) orders: Arc<Orders>,
+    pub(super) orders: Orders,
     /// Receives the replica's status each turn, if anybody reads it.
-    pub(super) status_slot: Option<Arc<StatusSlot>>,
+    pub(super) status: Option<Mutex<ReplicaStatus>>,
     /// Receives the applied commands each turn, where the process may be killed and lose them.
-    pub(super) trace_buffer: Option<Arc<TraceBuffer>>,
+    pub(super) trace_buffer: Option<TraceBuffer>,
     /// Receives usage and statistics now and then, where the process may be killed and lose them.
-    pub(super) stats_slot: Option<Arc<StatsSlot>>,
+    pub(super) stats_slot: Option<StatsSlot>,
     /// Number of nodes, clients included.
     pub(super) nodes: usize,
     /// Links to the other nodes, if this node shapes them.
     pub(super) shaped: Option<Shaped>,
+}
+
+impl Shared {
+    pub(super) fn new(point: &Point, setup: NodeSetup, control: Control) -> Arc<Self> {
+        let may_be_killed = setup.record.timeline && point.cluster.placement != Placement::Threads;
+        Arc::new(Self {
+            orders: Orders::default(),
+            status: setup.record.timeline.then(Mutex::default),
+            trace_buffer: (may_be_killed && setup.record.trace).then(TraceBuffer::default),
+            stats_slot: may_be_killed.then(StatsSlot::default),
+            nodes: point.nodes(),
+            shaped: Shaped::of(point, setup, control.clock()),
+            control,
+        })
+    }
 }
 
 #[cfg(test)]

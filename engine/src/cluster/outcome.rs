@@ -5,12 +5,12 @@ use std::time::SystemTime;
 use hdrhistogram::Histogram;
 use quorumbench_protocols::NodeId;
 
-use super::control::Event;
+use super::control::{Control, Event};
 use super::faults::{self, FaultPlan, FaultReport};
 use super::node_report::{Memory, NodeReport, Timings, Usage};
-use crate::check::witness::{ClientTrace, ReplicaTrace, Trace};
+use crate::check::witness::Trace;
 use crate::host::Interference;
-use crate::measure::{Past, Recording, Staleness, Window};
+use crate::measure::{Recording, Staleness};
 use crate::packets::PacketsReport;
 use crate::remote::HostsReport;
 use crate::replica::node::NodeStats;
@@ -71,100 +71,47 @@ impl Outcome {
 /// Results of all nodes of a cluster.
 #[derive(Debug, Default)]
 pub(super) struct ClusterReport {
-    /// Merged recordings of the clients; `None` if no client began.
-    pub(super) recording: Option<Recording>,
-    pub(super) replicas: Usage,
-    pub(super) clients: Usage,
-    pub(super) busiest: NodeStats,
-    pub(super) together: NodeStats,
-    pub(super) totals: Vec<NodeStats>,
-    /// Consensus groups led when the window opened and when it closed, by replica.
-    pub(super) groups_led: Vec<[u32; 2]>,
-    /// Durations measured by all nodes.
-    pub(super) timings: Timings,
+    /// Reports by node id.
+    pub(super) nodes: Vec<NodeReport>,
     /// CPU time of all other processes in the window.
     pub(super) elsewhere_cpu_ns: u64,
-    pub(super) memory: Memory,
     /// Observations on other hosts, if the nodes ran there.
     pub(super) hosts: Option<HostsReport>,
-    /// Statistics of emulated links that carry real packets; `None` without any.
-    pub(super) packets: Option<PacketsReport>,
-    /// Empty unless traces were kept.
-    pub(super) trace: Trace,
+    /// Statistics and lateness of emulated links that carry real packets.
+    pub(super) packets: Option<(PacketsReport, Histogram<u64>)>,
 }
 
 impl ClusterReport {
-    /// Adds replica `id`, with a trace for each group and life.
-    pub(super) fn add_replica(
-        &mut self,
-        id: NodeId,
-        report: &NodeReport,
-        timings: &Timings,
-        traces: impl IntoIterator<Item = ReplicaTrace>,
-    ) {
-        self.timings.add(timings);
-        self.replicas = self.replicas.plus(report.usage);
-        self.busiest = std::cmp::max_by_key(self.busiest, report.stats, |stats| stats.commands);
-        self.together = self.together.plus(report.stats);
-        self.totals.push(report.total);
-        self.groups_led.push(report.groups_led);
-        self.trace.add_replica(id, traces);
-    }
-
-    /// Adds the statistics of links that carried packets.
-    pub(super) fn add_packets(&mut self, packets: Option<(PacketsReport, Histogram<u64>)>) {
-        if let Some((packets, lateness)) = packets {
-            self.packets = Some(packets);
-            self.timings.lateness.add(&lateness).expect("all have the same bounds");
-        }
-    }
-
-    pub(super) fn add_client(
-        &mut self,
-        report: &NodeReport,
-        timings: &Timings,
-        recording: Option<Recording>,
-        traces: Vec<ClientTrace>,
-    ) {
-        self.timings.add(timings);
-        self.clients = self.clients.plus(report.usage);
-        self.trace.clients.extend(traces);
-        match (&mut self.recording, recording) {
-            (Some(sum), Some(more)) => sum.merge(&more),
-            (none, first) => *none = none.take().or(first),
-        }
-    }
-
     /// Returns the outcome of `point` in virtual time, and the trace; `None` if no client began. On a real machine, the
     /// caller replaces the figures that it has measured there.
-    pub(super) fn outcome(
-        self,
-        point: &Point,
-        window: Window,
-        plan: FaultPlan,
-        past: Past,
-        mut events: Vec<Event>,
-    ) -> Option<(Outcome, Trace)> {
-        events.extend(plan.events.iter().map(|&event| Event::new(event, window.from)));
-        events.sort_by_key(|event| event.at_ns);
-        let recording = self.recording?.with(past);
+    pub(super) fn outcome(mut self, point: &Point, plan: FaultPlan, control: &Control) -> Option<(Outcome, Trace)> {
+        let window = control.window()?;
+        let events = control.events(&plan.events);
+        let mut recordings = self.nodes.iter_mut().filter_map(|node| node.recording.take());
+        let mut recording = recordings.next()?;
+        recordings.for_each(|more| recording.merge(&more));
+        let recording = recording.with(control.past());
         let timeline = recording.timeline.as_deref();
         let faults = timeline.map(|timeline| faults::reports(plan, point, window, timeline, &events));
+        let timings: Timings = self.nodes.iter().flat_map(|node| &node.timings).sum();
+        let (packets, packet_lateness) = self.packets.unzip();
+        let (replicas, clients) = self.nodes.split_at(point.cluster.replicas);
+        let stats = replicas.iter().map(|node| node.stats);
         let outcome = Outcome {
             recording,
-            replicas: self.replicas,
-            clients: self.clients,
-            process_cpu_ns: self.replicas.cpu_ns + self.clients.cpu_ns,
+            replicas: usage(replicas),
+            clients: usage(clients),
+            process_cpu_ns: usage(&self.nodes).cpu_ns,
             interference: None,
-            memory: self.memory,
-            busiest: self.busiest,
-            together: self.together,
-            totals: self.totals,
-            groups_led: self.groups_led,
-            log_writes: self.timings.log_writes,
-            lateness: self.timings.lateness,
-            staleness: self.timings.staleness.map(|staleness| *staleness),
-            packets: self.packets,
+            memory: Memory { replica_rss_bytes: peak_rss_bytes(replicas), client_rss_bytes: peak_rss_bytes(clients) },
+            busiest: stats.clone().max_by_key(|stats| stats.commands)?,
+            together: stats.reduce(NodeStats::plus)?,
+            totals: replicas.iter().map(|node| node.total).collect(),
+            groups_led: replicas.iter().map(|node| node.groups_led).collect(),
+            log_writes: timings.log_writes,
+            lateness: packet_lateness.unwrap_or(timings.lateness),
+            staleness: timings.staleness.map(|staleness| *staleness),
+            packets,
             events,
             faults: faults.unwrap_or_default(),
             // Each node has a virtual core of its own.
@@ -172,6 +119,22 @@ impl ClusterReport {
             window_ns: window.length_ns(),
             window_closed: SystemTime::now(),
         };
-        Some((outcome, self.trace))
+        let mut trace = Trace::default();
+        for (id, node) in (0..).zip(self.nodes) {
+            trace.add_replica(NodeId(id), node.applied);
+            trace.clients.extend(node.asked);
+        }
+        if let Some(hosts) = self.hosts {
+            trace.allow_clock_errors(hosts.clock_error_ns);
+        }
+        Some((outcome, trace))
     }
+}
+
+fn usage(nodes: &[NodeReport]) -> Usage {
+    nodes.iter().map(|node| node.usage).fold(Usage::default(), Usage::plus)
+}
+
+fn peak_rss_bytes(nodes: &[NodeReport]) -> Option<u64> {
+    nodes.iter().filter_map(|node| node.peak_rss_bytes).max()
 }

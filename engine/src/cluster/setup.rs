@@ -70,7 +70,7 @@ impl NodeSetup {
         client(point, self.id(), self.seed, self.record)
     }
 
-    pub(super) fn pace(&self, point: &Point) -> impl FnOnce(Nanos) -> Pace + Send + 'static {
+    pub(super) fn pace(&self, point: &Point) -> impl FnOnce(Nanos) -> Pace + use<> {
         pace(point, self.client_index(point).expect("only clients have a pace"), self.pace_seed)
     }
 }
@@ -137,7 +137,7 @@ pub(super) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions
 
 /// Returns client `index`'s share of the load. Rates are divided evenly, and constant arrivals of the clients take turns.
 /// Outstanding commands are divided evenly too, the remainder going to the first clients.
-pub(super) fn pace(point: &Point, index: usize, seed: u64) -> impl FnOnce(Nanos) -> Pace + Send + 'static {
+pub(super) fn pace(point: &Point, index: usize, seed: u64) -> impl FnOnce(Nanos) -> Pace + use<> {
     let (arrival, clients) = (point.load.arrival, point.load.clients);
     move |begin| {
         let open = |schedule, rate: f64| {

@@ -4,61 +4,52 @@ use std::io;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
-use quorumbench_protocols::NodeId;
-
-use super::build::ReplicaWithLog;
+use super::build::{Lives, ReplicaWithLog};
 use super::control::{Begun, Control, EventKind};
-use super::endpoint::{self, Endpoint, EndpointConfig, Shaped};
+use super::endpoint::{self, Endpoint, EndpointConfig};
 use super::faults::FaultTarget;
 use super::log::LogFolder;
 use super::loops::{self, ClientEnd, ReplicaEnd};
 use super::meter::Meter;
-use super::orders::{AppliedSlots, Order, Orders, ReplicaStatus, Shared};
+use super::node_report::NodeReport;
+use super::orders::{Order, ReplicaStatus, Shared};
 use super::outcome::ClusterReport;
-use super::running::Cluster;
+use super::replica::Replica;
+use super::running::{Cluster, client_body};
 use super::setup::NodeSetup;
 use crate::check::witness::ReplicaTrace;
 use crate::packets::Network;
 use crate::process::error::DriveError;
-use crate::process::ports::ReservedPort;
+use crate::process::ports::{ReservedPort, bind_again};
 use crate::spec::{Durability, Point};
 
 /// A cluster with its clients, one thread for each node.
 pub(super) struct Threads {
     control: Control,
+    point: Arc<Point>,
+    run: u64,
+    /// State shared with each node, replicas first.
+    shared: Vec<Arc<Shared>>,
     replicas: Vec<ReplicaThread>,
-    clients: Vec<Option<JoinHandle<io::Result<ClientEnd>>>>,
-    client_orders: Vec<Arc<Orders>>,
-    /// Network that the nodes are in.
+    clients: Vec<JoinHandle<io::Result<ClientEnd>>>,
     network: Network,
     /// Ports reserved for replicas that restart; none on `mem`.
     _ports: Vec<ReservedPort>,
     /// Removed last, when no thread writes to it any more.
-    logs: Option<LogFolder>,
+    _logs: Option<LogFolder>,
 }
 
 struct ReplicaThread {
     setup: NodeSetup,
-    point: Arc<Point>,
-    run: u64,
-    /// Number of earlier lives.
-    life: u64,
     /// Settings of its socket endpoint; `None` on `mem`, whose endpoint is kept instead.
-    place: Option<EndpointConfig>,
-    shared: Shared,
-    state: State,
-    /// Slots delivered in earlier lives, which only the log remembers; `None` if no log was kept or the replica never died.
-    reached: Option<AppliedSlots>,
+    config: Option<EndpointConfig>,
+    running: Option<JoinHandle<io::Result<ReplicaEnd>>>,
+    /// Remains of the replica while it is down.
+    ended: Option<ReplicaEnd>,
+    lives: Lives,
     /// Commands applied in earlier lives, if traces are kept. The restarted replica has forgotten them, but clients may have
     /// seen their effects, so they are verified too.
     past: Vec<ReplicaTrace>,
-}
-
-enum State {
-    Running(JoinHandle<io::Result<ReplicaEnd>>),
-    Down(Box<ReplicaEnd>),
-    /// The thread failed; the error was returned by [`ReplicaThread::wait`].
-    Failed,
 }
 
 impl Threads {
@@ -70,55 +61,66 @@ impl Threads {
         network: Network,
     ) -> Result<Self, DriveError> {
         let run = endpoint::fresh_run();
-        let (control, shared_point) = (control.clone(), Arc::new(point.clone()));
-        let logs = LogFolder::of(point, run);
-        let failed = |source| DriveError::Transport { node: point.cluster.transport.name().into(), source };
-        let (held, endpoints) = endpoint::endpoints(point, run, control.clock(), &network).map_err(failed)?;
-        let (replicas, clients) = (Vec::new(), Vec::new());
+        let failed = DriveError::at(point.cluster.transport.name());
+        let (ports, endpoints) = endpoint::endpoints(point, run, control.clock(), &network).map_err(failed)?;
         let mut cluster = Self {
             control: control.clone(),
-            replicas,
-            clients,
-            client_orders: Vec::new(),
+            point: Arc::new(point.clone()),
+            run,
+            shared: setups.iter().map(|&setup| Shared::new(point, setup, control.clone())).collect(),
+            replicas: Vec::new(),
+            clients: Vec::new(),
             network,
-            _ports: held,
-            logs,
+            _ports: ports,
+            _logs: LogFolder::of(point, run),
         };
-        for (&setup, (endpoint, place)) in setups.iter().zip(endpoints) {
-            let shaped = Shaped::of(point, setup, control.clock());
+        for (index, (&setup, (endpoint, config))) in setups.iter().zip(endpoints).enumerate() {
             if setup.is_replica(point) {
-                let shared = Shared {
-                    control: control.clone(),
-                    orders: Arc::default(),
-                    status_slot: setup.record.timeline.then(Arc::default),
-                    trace_buffer: None,
-                    stats_slot: None,
-                    nodes: setups.len(),
-                    shaped,
-                };
-                let point = shared_point.clone();
-                let (state, reached, past) = (State::Failed, None, Vec::new());
-                let mut thread = ReplicaThread { setup, point, run, life: 0, place, shared, state, reached, past };
-                thread.run(thread.body(), Meter::default(), false, endpoint, &cluster.network)?;
+                let lives = Lives::default();
+                let thread = ReplicaThread { setup, config, running: None, ended: None, lives, past: Vec::new() };
                 cluster.replicas.push(thread);
+                cluster.run_replica(index, None, Meter::default(), endpoint)?;
             } else {
-                let (client, pace, control) = (setup.client(point), setup.pace(point), control.clone());
-                let orders = Arc::<Orders>::default();
-                cluster.client_orders.push(orders.clone());
-                let body = move || loops::run_client(client, pace, endpoint, shaped.as_ref(), &orders, &control);
-                let thread = spawn(setup, setup.name(point), body, &cluster.network)?;
-                cluster.clients.push(Some(thread));
+                let body = client_body(point, setup, endpoint, cluster.shared[index].clone());
+                cluster.clients.push(cluster.spawn(setup, body)?);
             }
         }
         Ok(cluster)
     }
+
+    /// Starts a replica's thread. `memory` has the replica of its last life, and whether it led, if that stands in for a log.
+    fn run_replica(
+        &mut self,
+        index: usize,
+        memory: Option<(Box<dyn Replica>, bool)>,
+        meter: Meter,
+        endpoint: Endpoint,
+    ) -> Result<(), DriveError> {
+        let ReplicaThread { setup, ref lives, .. } = self.replicas[index];
+        let (point, run, lives, shared) = (self.point.clone(), self.run, lives.clone(), self.shared[index].clone());
+        let thread = self.spawn(setup, move || {
+            let (replica, led) = match memory {
+                Some((replica, led)) => (ReplicaWithLog { replica, log: None }, led),
+                None => (ReplicaWithLog::make(setup, &point, run, &lives)?, false),
+            };
+            loops::run_replica(replica, meter, led, endpoint, setup.id(), &shared)
+        })?;
+        self.replicas[index].running = Some(thread);
+        Ok(())
+    }
+
+    /// Starts a node's thread in the node's network.
+    fn spawn<T: Send + 'static>(
+        &self,
+        setup: NodeSetup,
+        body: impl FnOnce() -> io::Result<T> + Send + 'static,
+    ) -> Result<JoinHandle<io::Result<T>>, DriveError> {
+        let name = setup.name(&self.point);
+        self.network.at(setup.id(), || loops::spawn(name.clone(), setup.core, body)).map_err(DriveError::at(&name))
+    }
 }
 
 impl Cluster for Threads {
-    fn control(&self) -> &Control {
-        &self.control
-    }
-
     fn begin(&mut self, begun: Begun) {
         self.control.begin(begun);
         self.network.begin(begun.window);
@@ -126,40 +128,32 @@ impl Cluster for Threads {
 
     fn check(&mut self) -> Result<(), DriveError> {
         for thread in &mut self.replicas {
-            if matches!(&thread.state, State::Running(handle) if handle.is_finished()) {
+            if thread.running.as_ref().is_some_and(JoinHandle::is_finished) {
                 thread.wait()?;
             }
         }
-        let ended = self.clients.iter().flatten().filter(|client| client.is_finished()).count();
-        if ended > self.control.clients_finished() {
-            for client in &mut self.clients {
-                if client.as_ref().is_some_and(JoinHandle::is_finished) {
-                    client.take().map(loops::join).transpose()?;
-                }
-            }
+        // A client's thread ends before the point only if it has failed.
+        if let Some(failed) = self.clients.iter().position(JoinHandle::is_finished) {
+            loops::join(self.clients.remove(failed))?;
         }
         self.network.check()
     }
 
     fn end(mut self: Box<Self>) -> Result<ClusterReport, DriveError> {
         self.control.stop();
-        let (mut outcome, mut ended) = (Ok(()), ClusterReport::default());
+        // All threads end before any replica is dropped with its endpoint.
+        self.replicas.iter_mut().try_for_each(ReplicaThread::wait)?;
+        let clients: Vec<_> = self.clients.drain(..).map(loops::join).collect();
+        let mut nodes = Vec::new();
         for thread in &mut self.replicas {
-            outcome = outcome.and(thread.wait());
-            if let State::Down(end) = &mut thread.state {
-                let traces = end.replica.take_traces().into_iter().chain(thread.past.drain(..));
-                ended.add_replica(thread.setup.id(), &end.report(), end.meter.timings(), traces);
-            }
+            let mut report = thread.ended.take().map(NodeReport::from).unwrap_or_default();
+            report.applied.append(&mut thread.past);
+            nodes.push(report);
         }
-        for handle in self.clients.drain(..).flatten() {
-            match loops::join(handle) {
-                Ok(end) => ended.add_client(&end.report(), end.meter.timings(), end.recording, end.traces),
-                Err(error) => outcome = outcome.and(Err(error)),
-            }
+        for client in clients {
+            nodes.push(client?.into());
         }
-        outcome?;
-        ended.add_packets(self.network.end()?);
-        Ok(ended)
+        Ok(ClusterReport { nodes, packets: self.network.end()?, ..ClusterReport::default() })
     }
 }
 
@@ -168,106 +162,54 @@ impl Drop for Threads {
         self.control.stop();
         // The caller has an error already.
         self.replicas.iter_mut().for_each(|thread| drop(thread.wait()));
-        self.clients.drain(..).flatten().for_each(|client| drop(loops::join(client)));
-        drop(self.logs.take());
+        self.clients.drain(..).for_each(|client| drop(loops::join(client)));
     }
 }
 
 impl FaultTarget for Threads {
-    fn replicas(&self) -> usize {
-        self.replicas.len()
-    }
-
-    fn leader(&self) -> Option<usize> {
-        self.control.leader().map(|leader| leader.0 as usize)
+    fn control(&self) -> &Control {
+        &self.control
     }
 
     fn status(&self, index: usize) -> Option<ReplicaStatus> {
-        self.replicas[index].shared.status_slot.as_ref().map(|status_slot| status_slot.read())
+        self.shared[index].status.as_ref().map(|status| *status.lock())
     }
 
     fn kill(&mut self, index: usize) -> Result<(), DriveError> {
-        let thread = &mut self.replicas[index];
-        thread.shared.orders.send(Order::Die);
-        thread.wait()
+        self.order(index, Order::Die);
+        self.replicas[index].wait()
     }
 
     fn restart(&mut self, index: usize) -> Result<(), DriveError> {
         let thread = &mut self.replicas[index];
-        let State::Down(end) = std::mem::replace(&mut thread.state, State::Failed) else { return Ok(()) };
-        let ReplicaEnd { mut replica, mut meter, endpoint, led } = *end;
-        let endpoint = match (endpoint, &thread.place) {
-            (Some(endpoint), _) => endpoint,
-            (None, Some(place)) => {
-                let id = thread.setup.id();
-                let listener = self.network.at(id, || place.rebind()).flatten();
-                place.endpoint(Some(listener.map_err(|source| DriveError::Transport { node: name(id), source })?))
-            }
-            (None, None) => unreachable!("a replica sits among rings or sockets"),
-        };
-        self.control.note(EventKind::Restarted, thread.setup.id());
-        thread.life += 1;
-        if thread.point.storage.durability == Durability::None {
-            thread.run(move || Ok(ReplicaWithLog { replica, log: None }), meter, led, endpoint, &self.network)
-        } else {
-            meter.carry_stats(replica.stats());
-            thread.reached.get_or_insert_default().add(&replica.applied_slots());
-            thread.past.extend(replica.take_traces());
-            thread.run(thread.body(), meter, false, endpoint, &self.network)
+        let Some(ReplicaEnd { mut replica, mut meter, mut endpoint, led }) = thread.ended.take() else { return Ok(()) };
+        if let Some(config) = &thread.config {
+            let listener = self.network.at(thread.setup.id(), || bind_again(config.replicas[index])).flatten();
+            let listener = listener.map_err(DriveError::at(&thread.setup.name(&self.point)))?;
+            endpoint = Some(config.endpoint(&self.point, self.control.clock(), Some(listener)));
         }
+        let endpoint = endpoint.expect("an endpoint without sockets is kept");
+        self.control.note(EventKind::Restarted, thread.setup.id());
+        if self.point.storage.durability == Durability::None {
+            return self.run_replica(index, Some((replica, led)), meter, endpoint);
+        }
+        meter.carry_stats(replica.stats());
+        thread.lives.add(Some(&replica.applied_slots()));
+        thread.past.extend(replica.take_traces());
+        self.run_replica(index, None, meter, endpoint)
     }
 
     fn order(&mut self, index: usize, order: Order) {
-        match index.checked_sub(self.replicas.len()) {
-            None => self.replicas[index].shared.orders.send(order),
-            Some(client) => self.client_orders[client].send(order),
-        }
+        self.shared[index].orders.send(order);
     }
 }
 
 impl ReplicaThread {
-    /// Returns the function that makes the replica for this life.
-    fn body(&self) -> impl FnOnce() -> io::Result<ReplicaWithLog> + Send + 'static {
-        let Self { setup, run, life, .. } = *self;
-        let (point, reached) = (self.point.clone(), self.reached.clone());
-        move || ReplicaWithLog::make(setup, &point, run, life, reached.as_ref())
-    }
-
-    fn run(
-        &mut self,
-        body: impl FnOnce() -> io::Result<ReplicaWithLog> + Send + 'static,
-        meter: Meter,
-        led: bool,
-        endpoint: Endpoint,
-        network: &Network,
-    ) -> Result<(), DriveError> {
-        let (id, shared) = (self.setup.id(), self.shared.clone());
-        let body = move || loops::run_replica(body()?, meter, led, endpoint, id, &shared);
-        self.state = State::Running(spawn(self.setup, name(id), body, network)?);
-        Ok(())
-    }
-
     /// Waits until the thread has ended.
     fn wait(&mut self) -> Result<(), DriveError> {
-        match std::mem::replace(&mut self.state, State::Failed) {
-            State::Running(handle) => self.state = State::Down(Box::new(loops::join(handle)?)),
-            ended => self.state = ended,
+        if let Some(thread) = self.running.take() {
+            self.ended = Some(loops::join(thread)?);
         }
         Ok(())
     }
-}
-
-/// Starts a node's thread in the node's network.
-fn spawn<T: Send + 'static>(
-    setup: NodeSetup,
-    name: String,
-    body: impl FnOnce() -> io::Result<T> + Send + 'static,
-    network: &Network,
-) -> Result<JoinHandle<io::Result<T>>, DriveError> {
-    let spawned = network.at(setup.id(), || loops::spawn(name.clone(), setup.core, body));
-    spawned.map_err(|source| DriveError::Transport { node: name, source })
-}
-
-fn name(id: NodeId) -> String {
-    format!("replica {}", id.0)
 }

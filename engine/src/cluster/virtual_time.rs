@@ -6,23 +6,20 @@
 //! disk works in parallel with the network. Applying a command costs nothing, and a snapshot costs only its bytes on the
 //! disk. No code here reads a clock, so the same seed gives the same result on every machine.
 
-use std::time::Duration;
-
 use quorumbench_protocols::{Frame, Head, Lsn, Nanos, NodeId, Prng, Transmit};
-use quorumbench_transports::Counters;
 
 use super::build;
 use super::control::{Begun, Control, EventKind, Notice};
-use super::faults::{CatchUpTargets, FaultTarget};
-use super::node_report::{NodeReport, Timings, Usage};
-use super::orders::{Order, ReplicaStatus, Sides};
+use super::faults::{ActiveFaults, FaultTarget};
+use super::meter::Reading;
+use super::orders::{Order, ReplicaStatus};
 use super::outcome::ClusterReport;
 use super::replica::Replica;
 use super::running::Cluster;
 use super::setup::{self, RecordOptions};
 use crate::client::Client;
 use crate::process::error::DriveError;
-use crate::replica::node::{NodeStats, Storage};
+use crate::replica::node::Storage;
 use crate::spec::{Cost, FaultKind, Point};
 use crate::virtual_time::disk::{Disk, Written};
 use crate::virtual_time::network::Network;
@@ -41,8 +38,6 @@ pub(super) struct World {
     members: Vec<Member>,
     network: Network,
     cost: Cost,
-    /// Index of the last leader.
-    leader: Option<usize>,
     /// Readings of all nodes when the window opened, and when it closed.
     readings: [Vec<Reading>; 2],
     prng: Prng,
@@ -56,6 +51,8 @@ struct Member {
     busy_until: Nanos,
     /// Time of the next turn; [`Nanos::NEVER`] if none is scheduled.
     turn_at: Nanos,
+    /// Takes no turns and loses all frames.
+    down: bool,
     faults: ActiveFaults,
     leads: bool,
     reading: Reading,
@@ -64,15 +61,6 @@ struct Member {
 enum Actor {
     Replica(Box<dyn Replica>),
     Client(Box<Client>),
-}
-
-#[derive(Clone, Copy, Default)]
-struct Reading {
-    cpu_ns: u64,
-    counters: Counters,
-    stats: NodeStats,
-    /// Consensus groups that the node led.
-    groups_led: u32,
 }
 
 /// A future event.
@@ -111,7 +99,6 @@ impl World {
             members,
             network,
             cost: point.cost,
-            leader: None,
             readings: Default::default(),
             prng,
         };
@@ -151,11 +138,7 @@ impl World {
         let Some((at, what)) = self.queue.pop() else { return false };
         self.now = at;
         match what {
-            What::Arrival(to, frame) if self.members[to].faults.loses(to, frame.head.from) => self.lose(&frame),
-            What::Arrival(to, frame) => {
-                self.members[to].receive(frame);
-                self.wake(to);
-            }
+            What::Arrival(to, frame) => self.arrive(to, frame),
             What::Turn(index) if self.members[index].turn_at == at => self.turn(index),
             // The turn has been moved to an earlier time.
             What::Turn(_) => {}
@@ -168,6 +151,18 @@ impl World {
             What::Synced(index, last) => self.synced(index, last),
         }
         true
+    }
+
+    fn arrive(&mut self, to: usize, frame: Frame) {
+        let member = &mut self.members[to];
+        if member.down || member.faults.loses(NodeId(to as u32), frame.head.from) {
+            self.members[frame.head.from.0 as usize].reading.counters.dropped_frames += 1;
+            return;
+        }
+        member.reading.counters.received_frames += 1;
+        member.reading.counters.received_bytes += (Head::BYTES + frame.body.len()) as u64;
+        member.actor.inbox().push(frame);
+        self.wake(to);
     }
 
     /// Begins a sync if the member's disk has records for one.
@@ -196,7 +191,7 @@ impl World {
     /// Schedules the member's next turn for `at`, unless it is earlier already.
     fn schedule(&mut self, index: usize, at: Nanos) {
         let member = &mut self.members[index];
-        if at < member.turn_at && !member.faults.down && !member.faults.paused {
+        if at < member.turn_at && !member.down && !member.faults.paused {
             member.turn_at = at;
             self.queue.push(at, What::Turn(index));
         }
@@ -206,7 +201,8 @@ impl World {
         let (now, id) = (self.now, NodeId(index as u32));
         let member = &mut self.members[index];
         member.turn_at = Nanos::NEVER;
-        let (frames, bytes) = member.actor.inbox_size();
+        let frames = member.actor.inbox().len() as u64;
+        let bytes: u64 = member.actor.inbox().iter().map(|frame| (Head::BYTES + frame.body.len()) as u64).sum();
         let transmits = member.actor.turn(now);
         let sent = transmits.iter().map(|transmit| transmit.to.iter().count() as u64);
         let sent_bytes = transmits.iter().map(|each| (each.to.iter().count() * (Head::BYTES + each.body.len())) as u64);
@@ -214,15 +210,14 @@ impl World {
         let cost = self.cost.turn.as_nanos() as u64
             + self.cost.frame.as_nanos() as u64 * (frames + sent)
             + self.cost.kib.as_nanos() as u64 * (bytes + sent_bytes) / 1024;
-        let cost = cost * u64::from(member.faults.factor.max(1));
+        let cost = cost * u64::from(1 + member.faults.slowdown);
         member.busy_until = now + cost;
         member.reading.cpu_ns += cost;
         member.reading.counters.sent_frames += sent;
         member.reading.counters.sent_bytes += sent_bytes;
         let leads = matches!(&member.actor, Actor::Replica(replica) if replica.leader() == Some(id));
-        if leads && !std::mem::replace(&mut member.leads, leads) {
+        if leads && !member.leads {
             self.control.hear(Notice::Event { at: now, kind: EventKind::Leader, node: id });
-            self.leader = Some(index);
         }
         member.leads = leads;
         if let Actor::Client(client) = &mut member.actor {
@@ -241,7 +236,14 @@ impl World {
             // later.
             self.schedule(index, deadline.max(departs).max(now + 1));
         }
-        self.look_behind(index);
+        let Member { actor, faults, reading, .. } = &mut self.members[index];
+        if let Actor::Replica(replica) = actor
+            && !faults.behind.is_empty()
+        {
+            for kind in faults.catch_up(replica.status().delivered, reading.counters.received_bytes) {
+                self.note(index, kind);
+            }
+        }
     }
 
     fn send(&mut self, from: usize, departs: Nanos, transmit: &Transmit) {
@@ -250,7 +252,7 @@ impl World {
         for to in transmit.to.iter() {
             // Emulated links duplicate no frame.
             let [arrives, _] = self.network.send(departs, NodeId(from as u32), to, bytes);
-            if arrives == Nanos::NEVER || sender.faults.loses(from, to) {
+            if arrives == Nanos::NEVER || sender.faults.loses(NodeId(from as u32), to) {
                 sender.reading.counters.dropped_frames += 1;
             } else {
                 let frame = Frame { head: transmit.head, body: transmit.body.clone() };
@@ -258,23 +260,9 @@ impl World {
             }
         }
     }
-
-    fn readings(&self) -> Vec<Reading> {
-        let read = |member: &Member| {
-            let Actor::Replica(replica) = &member.actor else { return member.reading };
-            // A replica that is down leads no group, whatever its memory says.
-            let groups_led = if member.faults.down { 0 } else { replica.groups_led() };
-            Reading { stats: replica.stats(), groups_led, ..member.reading }
-        };
-        self.members.iter().map(read).collect()
-    }
 }
 
 impl Cluster for World {
-    fn control(&self) -> &Control {
-        &self.control
-    }
-
     fn now(&self) -> Nanos {
         self.now
     }
@@ -289,7 +277,7 @@ impl Cluster for World {
         let edges = self.control.window().into_iter().flat_map(|window| [window.from, window.until]);
         for (edge, at) in edges.enumerate() {
             if self.now >= at && self.readings[edge].is_empty() {
-                self.readings[edge] = self.readings();
+                self.readings[edge] = self.members.iter().map(Member::read).collect();
             }
         }
     }
@@ -319,39 +307,25 @@ impl Cluster for World {
 
     fn end(self: Box<Self>) -> Result<ClusterReport, DriveError> {
         let [before, after] = &self.readings;
-        let (mut report, timings) = (ClusterReport::default(), Timings::default());
-        for (index, (member, (before, after))) in self.members.into_iter().zip(before.iter().zip(after)).enumerate() {
-            let node = after.since(before);
+        let mut nodes: Vec<_> = after.iter().zip(before).map(|(after, before)| after.since(before)).collect();
+        for (node, member) in nodes.iter_mut().zip(self.members) {
             match member.actor {
                 Actor::Replica(mut replica) => {
-                    let node = NodeReport { total: replica.stats(), ..node };
-                    report.timings.merged(replica.take_staleness().as_ref());
-                    report.add_replica(NodeId(index as u32), &node, &timings, replica.take_traces());
+                    node.total = replica.stats();
+                    node.applied = replica.take_traces();
+                    if let Some(staleness) = replica.take_staleness() {
+                        node.timings.get_or_insert_default().merged(Some(&staleness));
+                    }
                 }
                 Actor::Client(mut client) => {
-                    let traces = client.take_traces();
+                    node.asked = client.take_traces();
                     let (recording, past) = client.end(self.now).expect("every client was started").end();
+                    node.recording = Some(recording);
                     self.control.add_past(past);
-                    report.add_client(&node, &timings, Some(recording), traces);
                 }
             }
         }
-        Ok(report)
-    }
-}
-
-impl Reading {
-    /// Returns the difference to an `earlier` reading, without the totals.
-    fn since(&self, earlier: &Self) -> NodeReport {
-        let cpu_ns = self.cpu_ns - earlier.cpu_ns;
-        let counters = self.counters.since(earlier.counters);
-        NodeReport {
-            usage: Usage { cpu_ns, busiest_cpu_ns: cpu_ns, core_wait_ns: None, counters },
-            process_cpu_ns: cpu_ns,
-            stats: self.stats.since(earlier.stats),
-            total: NodeStats::default(),
-            groups_led: [earlier.groups_led, self.groups_led],
-        }
+        Ok(ClusterReport { nodes, ..ClusterReport::default() })
     }
 }
 
@@ -362,29 +336,27 @@ impl Member {
             disk,
             busy_until: Nanos::ZERO,
             turn_at: Nanos::NEVER,
+            down: false,
             faults: ActiveFaults::default(),
             leads: false,
             reading: Reading::default(),
         }
     }
 
-    fn receive(&mut self, frame: Frame) {
-        self.reading.counters.received_frames += 1;
-        self.reading.counters.received_bytes += (Head::BYTES + frame.body.len()) as u64;
-        match &mut self.actor {
-            Actor::Replica(replica) => replica.inbox().push(frame),
-            Actor::Client(client) => client.inbox.push(frame),
-        }
+    fn read(&self) -> Reading {
+        let Actor::Replica(replica) = &self.actor else { return self.reading };
+        // A replica that is down leads no group, whatever its memory says.
+        let groups_led = if self.down { 0 } else { replica.groups_led() };
+        Reading { stats: replica.stats(), groups_led, ..self.reading }
     }
 }
 
 impl Actor {
-    fn inbox_size(&mut self) -> (u64, u64) {
-        let inbox = match self {
+    fn inbox(&mut self) -> &mut Vec<Frame> {
+        match self {
             Self::Replica(replica) => replica.inbox(),
             Self::Client(client) => &mut client.inbox,
-        };
-        (inbox.len() as u64, inbox.iter().map(|frame| (Head::BYTES + frame.body.len()) as u64).sum())
+        }
     }
 
     fn turn(&mut self, now: Nanos) -> Vec<Transmit> {
@@ -422,164 +394,52 @@ fn disk(cost: Cost) -> Option<Disk> {
     takes_time.then(|| Disk::with_group_commit(cost.sync, cost.disk_bandwidth))
 }
 
-/// Faults in progress on a member.
-#[derive(Default)]
-pub(super) struct ActiveFaults {
-    /// Takes no turns and loses incoming frames.
-    pub(super) down: bool,
-    /// Takes no turns.
-    pub(super) paused: bool,
-    /// Loses outgoing and incoming frames.
-    isolated: bool,
-    /// Loses frames from and to the other side.
-    sides: Option<Sides>,
-    /// Extra delay of outgoing frames.
-    pub(super) link_extra: Duration,
-    /// Slowdown factor of all work; zero and one mean full speed.
-    pub(super) factor: u32,
-    /// Bytes received when the last fault ended.
-    received: u64,
-    /// Slots to reach before the member has caught up.
-    behind: CatchUpTargets,
-}
-
-impl ActiveFaults {
-    /// Returns whether frames between the member `id` and another node are lost.
-    pub(super) fn loses(&self, id: usize, other: NodeId) -> bool {
-        self.down || self.isolated || self.sides.is_some_and(|sides| sides.separates(NodeId(id as u32), other))
-    }
-}
-
-impl World {
-    /// Counts a frame that reached a node which is down or isolated.
-    pub(super) fn lose(&mut self, frame: &Frame) {
-        if let Some(sender) = self.members.get_mut(frame.head.from.0 as usize) {
-            sender.reading.counters.dropped_frames += 1;
-        }
-    }
-
-    /// Records an event if the member has caught up in its last turn.
-    pub(super) fn look_behind(&mut self, index: usize) {
-        let member = &mut self.members[index];
-        if !member.faults.behind.is_empty()
-            && let Some(ReplicaStatus { delivered, .. }) = member.status()
-        {
-            let caught_up = member.faults.behind.settle(delivered, member.reading.counters.received_bytes);
-            for kind in caught_up.collect::<Vec<_>>() {
-                self.note(index, kind);
-            }
-        }
-    }
-
-    fn changed(&mut self, index: usize, kind: FaultKind, on: bool) {
-        let member = &mut self.members[index];
-        if !on {
-            member.faults.received = member.reading.counters.received_bytes;
-        }
-        self.note(index, EventKind::of_fault(kind, on));
-    }
-}
-
 impl FaultTarget for World {
-    fn replicas(&self) -> usize {
-        self.members.iter().filter(|member| matches!(member.actor, Actor::Replica(_))).count()
-    }
-
-    fn leader(&self) -> Option<usize> {
-        self.leader
+    fn control(&self) -> &Control {
+        &self.control
     }
 
     fn status(&self, index: usize) -> Option<ReplicaStatus> {
-        self.members[index].status()
+        if let Actor::Replica(replica) = &self.members[index].actor { Some(replica.status()) } else { None }
     }
 
     /// Stops a replica at once. Frames that it sent before still arrive.
     fn kill(&mut self, index: usize) -> Result<(), DriveError> {
         let member = &mut self.members[index];
-        member.turn_at = Nanos::NEVER;
+        member.down = true;
         // Other faults end with the replica's life.
-        member.faults = ActiveFaults { down: true, ..ActiveFaults::default() };
-        if let Some(disk) = &mut member.disk {
-            disk.set_sync_time(self.cost.sync);
-        }
-        if let Actor::Replica(replica) = &mut member.actor {
-            replica.inbox().clear();
-        }
-        self.note(index, EventKind::Killed);
+        member.faults = ActiveFaults::default();
+        member.actor.inbox().clear();
+        self.order(index, Order::Die);
         Ok(())
     }
 
     /// Restarts a replica with the contents of its memory.
     fn restart(&mut self, index: usize) -> Result<(), DriveError> {
-        self.members[index].faults.down = false;
-        self.changed(index, FaultKind::Restart, false);
-        self.wake(index);
+        self.members[index].down = false;
+        self.order(index, Order::Fault { kind: FaultKind::Restart, on: false });
         Ok(())
     }
 
     fn order(&mut self, index: usize, order: Order) {
         let member = &mut self.members[index];
-        let (replica, faults) = match &mut member.actor {
-            Actor::Replica(replica) => (replica, &mut member.faults),
-            Actor::Client(client) => {
-                if let Order::Fault { kind, on } = order
-                    && client.set_fault(self.now, kind, on)
-                {
-                    self.changed(index, kind, on);
-                }
-                return self.wake(index);
+        let received = member.reading.counters.received_bytes;
+        let event = match (&mut member.actor, order) {
+            (Actor::Replica(replica), _) => member.faults.follow(order, NodeId(index as u32), &mut **replica, received),
+            (Actor::Client(client), Order::Fault { kind, on }) => {
+                client.set_fault(self.now, kind, on).then(|| EventKind::of_fault(kind, on))
             }
+            (Actor::Client(_), _) => None,
         };
-        match order {
-            Order::Die => unreachable!("the world kills"),
-            Order::Transfer { to } => {
-                replica.transfer(NodeId(to));
-                self.note(index, EventKind::Transfer);
-            }
-            Order::Fault { kind, on } => {
-                match kind {
-                    FaultKind::Pause => {
-                        faults.paused = on;
-                        if on {
-                            member.turn_at = Nanos::NEVER;
-                        }
-                    }
-                    FaultKind::Partition => faults.isolated = on,
-                    FaultKind::SlowLink { extra } => faults.link_extra = if on { extra } else { Duration::ZERO },
-                    FaultKind::SlowDisk { extra } => {
-                        if let Some(disk) = &mut member.disk {
-                            disk.set_sync_time(self.cost.sync + if on { extra } else { Duration::ZERO });
-                        }
-                    }
-                    FaultKind::Slow { factor } => faults.factor = if on { factor } else { 1 },
-                    FaultKind::Kill
-                    | FaultKind::Restart
-                    | FaultKind::Transfer
-                    | FaultKind::Split { .. }
-                    | FaultKind::Reconfigure { .. } => {}
-                }
-                self.changed(index, kind, on);
-            }
-            Order::Split(sides) => {
-                faults.sides = Some(sides);
-                if sides.target.0 as usize == index {
-                    self.note(index, EventKind::Split { side: sides.replicas });
-                }
-            }
-            Order::Join => {
-                faults.sides = None;
-                faults.received = member.reading.counters.received_bytes;
-                replica.follow_uncommitted();
-            }
-            Order::Reconfigure(wanted) => replica.approach(wanted),
-            Order::CatchUp { slot } => faults.behind.add(slot, faults.received),
+        if member.down || member.faults.paused {
+            member.turn_at = Nanos::NEVER;
+        }
+        if let Some(disk) = &mut member.disk {
+            disk.set_sync_time(self.cost.sync + member.faults.disk_extra);
+        }
+        if let Some(kind) = event {
+            self.note(index, kind);
         }
         self.wake(index);
-    }
-}
-
-impl Member {
-    fn status(&self) -> Option<ReplicaStatus> {
-        if let Actor::Replica(replica) = &self.actor { Some(replica.status()) } else { None }
     }
 }

@@ -352,13 +352,16 @@ impl Recorder {
 }
 
 /// Measurements of one or more clients.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Recording {
     /// Times from the intended sending to the answer.
+    #[serde(with = "v2")]
     pub response: Histogram<u64>,
     /// Times from the actual sending to the answer.
+    #[serde(with = "v2")]
     pub service: Histogram<u64>,
     /// Times from the intended to the actual sending.
+    #[serde(with = "v2")]
     pub send_lag: Histogram<u64>,
     /// Results for each second.
     pub intervals: Vec<Interval>,

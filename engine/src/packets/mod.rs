@@ -9,7 +9,7 @@
 //! them. The mover ends with this process, TUN devices end with the mover, and `veth` pairs end with their namespaces.
 
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 
 use hdrhistogram::Histogram;
 use quorumbench_protocols::NodeId;
@@ -33,21 +33,12 @@ pub use process::mover;
 pub use report::{Effort, LinkCounts, LinkLine, PacketsReport};
 
 /// Network of the nodes: the host's own, or a namespace for each node.
-#[derive(Debug)]
-pub(crate) struct Network(Option<Links>);
-
-#[derive(Debug)]
-struct Links {
-    /// Namespaces by node id.
+#[derive(Debug, Default)]
+pub(crate) struct Network {
+    /// Namespaces by node id; none in the host's own network.
     namespaces: Vec<Namespace>,
-    by: By,
-}
-
-/// Mechanism that moves packets between namespaces.
-#[derive(Debug)]
-enum By {
-    Tun(Moving),
-    Netem,
+    /// The process that moves packets between them, unless the kernel does.
+    moving: Option<Moving>,
 }
 
 /// Checks whether this machine and user can have links whose packets `mover` moves.
@@ -70,33 +61,29 @@ impl Network {
     /// Sets up the network that `point` asks for, with all randomness from `seed`. The calling thread must outlive it.
     pub(crate) fn of(point: &Point, seed: u64, clock: Clock) -> Result<Self, DriveError> {
         if point.network.emulation != Emulation::Packets {
-            return Ok(Self(None));
+            return Ok(Self::default());
         }
-        let mover = point.network.mover;
-        let laid = match mover {
-            Mover::Tun => Moving::start(point, seed, clock).map(|(namespaces, by)| (namespaces, By::Tun(by))),
-            Mover::Netem => netem::start(point, seed).map(|namespaces| (namespaces, By::Netem)),
-        };
-        laid.map(|(namespaces, by)| Self(Some(Links { namespaces, by }))).map_err(failed(mover))
+        if point.network.mover == Mover::Netem {
+            return Ok(Self { namespaces: netem::start(point, seed).map_err(failed(Mover::Netem))?, moving: None });
+        }
+        let (namespaces, moving) = Moving::start(point, seed, clock).map_err(failed(Mover::Tun))?;
+        Ok(Self { namespaces, moving: Some(moving) })
     }
 
     /// Returns the address on which a node is to listen; with port 0 the system chooses one.
     pub(crate) fn address(&self, point: &Point, id: NodeId) -> SocketAddr {
-        let host = if self.0.is_some() { IpAddr::V4(mover::address(id.0 as usize)) } else { point.cluster.bind };
+        let host = if self.namespaces.is_empty() { point.cluster.bind } else { mover::address(id.0 as usize).into() };
         SocketAddr::new(host, point.port(id.0 as usize))
     }
 
     /// Runs `body` in the node's network: see [`Namespace::within`].
     pub(crate) fn at<T>(&self, id: NodeId, body: impl FnOnce() -> T) -> io::Result<T> {
-        match &self.0 {
-            None => Ok(body()),
-            Some(links) => links.namespaces[id.0 as usize].within(body),
-        }
+        if self.namespaces.is_empty() { Ok(body()) } else { self.namespaces[id.0 as usize].within(body) }
     }
 
     /// Tells the mover when the window begins and ends.
     pub(crate) fn begin(&self, window: Window) {
-        if let Some(Links { by: By::Tun(moving), .. }) = &self.0 {
+        if let Some(moving) = &self.moving {
             moving.begin(window);
         }
     }
@@ -104,20 +91,17 @@ impl Network {
     /// # Errors
     /// The mover has ended.
     pub(crate) fn check(&mut self) -> Result<(), DriveError> {
-        match &mut self.0 {
-            Some(Links { by: By::Tun(moving), .. }) => moving.check(),
-            _ => Ok(()),
-        }
+        self.moving.as_mut().map_or(Ok(()), Moving::check)
     }
 
     /// Ends the network. Returns its statistics and the lateness of its packets, if it carried any. Call it when no node
     /// uses the network any more.
     pub(crate) fn end(&mut self) -> Result<Option<(PacketsReport, Histogram<u64>)>, DriveError> {
-        match self.0.take() {
-            None => Ok(None),
-            Some(Links { namespaces, by: By::Tun(moving) }) => moving.end(&namespaces).map(Some),
-            Some(Links { namespaces, by: By::Netem }) => {
-                let links = netem::counted(&namespaces).map_err(failed(Mover::Netem))?;
+        match self.moving.take() {
+            Some(moving) => moving.end(&self.namespaces).map(Some),
+            None if self.namespaces.is_empty() => Ok(None),
+            None => {
+                let links = netem::counted(&self.namespaces).map_err(failed(Mover::Netem))?;
                 Ok(Some((PacketsReport { links, effort: None }, histogram())))
             }
         }

@@ -3,8 +3,6 @@
 //! Packets are not copied, and none needs an allocation: each is read into a slot of a fixed buffer, waits there until it is
 //! due, and is written from there.
 
-use std::cmp::Reverse;
-use std::collections::BinaryHeap;
 use std::io;
 use std::net::Ipv4Addr;
 use std::os::fd::AsFd;
@@ -19,6 +17,7 @@ use rustix::io::Errno;
 
 use super::LinkCounts;
 use crate::measure::histogram;
+use crate::virtual_time::queue::Queue;
 
 /// All devices, the links between them, and the packets on their way.
 pub(super) struct Mover<'a> {
@@ -28,9 +27,7 @@ pub(super) struct Mover<'a> {
     polls: Vec<PollFd<'a>>,
     /// Links from each device to each, at index `from * devices + to`.
     links: Vec<Link>,
-    leaving: BinaryHeap<Reverse<Leaving>>,
-    /// Number of packets accepted so far, which orders those that are due at the same time.
-    order: u64,
+    leaving: Queue<Leaving>,
     slots: Slots,
     /// True in the window, when packets are counted.
     counting: bool,
@@ -42,10 +39,7 @@ struct Link {
     counts: LinkCounts,
 }
 
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Leaving {
-    at: Nanos,
-    order: u64,
     link: u32,
     slot: u32,
     bytes: usize,
@@ -58,15 +52,13 @@ impl<'a> Mover<'a> {
     /// Creates a mover of packets of at most `mtu` bytes. `links` has a link from each device to each, in order.
     pub(super) fn new(devices: &'a [Tun], links: Vec<LinkState>, mtu: usize, clock: Clock) -> Self {
         assert_eq!(links.len(), devices.len() * devices.len(), "a link from each to each");
-        let slots = Slots::new(mtu);
         Self {
             clock,
             devices,
             polls: devices.iter().map(|device| PollFd::from_borrowed_fd(device.as_fd(), PollFlags::IN)).collect(),
             links: links.into_iter().map(|state| Link { state, counts: LinkCounts::default() }).collect(),
-            leaving: BinaryHeap::with_capacity(slots.free.len()),
-            order: 0,
-            slots,
+            leaving: Queue::new(),
+            slots: Slots::new(mtu),
             counting: false,
             late: histogram(),
         }
@@ -84,7 +76,7 @@ impl<'a> Mover<'a> {
 
     /// Waits for packets that arrive or become due, at most until `deadline`, and moves them.
     pub(super) fn turn(&mut self, deadline: Nanos) -> io::Result<()> {
-        let deadline = self.leaving.peek().map_or(deadline, |Reverse(next)| deadline.min(next.at));
+        let deadline = self.leaving.next_at().map_or(deadline, |next| deadline.min(next));
         let wait_ns = deadline.saturating_since(self.clock.now()).cast_signed();
         let wait = Timespec { tv_sec: wait_ns / 1_000_000_000, tv_nsec: wait_ns % 1_000_000_000 };
         match poll(&mut self.polls, Some(&wait)) {
@@ -124,8 +116,7 @@ impl<'a> Mover<'a> {
                 link.counts.reordered += u64::from(matches!(fate, Fate::HeldBack(_)));
             }
             if let Some(at) = at {
-                self.order += 1;
-                self.leaving.push(Reverse(Leaving { at, order: self.order, link: index as u32, slot, bytes }));
+                self.leaving.push(at, Leaving { link: index as u32, slot, bytes });
             }
         }
         Ok(())
@@ -133,12 +124,9 @@ impl<'a> Mover<'a> {
 
     /// Writes all packets that are due.
     fn give(&mut self) {
-        while let Some(Reverse(next)) = self.leaving.peek() {
+        loop {
             let now = self.clock.now();
-            if next.at > now {
-                break;
-            }
-            let Some(Reverse(Leaving { at, link, slot, bytes, .. })) = self.leaving.pop() else { break };
+            let Some((at, Leaving { link, slot, bytes })) = self.leaving.pop_due(now) else { break };
             let to = link as usize % self.devices.len();
             let given = self.devices[to].write(&self.slots.bytes(slot)[..bytes]);
             self.slots.put_back(slot);
@@ -304,7 +292,7 @@ mod tests {
             ends[0].send(&packet(1, number)).expect("sent");
             mover.turn(clock.now()).expect("moved");
         }
-        assert_eq!(mover.leaving.len(), 3, "and the last one is read into");
+        assert_eq!(mover.slots.free.len(), 1, "the last one is read into");
         assert_eq!((mover.counted().0)[1].dropped, 7);
     }
 }

@@ -6,8 +6,9 @@
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::os::fd::OwnedFd;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use rustix::net::sockopt::{Timeout, set_socket_timeout};
 use rustix::net::{Shutdown, shutdown};
 use serde::Serialize;
@@ -32,17 +33,17 @@ impl Outlet {
         let length = bytes.len() - PREFIX;
         assert!(length <= MAX_BYTES, "what is long goes in pieces");
         bytes[..PREFIX].copy_from_slice(&(length as u32).to_le_bytes());
-        self.stream.lock().unwrap_or_else(PoisonError::into_inner).write_all(&bytes)
+        self.stream.lock().write_all(&bytes)
     }
 
     /// Sends no more, if it is a socket.
     pub(crate) fn end(&self) {
-        let _ = shutdown(&*self.stream.lock().unwrap_or_else(PoisonError::into_inner), Shutdown::Write);
+        let _ = shutdown(&*self.stream.lock(), Shutdown::Write);
     }
 
     /// Closes the channel in both directions, if it is a socket.
     pub(crate) fn close(&self) {
-        let _ = shutdown(&*self.stream.lock().unwrap_or_else(PoisonError::into_inner), Shutdown::Both);
+        let _ = shutdown(&*self.stream.lock(), Shutdown::Both);
     }
 }
 
@@ -118,7 +119,7 @@ mod tests {
         ];
         for (bytes, kind) in cases {
             let (outlet, mut inlet) = pair();
-            outlet.stream.lock().expect("nobody holds it").write_all(bytes).expect("room in the socket");
+            outlet.stream.lock().write_all(bytes).expect("room in the socket");
             drop(outlet);
             assert_eq!(inlet.receive::<String>().expect_err("no message").kind(), kind, "{bytes:?}");
         }

@@ -78,9 +78,13 @@ fn installed(folders: impl Iterator<Item = PathBuf>) -> Option<PathBuf> {
 }
 
 /// Reason why a child process ended early.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ChildError {
     /// The subcommand was typed by hand, without a run.
+    #[error(
+        "`{subcommand}` is not for the command line: a run with `{}` \"{}\" starts what it needs with it",
+        .setting[0], .setting[1]
+    )]
     ByHand {
         /// The subcommand.
         subcommand: &'static str,
@@ -88,22 +92,9 @@ pub enum ChildError {
         setting: [&'static str; 2],
     },
     /// The child failed, and its run knows why or is gone.
+    #[error("a process of a run failed")]
     Failed,
 }
-
-impl std::fmt::Display for ChildError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::ByHand { subcommand, setting: [key, value] } => write!(
-                f,
-                "`{subcommand}` is not for the command line: a run with `{key}` \"{value}\" starts what it needs with it"
-            ),
-            Self::Failed => write!(f, "a process of a run failed"),
-        }
-    }
-}
-
-impl std::error::Error for ChildError {}
 
 impl From<io::Error> for ChildError {
     fn from(_: io::Error) -> Self {

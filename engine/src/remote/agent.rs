@@ -6,25 +6,26 @@ use std::collections::BTreeMap;
 use std::env;
 use std::io::{self, IsTerminal as _, Read as _, Write as _};
 use std::mem;
-use std::net::SocketAddr;
 use std::os::fd::AsFd as _;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::{self, Child};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
-use std::thread;
+use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use quorumbench_transports::Clock;
+use parking_lot::Mutex;
 use rustix::process::{Pid, Signal, kill_process};
+use serde::Serialize;
 
+use super::clock::now;
 use super::connection::SILENCE;
 use super::echo::{self, Echo};
 use super::logs::Logs;
-use super::message::{Answer, FromAgent, Hello, Question, ToAgent};
+use super::message::{FromAgent, Hello, Question, ToAgent};
 use crate::host::disk::Disk;
-use crate::host::doctor::{Watch, examine, try_out};
+use crate::host::doctor::{Counts, Deltas, examine, try_out};
 use crate::host::{self, CoreTimes, CoreUse, Root};
 use crate::measure::Window;
 use crate::process::channel::{Inlet, Outlet};
@@ -55,7 +56,7 @@ pub fn host() -> Result<(), ChildError> {
     thread::Builder::new().name("watch".into()).spawn(move || watching.watch())?;
     // This thread starts all children: the kernel kills them when it ends.
     while let Ok(Some(message)) = inlet.receive() {
-        agent.heard.store(now_ns(), Ordering::Relaxed);
+        agent.heard.store(now().0, Ordering::Relaxed);
         agent.take(message);
     }
     agent.leave(0)
@@ -79,11 +80,6 @@ fn hello() -> Hello {
     }
 }
 
-/// Returns the time on this host's monotonic clock.
-fn now_ns() -> u64 {
-    Clock::since(0).now().0
-}
-
 #[derive(Debug)]
 struct Agent {
     outlet: Outlet,
@@ -93,19 +89,8 @@ struct Agent {
     /// Set while the agent ends, and no child may start.
     leaves: AtomicBool,
     point: Mutex<PointState>,
-    watch: Mutex<Watch>,
-    observed: Mutex<Observed>,
-    window_closed: Condvar,
-}
-
-/// Use of the cores in a point's window.
-#[derive(Debug, Default)]
-enum Observed {
-    #[default]
-    Nothing,
-    Pending(Window),
-    /// `None` if this host does not tell.
-    Over(Option<CoreUse>),
+    /// The kernel's counters at the last [`Question::Watched`].
+    counts: Mutex<Counts>,
 }
 
 /// Ports and logs of one point. Dropping it gives them back and removes them.
@@ -113,6 +98,8 @@ enum Observed {
 struct PointState {
     ports: Vec<ReservedPort>,
     echoes: Vec<Echo>,
+    /// Thread that reads the use of the cores in the window.
+    observer: Option<JoinHandle<Option<CoreUse>>>,
     /// Removed last, when no process writes to it any more.
     logs: Option<Logs>,
 }
@@ -130,21 +117,15 @@ const LOOK: Duration = Duration::from_millis(100);
 /// Time between two checks whether a process whose socket is closed has ended.
 const ENDS: Duration = Duration::from_micros(500);
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Agent {
     fn new(outlet: Outlet) -> Self {
         Self {
             outlet,
-            heard: AtomicU64::new(now_ns()),
+            heard: AtomicU64::new(now().0),
             children: Mutex::default(),
             leaves: AtomicBool::new(false),
             point: Mutex::default(),
-            watch: Mutex::new(Watch::of_counters()),
-            observed: Mutex::default(),
-            window_closed: Condvar::new(),
+            counts: Mutex::new(Counts::read(&Root::default())),
         }
     }
 
@@ -157,7 +138,7 @@ impl Agent {
         }
         loop {
             thread::sleep(LOOK);
-            let silent_ns = now_ns().saturating_sub(self.heard.load(Ordering::Relaxed));
+            let silent_ns = now().0.saturating_sub(self.heard.load(Ordering::Relaxed));
             if asked.load(Ordering::Relaxed) || silent_ns > SILENCE.as_nanos() as u64 {
                 self.leave(exit::FAILED);
             }
@@ -167,13 +148,13 @@ impl Agent {
     /// Ends all children, removes their logs, and ends this process.
     fn leave(&self, code: u8) -> ! {
         self.leaves.store(true, Ordering::Relaxed);
-        let children: Vec<_> = lock(&self.children).values().map(|child| Arc::clone(&child.process)).collect();
+        let children: Vec<_> = self.children.lock().values().map(|child| Arc::clone(&child.process)).collect();
         for child in children {
-            let mut child = lock(&child);
+            let mut child = child.lock();
             let _ = child.kill();
             let _ = child.wait();
         }
-        *lock(&self.point) = PointState::default();
+        *self.point.lock() = PointState::default();
         process::exit(code.into())
     }
 
@@ -181,17 +162,17 @@ impl Agent {
         match message {
             ToAgent::Ask { number, question } => self.answer(number, question),
             ToAgent::Bytes { child, bytes } => {
-                let socket = lock(&self.children).get(&child).map(|child| Arc::clone(&child.socket));
+                let socket = self.children.lock().get(&child).map(|child| Arc::clone(&child.socket));
                 // A child that has ended says so by itself.
                 let _ = socket.map(|socket| (&*socket).write_all(&bytes));
             }
             ToAgent::Close { child } => {
-                if let Some(child) = lock(&self.children).get(&child) {
+                if let Some(child) = self.children.lock().get(&child) {
                     let _ = child.socket.shutdown(std::net::Shutdown::Write);
                 }
             }
             ToAgent::Signal { child, signal } => {
-                if let Some(child) = lock(&self.children).get_mut(&child) {
+                if let Some(child) = self.children.lock().get_mut(&child) {
                     child.signal(signal);
                 }
             }
@@ -217,87 +198,54 @@ impl Agent {
         }
     }
 
-    fn tell(&self, number: u32, answer: io::Result<Answer>) {
+    fn tell(&self, number: u32, answer: io::Result<Vec<u8>>) {
         let answer = answer.map_err(|error| error.to_string());
         // If the conductor is gone, this process is about to end.
         let _ = self.outlet.send(&FromAgent::Answer { number, answer });
     }
 
-    fn find_out(self: &Arc<Self>, question: Question) -> io::Result<Answer> {
-        Ok(match question {
-            Question::Time => Answer::Time(now_ns()),
-            Question::Start { child } => Answer::Started(self.start(child)?),
+    fn find_out(self: &Arc<Self>, question: Question) -> io::Result<Vec<u8>> {
+        let root = Root::default();
+        match question {
+            Question::Time => encode(&now()),
+            Question::Start { child } => encode(&self.start(child)?),
             Question::Reserve { wanted, datagrams } => {
-                let reserve = |&wanted: &SocketAddr| ports::reserve(wanted, datagrams);
-                let ports = wanted.iter().map(reserve).collect::<io::Result<Vec<_>>>()?;
-                let addresses = ports.iter().map(|port| port.address).collect();
-                lock(&self.point).ports.extend(ports);
-                Answer::Addresses(addresses)
+                let port = ports::reserve(wanted, datagrams)?;
+                let address = port.address;
+                self.point.lock().ports.push(port);
+                encode(&address)
             }
-            Question::Logs { within } => {
-                let logs = Logs::create(&within)?;
-                let folder = logs.path().to_owned();
-                lock(&self.point).logs = Some(logs);
-                Answer::Folder(folder)
-            }
+            Question::Logs { within } => encode(&self.point.lock().logs.insert(Logs::create(&within)?).path()),
             Question::Release => {
-                *lock(&self.point) = PointState::default();
-                *lock(&self.observed) = Observed::Nothing;
-                Answer::Done
+                *self.point.lock() = PointState::default();
+                encode(&())
             }
             Question::Disk { within, direct, logs } => {
-                let folder = Logs::create(&within)?;
-                Answer::Disk(Box::new(Disk::probe(folder.path(), direct, logs)?))
+                encode(&Disk::probe(Logs::create(&within)?.path(), direct, logs)?)
             }
             Question::Observe(window) => {
-                *lock(&self.observed) = Observed::Pending(window);
-                let agent = Arc::clone(self);
-                thread::Builder::new().name("cores".into()).spawn(move || agent.observe(window))?;
-                Answer::Done
+                let observer = thread::Builder::new().name("cores".into()).spawn(move || observe(window))?;
+                self.point.lock().observer = Some(observer);
+                encode(&())
             }
             Question::CoreUse => {
-                let pending = |observed: &mut Observed| matches!(observed, Observed::Pending(_));
-                let observed = self.window_closed.wait_while(lock(&self.observed), pending);
-                Answer::CoreUse(match *observed.unwrap_or_else(PoisonError::into_inner) {
-                    Observed::Over(used) => used,
-                    _ => None,
-                })
+                let observer = self.point.lock().observer.take();
+                encode(&observer.and_then(|observer| observer.join().ok()?))
             }
             Question::Echo { at, datagrams } => {
                 let echo = Echo::listen(at, datagrams)?;
                 let address = echo.address();
-                lock(&self.point).echoes.push(echo);
-                Answer::Addresses(vec![address])
+                self.point.lock().echoes.push(echo);
+                encode(&address)
             }
-            Question::Try { to, datagrams } => Answer::Link(echo::measure(to, datagrams)?),
-            Question::Examine { logs, quick } => {
-                let root = Root::default();
-                let mut findings = examine(&root, &logs);
-                if !quick {
-                    findings.extend(try_out(&root, &logs));
-                }
-                Answer::Findings(serde_json::to_string(&findings)?)
-            }
+            Question::Try { to, datagrams } => encode(&echo::measure(to, datagrams)?),
+            Question::Examine { logs, quick: true } => encode(&examine(&root, &logs)),
+            Question::Examine { logs, .. } => encode(&[examine(&root, &logs), try_out(&root, &logs)].concat()),
             Question::Watched => {
-                let watch = mem::replace(&mut *lock(&self.watch), Watch::of_counters());
-                let (found, _) = watch.end(&[], [].iter(), [].into_iter());
-                Answer::Findings(found["findings"].to_string())
+                let mut counts = self.counts.lock();
+                let before = mem::replace(&mut *counts, Counts::read(&root));
+                encode(&Deltas::between(&before, &counts).findings())
             }
-        })
-    }
-
-    /// Reads the use of this host's cores in `window`.
-    fn observe(&self, window: Window) {
-        let (root, cores) = (Root::default(), host::core_ids());
-        let [before, after] = [window.from, window.until].map(|at| {
-            thread::sleep(Duration::from_nanos(at.0.saturating_sub(now_ns())));
-            CoreTimes::read(&root, &cores)
-        });
-        let mut observed = lock(&self.observed);
-        // The point may have ended before its window did.
-        if matches!(*observed, Observed::Pending(pending) if pending == window) {
-            *observed = Observed::Over(after.used_since(&before));
-            self.window_closed.notify_all();
         }
     }
 
@@ -311,7 +259,7 @@ impl Agent {
         let process = Arc::new(Mutex::new(process));
         let running =
             Running { process: Arc::clone(&process), socket: Arc::new(socket.try_clone()?), peak_rss_bytes: 0 };
-        lock(&self.children).insert(number, running);
+        self.children.lock().insert(number, running);
         let agent = Arc::clone(self);
         thread::Builder::new().name("relay".into()).spawn(move || agent.relay(number, socket, &process))?;
         Ok(id)
@@ -326,14 +274,14 @@ impl Agent {
             }
         }
         let status = loop {
-            match lock(process).try_wait() {
+            match process.lock().try_wait() {
                 Ok(None) => {}
                 Ok(Some(status)) => break status.into_raw(),
                 Err(_) => break 0,
             }
             thread::sleep(ENDS);
         };
-        let ended = lock(&self.children).remove(&child);
+        let ended = self.children.lock().remove(&child);
         let peak_rss_bytes = ended.map_or(0, |child| child.peak_rss_bytes);
         let _ = self.outlet.send(&FromAgent::Ended { child, status, peak_rss_bytes });
     }
@@ -342,7 +290,7 @@ impl Agent {
 impl Running {
     /// Sends a signal. The process has not been waited for, so its id is still its own.
     fn signal(&mut self, signal: i32) {
-        let process = lock(&self.process);
+        let process = self.process.lock();
         if signal == Signal::KILL.as_raw() {
             self.peak_rss_bytes = host::peak_rss_bytes_of(process.id());
         }
@@ -350,4 +298,18 @@ impl Running {
             let _ = kill_process(Pid::from_child(&process), signal);
         }
     }
+}
+
+fn encode(answer: &impl Serialize) -> io::Result<Vec<u8>> {
+    postcard::to_allocvec(answer).map_err(io::Error::other)
+}
+
+/// Reads the use of this host's cores in `window`; `None` if the host does not tell.
+fn observe(window: Window) -> Option<CoreUse> {
+    let cores = host::core_ids();
+    let [before, after] = [window.from, window.until].map(|at| {
+        thread::sleep(Duration::from_nanos(at.saturating_since(now())));
+        CoreTimes::read(&Root::default(), &cores)
+    });
+    after.used_since(&before)
 }

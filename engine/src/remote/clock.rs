@@ -1,6 +1,7 @@
 //! Offsets between the clocks of hosts, estimated from messages that go there and back.
 
 use quorumbench_protocols::Nanos;
+use quorumbench_transports::Clock;
 
 /// Offset of another host's monotonic clock from this one's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,6 +40,11 @@ impl Offset {
     pub(super) fn error_until(self, later: Self) -> u64 {
         self.bound_ns.max(self.ns.abs_diff(later.ns) + later.bound_ns)
     }
+}
+
+/// Returns the time on this machine's monotonic clock.
+pub(super) fn now() -> Nanos {
+    Clock::since(0).now()
 }
 
 #[cfg(test)]

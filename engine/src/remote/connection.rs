@@ -6,16 +6,17 @@ use std::net::Shutdown;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::{Child, ExitStatus};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use quorumbench_protocols::Nanos;
-use quorumbench_transports::Clock;
 use rustix::process::Signal;
+use serde::de::DeserializeOwned;
 
-use super::clock::{Offset, Reading};
-use super::message::{Answer, FromAgent, Hello, Question, ToAgent};
+use super::clock::{Offset, Reading, now};
+use super::message::{FromAgent, Hello, Question, ToAgent};
 use super::reach::{self, NewAgent};
 use crate::process::channel::{Inlet, Outlet};
 
@@ -41,7 +42,7 @@ struct State {
     /// Number of the last question or child.
     last: u32,
     /// Answers that nobody has taken yet, each with the time of its arrival.
-    answers: BTreeMap<u32, (Result<Answer, String>, u64)>,
+    answers: BTreeMap<u32, (Result<Vec<u8>, String>, Nanos)>,
     children: BTreeMap<u32, RelayedChild>,
     /// Reason why the connection ended: its kind, and in words.
     lost: Option<(io::ErrorKind, String)>,
@@ -79,29 +80,34 @@ impl Connection {
     }
 
     /// Asks the agent, and waits for its answer.
-    pub(super) fn ask(&self, question: Question) -> io::Result<Answer> {
+    pub(super) fn ask<T: DeserializeOwned>(&self, question: Question) -> io::Result<T> {
         self.ask_and_time(question).map(|(answer, _)| answer)
     }
 
-    fn ask_and_time(&self, question: Question) -> io::Result<(Answer, u64)> {
+    fn ask_and_time<T: DeserializeOwned>(&self, question: Question) -> io::Result<(T, Nanos)> {
         let number = self.shared.next();
         let _ = self.outlet.send(&ToAgent::Ask { number, question });
+        let (answer, at) = self.wait_for(|state| state.answers.remove(&number))?;
+        let answer = answer.map_err(|why| self.error(&why))?;
+        Ok((postcard::from_bytes(&answer).map_err(io::Error::other)?, at))
+    }
+
+    /// Waits until `find` finds something, or the connection is lost.
+    fn wait_for<T>(&self, find: impl Fn(&mut State) -> Option<T>) -> io::Result<T> {
         let mut state = self.shared.lock();
         loop {
-            if let Some((answer, at)) = state.answers.remove(&number) {
-                return answer.map(|answer| (answer, at)).map_err(|why| self.error(&why));
+            match (find(&mut state), &state.lost) {
+                (Some(found), _) => return Ok(found),
+                (None, Some((_, why))) => return Err(self.error(why)),
+                (None, None) => self.shared.changed.wait(&mut state),
             }
-            if let Some((_, why)) = &state.lost {
-                return Err(self.error(why));
-            }
-            state = self.shared.changed.wait(state).unwrap_or_else(PoisonError::into_inner);
         }
     }
 
     /// Closes the agent's standard input, which ends it, and waits for the command that reached it.
     pub(super) fn end(&self) {
         self.outlet.end();
-        let mut process = self.process.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut process = self.process.lock();
         let mut waited = Duration::ZERO;
         while matches!(process.try_wait(), Ok(None)) {
             if waited >= SILENCE || self.check().is_err() && !self.agent_died() {
@@ -129,13 +135,8 @@ impl Connection {
     /// Estimates the offset of the host's clock.
     pub(super) fn offset(&self) -> io::Result<Offset> {
         let readings = (0..TIMES).map(|_| {
-            let sent = now_ns();
-            match self.ask_and_time(Question::Time)? {
-                (Answer::Time(theirs), received) => {
-                    Ok(Reading { sent: Nanos(sent), theirs: Nanos(theirs), received: Nanos(received) })
-                }
-                (other, _) => Err(other.unfit()),
-            }
+            let sent = now();
+            self.ask_and_time(Question::Time).map(|(theirs, received)| Reading { sent, theirs, received })
         });
         let readings = readings.collect::<io::Result<Vec<_>>>()?;
         Ok(Offset::estimate(readings).expect("there were questions"))
@@ -147,10 +148,7 @@ impl Connection {
         let child = self.shared.next();
         let state = RelayedChild { socket: Arc::new(relayed.try_clone()?), ended: None };
         self.shared.lock().children.insert(child, state);
-        let process = match self.ask(Question::Start { child })? {
-            Answer::Started(process) => process,
-            other => return Err(other.unfit()),
-        };
+        let process = self.ask(Question::Start { child })?;
         let outlet = self.outlet.clone();
         thread::Builder::new().name("relay".into()).spawn(move || relay(child, relayed, &outlet))?;
         Ok((RemoteChild { connection: Arc::clone(self), child, process }, ours))
@@ -166,11 +164,6 @@ impl Drop for Connection {
 /// Time between two checks whether an agent has ended.
 const GONE: Duration = Duration::from_millis(2);
 
-/// Returns the time on this machine's monotonic clock.
-fn now_ns() -> u64 {
-    Clock::since(0).now().0
-}
-
 /// Sends what arrives at `socket` to a child of the agent.
 fn relay(child: u32, mut socket: UnixStream, outlet: &Outlet) {
     let mut buffer = vec![0; 64 << 10];
@@ -184,7 +177,7 @@ fn relay(child: u32, mut socket: UnixStream, outlet: &Outlet) {
 
 impl Shared {
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     fn next(&self) -> u32 {
@@ -195,11 +188,7 @@ impl Shared {
 
     /// Asks a question now and then, so that neither end takes the other for gone.
     fn beat(&self, outlet: &Outlet) {
-        loop {
-            let state = self.changed.wait_timeout_while(self.lock(), BEAT, |state| state.lost.is_none());
-            if state.unwrap_or_else(PoisonError::into_inner).0.lost.is_some() {
-                return;
-            }
+        while self.changed.wait_while_for(&mut self.lock(), |state| state.lost.is_none(), BEAT).timed_out() {
             let _ = outlet.send(&ToAgent::Ask { number: HEARTBEAT, question: Question::Time });
         }
     }
@@ -225,7 +214,7 @@ impl Shared {
     }
 
     fn take(&self, message: FromAgent<'_>) {
-        let arrived = now_ns();
+        let arrived = now();
         match message {
             FromAgent::Hello(_) | FromAgent::Answer { number: HEARTBEAT, .. } => {}
             FromAgent::Answer { number, answer } => {
@@ -273,17 +262,7 @@ impl RemoteChild {
 
     /// Waits for the end of the process. Returns its exit status and its peak memory in bytes.
     pub(crate) fn wait(&self) -> io::Result<(ExitStatus, u64)> {
-        let shared = &self.connection.shared;
-        let mut state = shared.lock();
-        loop {
-            if let Some(ended) = state.children.get(&self.child).and_then(|child| child.ended) {
-                return Ok(ended);
-            }
-            if let Some((_, why)) = &state.lost {
-                return Err(self.connection.error(why));
-            }
-            state = shared.changed.wait(state).unwrap_or_else(PoisonError::into_inner);
-        }
+        self.connection.wait_for(|state| state.children.get(&self.child)?.ended)
     }
 }
 

@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 
 use serde_json::Value as Json;
 
-use super::message::{Answer, Link, Question};
+use super::message::{Link, Question};
 use super::{Host, Hosts, HostsError, description, in_parallel};
 use crate::host::doctor::Finding;
 use crate::spec::{Point, TransportName};
@@ -35,10 +35,10 @@ impl Hosts {
         // Several hosts may be this machine.
         let mut names = BTreeSet::new();
         let hosts: Vec<&Host> = self.all.iter().filter(|host| names.insert(host.connection.name())).collect();
-        let of_host = in_parallel(&hosts, |host| match host.connection.ask(question.clone()) {
-            Ok(Answer::Findings(text)) => serde_json::from_str::<Vec<Finding>>(&text).unwrap_or_default(),
-            Ok(_) => Vec::new(),
-            Err(error) => vec![Finding::warn("hosts.examined", format!("it could not be examined: {error}"))],
+        let of_host = in_parallel(&hosts, |host| {
+            let findings = host.connection.ask(question.clone());
+            findings
+                .unwrap_or_else(|why| vec![Finding::warn("hosts.examined", format!("it could not be examined: {why}"))])
         });
         let mut names: Vec<(Finding, Vec<&str>)> = Vec::new();
         for (host, findings) in hosts.iter().zip(of_host) {
@@ -60,8 +60,8 @@ impl Hosts {
     /// Judges the clocks of all hosts, and the links that `point` would use between them.
     pub(crate) fn judge(&self, point: &Point) -> Vec<Finding> {
         let offsets = in_parallel(&self.all, |host| host.connection.offset());
-        let names = self.all.iter().map(|host| host.connection.name());
-        let clocks = names.zip(offsets).map(|(name, offset)| match offset {
+        let names: Vec<&str> = self.all.iter().map(|host| host.connection.name()).collect();
+        let clocks = names.iter().zip(offsets).map(|(name, offset)| match offset {
             Ok(offset) if offset.bound_ns > LOOSE_NS => Finding::warn(
                 "hosts.clock",
                 format!("{name}: its clock is known to within {} only", time_text(offset.bound_ns as f64)),
@@ -81,13 +81,8 @@ impl Hosts {
                 .map(|why| Finding::warn("hosts.link", why).costs("a run over these hosts cannot begin"))
                 .collect::<Vec<_>>(),
         };
-        clocks.chain(links).chain(self.differences()).collect()
-    }
-
-    /// Returns a finding for each property that should be the same on all hosts and is not.
-    fn differences(&self) -> Vec<Finding> {
-        let names: Vec<&str> = self.all.iter().map(|host| host.connection.name()).collect();
-        differences(&names, &self.all.iter().map(description).collect::<Vec<_>>())
+        let descriptions: Vec<_> = self.all.iter().map(description).collect();
+        clocks.chain(links).chain(differences(&names, &descriptions)).collect()
     }
 
     /// Describes the hosts of `point` in a line: which run replicas and clients, and what lies between them.
@@ -149,8 +144,7 @@ impl Hosts {
         for (from, &(to, id, address)) in pairs {
             let [source, target] = [from, to].map(|host| self.all[host].connection.name());
             match self.all[from].connection.ask(Question::Try { to: address, datagrams }) {
-                Ok(Answer::Link(link)) => links.push((format!("{source} to {target}"), link)),
-                Ok(other) => failed.push(other.unfit().to_string()),
+                Ok(link) => links.push((format!("{source} to {target}"), link)),
                 Err(error) => failed.push(format!(
                     "{source} cannot reach replica {id} on {target} ({address}): {}; there, open {} ports {}",
                     error.to_string().trim_start_matches(&format!("{source}: ")),
@@ -159,7 +153,7 @@ impl Hosts {
                 )),
             }
         }
-        self.all.iter().for_each(|host| drop(host.connection.ask(Question::Release)));
+        self.all.iter().for_each(|host| drop(host.connection.ask::<()>(Question::Release)));
         if failed.is_empty() { Ok(links) } else { Err(HostsError(failed)) }
     }
 }
@@ -167,10 +161,9 @@ impl Hosts {
 impl Host {
     /// Makes the host listen on `port`, and returns the address for other hosts.
     fn echo(&self, port: u16, datagrams: bool) -> io::Result<SocketAddr> {
-        match self.connection.ask(Question::Echo { at: SocketAddr::new(self.listens_at, port), datagrams })? {
-            Answer::Addresses(addresses) => Ok(SocketAddr::new(self.address, addresses[0].port())),
-            other => Err(other.unfit()),
-        }
+        let at = SocketAddr::new(self.listens_at, port);
+        let bound: SocketAddr = self.connection.ask(Question::Echo { at, datagrams })?;
+        Ok(SocketAddr::new(self.address, bound.port()))
     }
 }
 

@@ -1,7 +1,6 @@
 //! The hosts of a run, as `--hosts` names them: a list of names, or a file with more settings.
 
 use std::collections::BTreeSet;
-use std::fmt;
 use std::fs;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -51,16 +50,9 @@ pub(super) struct Subnet {
 }
 
 /// Error in a list of hosts.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("--hosts {0}")]
 pub struct HostListError(String);
-
-impl fmt::Display for HostListError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "--hosts {}", self.0)
-    }
-}
-
-impl std::error::Error for HostListError {}
 
 /// Name of a "host" that is this machine, reached without a network.
 pub(super) const HERE: &str = "here";
@@ -98,24 +90,23 @@ impl HostList {
     /// # Errors
     /// [`HostListError`], which names the cause.
     pub fn parse(text: &str) -> Result<Self, HostListError> {
-        let is_file = Path::new(text).extension().is_some_and(|extension| extension.eq_ignore_ascii_case("toml"));
-        let list = if is_file {
-            let content = fs::read_to_string(text).map_err(|error| HostListError(format!("{text}: {error}")))?;
+        let list = Self::read(text).and_then(Self::check).map_err(|why| HostListError(format!("{text}: {why}")))?;
+        Ok(Self { text: text.to_owned(), ..list })
+    }
+
+    fn read(text: &str) -> Result<Self, String> {
+        if Path::new(text).extension().is_some_and(|extension| extension.eq_ignore_ascii_case("toml")) {
+            let content = fs::read_to_string(text).map_err(|error| error.to_string())?;
             Self::from_toml(content.trim_start_matches('\u{feff}'))
-                .map_err(|why| HostListError(format!("{text}: {why}")))
         } else if text == SLURM {
-            slurm_hosts().map(|names| Self::of(SRUN, names)).map_err(|why| HostListError(format!("{SLURM}: {why}")))
+            Ok(Self::of(SRUN, slurm_hosts()?))
+        } else if text.contains(['.', '/']) && Path::new(text).is_file() {
+            Err("the name of a file of hosts ends in .toml".into())
         } else {
-            let is_file = text.contains(['.', '/']) && Path::new(text).is_file();
-            if is_file {
-                return Err(HostListError(format!("{text}: the name of a file of hosts ends in .toml")));
-            }
             // Brackets around an IPv6 address are for ports, which ssh does not take here.
             let name = |name: &str| name.trim().trim_matches(['[', ']']).to_owned();
             Ok(Self::of(SSH, text.split(',').map(name).collect()))
-        }?;
-        let list = list.check().map_err(|why| HostListError(format!("{text}: {why}")))?;
-        Ok(Self { text: text.to_owned(), ..list })
+        }
     }
 
     fn of(reach: &str, names: Vec<String>) -> Self {

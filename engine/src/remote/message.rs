@@ -1,14 +1,11 @@
 //! Messages between the conductor and the agent on a host.
 
 use std::borrow::Cow;
-use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-use crate::host::CoreUse;
-use crate::host::disk::Disk;
 use crate::measure::Window;
 
 /// A message to an agent.
@@ -29,15 +26,10 @@ pub(super) enum ToAgent<'a> {
 pub(super) enum FromAgent<'a> {
     /// The first message.
     Hello(Box<Hello>),
-    Answer {
-        number: u32,
-        answer: Result<Answer, String>,
-    },
+    /// The encoded answer to a question, or the reason why there is none.
+    Answer { number: u32, answer: Result<Vec<u8>, String> },
     /// Bytes from the socket of a child process.
-    Bytes {
-        child: u32,
-        bytes: Cow<'a, [u8]>,
-    },
+    Bytes { child: u32, bytes: Cow<'a, [u8]> },
     /// A child process has ended, after all its bytes.
     Ended {
         child: u32,
@@ -64,57 +56,33 @@ pub(super) struct Hello {
     pub(super) description: String,
 }
 
-/// A question to an agent.
+/// A question to an agent. Each names the type of its answer, unless that is `()`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) enum Question {
-    /// The time on the host's monotonic clock.
+    /// The time on the host's monotonic clock: `Nanos`.
     Time,
-    /// Starts a child process of this number that will run a node.
+    /// Starts a child process of this number that will run a node: its id, a `u32`.
     Start { child: u32 },
-    /// Reserves ports at these addresses until [`Question::Release`]; with port 0 the system chooses one.
-    Reserve { wanted: Vec<SocketAddr>, datagrams: bool },
-    /// Creates a folder for logs below this one, until [`Question::Release`].
+    /// Reserves a port until [`Question::Release`], any for port 0: `SocketAddr`.
+    Reserve { wanted: SocketAddr, datagrams: bool },
+    /// Creates a folder for logs below this one, until [`Question::Release`]: `PathBuf`.
     Logs { within: PathBuf },
     /// Ends a point: gives back ports, and removes logs.
     Release,
-    /// Measures the disk of a folder, as [`Disk::probe`] does.
+    /// Measures the disk of a folder: `Disk`.
     Disk { within: PathBuf, direct: bool, logs: usize },
     /// Observes the use of the host's cores in this window, on the host's monotonic clock.
     Observe(Window),
-    /// The use of the cores in the observed window.
+    /// The use of the cores in the observed window: `Option<CoreUse>`.
     CoreUse,
-    /// Listens at this address for TCP, or for datagrams, and sends back what arrives, until [`Question::Release`].
+    /// Listens for TCP, or for datagrams, and sends back what arrives, until [`Question::Release`]: `SocketAddr`.
     Echo { at: SocketAddr, datagrams: bool },
-    /// Measures the link to an echo at this address.
+    /// Measures the link to an echo at this address: [`Link`].
     Try { to: SocketAddr, datagrams: bool },
-    /// Findings of `doctor`, with slow checks unless `quick`.
+    /// Findings of `doctor`, with slow checks unless `quick`: `Vec<Finding>`.
     Examine { logs: PathBuf, quick: bool },
-    /// Findings about what happened since the agent began.
+    /// Findings about what happened since the last such question: `Vec<Finding>`.
     Watched,
-}
-
-/// An agent's answer.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) enum Answer {
-    Done,
-    /// Time on the host's monotonic clock.
-    Time(u64),
-    /// The id of a started process.
-    Started(u32),
-    Addresses(Vec<SocketAddr>),
-    Folder(PathBuf),
-    Disk(Box<Disk>),
-    CoreUse(Option<CoreUse>),
-    Link(Link),
-    /// Findings, in JSON.
-    Findings(String),
-}
-
-impl Answer {
-    /// Returns the error for an answer of another kind than the question's.
-    pub(super) fn unfit(&self) -> io::Error {
-        io::Error::other(format!("an answer to another question: {self:?}"))
-    }
 }
 
 /// Measured link from one host to another.

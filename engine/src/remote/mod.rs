@@ -10,13 +10,13 @@
 //! An agent ends with its connection, and takes along the processes, ports and files of its host.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::path::PathBuf;
-use std::sync::{Arc, Condvar, Mutex, PoisonError};
+use std::sync::Arc;
 use std::thread;
 
+use parking_lot::{Condvar, Mutex};
 use quorumbench_transports::socket;
 use serde_json::{Value as Json, json};
 
@@ -41,7 +41,7 @@ pub(crate) use connection::RemoteChild;
 use list::{HERE, HostEntry, HostRole, Subnet};
 pub use list::{HostList, HostListError};
 pub(crate) use list::{pass_to_children, passed_to_children};
-use message::{Answer, Hello, Question};
+use message::{Hello, Question};
 pub(crate) use point::{HostsReport, PointHosts};
 use reach::Program;
 
@@ -68,16 +68,9 @@ struct Host {
 }
 
 /// Hosts that cannot be used, each with the reason.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{}", .0.join("\n"))]
 pub struct HostsError(Vec<String>);
-
-impl fmt::Display for HostsError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", self.0.join("\n"))
-    }
-}
-
-impl std::error::Error for HostsError {}
 
 /// Hosts that points with the placement `hosts` run on.
 static CONNECTED: Mutex<Option<Arc<Hosts>>> = Mutex::new(None);
@@ -89,7 +82,7 @@ pub struct Connected(());
 
 impl Drop for Connected {
     fn drop(&mut self) {
-        drop(CONNECTED.lock().unwrap_or_else(PoisonError::into_inner).take());
+        drop(CONNECTED.lock().take());
     }
 }
 
@@ -99,13 +92,13 @@ impl Drop for Connected {
 /// [`HostsError`] with each host that cannot be reached or used.
 pub fn connect(list: &HostList) -> Result<Connected, HostsError> {
     let hosts = Hosts::connect(list)?;
-    *CONNECTED.lock().unwrap_or_else(PoisonError::into_inner) = Some(Arc::new(hosts));
+    *CONNECTED.lock() = Some(Arc::new(hosts));
     Ok(Connected(()))
 }
 
 /// Returns the connected hosts, if there are any.
 pub(crate) fn connected() -> Option<Arc<Hosts>> {
-    CONNECTED.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    CONNECTED.lock().clone()
 }
 
 /// Returns the connected hosts if `point` runs on them.
@@ -125,36 +118,24 @@ impl Hosts {
             let host = Host::connect(list, entry, program.as_ref());
             host.map_err(|error| format!("{}: {error}", entry.name))
         });
-        let (mut connected, mut failed) = (Vec::new(), Vec::new());
-        for host in hosts {
-            match host {
-                Ok(host) => connected.push(host),
-                Err(why) => failed.push(why),
-            }
+        if hosts.iter().any(Result::is_err) {
+            return Err(HostsError(hosts.into_iter().filter_map(Result::err).collect()));
         }
-        if failed.is_empty() {
-            Ok(Self {
-                all: connected,
-                list: list.clone(),
-                logged: Mutex::default(),
-                in_use: Mutex::default(),
-                released: Condvar::new(),
-            })
-        } else {
-            Err(HostsError(failed))
-        }
+        let all = hosts.into_iter().flatten().collect();
+        Ok(Self { all, list: list.clone(), logged: Mutex::default(), in_use: false.into(), released: Condvar::new() })
     }
 
     /// Waits until no other point runs on these hosts.
     fn occupy(&self) {
-        let in_use = self.in_use.lock().unwrap_or_else(PoisonError::into_inner);
-        *self.released.wait_while(in_use, |in_use| *in_use).unwrap_or_else(PoisonError::into_inner) = true;
+        let mut in_use = self.in_use.lock();
+        self.released.wait_while(&mut in_use, |in_use| *in_use);
+        *in_use = true;
     }
 
     /// Ends a point: gives back its ports and removes its logs.
     fn release(&self) {
-        self.all.iter().for_each(|host| drop(host.connection.ask(Question::Release)));
-        *self.in_use.lock().unwrap_or_else(PoisonError::into_inner) = false;
+        self.all.iter().for_each(|host| drop(host.connection.ask::<()>(Question::Release)));
+        *self.in_use.lock() = false;
         self.released.notify_one();
     }
 
@@ -178,10 +159,7 @@ impl Hosts {
         let disks = in_parallel(&hosts, |&host| {
             let logs = places.iter().filter(|&&place| place == host).count();
             let within = self.folder(point);
-            match self.all[host].connection.ask(Question::Disk { within, direct: point.storage.direct, logs })? {
-                Answer::Disk(disk) => Ok(*disk),
-                other => Err(other.unfit()),
-            }
+            self.all[host].connection.ask::<Disk>(Question::Disk { within, direct: point.storage.direct, logs })
         });
         let disks = disks.into_iter().collect::<io::Result<Vec<_>>>()?;
         Ok(disks.into_iter().max_by_key(|disk| disk.syncs.value_at_quantile(0.5)).expect("there is a replica"))
@@ -208,11 +186,10 @@ impl Hosts {
         description
     }
 
-    /// Returns the congestion control of a point's TCP sockets; `None` without TCP.
-    pub(crate) fn tcp_congestion(&self, point: &Point) -> Option<String> {
+    /// Returns the congestion control of a point's TCP sockets.
+    pub(crate) fn tcp_congestion(&self, point: &Point) -> String {
         let chosen = &point.transport_options.congestion;
-        let own = || json_text(&self.description()["tcp_congestion"]);
-        point.cluster.transport.is_tcp().then(|| if chosen == socket::AUTO { own() } else { chosen.clone() })
+        if chosen == socket::AUTO { json_text(&self.description()["tcp_congestion"]) } else { chosen.clone() }
     }
 
     /// Returns the value of `--hosts`.
@@ -227,7 +204,7 @@ impl Hosts {
 
     /// Removes the logs of agents that were killed: a new agent does so when it makes its own.
     fn remove_abandoned_logs(&self) {
-        let logged = self.logged.lock().unwrap_or_else(PoisonError::into_inner);
+        let logged = self.logged.lock();
         let died: Vec<_> = self.all.iter().filter(|host| host.connection.agent_died()).collect();
         if logged.is_empty() || died.is_empty() {
             return;
@@ -236,7 +213,8 @@ impl Hosts {
         in_parallel(&died, |host| {
             let name = host.connection.name();
             let connection = Connection::new(name.to_owned(), reach::start(&self.list, name, program.as_ref())?)?;
-            logged.iter().try_for_each(|within| connection.ask(Question::Logs { within: within.clone() }).map(drop))
+            let mut questions = logged.iter().map(|within| Question::Logs { within: within.clone() });
+            questions.try_for_each(|question| connection.ask::<PathBuf>(question).map(drop))
         });
     }
 }

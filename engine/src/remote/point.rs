@@ -4,15 +4,15 @@ use std::io;
 use std::net::SocketAddr;
 use std::os::unix::net::UnixStream;
 use std::path::PathBuf;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 use quorumbench_protocols::Nanos;
 use quorumbench_transports::Clock;
 
 use super::clock::Offset;
-use super::message::{Answer, Question};
+use super::message::Question;
 use super::{Host, Hosts, RemoteChild, connected, in_parallel};
-use crate::host::Interference;
+use crate::host::{CoreUse, Interference};
 use crate::measure::Window;
 use crate::spec::{Durability, Point, TransportName};
 
@@ -55,14 +55,11 @@ impl PointHosts {
         all.offsets = offsets.into_iter().collect::<io::Result<_>>()?;
         if point.storage.durability != Durability::None {
             let within = all.hosts.folder(point);
-            all.hosts.logged.lock().unwrap_or_else(PoisonError::into_inner).insert(within.clone());
+            all.hosts.logged.lock().insert(within.clone());
             for &host in &all.places[..point.cluster.replicas] {
                 if all.logs[host].is_none() {
                     let question = Question::Logs { within: within.clone() };
-                    match all.hosts.all[host].connection.ask(question)? {
-                        Answer::Folder(folder) => all.logs[host] = Some(folder),
-                        other => return Err(other.unfit()),
-                    }
+                    all.logs[host] = Some(all.hosts.all[host].connection.ask(question)?);
                 }
             }
         }
@@ -83,12 +80,9 @@ impl PointHosts {
         let (mut listen, mut dial) = (Vec::new(), Vec::new());
         for id in 0..point.cluster.replicas {
             let host = self.host(id);
-            let wanted = vec![SocketAddr::new(host.listens_at, point.port(id))];
+            let wanted = SocketAddr::new(host.listens_at, point.port(id));
             let datagrams = point.cluster.transport == TransportName::Quic;
-            let reserved = match host.connection.ask(Question::Reserve { wanted, datagrams })? {
-                Answer::Addresses(reserved) => reserved[0],
-                other => return Err(other.unfit()),
-            };
+            let reserved: SocketAddr = host.connection.ask(Question::Reserve { wanted, datagrams })?;
             listen.push(reserved);
             dial.push(SocketAddr::new(host.address, reserved.port()));
         }
@@ -132,7 +126,7 @@ impl PointHosts {
         for (host, offset) in self.hosts.all.iter().zip(&self.offsets) {
             let theirs = |at: Nanos| Nanos(offset.theirs(clock.epoch_ns() + at.0));
             let window = Window { from: theirs(window.from), until: theirs(window.until) };
-            let _ = host.connection.ask(Question::Observe(window));
+            let _ = host.connection.ask::<()>(Question::Observe(window));
         }
     }
 
@@ -150,10 +144,8 @@ impl PointHosts {
             let on_machine =
                 self.places.iter().zip(cpu_ns).filter(|(place, _)| self.machine(**place) == self.machine(host));
             let own = on_machine.map(|(_, cpu_ns)| cpu_ns).sum();
-            let interference = match connection.ask(Question::CoreUse)? {
-                Answer::CoreUse(used) => used.map(|used| used.interference(own)),
-                _ => None,
-            };
+            let used: Option<CoreUse> = connection.ask(Question::CoreUse)?;
+            let interference = used.map(|used| used.interference(own));
             Ok((interference, self.offsets[host].error_until(connection.offset()?)))
         });
         let of_host = of_host.into_iter().collect::<io::Result<Vec<_>>>()?;

@@ -7,11 +7,12 @@ use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt as _;
 use std::process::{Child, ChildStderr, Command, Stdio};
+use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use rustix::process::{Pid, Signal, kill_process_group};
 use sha2::{Digest, Sha256};
 
@@ -219,7 +220,7 @@ impl ErrorOutput {
         thread::spawn(move || {
             for line in BufReader::new(stderr).split(b'\n').map_while(Result::ok) {
                 let line = printable(&String::from_utf8_lossy(&line));
-                match kept.lock().unwrap_or_else(PoisonError::into_inner).as_mut() {
+                match kept.lock().as_mut() {
                     Some(lines) => lines.push(line),
                     None => note(&format!("{host}: {line}")),
                 }
@@ -231,14 +232,14 @@ impl ErrorOutput {
 
     /// Prints further lines as they come, and those so far.
     fn pass_on(self) {
-        let lines = self.lines.lock().unwrap_or_else(PoisonError::into_inner).take().unwrap_or_default();
+        let lines = self.lines.lock().take().unwrap_or_default();
         lines.iter().for_each(|line| note(&format!("{}: {line}", self.name)));
     }
 
     /// Returns the last lines, once the command has ended.
     fn last_lines(self) -> String {
         let _ = self.over.recv_timeout(Duration::from_secs(1));
-        let lines = self.lines.lock().unwrap_or_else(PoisonError::into_inner).take().unwrap_or_default();
+        let lines = self.lines.lock().take().unwrap_or_default();
         lines[lines.len().saturating_sub(QUOTED)..].join("; ")
     }
 }

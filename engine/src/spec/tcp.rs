@@ -4,8 +4,8 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use quorumbench_transports::uring;
 
 use super::keys;
@@ -64,7 +64,7 @@ pub(super) fn missing(settings: &[Vec<Value>]) -> Option<String> {
     let most = |key| settings[keys::position(key)].iter().map(Value::count).max().unwrap_or_default();
     let size = [most(&keys::REPLICAS).max(most(&keys::HOSTS)), most(&keys::CLIENTS)];
     let look = || uring::probe_mesh(size[0], size[1]).err().map(|error| error.to_string());
-    MISSING.lock().unwrap_or_else(PoisonError::into_inner).entry(size).or_insert_with(look).clone()
+    MISSING.lock().entry(size).or_insert_with(look).clone()
 }
 
 /// Resolves `tcp`. A config that sets an option which only `io_uring` has gets `io_uring`, available or not.

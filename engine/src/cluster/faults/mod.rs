@@ -5,11 +5,9 @@ mod plan;
 mod report;
 mod split;
 
-pub(super) use inject::CatchUpTargets;
-pub(super) use inject::FaultInjector;
+pub(super) use inject::{ActiveFaults, FaultInjector};
 pub(super) use plan::{FaultPlan, FaultTarget};
 pub use report::FaultReport;
 pub(super) use report::of as reports;
-pub use split::VotersUp;
 pub(crate) use split::voters_up;
-pub use split::{Side, SplitReport};
+pub use split::{Side, SplitReport, VotersUp};

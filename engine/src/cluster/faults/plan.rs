@@ -5,7 +5,7 @@ use std::mem::discriminant;
 
 use quorumbench_protocols::{Nanos, NodeId, PeerSet, Prng};
 
-use crate::cluster::control::EventKind;
+use crate::cluster::control::{Control, EventKind};
 use crate::cluster::orders::{Order, ReplicaStatus, Sides, WantedVoters};
 use crate::measure::Window;
 use crate::process::error::DriveError;
@@ -14,11 +14,8 @@ use crate::spec::{Fault, FaultKind, Point, Target};
 
 /// A cluster that faults can be injected into. Replicas are numbered by their ids.
 pub(crate) trait FaultTarget {
-    /// Returns the number of replicas.
-    fn replicas(&self) -> usize;
-
-    /// Returns the last leader, even if it is down.
-    fn leader(&self) -> Option<usize>;
+    /// Returns the state that the nodes share with the conductor.
+    fn control(&self) -> &Control;
 
     /// Returns a replica's status, the last one if it is down; `None` if unknown.
     fn status(&self, index: usize) -> Option<ReplicaStatus>;
@@ -150,7 +147,7 @@ impl FaultPlan {
 
     /// Starts and ends faults that are due. A fault waits while it has no target, or while another of its kind is in
     /// progress on its target, so that each has a start and an end of its own. Later faults wait with it.
-    pub(crate) fn turn(&mut self, now: Nanos, cluster: &mut (impl FaultTarget + ?Sized)) -> Result<(), DriveError> {
+    pub(crate) fn turn(&mut self, now: Nanos, cluster: &mut dyn FaultTarget) -> Result<(), DriveError> {
         self.sample(now, cluster);
         while let Some((_, index)) = self.ends.pop_if(|(at, _)| *at <= now) {
             self.end(now, index, cluster)?;
@@ -172,13 +169,13 @@ impl FaultPlan {
         self.faults.into_iter().zip(self.done).collect()
     }
 
-    fn target(&mut self, fault: Fault, cluster: &(impl FaultTarget + ?Sized)) -> Option<usize> {
+    fn target(&mut self, fault: Fault, cluster: &dyn FaultTarget) -> Option<usize> {
         let members = if fault.kind.needs_voter() { self.voters } else { self.members() };
         let is_member = |index: &usize| members.contains(NodeId(*index as u32));
         let up = |index: &usize| !self.down[*index] && is_member(index);
         match fault.target {
-            Target::Leader => cluster.leader().filter(up),
-            Target::Follower => self.next_voter(cluster.leader().filter(up)?),
+            Target::Leader => cluster.control().leader().filter(up),
+            Target::Follower => self.next_voter(cluster.control().leader().filter(up)?),
             Target::Client => Some(self.down.len()),
             Target::Any => {
                 let living: Vec<usize> = (0..self.down.len()).filter(up).collect();
@@ -217,7 +214,7 @@ impl FaultPlan {
         now: Nanos,
         index: usize,
         node: usize,
-        cluster: &mut (impl FaultTarget + ?Sized),
+        cluster: &mut dyn FaultTarget,
     ) -> Result<(), DriveError> {
         let fault = self.faults[index];
         let delivered = self.delivered(self.members(), cluster).unwrap_or_default();
@@ -264,7 +261,7 @@ impl FaultPlan {
         Ok(())
     }
 
-    fn end(&mut self, now: Nanos, index: usize, cluster: &mut (impl FaultTarget + ?Sized)) -> Result<(), DriveError> {
+    fn end(&mut self, now: Nanos, index: usize, cluster: &mut dyn FaultTarget) -> Result<(), DriveError> {
         let Some(node) = self.done[index].node else { return Ok(()) };
         self.done[index].ended = Some(now);
         if let Fault { kind, target: Target::Client, .. } = self.faults[index] {
@@ -300,7 +297,7 @@ impl FaultPlan {
         Ok(())
     }
 
-    fn split(&mut self, index: usize, node: usize, replicas: Option<u32>, cluster: &mut (impl FaultTarget + ?Sized)) {
+    fn split(&mut self, index: usize, node: usize, replicas: Option<u32>, cluster: &mut dyn FaultTarget) {
         let count = replicas.map_or(((self.voters.len() - 1) / 2).max(1), |count| count as usize);
         let target = NodeId(node as u32);
         let sides = Sides::new(target, self.voters_from(node).take(count).collect(), self.voters, &self.point);
@@ -312,7 +309,7 @@ impl FaultPlan {
     }
 
     /// Ends a split. All replicas then catch up with the longer log, or without a log with the batches of both sides.
-    fn join(&mut self, index: usize, sides: Sides, cluster: &mut (impl FaultTarget + ?Sized)) {
+    fn join(&mut self, index: usize, sides: Sides, cluster: &mut dyn FaultTarget) {
         let [near, far] = [sides.replicas, self.members().minus(sides.replicas)]
             .map(|side| self.delivered(side, cluster).unwrap_or_default());
         let both = (near + far).saturating_sub(self.done[index].delivered);
@@ -327,9 +324,9 @@ impl FaultPlan {
     }
 
     /// Ends the change of membership in progress if it is committed, and otherwise asks the leader for its next step.
-    fn reconfigure(&mut self, now: Nanos, cluster: &mut (impl FaultTarget + ?Sized)) {
+    fn reconfigure(&mut self, now: Nanos, cluster: &mut dyn FaultTarget) {
         let Some((index, wanted)) = self.change else { return };
-        let Some(leader) = cluster.leader().filter(|&leader| !self.down[leader]) else { return };
+        let Some(leader) = cluster.control().leader().filter(|&leader| !self.down[leader]) else { return };
         if cluster.status(leader).and_then(|status| status.voters) != Some(wanted.voters) {
             cluster.order(leader, Order::Reconfigure(wanted));
             return;
@@ -343,13 +340,7 @@ impl FaultPlan {
     }
 
     /// Tells replicas to report when they have been delivered `slot`.
-    fn catch_up(
-        &mut self,
-        index: usize,
-        replicas: PeerSet,
-        slot: Option<u64>,
-        cluster: &mut (impl FaultTarget + ?Sized),
-    ) {
+    fn catch_up(&mut self, index: usize, replicas: PeerSet, slot: Option<u64>, cluster: &mut dyn FaultTarget) {
         let Some(slot) = slot else { return };
         self.done[index].behind = Some(slot);
         self.done[index].catching_up = replicas;
@@ -357,7 +348,7 @@ impl FaultPlan {
     }
 
     /// Returns the most slots delivered to one of these replicas.
-    fn delivered(&self, replicas: PeerSet, cluster: &(impl FaultTarget + ?Sized)) -> Option<u64> {
+    fn delivered(&self, replicas: PeerSet, cluster: &dyn FaultTarget) -> Option<u64> {
         replicas.iter().filter_map(|id| self.status(id.0 as usize, cluster)).map(|status| status.delivered).max()
     }
 
@@ -378,7 +369,7 @@ impl FaultPlan {
     }
 
     /// Kills a replica, and notes how many slots it had been delivered.
-    fn kill(&mut self, node: usize, cluster: &mut (impl FaultTarget + ?Sized)) -> Result<(), DriveError> {
+    fn kill(&mut self, node: usize, cluster: &mut dyn FaultTarget) -> Result<(), DriveError> {
         cluster.kill(node)?;
         for done in self.done.iter_mut().filter(|done| done.ended.is_some()) {
             done.died_since = done.died_since.with(NodeId(node as u32));
@@ -388,13 +379,13 @@ impl FaultPlan {
     }
 
     /// Returns a replica's status, counting the slots delivered in earlier lives.
-    fn status(&self, node: usize, cluster: &(impl FaultTarget + ?Sized)) -> Option<ReplicaStatus> {
+    fn status(&self, node: usize, cluster: &dyn FaultTarget) -> Option<ReplicaStatus> {
         let now = cluster.status(node)?;
         Some(ReplicaStatus { delivered: now.delivered.max(self.had[node]), ..now })
     }
 
     /// Takes a sample of the replica hit by the last fault.
-    fn sample(&mut self, now: Nanos, cluster: &(impl FaultTarget + ?Sized)) {
+    fn sample(&mut self, now: Nanos, cluster: &dyn FaultTarget) {
         if now < self.sampled_at + SAMPLE_NS {
             return;
         }
@@ -412,8 +403,8 @@ impl FaultPlan {
             FaultKind::Reconfigure { .. } => self.done[last].catching_up.iter().next().map(|id| id.0 as usize),
             _ => self.done[last].node,
         };
-        let Some(node) = node.filter(|&node| node < cluster.replicas() && !self.point.is_sharded()) else { return };
-        let others = (0..cluster.replicas()).filter(|&other| other != node);
+        let Some(node) = node.filter(|&node| node < self.down.len() && !self.point.is_sharded()) else { return };
+        let others = (0..self.down.len()).filter(|&other| other != node);
         let others: Vec<ReplicaStatus> = others.filter_map(|other| self.status(other, cluster)).collect();
         if let Some(status) = self.status(node, cluster) {
             let ahead = others.iter().map(|other| other.delivered).max().unwrap_or_default();
@@ -428,7 +419,7 @@ impl FaultPlan {
 }
 
 /// Orders a replica to start or end a fault. Some kinds have orders of their own instead.
-fn tell(node: usize, kind: FaultKind, on: bool, cluster: &mut (impl FaultTarget + ?Sized)) {
+fn tell(node: usize, kind: FaultKind, on: bool, cluster: &mut dyn FaultTarget) {
     if !matches!(kind, FaultKind::Kill | FaultKind::Restart | FaultKind::Transfer) && !kind.needs_voter() {
         cluster.order(node, Order::Fault { kind, on });
     }
@@ -438,23 +429,22 @@ fn tell(node: usize, kind: FaultKind, on: bool, cluster: &mut (impl FaultTarget 
 mod tests {
     use std::time::Duration;
 
+    use quorumbench_transports::Clock;
+
     use super::*;
+    use crate::spec::FaultKind::{Kill, Partition, Pause};
     use crate::spec::Spec;
 
     /// Three replicas that record their orders. The first one leads.
-    #[derive(Default)]
     struct Told {
+        control: Control,
         delivered: [u64; 3],
         orders: Vec<(usize, Order)>,
     }
 
     impl FaultTarget for Told {
-        fn replicas(&self) -> usize {
-            self.delivered.len()
-        }
-
-        fn leader(&self) -> Option<usize> {
-            Some(0)
+        fn control(&self) -> &Control {
+            &self.control
         }
 
         fn status(&self, index: usize) -> Option<ReplicaStatus> {
@@ -477,102 +467,71 @@ mod tests {
     }
 
     const MS: u64 = 1_000_000;
-    const CUT_OFF: Order = Order::Fault { kind: FaultKind::Partition, on: true };
 
     /// Returns a fault of replica 1 that begins at `at` and lasts `lasts` milliseconds.
     fn fault(at: u64, kind: FaultKind, lasts: u64) -> Fault {
         Fault::new(Duration::from_millis(at), kind).on(Target::Id(1)).lasting(Duration::from_millis(lasts))
     }
 
-    fn plan(faults: &[Fault]) -> FaultPlan {
+    fn start(faults: &[Fault]) -> (FaultPlan, Told) {
         let spec = Spec::parse("name = 'plan'", "plan.toml", &[]).expect("a valid config");
-        FaultPlan::new(faults, &spec.points()[0], Window { from: Nanos(0), until: Nanos(10_000 * MS) }, 1)
+        let plan = FaultPlan::new(faults, &spec.points()[0], Window { from: Nanos(0), until: Nanos(10_000 * MS) }, 1);
+        let control = Control::new(Clock::start());
+        control.note(EventKind::Leader, NodeId(0));
+        (plan, Told { control, delivered: [0; 3], orders: Vec::new() })
+    }
+
+    /// Returns the faults that replica 1 is told to begin or end, each with the time in milliseconds.
+    fn orders(faults: &[Fault]) -> Vec<(u64, FaultKind, bool)> {
+        let (mut plan, mut told) = start(faults);
+        let mut orders = Vec::new();
+        for at in 0..1000 {
+            plan.turn(Nanos(at * MS), &mut told).expect("nothing fails");
+            for order in told.orders.drain(..) {
+                match order {
+                    (1, Order::Fault { kind, on }) => orders.push((at, kind, on)),
+                    other => assert!(matches!(other, (1, Order::CatchUp { .. })), "{other:?}"),
+                }
+            }
+        }
+        orders
     }
 
     #[test]
     fn who_is_back_lacks_what_it_had_not_and_not_what_its_log_holds() {
-        let mut plan = plan(&[fault(100, FaultKind::Kill, 50)]);
-        let mut told = Told { delivered: [1000; 3], ..Told::default() };
-        for (at, delivered) in [(100, [1000, 1000, 990]), (150, [1040, 1000, 1030])] {
+        let (mut plan, mut told) = start(&[fault(100, Kill, 50)]);
+        let delivered = [[1000, 1000, 990], [1040, 1000, 1030], [1050, 0, 1040], [1060, 700, 1050], [1070, 1065, 1070]];
+        for (at, delivered) in [100, 150, 160, 170, 180].into_iter().zip(delivered) {
             told.delivered = delivered;
             plan.turn(Nanos(at * MS), &mut told).expect("nothing fails");
         }
-        for (at, delivered) in [(160, [1050, 0, 1040]), (170, [1060, 700, 1050]), (180, [1070, 1065, 1070])] {
-            told.delivered = delivered;
-            plan.turn(Nanos(at * MS), &mut told).expect("nothing fails");
-        }
-        let (_, done) = plan.into_done().remove(0);
-        let lags: Vec<_> = done.samples.iter().map(|sample| sample.lag).collect();
+        let lags: Vec<_> = plan.done[0].samples.iter().map(|sample| sample.lag).collect();
         assert_eq!(lags, [40, 50, 60, 5]);
     }
 
     #[test]
     fn what_else_is_done_to_a_replica_goes_on_when_it_is_back() {
-        let faults = [
-            fault(100, FaultKind::Partition, 300),
-            fault(110, FaultKind::Slow { factor: 7 }, 20),
-            fault(150, FaultKind::Kill, 50),
-        ];
-        let (mut plan, mut told) = (plan(&faults), Told::default());
-        let mut told_at = |at: u64| {
-            plan.turn(Nanos(at * MS), &mut told).expect("nothing fails");
-            let orders = std::mem::take(&mut told.orders).into_iter();
-            orders.filter(|(_, order)| !matches!(order, Order::CatchUp { .. })).collect::<Vec<_>>()
-        };
-        assert_eq!(told_at(100), [(1, CUT_OFF)]);
-        assert_eq!(told_at(110), [(1, Order::Fault { kind: FaultKind::Slow { factor: 7 }, on: true })]);
-        assert_eq!(told_at(130), [(1, Order::Fault { kind: FaultKind::Slow { factor: 7 }, on: false })]);
-        assert_eq!(told_at(150), []);
-        assert_eq!(told_at(200), [(1, CUT_OFF)], "it is as cut off as before");
-        assert_eq!(told_at(400), [(1, Order::Fault { kind: FaultKind::Partition, on: false })]);
+        let orders = orders(&[fault(100, Partition, 300), fault(110, Pause, 20), fault(150, Kill, 50)]);
+        assert_eq!(orders[..3], [(100, Partition, true), (110, Pause, true), (130, Pause, false)]);
+        assert_eq!(orders[3..], [(200, Partition, true), (400, Partition, false)]);
     }
 
-    /// The configuration lists the later fault first.
     #[test]
     fn two_of_a_kind_go_on_in_the_order_in_which_they_began() {
-        let slow = |at, factor| Fault { lasts: None, ..fault(at, FaultKind::Slow { factor }, 0) };
-        let (mut plan, mut told) =
-            (plan(&[slow(120, 7), slow(100, 3), fault(150, FaultKind::Kill, 50)]), Told::default());
-        for at in [100, 120, 150] {
-            plan.turn(Nanos(at * MS), &mut told).expect("nothing fails");
-        }
-        let as_told = std::mem::take(&mut told.orders);
-        assert_eq!(
-            as_told,
-            [
-                (1, Order::Fault { kind: FaultKind::Slow { factor: 3 }, on: true }),
-                (1, Order::Fault { kind: FaultKind::Slow { factor: 7 }, on: true })
-            ]
-        );
-        plan.turn(Nanos(200 * MS), &mut told).expect("nothing fails");
-        told.orders.retain(|(_, order)| !matches!(order, Order::CatchUp { .. }));
-        assert_eq!(told.orders, as_told);
+        let [first, second] = [3, 7].map(|factor| FaultKind::Slow { factor });
+        let for_ever = |at, kind| Fault { lasts: None, ..fault(at, kind, 0) };
+        let orders = orders(&[for_ever(120, second), for_ever(100, first), fault(150, Kill, 50)]);
+        assert_eq!(orders, [(100, first, true), (120, second, true), (200, first, true), (200, second, true)]);
     }
 
     #[test]
     fn a_fault_waits_until_another_of_its_kind_is_over() {
-        let faults = [fault(100, FaultKind::Pause, 200), fault(200, FaultKind::Pause, 200)];
-        let (mut plan, mut told) = (plan(&faults), Told::default());
-        let mut told_at = |at: u64| {
-            plan.turn(Nanos(at * MS), &mut told).expect("nothing fails");
-            let orders = std::mem::take(&mut told.orders).into_iter().map(|(_, order)| order);
-            orders.filter(|order| !matches!(order, Order::CatchUp { .. })).collect::<Vec<_>>()
-        };
-        let [on, off] = [true, false].map(|on| Order::Fault { kind: FaultKind::Pause, on });
-        let orders = [100, 200, 300, 400, 500].map(&mut told_at);
-        assert_eq!(orders, [vec![on], vec![], vec![off, on], vec![], vec![off]]);
+        let orders = orders(&[fault(100, Pause, 200), fault(200, Pause, 200)]);
+        assert_eq!(orders, [(100, Pause, true), (300, Pause, false), (300, Pause, true), (500, Pause, false)]);
     }
 
     #[test]
     fn what_ends_while_a_replica_is_dead_is_not_told_to_it() {
-        let faults = [fault(100, FaultKind::Partition, 50), fault(110, FaultKind::Kill, 100)];
-        let (mut plan, mut told) = (plan(&faults), Told::default());
-        for at in [100, 110, 150, 210, 300] {
-            plan.turn(Nanos(at * MS), &mut told).expect("nothing fails");
-        }
-        let catches_up = |order: &Order| matches!(order, Order::CatchUp { .. });
-        let orders: Vec<_> = told.orders.into_iter().map(|(_, order)| order).collect();
-        assert_eq!(orders[0], CUT_OFF);
-        assert!(orders[1..].iter().all(catches_up) && orders.len() <= 2, "{orders:?}");
+        assert_eq!(orders(&[fault(100, Partition, 50), fault(110, Kill, 100)]), [(100, Partition, true)]);
     }
 }

@@ -4,17 +4,17 @@ use std::borrow::Cow;
 use std::io;
 use std::net::SocketAddr;
 
-use hdrhistogram::Histogram;
-use quorumbench_transports::quic::Credentials;
 use serde::{Deserialize, Serialize};
 
 use crate::check::witness::{Applied, Asked, Served, Skipped, Stored};
+use crate::cluster::build::Lives;
 use crate::cluster::control::{Begun, Conductor, Notice};
-use crate::cluster::node_report::{NodeReport, Timings};
-use crate::cluster::orders::{AppliedSlots, Order, PartialStats, ReplicaStatus};
+use crate::cluster::endpoint::EndpointConfig;
+use crate::cluster::node_report::NodeReport;
+use crate::cluster::orders::{Order, PartialStats, ReplicaStatus};
 use crate::cluster::setup::NodeSetup;
+use crate::measure::Past;
 use crate::measure::live::Snapshot;
-use crate::measure::{Past, Recording, Tally, TransactionRecording};
 use crate::process::channel::Outlet;
 use crate::process::error::DriveError;
 use crate::spec::Point;
@@ -24,8 +24,8 @@ use crate::spec::Point;
 pub(super) enum ToNode<'a> {
     /// The node's role and settings. The first message.
     Assignment(Box<Assignment<'a>>),
-    /// Addresses on which the replicas listen, with which the node joins them.
-    Replicas(Vec<SocketAddr>),
+    /// All replicas listen: the node may join them.
+    Join,
     /// The times of load and window.
     Begin(Begun),
     /// An order to a replica.
@@ -42,14 +42,9 @@ pub(super) enum ToNode<'a> {
 pub(super) struct Assignment<'a> {
     pub(super) point: Cow<'a, Point>,
     pub(super) setup: NodeSetup,
-    pub(super) run: u64,
-    /// Number of the replica's earlier lives.
-    pub(super) life: u64,
-    /// Slots delivered in earlier lives; `None` if the replica never had a log.
-    pub(super) reached: Option<AppliedSlots>,
+    pub(super) endpoint: EndpointConfig,
+    pub(super) lives: Lives,
     pub(super) epoch_ns: u64,
-    /// Credentials for the other nodes; `None` if the transport needs none.
-    pub(super) credentials: Option<Credentials>,
     /// Address on which a replica listens; `None` for a client.
     pub(super) address: Option<SocketAddr>,
 }
@@ -72,9 +67,7 @@ pub(super) enum ToConductor<'a> {
     Seen(Snapshot),
     /// The node failed.
     Failed(Failure),
-    /// A client's recording, without its finished intervals.
-    Recorded(Box<Recorded>),
-    /// A piece of the transcript of that recording's transactions.
+    /// A piece of the transcript of a client's transactions.
     Transcript(Cow<'a, [u8]>),
     /// Finished intervals of a client, sent during the run.
     Past(Box<Past>),
@@ -84,13 +77,8 @@ pub(super) enum ToConductor<'a> {
     Stored(u16, Cow<'a, [Stored]>),
     Asked(u16, Cow<'a, [Asked]>),
     Served(u16, Cow<'a, [Served]>),
-    /// Durations that the node measured, other than those of commands.
-    Timings(Cow<'a, Timings>),
     /// The last message of a node that did not fail.
-    NodeReport {
-        report: Box<NodeReport>,
-        peak_rss_bytes: u64,
-    },
+    NodeReport(Box<NodeReport>),
 }
 
 /// Reason why a node failed.
@@ -98,19 +86,6 @@ pub(super) enum ToConductor<'a> {
 pub(super) enum Failure {
     Transport { text: String, os_error: Option<i32> },
     Panicked,
-}
-
-/// A [`Recording`] without its finished intervals.
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Recorded {
-    #[serde(with = "crate::measure::v2")]
-    response: Histogram<u64>,
-    #[serde(with = "crate::measure::v2")]
-    service: Histogram<u64>,
-    #[serde(with = "crate::measure::v2")]
-    send_lag: Histogram<u64>,
-    tally: Tally,
-    pub(super) transactions: Option<Box<TransactionRecording>>,
 }
 
 /// Entries of a trace in one message: about a megabyte.
@@ -123,19 +98,6 @@ pub(super) fn send_pieces<'a, T: Clone>(
     message: impl Fn(Cow<'a, [T]>) -> ToConductor<'a>,
 ) -> io::Result<()> {
     entries.chunks(PIECE).try_for_each(|piece| outlet.send(&message(Cow::Borrowed(piece))))
-}
-
-pub(super) fn send_recording(outlet: &Outlet, recording: Recording) -> io::Result<()> {
-    let Recording { response, service, send_lag, tally, mut transactions, .. } = recording;
-    let transcript = transactions.as_mut().map(|recorded| recorded.transcript.split()).unwrap_or_default();
-    outlet.send(&ToConductor::Recorded(Box::new(Recorded { response, service, send_lag, tally, transactions })))?;
-    send_pieces(outlet, &transcript, ToConductor::Transcript)
-}
-
-impl From<Recorded> for Recording {
-    fn from(Recorded { response, service, send_lag, tally, transactions }: Recorded) -> Self {
-        Self { response, service, send_lag, intervals: Vec::new(), tally, timeline: None, transactions }
-    }
 }
 
 impl From<DriveError> for Failure {

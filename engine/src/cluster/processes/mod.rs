@@ -9,7 +9,6 @@
 
 use std::borrow::Cow;
 use std::io;
-use std::mem;
 use std::net::SocketAddr;
 use std::os::unix::net::UnixStream;
 use std::process::{Child, ExitStatus};
@@ -19,14 +18,15 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use quorumbench_protocols::NodeId;
-use quorumbench_transports::quic::Credentials;
 use rustix::process::{Pid, Signal, kill_process};
 
+use super::build::Lives;
 use super::control::{Begun, Control, EventKind};
-use super::endpoint;
+use super::endpoint::{self, EndpointConfig};
 use super::faults::FaultTarget;
 use super::log::LogFolder;
-use super::orders::{AppliedSlots, Order, ReplicaStatus};
+use super::node_report::NodeReport;
+use super::orders::{Order, ReplicaStatus};
 use super::outcome::ClusterReport;
 use super::running::{Cluster, LEAD_NS};
 use super::setup::NodeSetup;
@@ -43,7 +43,7 @@ mod child_report;
 mod message;
 mod node;
 
-use child_report::{ChildReport, Past, Shown};
+use child_report::{ChildReport, Shown};
 use message::{Assignment, ToNode};
 pub use node::node;
 
@@ -52,23 +52,19 @@ pub use node::node;
 pub(super) struct Processes {
     control: Control,
     point: Point,
-    run: u64,
+    /// Settings of each node's endpoint.
+    endpoints: Vec<EndpointConfig>,
     /// Addresses on which replicas listen.
     listen: Vec<SocketAddr>,
-    /// Addresses under which other nodes reach them.
-    dial: Vec<SocketAddr>,
     /// Ports of replicas on this machine, reserved for those that restart.
     _ports: Vec<ReservedPort>,
-    /// True once all nodes have been sent the replicas' addresses.
+    /// True once all nodes have been told to join the replicas.
     introduced: bool,
-    /// Credentials of each node, where the transport needs them.
-    credentials: Vec<Option<Credentials>>,
     /// All nodes, replicas first.
     nodes: Vec<Node>,
-    /// Network that the nodes are in.
     network: Network,
     /// Removed last, when no process writes to it any more.
-    logs: Option<LogFolder>,
+    _logs: Option<LogFolder>,
     /// Hosts of the nodes, if they are not on this machine alone.
     hosts: Option<PointHosts>,
 }
@@ -80,16 +76,15 @@ const ATTACHES: Duration = Duration::from_micros(500);
 #[derive(Debug)]
 struct Node {
     setup: NodeSetup,
-    /// Number of earlier lives.
-    life: u64,
     name: String,
     process: Process,
     outlet: Outlet,
     shown: Arc<Shown>,
     /// Thread that reads the child's messages; `None` once it has been joined.
     reader: Option<JoinHandle<ChildReport>>,
-    /// Reports of earlier lives; after a kill, also of the latest.
-    past: Past,
+    /// Lives that were ended by a kill, and their reports as far as they arrived.
+    lives: Lives,
+    past: Option<NodeReport>,
 }
 
 impl Processes {
@@ -102,7 +97,7 @@ impl Processes {
     ) -> Result<Self, DriveError> {
         let (control, point) = (control.clone(), point.clone());
         let run = endpoint::fresh_run();
-        let failed = |source| DriveError::Transport { node: point.cluster.transport.name().into(), source };
+        let failed = DriveError::at(point.cluster.transport.name());
         let hosts = (point.cluster.placement == Placement::Hosts).then(|| PointHosts::of(&point)).transpose();
         let hosts = hosts.map_err(lost_host)?;
         let (logs, ports, [listen, dial]) = if let Some(hosts) = &hosts {
@@ -112,30 +107,26 @@ impl Processes {
             let addresses: Vec<_> = ports.iter().map(|port| port.address).collect();
             (LogFolder::of(&point, run), ports, [addresses.clone(), addresses])
         };
-        let credentials = endpoint::credentials(&point, run, setups.len()).map_err(failed)?;
-        let (introduced, nodes) = (false, Vec::new());
+        let endpoints = EndpointConfig::all(&point, run, &dial).map_err(failed)?;
         let mut cluster = Self {
             control,
             point,
-            run,
+            endpoints,
             listen,
-            dial,
             _ports: ports,
-            introduced,
-            credentials,
-            nodes,
+            introduced: false,
+            nodes: Vec::new(),
             network,
-            logs,
+            _logs: logs,
             hosts,
         };
         for &setup in setups {
-            let node = cluster.spawn(setup, 0, None)?;
-            cluster.nodes.push(node);
+            cluster.nodes.push(cluster.spawn(setup, Lives::default())?);
         }
         Ok(cluster)
     }
 
-    fn spawn(&self, mut setup: NodeSetup, life: u64, reached: Option<AppliedSlots>) -> Result<Node, DriveError> {
+    fn spawn(&self, mut setup: NodeSetup, lives: Lives) -> Result<Node, DriveError> {
         let (mut name, index) = (setup.name(&self.point), setup.id().0 as usize);
         let (mut point, mut epoch_ns) = (Cow::Borrowed(&self.point), self.control.clock().epoch_ns());
         if let Some(hosts) = &self.hosts {
@@ -143,19 +134,12 @@ impl Processes {
             epoch_ns = hosts.epoch_ns(index, self.control.clock());
             name = format!("{name} on {}", hosts.name(index));
         }
-        let assignment = Assignment {
-            point,
-            setup,
-            run: self.run,
-            life,
-            reached,
-            epoch_ns,
-            credentials: self.credentials[index].clone(),
-            address: self.listen.get(index).copied(),
-        };
+        let endpoint = self.endpoints[index].clone();
+        let address = self.listen.get(index).copied();
+        let assignment = Assignment { point, setup, endpoint, lives, epoch_ns, address };
         let start = || Process::start(index, self.hosts.as_ref());
         let spawned = self.network.at(setup.id(), start).flatten();
-        let spawned = spawned.and_then(|process| Node::spawn(process, setup, name.clone(), assignment, &self.control));
+        let spawned = spawned.and_then(|process| Node::spawn(process, name.clone(), assignment, &self.control));
         spawned.map_err(|error| {
             let what = format!("cannot start a process: {error}");
             DriveError::Transport { node: name, source: io::Error::new(error.kind(), what) }
@@ -166,11 +150,11 @@ impl Processes {
         self.nodes.iter().for_each(|node| node.tell(message));
     }
 
-    /// Sends all nodes the replicas' addresses once all replicas listen.
+    /// Tells all nodes to join the replicas once these all listen.
     fn introduce(&mut self) {
         let mut replicas = self.nodes[..self.listen.len()].iter();
         if !self.introduced && replicas.all(|node| node.shown.listening.load(Ordering::Relaxed)) {
-            self.tell_all(&ToNode::Replicas(self.dial.clone()));
+            self.tell_all(&ToNode::Join);
             self.introduced = true;
         }
     }
@@ -181,10 +165,6 @@ fn lost_host(source: io::Error) -> DriveError {
 }
 
 impl Cluster for Processes {
-    fn control(&self) -> &Control {
-        &self.control
-    }
-
     fn lead_ns(&self) -> u64 {
         LEAD_NS + self.hosts.as_ref().map_or(0, PointHosts::notice_ns)
     }
@@ -213,40 +193,26 @@ impl Cluster for Processes {
             node.signal(Signal::CONT);
             node.tell(&ToNode::Stop);
         }
-        let (mut outcome, mut ended) = (Ok(()), ClusterReport::default());
-        let (point, mut cpu_ns) = (&self.point, Vec::new());
+        let mut nodes = Vec::new();
         for node in &mut self.nodes {
-            let before = ended.elsewhere_cpu_ns;
-            match node.wait() {
-                Ok(heard) => heard.unwrap_or_default().add_to(mem::take(&mut node.past), &mut ended, node.setup, point),
-                Err(error) => outcome = outcome.and(Err(error)),
-            }
-            cpu_ns.push(ended.elsewhere_cpu_ns - before);
+            nodes.push(node.wait()?.unwrap_or_default().into_report(node.past.take(), node.setup, &self.point));
         }
-        outcome?;
-        if let Some(hosts) = &self.hosts {
-            let report = hosts.report(point, &cpu_ns).map_err(lost_host)?;
-            ended.trace.allow_clock_errors(report.clock_error_ns);
-            ended.hosts = Some(report);
-        }
-        ended.add_packets(self.network.end()?);
-        Ok(ended)
+        let cpu_ns: Vec<u64> = nodes.iter().map(|node| node.process_cpu_ns).collect();
+        let hosts =
+            self.hosts.as_ref().map(|hosts| hosts.report(&self.point, &cpu_ns).map_err(lost_host)).transpose()?;
+        Ok(ClusterReport { nodes, elsewhere_cpu_ns: cpu_ns.iter().sum(), hosts, packets: self.network.end()? })
     }
 }
 
 impl FaultTarget for Processes {
-    fn replicas(&self) -> usize {
-        self.point.cluster.replicas
-    }
-
-    fn leader(&self) -> Option<usize> {
-        self.control.leader().map(|leader| leader.0 as usize)
+    fn control(&self) -> &Control {
+        &self.control
     }
 
     /// Returns a status that is a few milliseconds old.
     fn status(&self, index: usize) -> Option<ReplicaStatus> {
         let node = &self.nodes[index];
-        node.setup.record.timeline.then(|| node.shown.status_slot.read())
+        node.setup.record.timeline.then(|| *node.shown.status.lock())
     }
 
     fn kill(&mut self, index: usize) -> Result<(), DriveError> {
@@ -254,8 +220,9 @@ impl FaultTarget for Processes {
         if node.reader.is_some() && node.process.has_ended() {
             return node.wait().map(drop);
         }
-        if let Some((heard, rss_bytes)) = node.kill() {
-            node.past.add(heard, rss_bytes);
+        if let Some(heard) = node.kill() {
+            node.lives.add(heard.applied_slots.as_ref());
+            node.past = Some(heard.into_report(node.past.take(), node.setup, &self.point));
         }
         self.control.note(EventKind::Killed, node.setup.id());
         Ok(())
@@ -267,10 +234,9 @@ impl FaultTarget for Processes {
         }
         self.control.note(EventKind::Restarted, NodeId(index as u32));
         let node = &mut self.nodes[index];
-        let (setup, life, past) = (node.setup, node.life, mem::take(&mut node.past));
-        let reached = past.reached.clone();
-        self.nodes[index] = Node { past, ..self.spawn(setup, life + 1, reached)? };
-        self.nodes[index].tell(&ToNode::Replicas(self.dial.clone()));
+        let (setup, lives, past) = (node.setup, node.lives.clone(), node.past.take());
+        self.nodes[index] = Node { past, ..self.spawn(setup, lives)? };
+        self.nodes[index].tell(&ToNode::Join);
         if let Some(begun) = self.control.begun() {
             self.nodes[index].tell(&ToNode::Begin(begun));
         }
@@ -301,14 +267,12 @@ impl FaultTarget for Processes {
 impl Drop for Processes {
     fn drop(&mut self) {
         self.nodes.iter_mut().for_each(|node| drop(node.kill()));
-        drop(self.logs.take());
     }
 }
 
 impl Node {
     fn spawn(
-        (process, stream): (Process, UnixStream),
-        setup: NodeSetup,
+        (mut process, stream): (Process, UnixStream),
         name: String,
         assignment: Assignment<'_>,
         control: &Control,
@@ -320,15 +284,9 @@ impl Node {
             let body = move || ChildReport::all(inlet, &control, &shown);
             thread::Builder::new().name(format!("ear for {name}")).spawn(body)
         };
-        let life = assignment.life;
-        let mut node = Self { setup, life, name, process, outlet, shown, reader: None, past: Past::default() };
-        match reader {
-            Ok(reader) => node.reader = Some(reader),
-            Err(error) => {
-                node.kill();
-                return Err(error);
-            }
-        }
+        let reader = Some(reader.inspect_err(|_| _ = process.kill())?);
+        let lives = assignment.lives.clone();
+        let node = Self { setup: assignment.setup, name, process, outlet, shown, reader, lives, past: None };
         node.tell(&ToNode::Assignment(Box::new(assignment)));
         Ok(node)
     }
@@ -355,11 +313,13 @@ impl Node {
         }
     }
 
-    /// Kills the child. Returns what it had reported, unless that was returned before, and its peak memory in bytes.
-    fn kill(&mut self) -> Option<(ChildReport, u64)> {
+    /// Kills the child. Returns what it had reported, unless that was returned before.
+    fn kill(&mut self) -> Option<ChildReport> {
         // The child may be dead already. Without a reader thread, it has been waited for.
         let rss_bytes = self.process.kill();
-        Some((self.reader.take()?.join().ok()?, rss_bytes))
+        let mut heard = self.reader.take()?.join().ok()?;
+        heard.report.peak_rss_bytes = Some(rss_bytes);
+        Some(heard)
     }
 
     /// Waits for the child's end and returns its report; `None` if it was waited for before.
@@ -373,7 +333,7 @@ impl Node {
         match (heard.failure.take(), status) {
             (Some(failure), _) => Err(failure.of(name)),
             (None, Err(source)) => Err(DriveError::Transport { node: name, source }),
-            (None, Ok(status)) if heard.report.is_none() => {
+            (None, Ok(status)) if !heard.is_final => {
                 Err(DriveError::Died { node: name, process: self.process.id(), status })
             }
             (None, Ok(_)) => Ok(Some(heard)),
@@ -381,8 +341,9 @@ impl Node {
     }
 }
 
+/// A node's process, on this machine or on another host.
 #[derive(Debug)]
-pub(super) enum Process {
+enum Process {
     /// A child of this process.
     Here(Child),
     /// A child of an agent on another host.
@@ -391,7 +352,7 @@ pub(super) enum Process {
 
 impl Process {
     /// Starts the process of node `index`, on this machine or on its host. Returns it with the socket to it.
-    pub(super) fn start(index: usize, hosts: Option<&PointHosts>) -> io::Result<(Self, UnixStream)> {
+    fn start(index: usize, hosts: Option<&PointHosts>) -> io::Result<(Self, UnixStream)> {
         match hosts {
             None => child::start(child::NODE).map(|(process, stream)| (Self::Here(process), stream)),
             Some(hosts) => hosts.start(index).map(|(process, stream)| (Self::Remote(process), stream)),
@@ -399,7 +360,7 @@ impl Process {
     }
 
     /// Returns the process id on its machine.
-    pub(super) fn id(&self) -> u32 {
+    fn id(&self) -> u32 {
         match self {
             Self::Here(process) => process.id(),
             Self::Remote(process) => process.id(),
@@ -407,14 +368,14 @@ impl Process {
     }
 
     /// Sends a signal to a process that has not been waited for.
-    pub(super) fn signal(&self, signal: Signal) {
+    fn signal(&self, signal: Signal) {
         match self {
             Self::Here(process) => drop(kill_process(Pid::from_child(process), signal)),
             Self::Remote(process) => process.signal(signal),
         }
     }
 
-    pub(super) fn has_ended(&mut self) -> bool {
+    fn has_ended(&mut self) -> bool {
         match self {
             Self::Here(process) => matches!(process.try_wait(), Ok(Some(_))),
             Self::Remote(process) => process.has_ended(),
@@ -422,7 +383,7 @@ impl Process {
     }
 
     /// Kills the process and waits for its end. Returns its peak memory in bytes.
-    pub(super) fn kill(&mut self) -> u64 {
+    fn kill(&mut self) -> u64 {
         match self {
             Self::Here(process) => {
                 let peak_rss_bytes = host::peak_rss_bytes_of(process.id());
@@ -438,7 +399,7 @@ impl Process {
     }
 
     /// Waits for the end of the process.
-    pub(super) fn wait(&mut self) -> io::Result<ExitStatus> {
+    fn wait(&mut self) -> io::Result<ExitStatus> {
         match self {
             Self::Here(process) => process.wait(),
             Self::Remote(process) => process.wait().map(|(status, _)| status),

@@ -1,8 +1,8 @@
 //! A node's own process: receives its assignment, joins the other nodes, and reports its results.
 
-use std::borrow::Cow;
 use std::ffi::CString;
 use std::io;
+use std::mem;
 use std::process;
 use std::sync::Arc;
 use std::thread;
@@ -10,20 +10,20 @@ use std::time::Duration;
 
 use quorumbench_transports::Clock;
 
-use super::message::{Assignment, Failure, ToConductor, ToNode, send_pieces, send_recording};
+use super::message::{Assignment, Failure, ToConductor, ToNode, send_pieces};
 use crate::check::witness::{ClientTrace, ReplicaTrace};
 use crate::cluster::build::ReplicaWithLog;
 use crate::cluster::control::Control;
-use crate::cluster::endpoint::{self, EndpointConfig, Shaped};
-use crate::cluster::loops::{self, ClientEnd, ReplicaEnd};
 use crate::cluster::meter::Meter;
-use crate::cluster::orders::{ReplicaStatus, Shared, StatsSlot, StatusSlot, TraceBuffer};
+use crate::cluster::node_report::NodeReport;
+use crate::cluster::orders::{ReplicaStatus, Shared, StatsSlot};
+use crate::cluster::running::client_body;
+use crate::cluster::loops;
 use crate::host;
-use crate::measure::live::Live;
 use crate::process::channel::{Inlet, Outlet};
 use crate::process::child::{self, ChildError};
 use crate::process::ports;
-use crate::spec::{Placement, Point};
+use crate::spec::Placement;
 use crate::text::console::exit;
 
 /// Runs the node that the run at the other end of standard input assigns.
@@ -42,7 +42,7 @@ pub fn node() -> Result<(), ChildError> {
     inlet.wait_for_ever();
     // The name is shown by `top` and `ps`.
     let _ = rustix::thread::set_name(&CString::new(assignment.setup.name(&assignment.point)).unwrap_or_default());
-    serve(&assignment, &outlet, inlet).map_err(|failure| {
+    serve(*assignment, &outlet, inlet).map_err(|failure| {
         // If the run cannot be told, it has ended.
         let _ = outlet.send(&ToConductor::Failed(failure));
         ChildError::Failed
@@ -50,117 +50,87 @@ pub fn node() -> Result<(), ChildError> {
 }
 
 /// Runs the node from listening to its final report.
-fn serve(assignment: &Assignment<'_>, outlet: &Outlet, mut inlet: Inlet) -> Result<(), Failure> {
-    let Assignment { ref point, setup, run, life, ref reached, epoch_ns, ref credentials, address } = *assignment;
-    let listener = address.map(if life == 0 { ports::bind } else { ports::bind_again }).transpose()?;
+fn serve(assignment: Assignment<'_>, outlet: &Outlet, mut inlet: Inlet) -> Result<(), Failure> {
+    let Assignment { point, setup, endpoint: config, lives, epoch_ns, address } = assignment;
+    let point = point.into_owned();
+    let listener = address.map(if lives.count == 0 { ports::bind } else { ports::bind_again }).transpose()?;
     if listener.is_some() {
         outlet.send(&ToConductor::Listening)?;
     }
-    let Some(ToNode::Replicas(replicas)) = inlet.receive()? else { leave() };
-    let (transport, id, clock) = (point.cluster.transport, setup.id(), Clock::since(epoch_ns));
-    let endpoint = EndpointConfig {
-        transport,
-        run,
-        id,
-        replicas,
-        credentials: credentials.clone(),
-        clock,
-        options: endpoint::options(point),
-    };
-    let endpoint = endpoint.endpoint(listener);
-    let shared = Shared {
-        control: Control::remote(clock, outlet.clone()).showing(setup.record.live.then(Arc::default)),
-        orders: Arc::default(),
-        status_slot: setup.record.timeline.then(Arc::default),
-        trace_buffer: (setup.record.timeline && setup.record.trace).then(Arc::default),
-        stats_slot: setup.record.timeline.then(Arc::default),
-        nodes: point.nodes(),
-        shaped: Shaped::of(point, setup, clock),
-    };
-    let (name, core) = (setup.name(point), setup.core);
+    let Some(ToNode::Join) = inlet.receive()? else { leave() };
+    let clock = Clock::since(epoch_ns);
+    let endpoint = config.endpoint(&point, clock, listener);
+    let mut control = Control::remote(clock, outlet.clone());
+    control.live = setup.record.live.then(Arc::default);
+    let shared = Shared::new(&point, setup, control);
     obey(inlet, shared.clone())?;
-    if setup.is_replica(point) {
-        if let Some(status_slot) = shared.status_slot.clone() {
-            show(status_slot, shared.trace_buffer.clone(), shared.stats_slot.clone(), outlet.clone())?;
+    let name = setup.name(&point);
+    let report = if setup.is_replica(&point) {
+        if setup.record.timeline {
+            publish(SHOW, outlet.clone(), status_of(shared.clone()))?;
         }
-        let trace_buffer = shared.trace_buffer.clone().unwrap_or_default();
-        let (point, reached) = (Point::clone(point), reached.clone());
-        let meter = if life == 0 { Meter::default() } else { Meter::born(clock.now()) };
-        let told = outlet.clone();
+        let meter = if lives.count == 0 { Meter::default() } else { Meter::born(clock.now()) };
+        let (outlet, shared) = (outlet.clone(), shared.clone());
         let body = move || {
-            let body = ReplicaWithLog::make(setup, &point, run, life, reached.as_ref())?;
-            told.send(&ToConductor::Begins)?;
-            loops::run_replica(body, meter, false, endpoint, id, &shared)
+            let replica = ReplicaWithLog::make(setup, &point, config.run, &lives)?;
+            outlet.send(&ToConductor::Begins)?;
+            loops::run_replica(replica, meter, false, endpoint, setup.id(), &shared)
         };
-        tell_of_replica(outlet, loops::join(loops::spawn(name, core, body))?, &trace_buffer)?;
+        loops::join(loops::spawn(name, setup.core, body))?.into()
     } else {
-        let (client, pace) = (setup.client(point), setup.pace(point));
-        shared.control.live().map(|live| show_figures(live, outlet.clone())).transpose()?;
-        let body =
-            move || loops::run_client(client, pace, endpoint, shared.shaped.as_ref(), &shared.orders, &shared.control);
-        tell_of_client(outlet, loops::join(loops::spawn(name, core, body))?)?;
+        if let Some(live) = shared.control.live.clone() {
+            publish(SHOW_FIGURES, outlet.clone(), move |outlet| outlet.send(&ToConductor::Seen(live.read())))?;
+        }
+        loops::join(loops::spawn(name, setup.core, client_body(&point, setup, endpoint, shared.clone())))?.into()
+    };
+    send_buffered(outlet, &shared)?;
+    Ok(send_report(outlet, report)?)
+}
+
+/// Starts a thread that calls `send` at this interval. The process ends if that fails.
+fn publish(
+    interval: Duration,
+    outlet: Outlet,
+    mut send: impl FnMut(&Outlet) -> io::Result<()> + Send + 'static,
+) -> io::Result<()> {
+    let body = move || {
+        while send(&outlet).is_ok() {
+            thread::sleep(interval);
+        }
+        leave();
+    };
+    thread::Builder::new().name("publisher".into()).spawn(body).map(drop)
+}
+
+/// Returns the function that sends the status, statistics and applied commands of a replica that may be killed at any
+/// moment.
+fn status_of(shared: Arc<Shared>) -> impl FnMut(&Outlet) -> io::Result<()> {
+    let mut sent = ReplicaStatus::default();
+    move |outlet| {
+        let status = shared.status.as_ref().map_or(sent, |status| *status.lock());
+        if mem::replace(&mut sent, status) != status {
+            outlet.send(&ToConductor::ReplicaStatus(status))?;
+        }
+        if let Some(so_far) = shared.stats_slot.as_ref().and_then(StatsSlot::take) {
+            outlet.send(&ToConductor::PartialStats(Box::new(so_far)))?;
+        }
+        send_buffered(outlet, &shared)
     }
-    Ok(())
 }
 
 /// Starts a thread that carries out the run's messages. The process ends if the connection does.
-fn obey(mut inlet: Inlet, Shared { control, orders, .. }: Shared) -> io::Result<()> {
+fn obey(mut inlet: Inlet, shared: Arc<Shared>) -> io::Result<()> {
     let body = move || {
         loop {
             match inlet.receive() {
-                Ok(Some(ToNode::Begin(begun))) => control.begin(begun),
-                Ok(Some(ToNode::Order(order))) => orders.send(order),
-                Ok(Some(ToNode::Stop)) => control.stop(),
+                Ok(Some(ToNode::Begin(begun))) => shared.control.begin(begun),
+                Ok(Some(ToNode::Order(order))) => shared.orders.send(order),
+                Ok(Some(ToNode::Stop)) => shared.control.stop(),
                 _ => leave(),
             }
         }
     };
     thread::Builder::new().name("control".into()).spawn(body).map(drop)
-}
-
-/// Starts a thread that publishes a replica's status, applied commands and statistics. Used in runs with faults, where the
-/// replica may be killed at any moment.
-fn show(
-    status_slot: Arc<StatusSlot>,
-    trace_buffer: Option<Arc<TraceBuffer>>,
-    stats_slot: Option<Arc<StatsSlot>>,
-    outlet: Outlet,
-) -> io::Result<()> {
-    let body = move || {
-        let mut said = ReplicaStatus::default();
-        loop {
-            thread::sleep(SHOW);
-            let status = status_slot.read();
-            if status != said && outlet.send(&ToConductor::ReplicaStatus(status)).is_err() {
-                leave();
-            }
-            said = status;
-            let so_far = stats_slot.as_ref().and_then(|stats_slot| stats_slot.take());
-            if so_far.is_some_and(|so_far| outlet.send(&ToConductor::PartialStats(Box::new(so_far))).is_err()) {
-                leave();
-            }
-            let told = trace_buffer
-                .as_ref()
-                .map(|trace_buffer| trace_buffer.hand_on(|latest| tell_what_was_applied(&outlet, &latest)));
-            if told.is_some_and(|told| told.is_err()) {
-                leave();
-            }
-        }
-    };
-    thread::Builder::new().name("board".into()).spawn(body).map(drop)
-}
-
-/// Starts a thread that publishes a client's live counters.
-fn show_figures(live: Arc<Live>, outlet: Outlet) -> io::Result<()> {
-    let body = move || {
-        loop {
-            thread::sleep(SHOW_FIGURES);
-            if outlet.send(&ToConductor::Seen(live.read())).is_err() {
-                leave();
-            }
-        }
-    };
-    thread::Builder::new().name("figures".into()).spawn(body).map(drop)
 }
 
 /// Time between two updates of a client's live counters.
@@ -173,7 +143,7 @@ fn leave() -> ! {
     process::exit(exit::FAILED.into())
 }
 
-fn tell_what_was_applied(outlet: &Outlet, traces: &[ReplicaTrace]) -> io::Result<()> {
+fn send_applied(outlet: &Outlet, traces: &[ReplicaTrace]) -> io::Result<()> {
     traces.iter().try_for_each(|&ReplicaTrace { group, ref applied, ref skipped, ref stored, .. }| {
         send_pieces(outlet, applied, |piece| ToConductor::Applied(group, piece))?;
         send_pieces(outlet, skipped, |piece| ToConductor::Skipped(group, piece))?;
@@ -181,21 +151,20 @@ fn tell_what_was_applied(outlet: &Outlet, traces: &[ReplicaTrace]) -> io::Result
     })
 }
 
-fn tell_of_replica(outlet: &Outlet, mut end: ReplicaEnd, trace_buffer: &TraceBuffer) -> io::Result<()> {
-    let (report, peak_rss_bytes) = (Box::new(end.report()), host::peak_rss_bytes());
-    trace_buffer.write(end.replica.take_traces());
-    trace_buffer.hand_on(|rest| tell_what_was_applied(outlet, &rest))?;
-    outlet.send(&ToConductor::Timings(Cow::Borrowed(end.meter.timings())))?;
-    outlet.send(&ToConductor::NodeReport { report, peak_rss_bytes })
+fn send_buffered(outlet: &Outlet, shared: &Shared) -> io::Result<()> {
+    shared.trace_buffer.iter().try_for_each(|buffer| buffer.hand_on(|traces| send_applied(outlet, &traces)))
 }
 
-fn tell_of_client(outlet: &Outlet, end: ClientEnd) -> io::Result<()> {
-    let (report, peak_rss_bytes) = (Box::new(end.report()), host::peak_rss_bytes());
-    for &ClientTrace { group, ref asked, ref served, .. } in &end.traces {
+/// Sends the long parts of a report in pieces, and then the rest.
+fn send_report(outlet: &Outlet, mut report: NodeReport) -> io::Result<()> {
+    report.peak_rss_bytes = Some(host::peak_rss_bytes());
+    send_applied(outlet, &report.applied)?;
+    for &ClientTrace { group, ref asked, ref served, .. } in &report.asked {
         send_pieces(outlet, asked, |piece| ToConductor::Asked(group, piece))?;
         send_pieces(outlet, served, |piece| ToConductor::Served(group, piece))?;
     }
-    outlet.send(&ToConductor::Timings(Cow::Borrowed(end.meter.timings())))?;
-    end.recording.map(|recording| send_recording(outlet, recording)).transpose()?;
-    outlet.send(&ToConductor::NodeReport { report, peak_rss_bytes })
+    if let Some(transactions) = report.recording.as_ref().and_then(|recording| recording.transactions.as_ref()) {
+        send_pieces(outlet, &transactions.transcript, ToConductor::Transcript)?;
+    }
+    outlet.send(&ToConductor::NodeReport(Box::new(report)))
 }

@@ -5,7 +5,10 @@ use std::path::Path;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
-use super::{Counts, Deltas, Finding, Level, cli, cpu, disk, examine};
+use super::cli;
+use super::cpu;
+use super::disk;
+use super::{Counts, Deltas, Finding, Level, examine};
 use crate::host::Root;
 use crate::host::disk::Disk;
 use crate::spec::Point;
@@ -25,16 +28,9 @@ impl Watch {
     /// Runs the quick checks and begins to count. Logs are in `folder`, unless a point names another one. Slow checks
     /// are left out: the run itself will try what it needs.
     pub(crate) fn begin(points: &[Point], folder: &Path) -> Self {
-        let mut watch = Self::of_counters();
-        let logs = points.iter().find_map(|point| point.storage.path.as_deref()).unwrap_or(folder);
-        watch.findings = examine(&watch.root, logs);
-        watch
-    }
-
-    /// Begins with the machine's counters alone.
-    pub(crate) fn of_counters() -> Self {
         let root = Root::default();
-        Self { before: Some(Counts::read(&root)), root, ..Self::elsewhere(Vec::new()) }
+        let logs = points.iter().find_map(|point| point.storage.path.as_deref()).unwrap_or(folder);
+        Self { before: Some(Counts::read(&root)), ..Self::elsewhere(examine(&root, logs)) }
     }
 
     /// Begins with findings from other hosts, which count for themselves.
