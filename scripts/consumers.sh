@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Do the tools that `quorumbench export` writes for understand it? Gets them into target/consumers, and asks them.
+# With --install, only gets them.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 tools=$PWD/target/consumers
@@ -13,4 +14,5 @@ if ! [ -x "$tools/bin/promtool" ]; then
     cd - >/dev/null
     ln -sf ../prometheus/usr/bin/promtool "$tools/bin/promtool"
 fi
+[ "${1-}" != --install ] || exit 0
 PATH=$tools/bin:$PATH cargo test --locked --workspace --test all -- --ignored consumers::

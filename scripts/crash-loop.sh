@@ -4,11 +4,16 @@
 #
 #   scripts/crash-loop.sh                  200 rounds each, logs synced: eight minutes
 #   scripts/crash-loop.sh 20 page-cache    20 rounds each, logs left to the kernel, which outlives a process
+#
+# QUORUMBENCH names a program to use instead of a new build.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 rounds=${1:-200}
 durability=${2:-fsync}
 [ "$rounds" -ge 2 ] || { echo "crash-loop.sh: at least 2 rounds, not '$rounds'" >&2; exit 2; }
+
+[ -n "${QUORUMBENCH-}" ] || cargo build --release --locked --package quorumbench
+program=${QUORUMBENCH:-${CARGO_TARGET_DIR:-target}/release/quorumbench}
 
 config=$(mktemp --suffix=.toml)
 trap 'rm -f "$config"' EXIT
@@ -49,6 +54,6 @@ for = "200ms"
 every = "600ms"
 times = $rounds
 TOML
-cargo run --release --locked --package quorumbench -- run "$config" --check "${@:3}"
+"$program" run "$config" --check "${@:3}"
 # Basic Paxos decides one slot at a time, each by three syncs after another: it carries that many commands in larger batches.
-cargo run --release --locked --package quorumbench -- run "$config" --check --set protocol=paxos --set linger=20ms "${@:3}"
+"$program" run "$config" --check --set protocol=paxos --set linger=20ms "${@:3}"

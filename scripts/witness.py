@@ -19,6 +19,7 @@ RAFT = '''
 name = "witness"
 [cluster]
 protocol = "raft"
+election_timeout = "2s"
 [load]
 arrival = "constant"
 rate = 1_000

@@ -83,7 +83,7 @@ fn any_node_answers_over_tcp() {
         reads = { mode = 'index', followers = true }
         run = { warmup = '10ms', duration = '1s' }",
     );
-    let said = desk.run(&["run", "x.toml", "--quiet", "--check"]);
+    let said = desk.run(&["run", "x.toml", "--quiet", "--check", "--set", "election_timeout=2s"]);
     assert_eq!(said.code, Some(0), "{said:?}");
 }
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 use quorumbench::check::witness::{Asked, Trace};
 use quorumbench::cluster::{EventKind, Fault, FaultKind, Outcome};
 use quorumbench::spec::MachineName;
-use support::checked::{CONFIG, NULL, checked};
+use support::checked::{CONFIG, NULL, PATIENT, checked};
 use support::points_on_disk;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_quorumbench");
@@ -25,6 +25,7 @@ fn leader_dies(transport: &str, down_for_ms: u64, more: &[&str]) -> (Outcome, Tr
 }
 
 #[test]
+#[ignore = "long"]
 fn a_leader_that_dies_and_returns_breaks_nothing() {
     for transport in ["mem", "tokio-tcp"] {
         leader_dies(transport, 250, NULL);
@@ -35,7 +36,8 @@ fn a_leader_that_dies_and_returns_breaks_nothing() {
 #[test]
 fn a_leader_that_returns_to_a_shorter_log_is_sent_a_snapshot() {
     for machine in [NULL, &[]] {
-        let (outcome, trace) = leader_dies("mem", 800, &[machine, &["snapshot_slots=64", "window=32"]].concat());
+        let (outcome, trace) =
+            leader_dies("mem", 1200, &[machine, &["snapshot_slots=64", "window=32", "duration=2200ms"]].concat());
         let totals = &outcome.totals;
         assert!(totals.iter().any(|stats| stats.restored > 0), "{totals:?}");
         assert!(totals.iter().map(|stats| stats.snapshots).sum::<u64>() > 1, "{totals:?}");
@@ -47,6 +49,7 @@ fn a_leader_that_returns_to_a_shorter_log_is_sent_a_snapshot() {
 }
 
 #[test]
+#[ignore = "long"]
 fn snapshots_all_the_time_change_no_answer() {
     for world in [&["transport=mem"][..], &["transport=sim"], &["transport=sim", "cost.sync=100us"]] {
         for machine in [NULL, &[]] {
@@ -64,7 +67,7 @@ fn snapshots_all_the_time_change_no_answer() {
 #[test]
 fn leadership_that_is_handed_over_breaks_nothing() {
     let faults = [50, 120, 190].map(|at| Fault::new(Duration::from_millis(at), FaultKind::Transfer));
-    checked(&["duration=300ms"], &faults);
+    checked(&[], &faults);
 }
 
 #[test]
@@ -123,6 +126,7 @@ fn the_result_says_that_it_was_checked_only_if_it_was() {
         let out = folder.path().join(format!("out-{expected}"));
         let mut command = Command::new(PROGRAM);
         command.args(["run", "x.toml", "--quiet", "--out"]).arg(&out).args(arguments).current_dir(&folder);
+        command.args(PATIENT.iter().flat_map(|set| ["--set", set]));
         let output = command.output().expect("the program can be run");
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         let table = String::from_utf8(output.stdout).expect("UTF-8");

@@ -11,11 +11,12 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rustix::fs::OFlags;
 use rustix::process::Signal;
 use serde_json::Value as Json;
+use support::alive::wait_until;
 use support::desk::{Desk, PATIENCE, PROGRAM, Said, end, fails, one_server, signal, whole};
 use support::{manifest, points_on_disk};
 
@@ -49,7 +50,7 @@ fn every_help_has_examples() {
 fn the_version_names_the_commit_that_results_name() {
     let desk = Desk::new(&five_points());
     let version = desk.run(&["--version"]).out;
-    assert_eq!(desk.run(&["run", "x.toml", "--quiet", "--point", "1", "--set", "run.duration=300ms"]).code, Some(0));
+    assert_eq!(desk.run(&["run", "x.toml", "--quiet", "--point", "1", "--set", "transport=sim"]).code, Some(0));
     let manifest = manifest(&desk.only_run("results"));
     let commit = manifest["host"]["build"]["commit"].as_str().expect("text");
     assert!(commit.is_empty() || version.trim_end().ends_with(&format!(" ({commit})")), "{version}");
@@ -104,7 +105,7 @@ fn without_a_config_the_quickstart_runs() {
 #[test]
 fn tables_and_notes_fit_80_columns_and_the_report_is_named_last() {
     let desk = Desk::new(&five_points());
-    let said = desk.run(&["run", "x.toml", "--set", "protocol=[echo,star]", "--set", "run.duration=50ms", "--quiet"]);
+    let said = desk.run(&["run", "x.toml", "--set", "protocol=[echo,star]", "--set", "rate=[1000,1100]", "--quiet"]);
     assert_eq!(said.code, Some(0), "{said:?}");
     for line in said.out.lines() {
         assert!(line.chars().count() <= 80, "{line}");
@@ -120,7 +121,7 @@ fn the_report_is_named_last_also_with_failed_points() {
     let desk = Desk::new(&five_points().replace("'mem'", "['mem', 'tokio-tcp']"));
     let taken = TcpListener::bind("127.0.0.1:0").expect("a port");
     let port = format!("base_port={}", taken.local_addr().expect("an address").port());
-    let said = desk.run(&["run", "x.toml", "--set", &port, "--set", "rate=700", "--set", "run.duration=50ms"]);
+    let said = desk.run(&["run", "x.toml", "--set", &port, "--set", "rate=700"]);
     assert_eq!(said.code, Some(1), "{said:?}");
     assert!(said.out.lines().last().is_some_and(|line| line.starts_with("Report: ")), "{}", said.out);
 }
@@ -199,7 +200,7 @@ fn closed_pipe() -> PipeWriter {
 #[test]
 fn a_reader_that_has_had_enough_is_no_failure() {
     let desk = Desk::new(&five_points());
-    let run = ["run", "x.toml", "--set", "rate=600", "--set", "duration=50ms"];
+    let run = ["run", "x.toml", "--set", "rate=600", "--set", "transport=sim"];
     for arguments in [&["list"][..], &["run", "x.toml", "--dry-run"], &run] {
         let said = Said::from(desk.command(arguments).stdout(closed_pipe()).output().expect("run"));
         assert_eq!(said.code, Some(0), "{arguments:?}: {said:?}");
@@ -225,13 +226,14 @@ fn names_need_not_be_utf_8() {
     let desk = Desk::new(&five_points());
     let odd = OsStr::from_bytes(b"odd-\xff");
     fs::copy(desk.path("x.toml"), desk.folder.path().join(odd)).expect("copied");
-    let mut command = desk.command(&["run", "--set", "rate=600", "--set", "duration=50ms", "--json"]);
+    let mut command = desk.command(&["run", "--set", "rate=600", "--set", "transport=sim", "--json"]);
     let said = Said::from(command.arg(odd).output().expect("run"));
     assert_eq!(said.code, Some(0), "{said:?}");
     assert_eq!(manifest(&desk.only_run("results"))["config"], "odd-\u{fffd}");
 }
 
 #[test]
+#[ignore = "long"]
 fn without_a_terminal_there_are_no_control_characters() {
     let desk = Desk::new(&five_points());
     let plain = |text: &str| text.chars().all(|c| c == '\n' || !c.is_control());
@@ -251,7 +253,7 @@ fn without_a_terminal_there_are_no_control_characters() {
 #[test]
 fn folders_are_named_by_time_and_experiment_and_never_shared() {
     let desk = Desk::new(&five_points());
-    let arguments = ["run", "x.toml", "--set", "rate=700", "--set", "duration=50ms", "--quiet"];
+    let arguments = ["run", "x.toml", "--set", "rate=700", "--set", "transport=sim", "--quiet"];
     let children: Vec<Child> = (0..3).map(|_| desk.command(&arguments).spawn().expect("run")).collect();
     children.into_iter().for_each(|mut child| assert!(child.wait().expect("it ends").success()));
     let mut names = Vec::new();
@@ -300,11 +302,13 @@ fn ctrl_c_keeps_what_was_finished() {
 }
 
 #[test]
+#[ignore = "long"]
 fn sigterm_keeps_what_was_finished() {
     stopped_in_the_third_of_five(Signal::TERM);
 }
 
 #[test]
+#[ignore = "long"]
 fn a_terminal_that_goes_away_keeps_what_was_finished() {
     if ignores_hangups() {
         return println!("skipped: whoever runs this is to be left running, and so is what it starts");
@@ -321,6 +325,7 @@ fn ignores_hangups() -> bool {
 }
 
 #[test]
+#[ignore = "long"]
 fn whoever_asks_for_it_is_left_running_when_the_terminal_goes_away() {
     let desk = Desk::new(&five_points());
     let script = "trap '' HUP; exec \"$@\"";
@@ -348,33 +353,28 @@ fn fill(writer: &PipeWriter) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_second_ctrl_c_ends_it_at_once() {
     let desk = Desk::new(&five_points());
-    let (_reader, writer) = std::io::pipe().expect("a pipe");
-    let mut command = desk.command(&["run", "x.toml"]);
-    let child = command.stderr(writer.try_clone().expect("a copy")).spawn().expect("run");
-    let begin = Instant::now();
-    let points = || {
-        let run = fs::read_dir(desk.path("results")).ok()?.next()?.ok()?.path();
-        fs::read_to_string(run.join("points.jsonl")).ok()
+    let (reader, writer) = std::io::pipe().expect("a pipe");
+    let mut command = desk.command(&["run", "x.toml", "--set", "run.duration=1500ms"]);
+    let mut child = command.stderr(writer.try_clone().expect("a copy")).spawn().expect("run");
+    let has_stored = |count: usize| {
+        let run = fs::read_dir(desk.path("results")).into_iter().flatten().flatten().next();
+        let text = run.and_then(|run| fs::read_to_string(run.path().join("points.jsonl")).ok());
+        text.is_some_and(|text| text.matches('\n').count() >= count)
     };
-    let wait = |until: &dyn Fn(String) -> bool| {
-        while !points().is_some_and(until) {
-            assert!(begin.elapsed() < PATIENCE, "no point was finished");
-            std::thread::sleep(Duration::from_millis(1));
-        }
-    };
-    // The full pipe blocks the report of the first finished point, so the first signal has no effect.
-    wait(&|_| true);
+    wait_until("a first point", PATIENCE, || has_stored(1));
+    assert!(BufReader::new(&reader).lines().any(|line| line.expect("UTF-8").contains("commands/s")));
+    // The full pipe blocks the report of the second point, so the first signal has no effect.
     fill(&writer);
-    wait(&|text| text.ends_with('\n'));
-    let mut child = child;
+    wait_until("a second point", PATIENCE, || has_stored(2));
     signal(&child, Signal::INT);
-    std::thread::sleep(Duration::from_millis(300));
+    std::thread::sleep(Duration::from_secs(1));
     assert!(child.try_wait().expect("a child").is_none(), "it would clean up, if it could");
     signal(&child, Signal::INT);
     assert_eq!(end(child).code, Some(1));
-    assert_eq!(points_on_disk(&desk.only_run("results")).len(), 1);
+    assert_eq!(points_on_disk(&desk.only_run("results")).len(), 2);
 }
 
 /// Checks a run that filled the disk: one error message, and no incomplete lines.

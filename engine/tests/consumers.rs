@@ -23,7 +23,7 @@ repetitions = 2
 ";
 
 #[test]
-#[ignore = "needs Python's packages: scripts/consumers.sh gets them, and runs this"]
+#[ignore = "needs Python's packages: scripts/consumers.sh gets them"]
 fn the_tools_themselves_understand_what_is_exported() {
     let desk = Desk::new(CONFIG);
     let done = |arguments: &[&str]| {

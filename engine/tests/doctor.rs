@@ -235,6 +235,7 @@ fn of_a_machine_that_says_nothing_nothing_is_known() {
 }
 
 #[test]
+#[ignore = "long"]
 fn garbage_is_unknown_and_never_shown() {
     let huge = b"7 ".repeat(4 << 20);
     let lines = b"some avg10=nan total=-1\ncpu  1 2\nTcp: a b\nTcp: 1\n".repeat(1000);
@@ -400,7 +401,7 @@ transport = 'mem'
 arrival = 'closed'
 [run]
 warmup = '10ms'
-duration = '100ms'
+duration = '500ms'
 ";
 
 #[test]
@@ -441,10 +442,11 @@ fn a_run_that_computes_has_nothing_to_fear_from_the_machine() {
 
 /// The run and the doctor share one probe of the disk.
 #[test]
+#[ignore = "long"]
 fn synced_logs_are_looked_at_once() {
     let desk = Desk::new(SHORT);
     // A busy disk takes longer than the config's window for a few syncs.
-    let set = ["protocol=raft", "replicas=3", "storage.durability=fsync", "run.duration=1s"];
+    let set = ["protocol=raft", "replicas=3", "storage.durability=fsync", "run.duration=1s", "election_timeout=2s"];
     let set: Vec<&str> = set.iter().flat_map(|set| ["--set", set]).collect();
     let said = desk.run(&[&["run", "x.toml"], &set[..]].concat());
     assert_eq!(said.code, Some(0), "{said:?}");

@@ -1,6 +1,6 @@
 //! Real runs with logs on a disk: replicas recover from them, and errors are reported.
 
-mod support;
+use crate::support;
 
 use std::fs;
 use std::path::Path;
@@ -53,6 +53,7 @@ fn checked((spec, point): (Spec, Point), faults: &[Fault]) -> Outcome {
 /// Killed replicas recover from their logs, on every transport, with every kind of storage and placement. No acknowledged
 /// command is lost.
 #[test]
+#[ignore = "long"]
 fn who_dies_comes_back_from_its_log() {
     cluster::set_program(PROGRAM);
     let folder = tempfile::tempdir().expect("a folder");
@@ -90,6 +91,7 @@ fn who_dies_comes_back_from_its_log() {
 
 /// The counters of a replica that is killed for good are in the result, almost up to its death.
 #[test]
+#[ignore = "long"]
 fn what_the_killed_had_counted_is_in_the_result() {
     cluster::set_program(PROGRAM);
     let folder = tempfile::tempdir().expect("a folder");
@@ -121,13 +123,14 @@ fn logs_do_not_grow_for_ever() {
 
 /// A slow disk delays the writes during the fault, and no longer.
 #[test]
+#[ignore = "long"]
 fn a_slow_disk_is_slow_for_as_long_as_it_is_told() {
     let folder = tempfile::tempdir().expect("a folder");
     let slow = Fault {
         at: Duration::from_millis(300),
         kind: FaultKind::SlowDisk { extra: Duration::from_millis(50) },
         target: Target::Leader,
-        lasts: Some(Duration::from_millis(300)),
+        lasts: Some(Duration::from_secs(1)),
     };
     let outcome = checked(point(folder.path(), &["transport=mem", "durability=page-cache"]), &[slow]);
     assert!(outcome.log_writes.max() >= 50_000_000, "{} ns", outcome.log_writes.max());

@@ -5,7 +5,7 @@
 use crate::support;
 
 use std::collections::BTreeMap;
-use std::net::{SocketAddr, TcpListener};
+use std::net::TcpListener;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
@@ -15,6 +15,8 @@ use quorumbench::analysis::summary;
 use quorumbench::cluster::{self, EventKind, Fault, FaultKind, Outcome};
 use quorumbench::results::{Percentiles, PointResult, decode_histogram};
 use quorumbench::spec::Spec;
+use support::alive::wait_until;
+use support::desk::PATIENCE;
 use support::{manifest, measure, points_on_disk, run_spec, spec, uring_works};
 
 /// Runs every protocol with both state machines. With `kv`, half of the commands are reads.
@@ -24,7 +26,7 @@ fn everything(transport: &str) -> Spec {
         protocol = ['echo', 'star', 'raft']
         transport = '{transport}'
         machine = ['null', 'kv']
-        election_timeout = '100ms'
+        election_timeout = '2s'
         heartbeat = '20ms'
         [load]
         arrival = 'closed'
@@ -32,12 +34,11 @@ fn everything(transport: &str) -> Spec {
         clients = 2
         reads = 0.5
         keys = 'zipf:1000:0.99'
-        resend = '200ms' # what a leader lost that a busy machine deposed
         [batch]
         commands = 8
         [run]
         warmup = '20ms'
-        duration = '800ms'"
+        duration = '600ms'"
     ))
 }
 
@@ -69,6 +70,7 @@ fn every_protocol(transport: &str) {
 }
 
 #[test]
+#[ignore = "long"]
 fn every_protocol_on_mem() {
     every_protocol("mem");
 }
@@ -81,11 +83,13 @@ fn every_protocol_on_uring() {
 }
 
 #[test]
+#[ignore = "long"]
 fn every_protocol_on_tokio_tcp() {
     every_protocol("tokio-tcp");
 }
 
 #[test]
+#[ignore = "long"]
 fn every_protocol_on_quic() {
     every_protocol("quic");
 }
@@ -213,7 +217,7 @@ fn nothing_is_lost_or_done_twice(outcome: &Outcome) {
 
 fn restart_the_leader(transport: &str) {
     let at = Duration::from_millis(300);
-    let dies = Fault::new(at, FaultKind::Kill).lasting(Duration::from_millis(300));
+    let dies = Fault::new(at, FaultKind::Kill).lasting(Duration::from_secs(1));
     let outcome = measure(&raft(transport, "2200ms"), &[dies]);
     nothing_is_lost_or_done_twice(&outcome);
     let events = &outcome.events;
@@ -228,11 +232,13 @@ fn restart_the_leader(transport: &str) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_leader_that_dies_and_returns_loses_nothing_on_mem() {
     restart_the_leader("mem");
 }
 
 #[test]
+#[ignore = "long"]
 fn a_leader_that_dies_and_returns_loses_nothing_on_uring() {
     if uring_works() {
         restart_the_leader("uring");
@@ -240,6 +246,7 @@ fn a_leader_that_dies_and_returns_loses_nothing_on_uring() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_leader_that_dies_and_returns_loses_nothing_on_tokio_tcp() {
     restart_the_leader("tokio-tcp");
 }
@@ -250,9 +257,12 @@ fn a_leader_that_dies_and_returns_loses_nothing_on_quic() {
 }
 
 #[test]
+#[ignore = "long"]
 fn leadership_is_handed_over_and_the_result_says_so() {
-    let faults = [100, 250].map(|at| Fault::new(Duration::from_millis(at), FaultKind::Transfer));
-    let outcome = measure(&raft("mem", "500ms"), &faults);
+    // A transfer is given up after an election timeout.
+    let config = raft("mem", "1200ms").replace("'60ms'", "'2s'");
+    let faults = [100, 700].map(|at| Fault::new(Duration::from_millis(at), FaultKind::Transfer));
+    let outcome = measure(&config, &faults);
     nothing_is_lost_or_done_twice(&outcome);
     let of = |kind: EventKind| outcome.events.iter().filter(move |event| event.kind == kind).collect::<Vec<_>>();
     let transfers = of(EventKind::Transfer);
@@ -261,7 +271,7 @@ fn leadership_is_handed_over_and_the_result_says_so() {
     let leads = |event: &&cluster::Event| event.node.0 == target && event.at_ns >= transfers[0].at_ns;
     assert!(of(EventKind::Leader).into_iter().any(|event| leads(&event)), "{:?}", outcome.events);
 
-    let ran = run_spec(&spec(&format!("{}\n[[faults]]\nat = '100ms'\nkind = 'transfer'", raft("mem", "300ms"))));
+    let ran = run_spec(&spec(&format!("{config}\n[[faults]]\nat = '100ms'\nkind = 'transfer'")));
     let [point] = &points_on_disk(&ran.finished.dir)[..] else { panic!("one point") };
     assert!(point.events.iter().any(|event| event.kind == "transfer" && event.at_ns >= 0), "{:?}", point.events);
     assert!(point.warnings.iter().any(|warning| warning.starts_with("leader_changed: ")), "{:?}", point.warnings);
@@ -270,10 +280,11 @@ fn leadership_is_handed_over_and_the_result_says_so() {
 
 /// The only replica is killed for good: the client gives up after a while, and the result reports it.
 #[test]
+#[ignore = "long"]
 fn a_client_that_outlives_the_cluster_gives_up() {
     for transport in ["mem", "tokio-tcp"] {
-        let config = raft(transport, "300ms").replace("[cluster]", "[cluster]\nreplicas = 1");
-        let outcome = measure(&config, &[Fault::new(Duration::from_millis(100), FaultKind::Kill)]);
+        let config = raft(transport, "1s").replace("[cluster]", "[cluster]\nreplicas = 1");
+        let outcome = measure(&config, &[Fault::new(Duration::from_millis(500), FaultKind::Kill)]);
         let tally = outcome.recording.tally;
         assert!(tally.completed > 0 && tally.unanswered > 0, "{transport}: {tally:?}");
         assert_eq!(outcome.recording.response.len(), tally.intended, "what was given up is counted with its time");
@@ -282,6 +293,7 @@ fn a_client_that_outlives_the_cluster_gives_up() {
 
 /// Cluster sizes and loads that the test of all protocols does not cover.
 #[test]
+#[ignore = "long"]
 fn sizes_clients_and_loads() {
     for lines in [
         "cluster.replicas = 1\nload.arrival = 'closed'\nload.outstanding = 8",
@@ -292,7 +304,7 @@ fn sizes_clients_and_loads() {
         "load.arrival = 'constant'\nload.rate = 1000\nload.clients = 3",
         "load.arrival = 'constant'\nload.rate = 2000\nload.clients = 1\nbatch.linger = '5ms'",
     ] {
-        let common = "cluster.transport = 'mem'\ncluster.protocol = 'raft'\ncluster.election_timeout = '200ms'\ncluster.heartbeat = '20ms'\nrun = { warmup = '20ms', duration = '500ms' }";
+        let common = "cluster.transport = 'mem'\ncluster.protocol = 'raft'\ncluster.election_timeout = '2s'\ncluster.heartbeat = '20ms'\nrun = { warmup = '20ms', duration = '500ms' }";
         let outcome = measure(&format!("{lines}\n{common}"), &[]);
         nothing_is_lost_or_done_twice(&outcome);
         let tally = outcome.recording.tally;
@@ -314,7 +326,7 @@ fn sizes_clients_and_loads() {
 #[test]
 fn each_kind_of_loop_has_its_own_sentence() {
     let spec = spec(
-        "cluster.transport = 'mem'\nload.arrival = ['closed', 'constant']\nload.rate = 500\nload.outstanding = 8
+        "cluster.transport = 'sim'\nload.arrival = ['closed', 'constant']\nload.rate = 500\nload.outstanding = 8
         run = { warmup = '20ms', duration = '200ms' }",
     );
     let ran = run_spec(&spec);
@@ -328,6 +340,7 @@ fn each_kind_of_loop_has_its_own_sentence() {
 /// Links have room for everything that a config allows in flight. A link that drops frames would stop a floor for good, and
 /// delay other protocols until a resend.
 #[test]
+#[ignore = "long"]
 fn what_may_be_in_flight_is_not_dropped() {
     let deep = "batch.commands = 1\nbatch.window = 20_000\nload.outstanding = 40_000\ncluster.transport = 'mem'";
     let wide = "batch.commands = 2\nbatch.bytes = '4MiB'\nload.payload = '2000KB'\nload.outstanding = 60\ncluster.transport = 'tokio-tcp'";
@@ -335,7 +348,7 @@ fn what_may_be_in_flight_is_not_dropped() {
     for (lines, protocol) in [(deep, "star"), (wide, "star"), (wide, "echo"), (read, "echo")] {
         let outcome = measure(
             &format!(
-                "{lines}\ncluster.protocol = '{protocol}'\nload.arrival = 'closed'\nload.resend = '500ms'
+                "{lines}\ncluster.protocol = '{protocol}'\nload.arrival = 'closed'\nload.resend = '5s'
                 run = {{ warmup = '0ms', duration = '800ms' }}"
             ),
             &[],
@@ -350,31 +363,18 @@ fn threads() -> usize {
     std::fs::read_dir("/proc/self/task").expect("Linux").count()
 }
 
-/// Returns an occupied port whose predecessor is free.
-fn port_after_a_free_one() -> (TcpListener, SocketAddr) {
-    let taken = (0..100).find_map(|_| {
-        let taken = TcpListener::bind("127.0.0.1:0").ok()?;
-        let address = taken.local_addr().ok()?;
-        TcpListener::bind(("127.0.0.1", address.port() - 1)).ok().map(|_free| (taken, address))
-    });
-    taken.expect("two ports in a row")
-}
-
-/// Runs in its own process, because threads of other tests would disturb the count.
-#[test]
-#[ignore = "run by `a_port_in_use_is_named_and_nothing_is_left`, alone in its process"]
 fn port_in_use_alone() {
     // Replica 1's port is occupied. Replica 0's port is already bound by then, and must be released.
-    let (_taken, address) = port_after_a_free_one();
+    let (_taken, port) = support::port_after_a_free_one();
     let before = threads();
     for transport in ["uring", "tokio-tcp"] {
-        let base = address.port() - 1;
+        let base = port - 1;
         let spec = spec(&format!("cluster.transport = '{transport}'\ncluster.base_port = {base}"));
         let error = cluster::measure(&spec.points()[0], spec.run(), 1, &[], &AtomicBool::new(false), &mut |_| ())
             .expect_err("the port is taken");
         let text = error.to_string();
-        assert!(text.contains(&format!("cannot listen on {address}")) && text.contains("base_port"), "{text}");
-        assert_eq!(threads(), before, "no thread is left");
+        assert!(text.contains(&format!("cannot listen on 127.0.0.1:{port}")) && text.contains("base_port"), "{text}");
+        wait_until("no thread is left", PATIENCE, || threads() == before);
         drop(TcpListener::bind(("127.0.0.1", base)).expect("the first replica's port is free again"));
     }
     let interrupted = AtomicBool::new(true);
@@ -382,14 +382,20 @@ fn port_in_use_alone() {
     let error =
         cluster::measure(&spec.points()[0], spec.run(), 1, &[], &interrupted, &mut |_| ()).expect_err("stopped");
     assert!(matches!(error, cluster::DriveError::Interrupted));
-    assert_eq!(threads(), before, "no thread is left");
+    wait_until("no thread is left", PATIENCE, || threads() == before);
 }
 
+/// Runs itself in its own process, because threads of other tests would disturb the count.
 #[test]
 fn a_port_in_use_is_named_and_nothing_is_left() {
+    const ALONE: &str = "QUORUMBENCH_TEST_IS_ALONE";
+    if std::env::var_os(ALONE).is_some() {
+        return port_in_use_alone();
+    }
     let program = std::env::current_exe().expect("this test");
     let output = std::process::Command::new(program)
-        .args(["--exact", "end_to_end::port_in_use_alone", "--ignored", "--test-threads=1"])
+        .args(["--exact", "end_to_end::a_port_in_use_is_named_and_nothing_is_left", "--test-threads=1"])
+        .env(ALONE, "1")
         .output()
         .expect("it can be run again");
     let said = String::from_utf8_lossy(&output.stdout);

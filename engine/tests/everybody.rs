@@ -99,6 +99,7 @@ fn usual() -> String {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_ordinary_user_has_what_the_system_allows_and_the_result_names_it() {
     let (desk, said) = runs_over(tcp(), &[], ordinary);
     assert!(lines(&desk).iter().all(|line| line["tcp_congestion"] == usual()), "{}: {:?}", usual(), lines(&desk));
@@ -117,6 +118,7 @@ fn an_ordinary_user_has_what_the_system_allows_and_the_result_names_it() {
 }
 
 #[test]
+#[ignore = "long"]
 fn who_asks_for_a_congestion_control_gets_it_or_is_told_what_is_allowed() {
     let (desk, _) = runs_over(tcp(), &["transport.congestion=reno"], ordinary);
     assert!(lines(&desk).iter().all(|line| line["tcp_congestion"] == "reno"), "everybody may have it");
@@ -147,6 +149,7 @@ fn what_takes_root_says_so() {
 
 /// The limit on locked memory was 64 KiB until Linux 5.16, and is 8 MiB since: too little for the rings of many nodes.
 #[test]
+#[ignore = "long"]
 fn where_no_memory_may_be_locked_tcp_does_without_rings() {
     let is_counted = ordinary_rings_are_counted();
     // With 300 KiB one ring fits, and four do not.
@@ -181,6 +184,7 @@ fn filtered(desk: &Desk, errno: i32, calls: &[(i64, Vec<SeccompRule>)], argument
 
 /// Docker answers forbidden system calls with EPERM, and Podman with ENOSYS.
 #[test]
+#[ignore = "long"]
 fn where_io_uring_is_forbidden_tcp_does_without() {
     let io_uring = [425, 426, 427].map(|call| (call, Vec::new()));
     for errno in [Errno::PERM, Errno::NOSYS].map(Errno::raw_os_error) {

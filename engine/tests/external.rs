@@ -3,7 +3,6 @@
 use crate::support;
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
 
 use serde_json::Value as Json;
 use support::desk::{Desk, fails};
@@ -12,13 +11,7 @@ use support::desk::{Desk, fails};
 fn benchmark(desk: &Desk, name: &str, median_ns: u64) {
     let times: Vec<String> = (0..20).map(|step| format!("$(({} + QUORUMBENCH_SEED))", median_ns + step * 10)).collect();
     let line = format!(r#"{{\"window_ns\": 1000000, \"response_ns\": [{}]}}"#, times.join(", "));
-    script(desk, name, &format!("echo warming up\necho \"{line}\""));
-}
-
-fn script(desk: &Desk, name: &str, body: &str) {
-    let path = desk.path(name);
-    fs::write(&path, format!("#!/bin/sh\n{body}\n")).expect("written");
-    fs::set_permissions(path, fs::Permissions::from_mode(0o755)).expect("it can be run");
+    desk.script(name, &format!("echo warming up\necho \"{line}\""));
 }
 
 #[test]
@@ -73,7 +66,7 @@ fn a_program_that_prints_no_point_is_told_what_is_wanted() {
         ("broken", "exit 7", 1, "exit status: 7"),
     ];
     for (name, body, code, part) in cases {
-        script(&desk, name, body);
+        desk.script(name, body);
         fails(&desk.run(&["measure", "--quiet", &format!("./{name}")]), code, &[part]);
     }
     fails(&desk.run(&["measure", "./nowhere"]), 1, &["nowhere", "No such file"]);

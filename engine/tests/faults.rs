@@ -21,7 +21,7 @@ fn config(transport: &str, faults: &str) -> Spec {
         "name = 'faults'
         [cluster]
         transport = '{transport}'
-        election_timeout = '100ms'
+        election_timeout = '400ms'
         heartbeat = '20ms'
         [load]
         arrival = 'closed'
@@ -32,7 +32,7 @@ fn config(transport: &str, faults: &str) -> Spec {
         commands = 4
         [run]
         warmup = '50ms'
-        duration = '2500ms'
+        duration = '3s'
         {faults}"
     );
     Spec::parse(&text, "faults.toml", &[]).unwrap_or_else(|error| panic!("{error}"))
@@ -61,7 +61,7 @@ fn each(faults: &str, see: impl Fn(&FaultLine, &PointResult)) {
         let point = ran(&config(transport, &format!("[[faults]]\nat = '400ms'\n{faults}")));
         let [fault] = &point.faults[..] else { panic!("one fault: {:?}", point.faults) };
         assert!(fault.at_ns.is_some_and(|at| at >= (400 * MS).cast_signed()), "{fault:?}");
-        assert!(fault.gap_ns.is_some_and(|gap| gap < 2500 * MS) && fault.unknown <= fault.resent, "{fault:?}");
+        assert!(fault.gap_ns.is_some_and(|gap| gap < 3000 * MS) && fault.unknown <= fault.resent, "{fault:?}");
         see(fault, &point);
     }
 }
@@ -79,8 +79,9 @@ fn has(point: &PointResult, kinds: &[&str]) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_leader_is_killed_and_comes_back() {
-    each("kind = 'kill'\nfor = '500ms'", |fault, point| {
+    each("kind = 'kill'\nfor = '1500ms'", |fault, point| {
         was_away(fault);
         has(point, &["killed", "leader", "restarted", "caught-up"]);
         assert!(fault.leader_ns.is_some() && fault.gap_ns > Some(20 * MS), "{fault:?}");
@@ -90,6 +91,7 @@ fn a_leader_is_killed_and_comes_back() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_follower_is_killed_for_good() {
     each("kind = 'kill'\ntarget = 'follower'", |fault, point| {
         has(point, &["killed"]);
@@ -100,9 +102,10 @@ fn a_follower_is_killed_for_good() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_follower_crashes_again_and_again() {
     for transport in ["mem", "uring"].into_iter().filter(|&each| each == "mem" || uring_works()) {
-        let often = "[[faults]]\nat = '400ms'\nkind = 'restart'\ntarget = 'follower'\nevery = '200ms'\ntimes = 4";
+        let often = "[[faults]]\nat = '400ms'\nkind = 'restart'\ntarget = 'follower'\nevery = '500ms'\ntimes = 4";
         let point = ran(&config(transport, often));
         let at: Vec<_> = point.faults.iter().map(|fault| fault.at_ns.expect("it happened")).collect();
         assert!(at.len() == 4 && at.windows(2).all(|pair| pair[0] < pair[1]), "{at:?}");
@@ -112,8 +115,9 @@ fn a_follower_crashes_again_and_again() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_leader_stands_still_and_goes_on() {
-    each("kind = 'pause'\nfor = '500ms'", |fault, point| {
+    each("kind = 'pause'\nfor = '1500ms'", |fault, point| {
         was_away(fault);
         has(point, &["paused", "resumed", "caught-up"]);
         assert!(fault.leader_ns.is_some() && fault.gap_ns > Some(20 * MS), "{fault:?}");
@@ -121,8 +125,9 @@ fn a_leader_stands_still_and_goes_on() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_leader_is_cut_off_and_let_in_again() {
-    each("kind = 'partition'\nfor = '500ms'", |fault, point| {
+    each("kind = 'partition'\nfor = '1500ms'", |fault, point| {
         was_away(fault);
         has(point, &["isolated", "healed", "caught-up"]);
         assert!(fault.leader_ns.is_some() && fault.gap_ns > Some(20 * MS), "{fault:?}");
@@ -132,8 +137,9 @@ fn a_leader_is_cut_off_and_let_in_again() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_leader_far_away_answers_late() {
-    each("kind = 'slow-link'\nextra = '15ms'\nfor = '500ms'", |fault, point| {
+    each("kind = 'slow-link'\nextra = '15ms'\nfor = '1500ms'", |fault, point| {
         was_away(fault);
         has(point, &["slowed", "recovered"]);
         // The delay applies on the way to a follower and on the way to the client.
@@ -142,6 +148,7 @@ fn a_leader_far_away_answers_late() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_slow_follower_is_compared_with_the_others() {
     each("kind = 'slow'\nfactor = 20\ntarget = 'follower'", |fault, point| {
         has(point, &["slowed"]);
@@ -153,6 +160,7 @@ fn a_slow_follower_is_compared_with_the_others() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_leader_hands_over() {
     each("kind = 'transfer'", |fault, point| {
         has(point, &["transfer"]);
@@ -161,6 +169,7 @@ fn a_leader_hands_over() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_run_without_faults_has_none() {
     let out = tempfile::tempdir().expect("a temporary folder");
     let spec = config("mem", "");

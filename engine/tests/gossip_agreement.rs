@@ -9,7 +9,7 @@ use quorumbench::gossip::population::{Population, Trial};
 use quorumbench::spec::{Gossip, PartnerChoice, Spec};
 use quorumbench_protocols::Prng;
 
-mod support;
+use crate::support;
 
 const NODES: usize = 200;
 /// The largest difference accepted between two means, in standard errors. With normal means, one in sixteen runs of a
@@ -213,14 +213,16 @@ fn for_each<T: Sync>(items: &[T], each: impl Fn(&T) + Sync) {
     });
 }
 
-/// Compares the implementations for every `each`-th variant.
+/// Compares the implementations for every `each`-th variant. A third of the trials suffices where they agree closely.
 fn agree(trials: u64, each: usize) {
     let variants = variants();
     assert_eq!(variants.len(), 343);
     let variants: Vec<_> = variants.into_iter().step_by(each).collect();
     let furthest = AtomicUsize::new(0);
     for_each(&variants, |gossip| {
-        let (figure, errors) = difference(&over_a_population(gossip, trials), &among_machines(gossip, trials));
+        let after = |trials| difference(&over_a_population(gossip, trials), &among_machines(gossip, trials));
+        let first = after(trials / 3);
+        let (figure, errors) = if first.1 <= MAX_ERRORS / 2.0 { first } else { after(trials) };
         println!("{errors:.1} standard errors apart in {figure}: {gossip:?}");
         furthest.fetch_max((errors * 1000.0) as usize, Ordering::Relaxed);
     });
@@ -228,20 +230,15 @@ fn agree(trials: u64, each: usize) {
     assert!(furthest <= MAX_ERRORS, "some variant differs by {furthest:.1} standard errors");
 }
 
+/// `TRIALS=4000` detects smaller differences.
 #[test]
 fn population_and_machines_agree() {
     // Without optimisation this takes ten times as long, so a debug build runs few trials, which only detect large errors.
     if cfg!(debug_assertions) {
         agree(20, 4);
     } else {
-        agree(300, 1);
+        agree(std::env::var("TRIALS").map_or(300, |trials| trials.parse().expect("a number")), 1);
     }
-}
-
-#[test]
-#[ignore = "takes minutes"]
-fn population_and_machines_agree_over_thousands_of_trials() {
-    agree(4000, 1);
 }
 
 /// Pairs of rules that differ in one setting. Each difference must be large enough to be detected.

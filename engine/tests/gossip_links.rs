@@ -3,7 +3,7 @@
 //!
 //! Only minimum times are checked, because a busy machine may add any delay.
 
-mod support;
+use crate::support;
 
 use std::sync::atomic::AtomicBool;
 
@@ -53,11 +53,13 @@ fn letters_take_their_way_over_mem() {
 }
 
 #[test]
+#[ignore = "long"]
 fn letters_take_their_way_over_tokio_tcp() {
     letters_take_their_way("tokio-tcp");
 }
 
 #[test]
+#[ignore = "long"]
 fn letters_take_their_way_over_uring() {
     if uring_works() {
         letters_take_their_way("uring");
@@ -65,11 +67,13 @@ fn letters_take_their_way_over_uring() {
 }
 
 #[test]
+#[ignore = "long"]
 fn letters_take_their_way_over_quic() {
     letters_take_their_way("quic");
 }
 
 #[test]
+#[ignore = "long"]
 fn as_much_is_lost_as_was_asked_for() {
     let network = "delay = '1ms', loss = 0.3";
     let gossip = "style = 'direct-mail', interval = '20ms', trials = 30";
@@ -83,6 +87,7 @@ fn as_much_is_lost_as_was_asked_for() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_longer_the_way_the_later_is_the_last() {
     let gossip = "style = 'anti-entropy', exchange = 'pull', interval = '20ms', trials = 3";
     let [near, far] = ["0ms", "60ms"].map(|delay| {
@@ -98,6 +103,7 @@ fn the_longer_the_way_the_later_is_the_last() {
 }
 
 #[test]
+#[ignore = "long"]
 fn regions_are_as_far_from_each_other_as_they_are_said_to_be() {
     // Region a has the even nodes including the origin, and region b the odd ones. Both span all three hosts.
     let network = "delay = '1ms', round_trips = 'a-b 200ms'";
@@ -110,6 +116,7 @@ fn regions_are_as_far_from_each_other_as_they_are_said_to_be() {
 
 /// Every style that tolerates loss terminates, with frames lost, late or out of order.
 #[test]
+#[ignore = "long"]
 fn every_style_comes_to_an_end_over_bad_links() {
     let bad = "delay = '5ms', jitter = '3ms', jitter_distribution = 'pareto', loss = 0.3, reorder = 0.2, \
                reorder_delay = '30ms', bandwidth = '1MB'";
@@ -145,6 +152,7 @@ fn every_style_comes_to_an_end_over_bad_links() {
 }
 
 #[test]
+#[ignore = "long"]
 fn datagrams_over_quic_may_be_lost_by_links_too() {
     let gossip = "style = 'anti-entropy', exchange = 'push-pull', interval = '40ms', trials = 2";
     let (epidemic, real, link) =
@@ -155,6 +163,7 @@ fn datagrams_over_quic_may_be_lost_by_links_too() {
 
 /// The delay exceeds the time after which a lost update is given up, but a frame held by a link is not lost.
 #[test]
+#[ignore = "long"]
 fn a_trial_waits_for_what_is_under_way() {
     let gossip = "style = 'rumor', exchange = 'push', interest = 'blind', stop = 'counter', k = 1, interval = '10ms', \
                   trials = 2";

@@ -1,7 +1,7 @@
 //! Many consensus groups on the same nodes: each group is complete and loses nothing acknowledged, although they share
 //! transports and logs.
 
-mod support;
+use crate::support;
 
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
@@ -42,8 +42,7 @@ const CONFIG: &str = "name = 'groups'
 
 /// Runs and traces the only point. Verifies every group, and that each has ordered more than the clients' search.
 fn held(set: &[&str], faults: &[Fault]) -> (Outcome, Trace) {
-    let overrides: Vec<_> = set.iter().map(ToString::to_string).collect();
-    let spec = Spec::parse(CONFIG, "groups.toml", &overrides).unwrap_or_else(|error| panic!("{error}"));
+    let spec = support::spec_with(CONFIG, support::checked::PATIENT, set);
     let [point] = &spec.points()[..] else { panic!("one point") };
     let (outcome, trace) =
         cluster::measure_and_trace(point, spec.run(), 1, faults, true, &AtomicBool::new(false), &mut |_| ())
@@ -70,6 +69,7 @@ fn checked(set: &[&str], faults: &[Fault]) -> (Outcome, Trace) {
 }
 
 #[test]
+#[ignore = "long"]
 fn every_group_holds_under_every_protocol_and_on_every_transport() {
     let ordered = ProtocolName::ALL.iter().filter(|protocol| protocol.orders() && !protocol.merges());
     for protocol in ordered.map(|protocol| format!("protocol={protocol}")) {
@@ -86,6 +86,7 @@ fn every_group_holds_under_every_protocol_and_on_every_transport() {
 
 /// Groups are spread as evenly as possible, and each is led by the replica that its number determines.
 #[test]
+#[ignore = "long"]
 fn leaders_are_spread_over_the_replicas() {
     // The election timeout is far longer than a start on any machine, so a replica that starts late does not change the
     // first leader.
@@ -109,6 +110,7 @@ fn kill(at: u64, target: Target) -> Fault {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_replica_that_dies_takes_no_group_with_it() {
     for transport in ["mem", "uring", "sim"].into_iter().filter(|&each| each != "uring" || uring_works()) {
         for protocol in ["raft", "multipaxos", "zab"] {
@@ -126,6 +128,7 @@ fn a_replica_that_dies_takes_no_group_with_it() {
 
 /// Every group recovers from the single log of its replica, completely or from a snapshot.
 #[test]
+#[ignore = "long"]
 fn who_dies_comes_back_with_all_groups_from_its_log() {
     cluster::set_program(PROGRAM);
     let folder = tempfile::tempdir().expect("a folder");
@@ -157,6 +160,7 @@ fn who_dies_comes_back_with_all_groups_from_its_log() {
 
 /// Without a disk, each group takes its own snapshots, and there is no log to truncate.
 #[test]
+#[ignore = "long"]
 fn groups_take_snapshots_where_nothing_is_written() {
     for protocol in ["raft", "multipaxos", "zab"] {
         for transport in ["sim", "mem"] {
@@ -171,11 +175,13 @@ fn groups_take_snapshots_where_nothing_is_written() {
 
 /// All groups share one log, so one sync covers as many records as a single group would have written.
 #[test]
+#[ignore = "long"]
 fn groups_share_their_syncs() {
     let Some(written) = uring_works().then(|| {
         let folder = tempfile::tempdir().expect("a folder");
         let path = format!("storage.path={}", folder.path().display());
-        let set = ["transport=uring", "durability=fsync", "segment=256KiB", "duration=1s", &path];
+        // The linger gathers records, however fast the disk is.
+        let set = ["transport=uring", "storage_linger=5ms", "durability=fsync", "segment=256KiB", "duration=1s", &path];
         let (outcome, _) = held(&set, &[]);
         let counters = outcome.replicas.counters;
         let files = std::fs::read_dir(folder.path()).map(Iterator::count).unwrap_or_default();
@@ -190,6 +196,7 @@ fn groups_share_their_syncs() {
 }
 
 #[test]
+#[ignore = "long"]
 fn reads_beside_the_log_ask_their_own_group() {
     for mode in ["index", "lease", "stale"] {
         for transport in ["mem", "sim"] {
@@ -202,6 +209,7 @@ fn reads_beside_the_log_ask_their_own_group() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_virtual_run_of_groups_is_the_same_every_time() {
     for protocol in ["raft", "multipaxos", "zab"] {
         let protocol = format!("protocol={protocol}");
@@ -230,6 +238,7 @@ fn an_open_loop_is_of_all_groups_together() {
 
 /// The result contains the number of groups that each replica led, and floors have the same number of groups.
 #[test]
+#[ignore = "long"]
 fn results_say_how_leaders_were_spread() {
     let set = ["groups=[1,4]", "protocol=[star,raft]", "transport=sim", "duration=200ms"].map(String::from);
     let spec = Spec::parse(CONFIG, "groups.toml", &set).unwrap_or_else(|error| panic!("{error}"));

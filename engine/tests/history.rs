@@ -246,6 +246,7 @@ fn what_cannot_be_read_is_said() {
 /// Two kinds of runners take turns; the kernel is patched every month, the experiment changes in May, a neighbour disturbs a
 /// night in thirty, and some runs are copied. One commit of September made everything a fifth slower.
 #[test]
+#[ignore = "long"]
 fn a_year_of_nights_blames_the_commit_that_made_it_slower_and_no_other() {
     const SLOWER: usize = 250;
     let at = tempfile::tempdir().expect("a folder");

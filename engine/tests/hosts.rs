@@ -1,7 +1,7 @@
 //! Runs over ssh: four hosts with networks, clocks and homes of their own (`scripts/four-hosts.sh`). Figures are right, a blocked port
 //! is named, and nothing stays on a host, however a run ends. The tests are skipped where hosts cannot be set up.
 
-mod support;
+use crate::support;
 
 use std::fs;
 use std::path::Path;
@@ -15,6 +15,7 @@ const CONFIG: &str = "name = 'hosts'
 [cluster]
 transport = 'tokio-tcp'
 machine = 'kv'
+election_timeout = '2s'
 [load]
 rate = 1000
 clients = 2
@@ -70,6 +71,7 @@ fn here(arguments: &[&str]) -> Said {
 }
 
 #[test]
+#[ignore = "long"]
 fn two_builds_take_turns_on_the_hosts() {
     let desk = Desk::new(CONFIG);
     let set = ["--set", "repetitions=2", "--hosts", "here,here,here"];
@@ -82,6 +84,7 @@ fn two_builds_take_turns_on_the_hosts() {
 }
 
 #[test]
+#[ignore = "long"]
 fn tune_searches_on_the_hosts() {
     let goal = ["--goal", "max-throughput", "--slo", "p99<10s"];
     let set = ["--set", "tune=[batch.window]", "--set", "window=[1,4]", "--set", "run.duration=200ms"];
@@ -102,6 +105,7 @@ fn points_that_need_one_machine_are_left_out() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_placement_that_contradicts_the_option_is_refused() {
     let threads = ["--set", "cluster.placement=threads"];
     fails(&here(&[&["run", "x.toml"], &threads[..]].concat()), 2, &["is not \"hosts\": leave out --hosts"]);
@@ -109,7 +113,7 @@ fn a_placement_that_contradicts_the_option_is_refused() {
     fails(&said, 2, &["is \"hosts\": name them with --hosts"]);
     // A run that began on this machine goes on here.
     let desk = Desk::new(CONFIG);
-    let said = desk.run(&["run", "x.toml", "--quiet", "--set", "duration=50ms"]);
+    let said = desk.run(&["run", "x.toml", "--quiet"]);
     assert_eq!(said.code, Some(0), "{said:?}");
     let run = desk.only_run("results");
     edit_manifest(&run, |manifest| manifest["state"] = "interrupted".into());
@@ -118,6 +122,7 @@ fn a_placement_that_contradicts_the_option_is_refused() {
 }
 
 #[test]
+#[ignore = "long"]
 fn clocks_that_are_days_apart_do_not_matter() {
     let script = "quorumbench run x.toml --hosts n1,n2,n3,n4 --check --json --set protocol=[raft,echo]; await clean";
     let Some(said) = lab(script) else { return };
@@ -130,6 +135,7 @@ fn clocks_that_are_days_apart_do_not_matter() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_file_of_hosts_says_where_everything_goes() {
     // n1 is only reached through n4, and has another name.
     let script = r#"
@@ -158,6 +164,7 @@ END
 }
 
 #[test]
+#[ignore = "long"]
 fn a_blocked_port_is_named_before_the_run() {
     let script = "
         on n2 nft -f - <<END
@@ -183,6 +190,7 @@ END
 /// Ends a run in its second point in several ways. Each time the first point is kept, nothing remains, and the run can be
 /// resumed.
 #[test]
+#[ignore = "long"]
 fn nothing_stays_on_a_host_however_a_run_ends() {
     for (how, code, what) in [
         ("kill -INT $run", 1, "interrupted"),
@@ -203,6 +211,7 @@ fn nothing_stays_on_a_host_however_a_run_ends() {
 }
 
 #[test]
+#[ignore = "long"]
 fn doctor_names_each_host_that_cannot_be_used() {
     let script = "ip link set n1 down; rm ~/.ssh/id_ed25519; quorumbench doctor --hosts n1,n2 --quick";
     let Some(said) = lab(script) else { return };
@@ -217,6 +226,7 @@ fn doctor_names_each_host_that_cannot_be_used() {
 }
 
 #[test]
+#[ignore = "long"]
 fn doctor_judges_hosts_clocks_and_links() {
     let Some(said) = lab("quorumbench doctor --hosts n1,n2 --quick --json") else { return };
     let findings = whole(&said.out)["findings"].as_array().expect("findings").clone();
@@ -259,6 +269,7 @@ await eval 'sinfo -h -o %t | grep -qx idle'
 ";
 
 #[test]
+#[ignore = "long"]
 fn a_slurm_job_has_the_hosts() {
     let installed = Command::new("slurmd").arg("-V").output().is_ok();
     if !installed {

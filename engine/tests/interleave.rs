@@ -3,7 +3,6 @@
 use crate::support;
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -20,7 +19,7 @@ protocol = ['raft', 'echo']
 transport = 'sim'
 [load]
 arrival = 'constant'
-rate = 500
+rate = 100
 [run]
 warmup = '50ms'
 duration = '3s'
@@ -30,10 +29,7 @@ seed = 7
 
 /// Creates a base build: this program, started by a script.
 fn base(desk: &Desk, script: &str) -> String {
-    let path = desk.path("base");
-    fs::write(&path, format!("#!/bin/sh\n{}\n", script.replace("PROGRAM", PROGRAM))).expect("written");
-    fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).expect("its own file");
-    path.display().to_string()
+    desk.script("base", &script.replace("PROGRAM", PROGRAM)).display().to_string()
 }
 
 fn manifest(run: &Path) -> Json {
@@ -41,6 +37,7 @@ fn manifest(run: &Path) -> Json {
 }
 
 #[test]
+#[ignore = "long"]
 fn what_is_put_together_is_a_whole_run() {
     let desk = Desk::new(CONFIG);
     let said = desk.run(&["run", "x.toml", "--quiet", "--interleave", PROGRAM]);
@@ -91,6 +88,7 @@ fn what_is_put_together_is_a_whole_run() {
 
 /// The script counts its runs. From the second on, it reports another commit.
 #[test]
+#[ignore = "long"]
 fn a_program_that_is_replaced_meanwhile_ends_the_measurement() {
     let desk = Desk::new(CONFIG);
     let script = "PROGRAM \"$@\" || exit
@@ -103,6 +101,7 @@ fn a_program_that_is_replaced_meanwhile_ends_the_measurement() {
 
 /// Replacing the base while it is measured has no effect.
 #[test]
+#[ignore = "long"]
 fn a_base_is_measured_as_it_was_at_the_start() {
     let desk = Desk::new(CONFIG);
     let base = desk.path("base");
@@ -120,6 +119,7 @@ fn a_base_is_measured_as_it_was_at_the_start() {
 }
 
 #[test]
+#[ignore = "long"]
 fn who_answers_nothing_is_named() {
     let desk = Desk::new(CONFIG);
     let base = base(&desk, "exec PROGRAM \"$@\" --set run.duration=3s");
@@ -144,6 +144,7 @@ fn a_program_that_measures_nothing_is_named() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_build_that_is_measured_ends_with_who_measures_it() {
     let desk = Desk::new(CONFIG);
     let set = ["--set", "protocol=raft", "--set", "transport=tokio-tcp", "--set", "placement=processes"];
@@ -165,8 +166,9 @@ fn the_build_that_is_measured_ends_with_who_measures_it() {
 
 /// The base is faster with the first config. The second config is measured all the same.
 #[test]
+#[ignore = "long"]
 fn a_regression_does_not_keep_the_next_config_from_being_measured() {
-    let config = CONFIG.replace("repetitions = 2", "repetitions = 8").replace("'3s'", "'50ms'");
+    let config = CONFIG.replace("repetitions = 2", "repetitions = 8").replace("'3s'", "'50ms'").replace("100", "500");
     let desk = Desk::new(&config.replace("['raft', 'echo']", "'echo'"));
     let slow = fs::read_to_string(desk.path("x.toml")).expect("a config").replace("'turns'", "'slow'");
     fs::write(desk.path("slow.toml"), slow).expect("written");

@@ -3,7 +3,7 @@
 //!
 //! Only minimum times are checked, because a busy machine may add any delay.
 
-mod support;
+use crate::support;
 
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
@@ -47,6 +47,7 @@ fn a_commit_takes_its_ways_over_mem() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_commit_takes_its_ways_over_uring() {
     if uring_works() {
         a_commit_takes_its_ways("uring");
@@ -54,16 +55,19 @@ fn a_commit_takes_its_ways_over_uring() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_commit_takes_its_ways_over_tokio_tcp() {
     a_commit_takes_its_ways("tokio-tcp");
 }
 
 #[test]
+#[ignore = "long"]
 fn a_commit_takes_its_ways_over_quic() {
     a_commit_takes_its_ways("quic");
 }
 
 #[test]
+#[ignore = "long"]
 fn a_link_of_its_own_is_as_long_as_it_is_said_to_be() {
     for (links, least, shortest) in [
         ("[[links]]\nfrom = 'clients'\ndelay = '40ms'", 43.0, 3),
@@ -82,6 +86,7 @@ fn a_link_of_its_own_is_as_long_as_it_is_said_to_be() {
 }
 
 #[test]
+#[ignore = "long"]
 fn across_regions_the_nearest_majority_decides() {
     let network = "client_delay = '0us'\nround_trips = 'a-b 10ms, a-c 30ms, b-c 50ms'";
     let outcome = measure(&shaped("transport = 'mem'", network, ONE_AT_A_TIME), &[]);
@@ -92,6 +97,7 @@ fn across_regions_the_nearest_majority_decides() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_narrow_link_is_the_limit() {
     let network = "delay = '0us'\nclient_delay = '0us'\nbandwidth = '200KB'";
     let load = "[batch]\ncommands = 1\n[load]\narrival = 'closed'\noutstanding = 64\npayload = '936B'";
@@ -104,6 +110,7 @@ fn a_narrow_link_is_the_limit() {
 }
 
 #[test]
+#[ignore = "long"]
 fn far_links_hold_all_that_may_be_in_flight() {
     let load = "[load]\narrival = 'closed'\noutstanding = 4096\n[batch]\nwindow = 256";
     for transport in ["mem", "tokio-tcp", "quic"] {
@@ -118,6 +125,7 @@ fn far_links_hold_all_that_may_be_in_flight() {
 }
 
 #[test]
+#[ignore = "long"]
 fn faults_stand_on_top() {
     let at = Duration::from_millis;
     let slow = Fault::new(at(100), FaultKind::SlowLink { extra: at(3) }).lasting(at(50));
@@ -137,6 +145,7 @@ fn faults_stand_on_top() {
 }
 
 #[test]
+#[ignore = "long"]
 fn results_say_what_was_asked_for_and_how_late_it_came() {
     let spec = spec(&shaped(
         "transport = 'mem'",
@@ -159,6 +168,7 @@ fn results_say_what_was_asked_for_and_how_late_it_came() {
 }
 
 #[test]
+#[ignore = "long"]
 fn processes_shape_what_they_send_too() {
     let network = "delay = '5ms'\nclient_delay = '3ms'";
     let config = shaped("transport = 'tokio-tcp'\nplacement = 'processes'", network, ONE_AT_A_TIME);
@@ -192,6 +202,7 @@ fn run_point(spec: &Spec, seed: u64) -> Outcome {
 }
 
 #[test]
+#[ignore = "long"]
 fn whoever_is_to_lead_does_whatever_the_seed() {
     for protocol in ["raft", "multipaxos", "zab", "star", "echo"] {
         for (leader, id) in [("auto", 0), ("tokyo", 2), ("1", 1)] {
@@ -211,6 +222,7 @@ fn whoever_is_to_lead_does_whatever_the_seed() {
 }
 
 #[test]
+#[ignore = "long"]
 fn whoever_is_to_lead_does_on_real_transports_and_in_processes() {
     cluster::set_program(support::desk::PROGRAM);
     for protocol in ["raft", "multipaxos", "zab"] {
@@ -227,6 +239,7 @@ fn whoever_is_to_lead_does_on_real_transports_and_in_processes() {
 }
 
 #[test]
+#[ignore = "long"]
 fn repetitions_with_other_leaders_are_rows_of_their_own() {
     let spec = continents(&["repetitions=3"]);
     let mut points = run_spec(&spec).finished.points;

@@ -107,6 +107,7 @@ fn finished(child: Child, mut said: BufReader<ChildStderr>) -> Said {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_run_can_be_watched_from_outside() {
     let desk = Desk::new(&long());
     let (child, address, said) = begin(&desk, &[]);
@@ -141,6 +142,7 @@ fn a_run_can_be_watched_from_outside() {
 }
 
 #[test]
+#[ignore = "long"]
 fn whatever_comes_over_http_the_run_goes_on() {
     let desk = Desk::new(&long());
     let (child, address, said) = begin(&desk, &["--set", "rate=2000"]);
@@ -177,6 +179,7 @@ fn whatever_comes_over_http_the_run_goes_on() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_quiet_run_says_where_it_can_be_watched() {
     let desk = Desk::new(&long());
     let (child, address, said) = begin(&desk, &["--quiet", "--set", "rate=2000"]);

@@ -47,7 +47,7 @@ fn service_goes_on_without_any_of_the_first_replicas() {
 }
 
 #[test]
-#[cfg_attr(not(feature = "thorough"), ignore = "takes long: part two of .ci/run has it")]
+#[ignore = "long"]
 fn a_process_with_a_log_is_replaced_under_check() {
     let config = format!("{STEADY}faults = [{{ at = '100ms', kind = 'replace', target = 'follower' }}]");
     let real = ["transport=tcp", "placement=processes", "durability=page-cache", "segment=256KiB"];

@@ -1,7 +1,7 @@
 //! Links that carry real packets: they have the configured properties, TCP and QUIC work over them, and they are removed
 //! completely. The tests are skipped, with the reason, if the machine or the user does not allow such links.
 
-mod support;
+use crate::support;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -36,6 +36,7 @@ fn counts(outcome: &Outcome) -> LinkCounts {
 }
 
 #[test]
+#[ignore = "long"]
 fn every_transport_over_links_that_lose() {
     let all = movers().flat_map(|mover| ["tokio-tcp", "quic", "uring"].map(|transport| (mover, transport)));
     for (mover, transport) in all {
@@ -57,6 +58,7 @@ fn every_transport_over_links_that_lose() {
 }
 
 #[test]
+#[ignore = "long"]
 fn loss_is_what_it_was_to_be_alone_and_in_bursts() {
     for (mover, burst) in movers().flat_map(|mover| [1.0, 3.0].map(|burst| (mover, burst))) {
         // Lost packets make TCP wait, so many connections and large payloads are needed for enough packets.
@@ -90,6 +92,7 @@ fn what_is_held_back_is_overtaken_and_nothing_is_lost_for_it() {
 
 /// Delay and bandwidth are the same whether the node itself or a separate process emulates the links.
 #[test]
+#[ignore = "long"]
 fn shape_and_packets_agree_on_distance_and_rate() {
     for mover in movers() {
         shape_agrees_with(mover);
@@ -123,6 +126,7 @@ fn shape_agrees_with(mover: Mover) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_replica_comes_back_to_where_it_was() {
     if !packets_work() {
         return;
@@ -141,6 +145,7 @@ fn a_replica_comes_back_to_where_it_was() {
 const CONFIG: &str = "name = 'packets'
 [cluster]
 transport = 'tokio-tcp'
+election_timeout = '2s'
 [load]
 rate = 500
 [network]
@@ -149,10 +154,11 @@ delay = '1ms'
 loss = 0.01
 [run]
 warmup = '100ms'
-duration = '1s'
+duration = '2s'
 ";
 
 #[test]
+#[ignore = "long"]
 fn a_result_says_what_the_links_did() {
     for mover in movers() {
         a_result_says_what_it_did(mover);
@@ -196,6 +202,7 @@ fn a_result_says_what_it_did(mover: Mover) {
 
 /// Settings for one direction of one link leave all other links unchanged.
 #[test]
+#[ignore = "long"]
 fn a_link_of_its_own_loses_what_others_do_not() {
     for mover in movers() {
         let own = "[[links]]\nfrom = 'clients'\nto = 0\nloss = 0.2\n";
@@ -227,7 +234,10 @@ fn namespaces(processes: impl IntoIterator<Item = Pid>) -> BTreeSet<String> {
 /// Returns whether any process is in one of these namespaces, or has it open.
 fn are_held(namespaces: &BTreeSet<String>) -> bool {
     let everybody = fs::read_dir("/proc").expect("Linux has one").flatten();
-    let places = everybody.flat_map(|process| {
+    // Numbers of namespaces are reused, also by the hosts of other tests, which number their processes apart.
+    let own = fs::read_link("/proc/self/ns/pid").ok();
+    let here = everybody.filter(|process| fs::read_link(process.path().join("ns/pid")).ok() == own);
+    let places = here.flat_map(|process| {
         let threads = fs::read_dir(process.path().join("task")).into_iter().flatten().flatten();
         let inside = threads.map(|thread| thread.path().join("ns/net"));
         let open = fs::read_dir(process.path().join("fd")).into_iter().flatten().flatten().map(|file| file.path());
@@ -277,6 +287,7 @@ fn nothing_is_left(children: &[(String, Pid)], namespaces: &BTreeSet<String>) {
 }
 
 #[test]
+#[ignore = "long"]
 fn nothing_is_left_of_a_run_that_is_killed() {
     for (mover, placement) in placements() {
         let (_desk, run, children, namespaces) = in_the_middle(mover, placement);
@@ -287,6 +298,7 @@ fn nothing_is_left_of_a_run_that_is_killed() {
 }
 
 #[test]
+#[ignore = "long"]
 fn nothing_is_left_of_a_run_that_is_stopped() {
     for (mover, placement) in placements() {
         let (desk, run, children, namespaces) = in_the_middle(mover, placement);
@@ -299,6 +311,7 @@ fn nothing_is_left_of_a_run_that_is_stopped() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_mover_that_dies_is_named() {
     if !packets_work() {
         return;
@@ -340,6 +353,7 @@ fn refused_without_the_privileges(set: &str) {
 }
 
 #[test]
+#[ignore = "long"]
 fn what_netem_takes_and_is_not_there_is_named_and_nothing_is_begun() {
     let Err(error) = probe_packets(Mover::Netem) else { return println!("skipped: it is there") };
     let error = error.to_string();

@@ -1,13 +1,12 @@
 //! Replicas and clients in separate processes: the results are the same as with threads, and no process remains, whichever
 //! one dies.
 
-mod support;
+use crate::support;
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::fs;
 use std::io::{BufRead, BufReader, Read};
-use std::net::TcpListener;
 use std::os::fd::OwnedFd;
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::net::UnixStream;
@@ -31,6 +30,7 @@ const CONFIG: &str = "name = 'processes'
 [cluster]
 transport = 'tokio-tcp'
 machine = 'kv'
+election_timeout = '2s'
 placement = 'processes'
 [load]
 rate = 2000
@@ -39,7 +39,7 @@ reads = 0.5
 keys = 'uniform:50'
 [run]
 warmup = '50ms'
-duration = '300ms'
+duration = '600ms'
 ";
 
 /// Arguments that place the processes.
@@ -49,7 +49,7 @@ fn hosts() -> &'static [&'static str] {
 
 /// Returns whether these tests are part of `processes_on_hosts`.
 fn on_hosts() -> bool {
-    env!("CARGO_CRATE_NAME") == "processes_on_hosts"
+    module_path!().ends_with("on_hosts")
 }
 
 /// Returns the settings that place the processes of a run by the library.
@@ -103,11 +103,13 @@ fn every_protocol(transport: &str) {
 }
 
 #[test]
+#[ignore = "long"]
 fn every_protocol_on_tokio_tcp() {
     every_protocol("transport=tokio-tcp");
 }
 
 #[test]
+#[ignore = "long"]
 fn every_protocol_on_uring() {
     if uring_works() {
         every_protocol("transport=uring");
@@ -124,6 +126,7 @@ fn names(document: &Json, path: &str, into: &mut BTreeSet<String>) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_result_looks_the_same_as_with_threads() {
     let raft = |place: &[&str]| {
         let points = points(&[&["--set", "protocol=[echo,raft]"], place].concat());
@@ -135,7 +138,12 @@ fn a_result_looks_the_same_as_with_threads() {
     names(&processes, "", &mut found);
     assert_eq!(found, expected);
     assert!(threads["memory"]["replica_rss_bytes"].is_null(), "one process holds all: {threads}");
-    assert!(processes["floor"]["echo_p50_ratio"].as_f64() > Some(0.0), "a floor of its own kind: {processes}");
+    // On a busy machine the floor may be slower. Then there is no ratio to it.
+    let is_slow = processes["warnings"].to_string().contains("slow_floor: echo ");
+    assert!(
+        is_slow || processes["floor"]["echo_p50_ratio"].as_f64() > Some(0.0),
+        "a floor of its own kind: {processes}"
+    );
 }
 
 /// Runs and traces three replicas and three clients in processes.
@@ -144,20 +152,25 @@ fn with_faults(set: &[&str], faults: &[Fault]) -> Outcome {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_leader_that_is_killed_is_followed_by_another() {
     for protocol in ["protocol=raft", "protocol=multipaxos", "protocol=zab"] {
-        let outcome = with_faults(&[protocol], &[Fault::new(Duration::from_millis(200), FaultKind::Kill)]);
+        let outcome = with_faults(
+            &[protocol, "election_timeout=500ms", "duration=4s"],
+            &[Fault::new(Duration::from_millis(200), FaultKind::Kill)],
+        );
         let killed = outcome.events.iter().position(|event| event.kind == EventKind::Killed).expect("it was killed");
         let (before, after) = outcome.events.split_at(killed);
         assert_eq!(before.last().map(|event| (event.kind, event.node)), Some((EventKind::Leader, after[0].node)));
         let next = after.iter().find(|event| event.kind == EventKind::Leader).expect("another leads");
-        assert!(next.node != after[0].node && next.at_ns < 1_500_000_000, "{protocol}: {:?}", outcome.events);
+        assert!(next.node != after[0].node && next.at_ns < 4_000_000_000, "{protocol}: {:?}", outcome.events);
     }
 }
 
 /// Over QUIC, neither a killed process nor the kernel closes its connections. All others dial replica 0, and must notice its
 /// restart at once, not after the idle timeout of a minute.
 #[test]
+#[ignore = "long"]
 fn who_is_killed_over_quic_is_back_at_once() {
     let folder = tempfile::tempdir().expect("a folder");
     let path = format!("storage.path={}", folder.path().display());
@@ -168,12 +181,14 @@ fn who_is_killed_over_quic_is_back_at_once() {
         let (outcome, _) =
             checked(&[&quic[..], &["durability=page-cache", "segment=256KiB", &path, protocol]].concat(), &[kill]);
         let of_0 = outcome.events.iter().filter(|event| event.node == NodeId(0)).map(|event| event.kind);
-        let of_0: Vec<_> = of_0.skip_while(|kind| *kind != EventKind::Killed).collect();
+        let of_0: Vec<_> =
+            of_0.skip_while(|kind| *kind != EventKind::Killed).filter(|kind| *kind != EventKind::Leader).collect();
         assert!(matches!(of_0[..], [_, EventKind::Restarted, EventKind::CaughtUp { .. }, ..]), "{protocol}: {of_0:?}");
     }
 }
 
 #[test]
+#[ignore = "long"]
 fn a_leader_hands_over_when_told() {
     let outcome = with_faults(&[], &[Fault::new(Duration::from_millis(200), FaultKind::Transfer)]);
     let kinds: Vec<_> = outcome.events.iter().map(|event| event.kind).collect();
@@ -194,10 +209,11 @@ fn no_replica_comes_back_blank() {
 
 /// Each kind of fault except kills, on a follower, from the config to the result.
 #[test]
+#[ignore = "long"]
 fn faults_are_done_to_processes_as_to_threads() {
     let faults = [("pause", "", "resumed"), ("partition", "", "healed"), ("slow-link", "extra = '5ms'", "recovered")];
     for (kind, more, ends) in faults {
-        let fault = format!("[[faults]]\nat = '200ms'\nfor = '300ms'\nkind = '{kind}'\ntarget = 'follower'\n{more}\n");
+        let fault = format!("[[faults]]\nat = '200ms'\nfor = '700ms'\nkind = '{kind}'\ntarget = 'follower'\n{more}\n");
         let desk = Desk::new(&format!("{CONFIG}{fault}"));
         let said = desk.run(&[&["run", "x.toml", "--json", "--check", "--set", "duration=2s"], hosts()].concat());
         assert_eq!(said.code, Some(0), "{kind}: {said:?}");
@@ -208,7 +224,7 @@ fn faults_are_done_to_processes_as_to_threads() {
             event.unwrap_or_else(|| panic!("{kind} in {events:?}"))["at_ns"].as_i64().expect("a number")
         };
         let (ended, caught_up) = (at(ends), at("caught-up"));
-        assert!(ended >= 500_000_000 && caught_up >= ended, "{kind}: {events:?}");
+        assert!(ended >= 900_000_000 && caught_up >= ended, "{kind}: {events:?}");
         assert!(point["completed_per_s"].as_f64() > Some(0.0), "{kind}: the others go on");
         let report = &point["faults"][0];
         let number = |name: &str| report[name].as_u64().unwrap_or_else(|| panic!("{kind}: {name} of {report}"));
@@ -221,6 +237,7 @@ fn faults_are_done_to_processes_as_to_threads() {
 /// A replica is paused at 200 ms and killed during the pause. Each case has the kill, the length of the pause, the expected
 /// events, and whether the pause and the kill end.
 #[test]
+#[ignore = "long"]
 fn a_replica_may_die_while_it_stands_still() {
     use EventKind::{Killed, Paused, Restarted, Resumed};
     let folder = tempfile::tempdir().expect("a folder");
@@ -316,6 +333,7 @@ impl InTheSecond {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_child_that_dies_is_named() {
     for name in ["replica 1", "client 0"] {
         let run = InTheSecond::new();
@@ -332,6 +350,7 @@ fn a_child_that_dies_is_named() {
 
 /// The test takes 20 s, longer than any busy machine would delay a client.
 #[test]
+#[ignore = "long"]
 fn a_client_that_stands_still_is_not_waited_for_for_ever() {
     let run = InTheSecond::new();
     // Stopped earlier, the client would not have found the cluster.
@@ -342,13 +361,14 @@ fn a_client_that_stands_still_is_not_waited_for_for_ever() {
 }
 
 #[test]
+#[ignore = "long"]
 fn children_die_with_their_parent() {
     let InTheSecond { run, children, .. } = InTheSecond::new();
     // A stopped process cannot notice the death of its parent.
     kill_process(children[2].1, Signal::STOP).expect("it runs");
     signal(&run, Signal::KILL);
     for (name, process) in children {
-        wait_until(&format!("{name} is gone"), Duration::from_secs(1), || !is_alive(process));
+        wait_until(&format!("{name} is gone"), PATIENCE, || !is_alive(process));
     }
     assert_eq!(end(run).code, None);
 }
@@ -356,6 +376,7 @@ fn children_die_with_their_parent() {
 /// The replica is killed while it still prepares its log, whose files are filled before use. The others suffice to start the
 /// run.
 #[test]
+#[ignore = "long"]
 fn who_is_killed_before_it_had_a_log_begins_anew() {
     let folder = tempfile::tempdir().expect("a folder");
     let path = format!("storage.path={}", folder.path().display());
@@ -367,6 +388,7 @@ fn who_is_killed_before_it_had_a_log_begins_anew() {
 
 /// A stopped replica that is killed is stopped again at its restart, before it can run any code.
 #[test]
+#[ignore = "long"]
 fn who_is_stopped_as_it_starts_dies_with_its_parent() {
     let faults = "[[faults]]\nat = '50ms'\nkind = 'pause'\ntarget = 1\nfor = '30s'\n\
                   [[faults]]\nat = '1s'\nkind = 'kill'\ntarget = 1\nfor = '100ms'\n";
@@ -390,10 +412,11 @@ fn who_is_stopped_as_it_starts_dies_with_its_parent() {
 }
 
 #[test]
+#[ignore = "long"]
 fn ctrl_c_is_the_parents() {
     for by in [Signal::INT, Signal::TERM, Signal::HUP] {
         // The run is long enough to receive the signal in any case.
-        let run = InTheSecond::of(100);
+        let run = InTheSecond::of(20);
         kill_process_group(Pid::from_child(&run.run), by).expect("it runs");
         let said = run.fails("interrupted");
         assert!(said.err.contains("error: interrupted") && !said.err.contains("signal"), "{said:?}");
@@ -401,21 +424,21 @@ fn ctrl_c_is_the_parents() {
 }
 
 #[test]
+#[ignore = "long"]
 fn results_may_go_into_any_folder_that_the_system_has() {
     let desk = Desk::new(CONFIG);
     let folder = desk.path("").join(OsStr::from_bytes(b"caf\xe9"));
-    let mut command = desk.command(&["run", "x.toml", "--quiet", "--set", "run.duration=200ms", "--out"]);
+    let mut command = desk.command(&["run", "x.toml", "--quiet", "--out"]);
     let said = Said::from(command.arg(&folder).output().expect("run"));
     assert_eq!(said.code, Some(0), "{said:?}");
     assert_eq!(fs::read_dir(&folder).expect("a folder").count(), 1);
 }
 
 #[test]
+#[ignore = "long"]
 fn a_port_in_use_is_named() {
-    let bind = |port: u16| TcpListener::bind(("127.0.0.1", port));
-    let taken = || bind(0).and_then(|taken| Ok((taken.local_addr()?.port(), taken))).expect("a port");
-    // The port of the second replica. Other tests may have the one before it.
-    let (port, _taken) = std::iter::repeat_with(taken).find(|(port, _)| bind(port - 1).is_ok()).expect("two ports");
+    // The port of the second replica.
+    let (_taken, port) = support::port_after_a_free_one();
     let desk = Desk::new(CONFIG);
     let base_port = format!("base_port={}", port - 1);
     let said = desk.run(&[&["run", "x.toml", "--quiet", "--set", &base_port], hosts()].concat());

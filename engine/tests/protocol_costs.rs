@@ -1,7 +1,7 @@
 //! The cost of each protocol in virtual time, compared with the formulas of its papers. The tables in `docs/protocols.md`
 //! are written by these tests; run with `UPDATE=1` to write them.
 
-mod support;
+use crate::support;
 
 use std::fmt::Write as _;
 use std::path::Path;

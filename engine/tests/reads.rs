@@ -21,15 +21,17 @@ fn checked(transport: &str, mode: ReadsMode, duration: &str, faults: &[Fault]) -
 }
 
 #[test]
+#[ignore = "long"]
 fn every_mode_is_whole_and_holds() {
-    for transport in ["mem", "tokio-tcp", "sim"] {
+    for (transport, duration) in [("mem", "600ms"), ("tokio-tcp", "600ms"), ("sim", "150ms")] {
         for &mode in ReadsMode::ALL {
-            checked(transport, mode, "150ms", &[]);
+            checked(transport, mode, duration, &[]);
         }
     }
 }
 
 #[test]
+#[ignore = "long"]
 fn a_leader_that_dies_and_returns_answers_no_read_wrongly() {
     for &mode in ReadsMode::ALL {
         // Only one replica dies: it returns empty, so a second death could lose commands that only these two had.
@@ -39,21 +41,23 @@ fn a_leader_that_dies_and_returns_answers_no_read_wrongly() {
 }
 
 #[test]
+#[ignore = "long"]
 fn leadership_that_is_handed_over_answers_no_read_wrongly() {
     for mode in [ReadsMode::Index, ReadsMode::Lease] {
         let faults = [50, 120, 190].map(|at| Fault::new(Duration::from_millis(at), FaultKind::Transfer));
-        checked("mem", mode, "300ms", &faults);
+        checked("mem", mode, "600ms", &faults);
     }
 }
 
 /// In ZAB, followers and observers ask the leader which slot a read must see. This also works on real threads.
 #[test]
+#[ignore = "long"]
 fn under_zab_every_replica_answers_linearizable_reads() {
     let lasts = Some(Duration::from_millis(250));
     let death = Fault { lasts, ..Fault::new(Duration::from_millis(200), FaultKind::Kill) };
     for (transport, observers, duration, faults) in [
-        ("mem", 1, "150ms", &[][..]),
-        ("tokio-tcp", 1, "150ms", &[]),
+        ("mem", 1, "600ms", &[][..]),
+        ("tokio-tcp", 1, "600ms", &[]),
         ("sim", 1, "150ms", &[]),
         ("mem", 0, "1200ms", &[death]),
     ] {
@@ -81,6 +85,7 @@ fn stale_reads_that_are_taken_for_linearizable_are_found_out() {
 /// Clients ask replicas with different delays in turn. Reads lag behind, so some of these runs are not linearizable, but no
 /// client sees its own reads go back.
 #[test]
+#[ignore = "long"]
 fn a_clients_stale_reads_do_not_go_back_wherever_they_are_answered() {
     let lags = ["raft", "multipaxos", "paxos", "zab"].map(|protocol| {
         let protocol = format!("protocol={protocol}");
@@ -95,6 +100,7 @@ fn a_clients_stale_reads_do_not_go_back_wherever_they_are_answered() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_replica_that_is_slow_or_comes_back_empty_shows_no_client_what_is_old() {
     let follower = |kind| Fault::new(Duration::from_millis(150), kind).lasting(Duration::from_millis(300));
     for kind in [FaultKind::Slow { factor: 30 }, FaultKind::Pause, FaultKind::Kill] {
@@ -109,6 +115,7 @@ fn a_replica_that_is_slow_or_comes_back_empty_shows_no_client_what_is_old() {
 }
 
 #[test]
+#[ignore = "long"]
 fn coordinates_have_the_mode_and_the_log_alone_has_reads_in_slots() {
     let ran = run_spec(&support::checked::spec(&["mode=[log,index,lease,stale]"]));
     assert!(ran.finished.failure.is_none(), "{:?}", ran.finished.failure);

@@ -1,44 +1,24 @@
 //! Reports in a real browser, Debian's `chromium` (`apt-get install chromium`): charts are drawn, controls work, and the
 //! page loads nothing else.
 
-mod support;
+use crate::support;
 
-use std::env;
-use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::cell::RefCell;
+use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use headless_chrome::protocol::cdp::types::Event;
-use headless_chrome::protocol::cdp::{Emulation, Network};
-use headless_chrome::{Browser, LaunchOptions, Tab};
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use quorumbench::analysis::report::document::Chart;
 use serde_json::{Value as Json, json};
 use support::Ran;
+use support::browser::Tab;
 use support::reported::{failover, gossip, hostile_name, lines, make_hostile, reconciliation, report, sweep};
-
-/// Finds Chromium by the variable `CHROMIUM`, or by its name in `PATH`.
-fn chromium() -> PathBuf {
-    let named = env::var_os("CHROMIUM").map(PathBuf::from);
-    let folders = env::var_os("PATH").unwrap_or_default();
-    let found = || {
-        let names = ["chromium", "chromium-browser", "google-chrome", "google-chrome-stable"];
-        let all = env::split_paths(&folders).flat_map(|folder| names.map(|name| folder.join(name)));
-        all.into_iter().find(|path| path.is_file())
-    };
-    let path = named.or_else(found);
-    path.filter(|path| path.is_file()).expect(
-        "these tests look at pages in Chromium, and there is none: `apt-get install chromium`, or set CHROMIUM to the program",
-    )
-}
 
 /// A page in its own browser.
 struct Page {
-    tab: Arc<Tab>,
+    tab: RefCell<Tab>,
     url: String,
-    complaints: Arc<Mutex<Vec<String>>>,
-    requests: Arc<Mutex<Vec<String>>>,
-    _browser: Browser,
 }
 
 impl Page {
@@ -51,56 +31,28 @@ impl Page {
     }
 
     fn open(url: &str) -> Self {
-        let options = LaunchOptions::default_builder()
-            .path(Some(chromium()))
-            // The sandbox requires privileges that containers seldom have.
-            .sandbox(false)
-            .window_size(Some((1400, 1000)))
-            .build()
-            .expect("options");
-        let browser = Browser::new(options).expect("Chromium starts");
-        let tab = browser.new_tab().expect("a tab");
-        tab.set_default_timeout(Duration::from_secs(60));
-        let (complaints, requests) = (Arc::<Mutex<Vec<String>>>::default(), Arc::<Mutex<Vec<String>>>::default());
-        let (said, asked) = (complaints.clone(), requests.clone());
-        let listener = move |event: &Event| match event {
-            Event::LogEntryAdded(event) => said.lock().expect("alive").push(event.params.entry.text.clone()),
-            Event::RuntimeExceptionThrown(event) => {
-                said.lock().expect("alive").push(format!("{:?}", event.params.exception_details));
-            }
-            Event::RuntimeConsoleAPICalled(event) => {
-                said.lock().expect("alive").push(format!("{:?}", event.params.args));
-            }
-            Event::NetworkRequestWillBeSent(event) => {
-                asked.lock().expect("alive").push(event.params.request.url.clone());
-            }
-            _ => {}
-        };
-        tab.add_event_listener(Arc::new(listener)).expect("it listens");
-        tab.enable_log().and_then(|tab| tab.enable_runtime()).expect("it logs");
-        let network = Network::Enable {
-            max_total_buffer_size: None,
-            max_resource_buffer_size: None,
-            max_post_data_size: None,
-            report_direct_socket_traffic: None,
-            enable_durable_messages: None,
-        };
-        tab.call_method(network).expect("it watches the network");
-        tab.navigate_to(url).and_then(|tab| tab.wait_until_navigated()).expect("it opens");
-        let page = Self { tab, url: url.to_owned(), complaints, requests, _browser: browser };
-        page.wait("document.readyState", &json!("complete"));
-        page
+        Self { tab: RefCell::new(Tab::open(url)), url: url.to_owned() }
+    }
+
+    fn call(&self, method: &str, params: &Json) -> Json {
+        self.tab.borrow_mut().call(method, params)
+    }
+
+    fn press(&self, key: &str) {
+        for kind in ["keyDown", "keyUp"] {
+            self.call("Input.dispatchKeyEvent", &json!({"type": kind, "key": key, "code": key}));
+        }
     }
 
     /// Evaluates an expression, and returns its value as JSON.
     fn ask(&self, expression: &str) -> Json {
-        let text = self.tab.evaluate(&format!("JSON.stringify({expression})"), true).expect("it answers").value;
-        let text = text.as_ref().and_then(Json::as_str).unwrap_or("null");
-        serde_json::from_str(text).expect("JSON")
+        let text = self.run(&format!("JSON.stringify({expression})"));
+        serde_json::from_str(text.as_str().unwrap_or("null")).expect("JSON")
     }
 
-    fn run(&self, statements: &str) {
-        self.tab.evaluate(statements, true).expect("it runs");
+    fn run(&self, statements: &str) -> Json {
+        self.call("Runtime.evaluate", &json!({"expression": statements, "awaitPromise": true}))["result"]["value"]
+            .take()
     }
 
     /// Waits until an expression has the expected value.
@@ -114,17 +66,23 @@ impl Page {
 
     /// Checks that the page reported no errors and loaded no other files.
     fn is_quiet(&self) {
-        assert_eq!(*self.complaints.lock().expect("alive"), [""; 0]);
-        let page = self.url.split('#').next().unwrap_or_default();
-        let others: Vec<String> = self.requests.lock().expect("alive").clone();
-        let others: Vec<&String> = others.iter().filter(|url| url.split('#').next() != Some(page)).collect();
-        assert!(others.is_empty(), "{others:?}");
+        assert_eq!(self.ask("document.readyState"), "complete");
+        let mut requests = Vec::new();
+        let tab = self.tab.borrow();
+        for event in &tab.events {
+            match event["method"].as_str().expect("an event") {
+                "Log.entryAdded" | "Runtime.exceptionThrown" | "Runtime.consoleAPICalled" => panic!("{event}"),
+                "Network.requestWillBeSent" => requests.push(event["params"]["request"]["url"].as_str()),
+                _ => {}
+            }
+        }
+        requests.dedup();
+        assert_eq!(requests, [self.url.split('#').next()]);
     }
 
     fn colour_scheme(&self, scheme: &str) {
-        let feature = Emulation::MediaFeature { name: "prefers-color-scheme".into(), value: scheme.into() };
-        let media = Emulation::SetEmulatedMedia { media: None, features: Some(vec![feature]) };
-        self.tab.call_method(media).expect("it has one");
+        let feature = json!({"name": "prefers-color-scheme", "value": scheme});
+        self.call("Emulation.setEmulatedMedia", &json!({"features": [feature]}));
     }
 
     /// Counts the pixels of a chart that satisfy the condition `are`, on a white background.
@@ -278,7 +236,7 @@ fn values_are_those_of_the_lines() {
     }
     // The keyboard moves from dot to dot. The values shown are exactly the stored ones.
     page.run("document.querySelector('.chart').focus()");
-    page.tab.press_key("ArrowRight").expect("a key");
+    page.press("ArrowRight");
     page.wait("document.getElementById('hover').hidden", &json!(false));
     let shown = page.ask("document.getElementById('hover').innerText");
     let shown = shown.as_str().expect("text");
@@ -286,7 +244,7 @@ fn values_are_those_of_the_lines() {
     let document = report(&[&ran.finished.dir]).document().clone();
     let dot = &document.sections[0].figures[0].charts[0].series[0].dots[0];
     assert!(shown.contains(&dot.x.to_string()), "{shown}: {}", dot.x);
-    page.tab.press_key("Escape").expect("a key");
+    page.press("Escape");
     page.wait("document.getElementById('hover').hidden", &json!(true));
     page.is_quiet();
 }
@@ -343,7 +301,8 @@ fn it_is_readable_in_the_dark_and_on_paper() {
     page.wait(background, &json!("rgb(20, 24, 28)"));
     // Lines are redrawn in the colours of the dark scheme.
     page.wait_for_colour(FIRST[1], true);
-    let pdf = page.tab.print_to_pdf(None).expect("it prints");
+    let pdf = page.call("Page.printToPDF", &json!({}));
+    let pdf = BASE64_STANDARD.decode(pdf["data"].as_str().expect("it prints")).expect("Base64");
     assert!(pdf.starts_with(b"%PDF") && pdf.len() > 20_000, "{} bytes", pdf.len());
     // Printing does not change the page.
     page.wait("document.documentElement.dataset.print === undefined", &json!(true));

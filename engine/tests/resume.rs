@@ -18,7 +18,7 @@ protocol = ['raft', 'echo', 'star']
 transport = 'sim'
 [load]
 arrival = 'poisson'
-rate = 2000
+rate = 100
 [run]
 warmup = '10ms'
 duration = '1200ms'
@@ -83,6 +83,7 @@ fn resume(desk: &Desk, run: &Path, arguments: &[&str]) -> Said {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_resumed_run_is_what_it_would_have_been() {
     for config in [VIRTUAL, GOSSIP, CRDT] {
         let desk = finished(config, &[]);
@@ -108,6 +109,7 @@ fn a_resumed_run_is_what_it_would_have_been() {
 }
 
 #[test]
+#[ignore = "long"]
 fn files_that_a_crash_has_cut_anywhere_are_mended() {
     let desk = finished(VIRTUAL, &[]);
     let run = desk.only_run("results");
@@ -149,6 +151,7 @@ fn a_finished_run_is_shown_and_stays_as_it_is() {
 }
 
 #[test]
+#[ignore = "long"]
 fn only_computed_figures_go_on_elsewhere_unless_told_to() {
     for (config, computed) in [(real().as_str(), false), (GOSSIP, true)] {
         for (place, what) in [("/host/kernel", "kernel: "), ("/host/build/commit", "commit: ")] {
@@ -172,6 +175,7 @@ fn only_computed_figures_go_on_elsewhere_unless_told_to() {
 }
 
 #[test]
+#[ignore = "long"]
 fn chosen_points_and_checks_are_remembered() {
     let desk = finished(&real(), &["--point", "3", "--point=2", "--check"]);
     let run = desk.only_run("results");
@@ -196,6 +200,7 @@ fn chosen_points_and_checks_are_remembered() {
 }
 
 #[test]
+#[ignore = "long"]
 fn of_two_processes_in_one_folder_the_second_is_refused() {
     let desk = Desk::new(&real());
     let mut child = desk.command(&["run", "x.toml", "--set", "run.duration=1s"]).spawn().expect("run");
@@ -216,6 +221,7 @@ fn of_two_processes_in_one_folder_the_second_is_refused() {
 }
 
 #[test]
+#[ignore = "long"]
 fn builds_that_were_measured_in_turn_are_not_resumed() {
     let desk = Desk::new(&real());
     let program = support::desk::PROGRAM;
@@ -247,6 +253,7 @@ repetitions = 3
 ";
 
 #[test]
+#[ignore = "long"]
 fn a_point_that_cannot_run_ends_nothing() {
     let desk = Desk::new(ONE_BAD_POINT);
     fs::write(desk.path("file"), "").expect("written");
@@ -302,6 +309,7 @@ fn a_point_that_cannot_run_ends_nothing() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_run_whose_folder_is_removed_says_so() {
     let desk = Desk::new(&real());
     let mut child = desk.command(&["run", "x.toml", "--set", "run.duration=500ms"]).spawn().expect("run");

@@ -1,7 +1,5 @@
 //! Configs as users see them: expansion into points, round trips, bundled configs, and no panic for any text.
 
-use crate::support::tries;
-
 use std::collections::HashSet;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -190,6 +188,7 @@ fn links_are_virtual_or_emulated() {
 
 /// Expands random lists for some axes, and checks the properties of every expansion.
 #[test]
+#[ignore = "long"]
 fn expansions_are_products_without_duplicates() {
     let lists: &[(&str, &[&str])] = &[
         ("protocol", &["raft", "echo", "star"]),
@@ -201,7 +200,7 @@ fn expansions_are_products_without_duplicates() {
         ("payload", &["0B", "64B", "1KiB"]),
     ];
     let mut prng = Prng::new(7);
-    for _ in 0..tries(100, 20) {
+    for _ in 0..100 {
         let mut expected = 1;
         let mut overrides = Vec::new();
         for (key, values) in lists {
@@ -415,6 +414,7 @@ fn bundled_configs_are_valid_and_ask_a_question() {
 
 /// Applies random edits to valid configs. The result must be a spec or an error that can be displayed.
 #[test]
+#[ignore = "long"]
 fn no_text_makes_it_panic() {
     const SCRAPS: &[&str] = &[
         "[",
@@ -455,7 +455,7 @@ fn no_text_makes_it_panic() {
     let configs: Vec<_> = bundled().iter().map(|path| fs::read_to_string(path).expect("readable")).collect();
     let mut prng = Prng::new(20_240_607);
     let (mut valid, mut invalid) = (0, 0);
-    let rounds = tries(6_000, 1_000);
+    let rounds = 6_000;
     for round in 0..rounds {
         let mut chars: Vec<char> = configs[round % configs.len()].chars().collect();
         for _ in 0..=prng.below(4) {

@@ -12,6 +12,7 @@ fn split(story: &Story, point: usize) -> SplitReport {
 }
 
 #[test]
+#[ignore = "long"]
 fn only_the_majority_answers_and_the_old_leaders_tail_is_rolled_back() {
     let story = Story::checked("split-brain", &VIRTUAL);
     story.opens_with("During the split, raft, multipaxos and zab answer only on the large side.");
@@ -28,6 +29,7 @@ fn only_the_majority_answers_and_the_old_leaders_tail_is_rolled_back() {
 }
 
 #[test]
+#[ignore = "long"]
 fn consensus_stays_consistent_through_a_split_and_replicas_that_merge_stay_available() {
     let story = Story::of("minority", &VIRTUAL);
     story.opens_with(
@@ -65,7 +67,7 @@ fn stale_reads_on_the_small_side_miss_the_writes_of_the_new_leader() {
 }
 
 #[test]
-#[cfg_attr(not(feature = "thorough"), ignore = "takes long: part two of .ci/run has it")]
+#[ignore = "long"]
 fn no_acknowledged_write_is_lost_in_any_split() {
     let splits = (0..8).map(|nth| {
         let (at, replicas) = (100 + nth * 150, 1 + nth % 4);
@@ -83,6 +85,7 @@ fn no_acknowledged_write_is_lost_in_any_split() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_client_waits_no_longer_than_its_limit() {
     let story = Story::checked("client-timeout", &VIRTUAL);
     story.opens_with("Commands answered before clients gave up");
@@ -111,7 +114,7 @@ fn the_third_death_of_five_ends_the_service() {
 }
 
 #[test]
-#[cfg_attr(not(feature = "thorough"), ignore = "takes long: part two of .ci/run has it")]
+#[ignore = "long"]
 fn processes_are_split_too() {
     let story = Story::checked("split-brain", &["protocol=raft", "rate=200", "repetitions=1", "placement=processes"]);
     let small = split(&story, 0).small;

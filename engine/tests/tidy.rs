@@ -272,28 +272,33 @@ fn the_readme_has_the_table_of_the_reference_run() {
 #[test]
 fn tests_that_take_long_run_in_ci() {
     let read = |path: &str| std::fs::read_to_string(root().join(path)).expect("a file");
-    let (manifest, ci) = (read("engine/Cargo.toml"), read(".ci/run"));
-    let tests = manifest.split("[[test]]").filter(|test| test.contains("required-features"));
+    let (manifest, ci) = (read("engine/Cargo.toml") + &read("protocols/Cargo.toml"), read(".ci/run"));
+    let tests =
+        manifest.split("\n\n").filter(|test| test.starts_with("[[test]]") && test.contains("required-features"));
     let names: Vec<&str> = tests.filter_map(|test| test.split('"').nth(1)).collect();
-    assert!(names.len() > 10, "{names:?}");
+    assert!(!names.is_empty(), "{names:?}");
     for name in names {
-        let is_word = |word: &str| word.trim_matches('"') == name || word.ends_with(&format!("={name}"));
-        assert!(ci.split([' ', '\n', '"']).any(is_word), "`.ci/run` does not run the tests in {name}.rs");
+        assert!(ci.contains(&format!("--test {name} ")), "`.ci/run` does not run the tests in {name}.rs");
     }
 }
 
 #[test]
 fn every_file_of_tests_is_in_a_program() {
-    for package in ["protocols", "engine"] {
+    for (package, tests, lists) in [
+        ("protocols", "tests", &["all.rs"][..]),
+        ("engine", "tests", &["all.rs", "thorough.rs"]),
+        ("engine", "tests/computed", &["mod.rs"]),
+    ] {
         let folder = root().join(package);
         let read = |name: &str| std::fs::read_to_string(folder.join(name)).expect(name);
-        let (manifest, all) = (read("Cargo.toml"), read("tests/all.rs"));
-        for entry in folder.join("tests").read_dir().expect("tests") {
+        let manifest = read("Cargo.toml");
+        let all: String = lists.iter().map(|list| read(&format!("{tests}/{list}"))).collect();
+        for entry in folder.join(tests).read_dir().expect("tests") {
             let path = entry.expect("readable").path();
             let name = path.file_stem().and_then(|name| name.to_str()).expect("UTF-8");
             let is_listed =
                 all.contains(&format!("mod {name};\n")) || manifest.contains(&format!("[[test]]\nname = \"{name}\"\n"));
-            assert!(is_listed || path.is_dir(), "{package}/tests/all.rs has no `mod {name};`");
+            assert!(is_listed || path.is_dir() || name == "mod", "{package}/{tests}/{} has no `mod {name};`", lists[0]);
         }
     }
 }

@@ -134,6 +134,7 @@ impl Bench for Unsteady {
 }
 
 #[test]
+#[ignore = "long"]
 fn chance_neither_hides_the_best_nor_recommends_what_has_no_effect() {
     let windows = [1, 2, 4].map(|window: u32| Settings::from([("batch.window", window.to_string())]));
     let mut recommended_for_nothing = 0;
@@ -204,6 +205,7 @@ fn a_generator_that_is_late_counts_if_that_is_accepted() {
 }
 
 #[test]
+#[ignore = "long"]
 fn what_is_no_better_than_the_default_is_not_recommended() {
     // The key has no effect, so all settings are equal.
     let alike: Vec<_> = (0..6).map(|value| Settings::from([("load.clients", value.to_string())])).collect();
@@ -280,6 +282,7 @@ impl Bench for Mortal<'_> {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_search_that_is_interrupted_anywhere_goes_on_to_the_same_end() {
     let folder = tempfile::tempdir().expect("a folder");
     let plan = plan(grid()[..8].to_vec(), "p99<5ms", 5);
@@ -346,6 +349,7 @@ fn document(said: &Said) -> Json {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_optimum_of_a_virtual_cluster_is_found_within_the_tolerance() {
     let desk = Desk::new(VIRTUAL);
     let said = tune(&desk, &["--json"]);
@@ -386,6 +390,7 @@ fn everything_is_on_disk(dir: &Path, printed: &Json) {
 }
 
 #[test]
+#[ignore = "long"]
 fn what_is_printed_says_what_to_paste() {
     let desk = Desk::new(VIRTUAL);
     let said = tune(&desk, &["--set", "batch.commands=[2,8]", "--set", "batch.window=1"]);
@@ -398,6 +403,7 @@ fn what_is_printed_says_what_to_paste() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_slo_that_nothing_holds_ends_with_its_own_code() {
     let desk = Desk::new(VIRTUAL);
     let arguments =
@@ -409,6 +415,7 @@ fn an_slo_that_nothing_holds_ends_with_its_own_code() {
 
 /// A turn of the client takes 10 ms, so commands are sent up to 10 ms late, which is more than allowed.
 #[test]
+#[ignore = "long"]
 fn a_client_that_cannot_keep_its_schedule_ends_with_its_own_code() {
     let desk = Desk::new(VIRTUAL);
     let set = [
@@ -466,6 +473,7 @@ fn the_fan_out_that_theory_says_is_found() {
 }
 
 #[test]
+#[ignore = "long"]
 fn ctrl_c_keeps_everything_and_the_rest_is_done_later() {
     let desk = Desk::new(VIRTUAL);
     let all = ["tune", "x.toml", "--goal", "max-throughput", "--slo", "p99<150ms", "--set", "window=[1,4]"];
@@ -523,6 +531,7 @@ fn ctrl_c_keeps_everything_and_the_rest_is_done_later() {
 }
 
 #[test]
+#[ignore = "long"]
 fn of_two_searches_in_one_folder_the_second_is_refused() {
     let desk = Desk::new(VIRTUAL);
     let arguments = ["tune", "x.toml", "--goal", "max-throughput", "--slo", "p99<150ms", "--set", "batch.window=[1,4]"];

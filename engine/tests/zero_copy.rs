@@ -22,7 +22,7 @@ struct Cluster {
     nodes: Vec<Node<Raft, Null>>,
     client: Client,
     transports: Vec<Mem>,
-    clock: Clock,
+    now: Nanos,
     /// The address of each batch that the client sent.
     written: Vec<usize>,
 }
@@ -33,7 +33,8 @@ impl Cluster {
             let transport = &mut self.transports[index];
             let inbox = self.nodes.get_mut(index).map_or(&mut self.client.inbox, |node| &mut node.inbox);
             transport.recv(Nanos::ZERO, inbox).expect("rings do not fail");
-            let now = self.clock.now();
+            self.now += 10_000;
+            let now = self.now;
             let transmits = if let Some(node) = self.nodes.get_mut(index) {
                 node.turn(now);
                 node.transmits()
@@ -56,7 +57,6 @@ fn address(payload: &Payload) -> usize {
 
 #[test]
 fn the_clients_bytes_are_the_followers_bytes() {
-    let clock = Clock::start();
     let config = |id| Config {
         election_timeout: Nanos(5_000_000),
         heartbeat: Nanos(1_000_000),
@@ -78,14 +78,14 @@ fn the_clients_bytes_are_the_followers_bytes() {
     let mut cluster = Cluster {
         nodes: (0..REPLICAS as u32).map(node).collect(),
         client: Client::new(options, CommandStream::new(Mix::Opaque { payload: 16 }, 1)),
-        transports: mem::mesh(REPLICAS + 1, clock, &Options::default()),
-        clock,
+        transports: mem::mesh(REPLICAS + 1, Clock::start(), &Options::default()),
+        now: Nanos::ZERO,
         written: Vec::new(),
     };
     while !cluster.client.ready() {
         cluster.turn();
     }
-    let begin = clock.now();
+    let begin = cluster.now;
     let window = Window { from: begin, until: begin + 60_000_000_000 };
     cluster.client.start(Pace::Closed { outstanding: 1024 }, window, window.until);
     let mut seen = [0; REPLICAS];

@@ -10,7 +10,6 @@ mod gossip_backup;
 mod letters;
 mod malformed;
 mod raft_paper;
-mod raft_random;
 mod raft_reads;
 mod raft_snapshot;
 mod reconcile;

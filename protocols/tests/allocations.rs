@@ -156,6 +156,7 @@ fn a_slot_of_raft_allocates_nothing() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_slot_of_multipaxos_allocates_nothing() {
     [1, 3, 5].into_iter().for_each(|replicas| costs_nothing(elected::<MultiPaxos>(replicas)));
 }
@@ -173,6 +174,7 @@ fn decide(wired: &mut Wired<Paxos>, body: &Payload, slots: usize) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_slot_of_paxos_allocates_nothing() {
     for replicas in [1, 3, 5] {
         costs_nothing_by(Wired::<Paxos>::new(replicas), 1, 10_001, decide);

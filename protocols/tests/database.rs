@@ -96,6 +96,7 @@ fn cost_of_a_write(digest: Digest, idle: u64) -> (u64, u64) {
 /// Compares the digests of section 1.3. Without one, whole databases are sent all the time; with checksums, only while
 /// they differ; with a list of recent updates or by peeling back, hardly ever.
 #[test]
+#[ignore = "long"]
 fn digests_cost_less_the_more_they_know() {
     let [whole, checksum, recent, peel_back] =
         [WHOLE, CHECKSUM, RECENT, PEEL_BACK].map(|digest| cost_of_a_write(digest, 20));

@@ -483,6 +483,7 @@ fn hit(node: &mut Gossip, now: Nanos, frame: &Frame) -> Option<&'static str> {
 }
 
 #[test]
+#[ignore = "long"]
 fn arbitrary_frames_are_survived() {
     for (seed, victim) in (0..).zip(victims()) {
         let (mut node, mut prng, mut accepted) = (victim, Prng::new(seed), 0);

@@ -1,5 +1,5 @@
 //! A test for each rule of the paper (Ongaro & Ousterhout, 2014) and the thesis (Ongaro, 2014), in the order in which
-//! they are stated. `raft_random.rs` covers cases that nobody thought of.
+//! they are stated. The engine's simulator covers cases that nobody thought of.
 
 use crate::support;
 

@@ -73,6 +73,7 @@ fn counters_of_all_kinds_reach_the_same() {
 }
 
 #[test]
+#[ignore = "long"]
 fn sets_of_all_kinds_reach_the_same() {
     all_kinds_reach_the_same::<OrSet>(of_a_set);
 }
@@ -106,6 +107,7 @@ fn elements_sent<R: Replica<Update = SetUpdate>>(replica: impl Fn(NodeId) -> R, 
 /// Checks the findings of Enes et al. 2019, section V. In topologies with cycles, naive deltas are hardly better than
 /// whole states, and removing redundant parts matters most. In a tree it is enough not to send anything back.
 #[test]
+#[ignore = "long"]
 fn naive_deltas_are_states_where_there_are_cycles() {
     let of = |avoid, remove, reach| elements_sent(|id| ByDelta::<OrSet>::new(id, options(avoid, remove)), reach) as f64;
     let (tree, mesh) = (None, Some(2));

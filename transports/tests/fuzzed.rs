@@ -27,6 +27,7 @@ fn arbitrary_bytes_are_no_frames() {
 
 /// Good frames, of which some bits are wrong, or the end is missing.
 #[test]
+#[ignore = "long"]
 fn frames_come_out_however_they_are_cut() {
     let (mut prng, mut found) = (Prng::new(2), 0);
     for _ in 0..1200 {
@@ -50,6 +51,7 @@ fn frames_come_out_however_they_are_cut() {
 }
 
 #[test]
+#[ignore = "long"]
 fn altered_datagrams_disturb_no_node() {
     let (mut prng, mut arrived) = (Prng::new(3), 0);
     for round in 0..60 {

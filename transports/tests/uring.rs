@@ -83,16 +83,17 @@ fn one_enter_sends_and_waits() {
         send(&mut zero, 0, 0);
         zero.recv(clock.now() + 1_000_000, &mut inbox).expect("receives");
     }
-    // Whatever was on its way has come.
-    let quiet = clock.now() + SECOND / 20;
-    while clock.now() < quiet {
-        zero.recv(quiet, &mut inbox).expect("receives");
+    // Answers keep their order, so none is on its way after this one.
+    send(&mut zero, 0, u64::MAX);
+    while inbox.last().is_none_or(|frame| frame.head.words[0] != u64::MAX) {
+        assert!(clock.now().0 < 30 * SECOND, "no answer");
+        zero.recv(clock.now() + SECOND, &mut inbox).expect("receives");
     }
     let before = zero.counters();
     for number in 1..=ROUNDS {
         inbox.clear();
         send(&mut zero, 0, number);
-        zero.recv(clock.now() + SECOND, &mut inbox).expect("receives");
+        zero.recv(clock.now() + 30 * SECOND, &mut inbox).expect("receives");
         assert_eq!(inbox.iter().map(|frame| frame.head.words[0]).collect::<Vec<_>>(), [number]);
     }
     let spent = zero.counters().since(before);

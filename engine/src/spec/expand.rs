@@ -459,39 +459,3 @@ fn chosen<'a>(rule: &Rule, settings: &'a [Vec<Value>]) -> &'a [Value] {
 
 /// The highest port.
 const MAX_PORTS: usize = 65535;
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::spec::Spec;
-    use crate::spec::value::Kind;
-
-    fn choices(key: &Key) -> Vec<&'static str> {
-        match key.kind {
-            Kind::Choice(choices) => choices.iter().map(|choice| choice.name).collect(),
-            _ => Vec::new(),
-        }
-    }
-
-    /// Tries every choice with every protocol and transport; without the feature `thorough`, a fifth of them. If two defaults
-    /// conflict, that must be an error with a place, like any other conflict.
-    #[test]
-    fn defaults_that_conflict_are_an_error() {
-        let mut tried = 0;
-        let step = if cfg!(feature = "thorough") { 1 } else { 5 };
-        let transports = choices(&keys::TRANSPORT).into_iter().map(|transport| Some(format!("transport={transport}")));
-        let transports: Vec<_> = transports.chain([None]).collect();
-        for protocol in choices(&keys::PROTOCOL) {
-            for transport in &transports {
-                let all = TABLE.iter().flat_map(|key| choices(key).into_iter().map(move |choice| (key, choice)));
-                for (key, choice) in all.skip(tried % step).step_by(step) {
-                    let set = [format!("protocol={protocol}"), format!("{}={choice}", key.full())];
-                    let overrides = [&set[..], transport.as_slice()].concat();
-                    let error = Spec::parse("name = 'x'", "x.toml", &overrides).err().map(|error| error.to_string());
-                    assert!(error.is_none_or(|error| error.contains(":1:")), "{overrides:?}: without a place");
-                }
-                tried += 1;
-            }
-        }
-    }
-}

@@ -1,17 +1,24 @@
 //! The state of processes, as the kernel reports it.
 
 use std::fs;
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use rustix::process::Pid;
 
+use super::desk::PATIENCE;
+
 /// Returns the names and ids of a process's living children, except `ip` and `tc`, which only run briefly to set up devices.
 pub fn children(parent: Pid) -> Vec<(String, Pid)> {
     let child = |status: String| {
-        assert!(!field(&status, "State").starts_with('Z'), "nobody waited for {status}");
-        (field(&status, "Name").to_owned(), pid(field(&status, "Pid")))
+        let process = field(&status, "Pid");
+        if field(&status, "State").starts_with('Z') {
+            wait_until("its parent waits for a child", PATIENCE, || !Path::new("/proc").join(process).exists());
+            return None;
+        }
+        Some((field(&status, "Name").to_owned(), pid(process)))
     };
-    of_children(parent).filter(|status| !["ip", "tc"].contains(&field(status, "Name"))).map(child).collect()
+    of_children(parent).filter(|status| !["ip", "tc"].contains(&field(status, "Name"))).filter_map(child).collect()
 }
 
 /// Returns the children that SIGSTOP has stopped.

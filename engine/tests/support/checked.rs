@@ -3,7 +3,7 @@
 use std::sync::atomic::AtomicBool;
 
 use quorumbench::check::witness::{Claim, Trace};
-use quorumbench::cluster::{self, Fault, Outcome};
+use quorumbench::cluster::{self, Fault, FaultKind, Outcome};
 use quorumbench::spec::Spec;
 
 /// The common config, to which each test adds its settings.
@@ -30,15 +30,18 @@ pub const CONFIG: &str = "name = 'checked'
 /// Settings for the null machine, which has no reads.
 pub const NULL: &[&str] = &["machine=null", "reads=0"];
 
+/// Settings with which a stalled thread neither deposes a leader nor misses the whole window.
+pub const PATIENT: &[&str] = &["election_timeout=2s", "duration=600ms"];
+
 /// Returns the config with the given settings.
 pub fn spec(set: &[&str]) -> Spec {
-    let set: Vec<String> = set.iter().map(ToString::to_string).collect();
-    Spec::parse(CONFIG, "checked.toml", &set).unwrap_or_else(|error| panic!("{error}"))
+    super::spec_with(CONFIG, PATIENT, set)
 }
 
 /// Runs and traces a single point, and verifies it. Every command sent must be in the order that the check finds.
 pub fn checked(set: &[&str], faults: &[Fault]) -> (Outcome, Trace) {
-    let spec = spec(set);
+    let needs_election = faults.iter().any(|fault| fault.kind != FaultKind::Transfer);
+    let spec = super::spec_with(CONFIG, if needs_election { &[] } else { PATIENT }, set);
     let [point] = &spec.points()[..] else { panic!("one point") };
     let never = AtomicBool::new(false);
     let (outcome, trace) = cluster::measure_and_trace(point, spec.run(), 1, faults, true, &never, &mut |_| ())

@@ -30,6 +30,15 @@ impl Desk {
         self.folder.path().join(name)
     }
 
+    /// Writes a shell script. Another process does that: a child of this one could inherit the open file, and keep it from
+    /// being run.
+    pub fn script(&self, name: &str, body: &str) -> PathBuf {
+        let path = self.path(name);
+        let write = r#"printf '#!/bin/sh\n%s\n' "$1" >"$0" && chmod +x "$0""#;
+        assert!(Command::new("sh").args(["-c", write]).arg(&path).arg(body).status().expect("a shell").success());
+        path
+    }
+
     pub fn command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(PROGRAM);
         command.args(arguments).current_dir(&self.folder).stdin(Stdio::null());

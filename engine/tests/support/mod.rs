@@ -3,6 +3,7 @@
 #![allow(dead_code, unreachable_pub, missing_docs)]
 
 use std::fs;
+use std::net::TcpListener;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
@@ -14,13 +15,14 @@ use serde_json::Value as Json;
 use tempfile::TempDir;
 
 pub mod alive;
+pub mod browser;
 pub mod checked;
 pub mod desk;
 pub mod network;
 pub mod reported;
 pub mod story;
 
-/// Returns `all` in the second part of `.ci/run`, and `few` in the first.
+/// Returns `all` with the feature `thorough`, and otherwise `few`.
 pub fn tries<T>(all: T, few: T) -> T {
     if cfg!(feature = "thorough") { all } else { few }
 }
@@ -28,6 +30,23 @@ pub fn tries<T>(all: T, few: T) -> T {
 /// Parses a spec from the lines that matter to a test.
 pub fn spec(text: &str) -> Spec {
     Spec::parse(&format!("name = \"test\"\n{text}"), "test.toml", &[]).unwrap_or_else(|error| panic!("{error}"))
+}
+
+/// Parses a config with overrides. In real time, `if_real` comes before them.
+pub fn spec_with(config: &str, if_real: &[&str], set: &[&str]) -> Spec {
+    let parse = |set: &[&str]| {
+        let set: Vec<String> = set.iter().map(ToString::to_string).collect();
+        Spec::parse(config, "test.toml", &set).unwrap_or_else(|error| panic!("{error}"))
+    };
+    let spec = parse(set);
+    if spec.points()[0].is_virtual() { spec } else { parse(&[if_real, set].concat()) }
+}
+
+/// Occupies a port whose predecessor stays free: both are below those that the kernel hands out.
+pub fn port_after_a_free_one() -> (TcpListener, u16) {
+    let bind = |port: u16| TcpListener::bind(("127.0.0.1", port)).ok();
+    let mut taken = (20_001..30_000).step_by(2).filter_map(|port| Some((bind(port)?, port)));
+    taken.find(|(_, port)| bind(port - 1).is_some()).expect("two ports in a row")
 }
 
 /// Reports that a test is skipped. In CI this fails, unless the comma-separated list in `QUORUMBENCH_SKIP` contains `what`.

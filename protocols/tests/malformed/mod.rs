@@ -264,6 +264,7 @@ fn raft_survives_arbitrary_frames() {
 }
 
 #[test]
+#[ignore = "long"]
 fn raft_survives_every_number_in_every_word() {
     let (term, slot) = (1, Slot(4));
     let candidacy = Candidacy { term: 2, last: slot, last_term: 1, transfer: false };

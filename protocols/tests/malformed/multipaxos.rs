@@ -52,6 +52,7 @@ fn multipaxos_survives_arbitrary_frames() {
 }
 
 #[test]
+#[ignore = "long"]
 fn multipaxos_survives_every_number_in_every_word() {
     let ballot = |round, node| Ballot { round, node: NodeId(node) };
     let (slot, kind) = (Slot(4), DeliveryKind::Batch);

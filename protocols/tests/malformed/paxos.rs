@@ -58,6 +58,7 @@ fn paxos_survives_arbitrary_frames() {
 }
 
 #[test]
+#[ignore = "long"]
 fn paxos_survives_every_number_in_every_word() {
     let (slot, ballot) = (Slot(2), Ballot { round: 1, node: NodeId(0) });
     let proposal = Proposal { slot, ballot };

@@ -76,6 +76,7 @@ fn zab_survives_arbitrary_frames() {
 }
 
 #[test]
+#[ignore = "long"]
 fn zab_survives_every_number_in_every_word() {
     let (epoch, session, slot, zxid) = (1, 1, Slot(4), Zxid::new(1, 4));
     let point = zab::Point { epoch, session, slot, zxid };

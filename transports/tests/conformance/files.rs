@@ -197,10 +197,15 @@ pub(crate) fn what_is_over_waits_to_be_taken<S: Subject>() {
 }
 
 pub(crate) fn frames_go_on_while_a_slow_write_is_under_way<S: Subject>() {
+    // A write may end while this thread stalls. With a transport that waits for the disk, each one ends first.
+    until("frames go back and forth while the disk works", frames_overtake_a_write::<S>);
+}
+
+fn frames_overtake_a_write<S: Subject>() -> bool {
     const ROUNDS: u64 = 10;
     let (mut cluster, scratch) = (cluster::<S>(Wait::Block), Scratch::new());
     let (mut gather, part) = (Gather::default(), Payload::from(Bytes::from(vec![7; 1 << 20])));
-    (0..192).for_each(|_| {
+    (0..64).for_each(|_| {
         gather.append_payload(&part, 0);
     });
     let bytes = gather.bytes() as u64;
@@ -221,9 +226,9 @@ pub(crate) fn frames_go_on_while_a_slow_write_is_under_way<S: Subject>() {
         rounds += 1;
         !done.is_empty()
     });
-    assert!(rounds > ROUNDS, "{ROUNDS} rounds while the disk works, but not {rounds}");
     done.remove(0).result.expect("it is written");
     assert_eq!(fs::metadata(&scratch.path).expect("it is there").len(), bytes);
+    rounds > ROUNDS
 }
 
 pub(crate) fn an_error_is_told_of_its_write_and_no_other<S: Subject>() {

@@ -36,8 +36,8 @@ use uring_6_1::Uring61;
 /// Runs each test in a thread of its own, on which its nodes are made, and fails it if it hangs. Where
 /// the subject cannot be had, the test says why and passes.
 macro_rules! tests {
-    ($subject:ty: $($topic:ident::$test:ident,)*) => {
-        $(#[test] fn $test() { crate::bounded(missing(), crate::$topic::$test::<$subject>); })*
+    ($subject:ty: $($(#[$long:meta])? $topic:ident::$test:ident,)*) => {
+        $(#[test] $(#[$long])? fn $test() { crate::bounded(missing(), crate::$topic::$test::<$subject>); })*
     };
 }
 
@@ -48,6 +48,7 @@ macro_rules! every_transport {
             delivery::frames_arrive_once_and_in_order,
             delivery::each_node_may_have_a_thread_of_its_own,
             delivery::heads_arrive_as_they_were_sent,
+            #[ignore = "long"]
             delivery::payloads_of_any_length_arrive,
             delivery::frames_may_straddle_chunks,
             delivery::a_broadcast_shares_one_payload,
@@ -58,9 +59,11 @@ macro_rules! every_transport {
             accounting::what_is_sent_is_received,
             files::what_is_written_is_in_the_file,
             files::an_aligned_block_is_written_directly,
+            #[ignore = "long"]
             files::thousands_of_writes_are_each_over_once,
             files::a_write_that_is_over_ends_the_wait,
             files::what_is_over_waits_to_be_taken,
+            #[ignore = "long"]
             files::frames_go_on_while_a_slow_write_is_under_way,
             files::an_error_is_told_of_its_write_and_no_other,
             files::a_node_may_leave_with_writes_under_way,
@@ -116,8 +119,10 @@ macro_rules! over_sockets {
             at_once! { Subject }
             $($group! { Subject, $transport })*
             tests! { $transport:
+                #[ignore = "long"]
                 stream::it_arrives_intact_and_in_order,
                 stream::it_arrives_through_chunks_shorter_than_its_frames,
+                #[ignore = "long"]
                 stream::it_arrives_by_spinning_and_by_zero_copy,
                 accounting::a_hello_is_nobody_s_frame,
                 accounting::every_chunk_comes_home,
@@ -129,16 +134,20 @@ macro_rules! over_sockets {
                 reconnect::a_newer_connection_replaces_the_older,
                 reconnect::what_was_queued_for_a_lost_connection_is_counted,
                 reconnect::a_node_that_leaves_closes_its_connections,
+                #[ignore = "long"]
                 reconnect::a_node_may_leave_in_the_middle_of_a_write,
                 order::clients_are_written_to_before_replicas,
                 hostile::random_bytes_are_no_hello,
                 hostile::a_hello_must_be_of_this_run_and_version,
                 hostile::nobody_may_take_an_id_that_is_not_theirs,
+                #[ignore = "long"]
                 hostile::half_a_hello_and_then_silence_is_no_hello,
+                #[ignore = "long"]
                 hostile::many_silent_connections_do_not_keep_peers_out,
                 hostile::a_length_beyond_the_limit_is_malformed,
                 hostile::a_second_hello_is_malformed,
                 hostile::a_frame_in_another_s_name_is_malformed,
+                #[ignore = "long"]
                 hostile::random_frames_disturb_nobody,
             }
         }
@@ -159,6 +168,7 @@ macro_rules! over_tcp {
         tests! { $transport:
             accounting::an_unknown_congestion_control_is_an_error,
             reconnect::what_is_accepted_is_tuned_whenever_it_was_dialled,
+            #[ignore = "long"]
             reconnect::whoever_does_not_answer_is_dialled_less_and_less_often,
             hostile::a_dialled_node_must_answer_in_its_own_name,
         }
@@ -175,17 +185,21 @@ macro_rules! over_quic {
             quic_only::a_dialled_stranger_is_one_too,
             quic_only::a_peer_that_comes_back_with_new_keys_is_known_again,
             quic_only::silence_is_the_end_of_a_connection,
+            #[ignore = "long"]
             quic_only::a_quiet_connection_is_kept_alive,
             quic_only::garbage_disturbs_nobody,
             quic_only::a_full_window_holds_up_its_sender_alone,
             quic_only::payloads_are_slices_of_what_was_received,
+            #[ignore = "long"]
             quic_only::every_cipher_and_congestion_control_carries_frames,
             quic_only::a_node_without_credentials_is_an_error,
             quic_lives::who_died_without_a_word_is_dialled_again_at_once,
             quic_lives::a_reset_of_another_s_making_is_not_believed,
             quic_lives::resets_are_few_and_die_out,
+            #[ignore = "long"]
             quic_paths::what_is_lost_or_late_comes_all_the_same,
             quic_paths::a_peer_whose_address_changes_stays_connected,
+            #[ignore = "long"]
             quic_paths::a_cut_path_is_a_lost_connection,
             quic_paths::a_peer_that_comes_back_with_foreign_keys_is_refused,
             quic_paths::what_is_lost_holds_up_its_stream_alone,

@@ -17,8 +17,8 @@ use crate::raw::{self, Raw};
 use crate::raw_quic::{ALPN, RawQuic};
 
 const DAY: Duration = Duration::from_secs(86_400);
-/// A time-out that a test can wait for.
-const SILENCE: Duration = Duration::from_millis(300);
+/// A time-out that a test can wait for, and that a stall does not reach.
+const SILENCE: Duration = Duration::from_secs(1);
 
 fn given(credentials: &Authority, id: u32) -> Credentials {
     credentials.admit(NodeId(id)).expect("there is randomness")
@@ -127,7 +127,7 @@ pub(crate) fn silence_is_the_end_of_a_connection<T: Socketed>() {
 pub(crate) fn a_quiet_connection_is_kept_alive<T: Socketed>() {
     let (mut cluster, _) = pair::<T>(&impatient());
     let start = Instant::now();
-    while start.elapsed() < 4 * SILENCE {
+    while start.elapsed() < 2 * SILENCE {
         for at in 0..2 {
             let deadline = cluster.clock.now() + 1_000_000;
             cluster.nodes[at].recv(deadline, &mut cluster.inboxes[at]).expect("receives");

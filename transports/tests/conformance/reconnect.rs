@@ -32,6 +32,16 @@ fn send_in_vain<T: Socketed>(cluster: &mut Cluster<T>, from: u32) {
     assert_eq!(cluster.counters(from as usize).lost_connections, 1);
 }
 
+/// Waits until nobody listens at an address. Another test may have the port for a moment.
+fn bind_again(at: SocketAddr) -> TcpListener {
+    let mut bound = None;
+    until("the port is free again", || {
+        bound = TcpListener::bind(at).ok();
+        bound.is_some()
+    });
+    bound.expect("it was waited for")
+}
+
 fn exchange<T: Socketed>(cluster: &mut Cluster<T>) {
     cluster.meet();
     for (from, to) in [(0, 1), (1, 0)] {
@@ -47,7 +57,7 @@ pub(crate) fn a_listener_that_comes_back_is_dialled_again<T: Socketed>() {
     // The place of the dead is taken by a node that nobody knows, so that the other keeps its own.
     cluster.nodes.insert(0, T::join(mesh(0, None, &[], clock, &Options::default())).expect("joins"));
     send_in_vain(&mut cluster, 1);
-    let again = TcpListener::bind(at).expect("the port is free again");
+    let again = bind_again(at);
     cluster.nodes[0] = T::join(mesh(0, Some(again), &[], clock, &Options::default())).expect("joins");
     exchange(&mut cluster);
 }
@@ -140,13 +150,15 @@ pub(crate) fn a_node_that_leaves_closes_its_connections<T: Socketed>() {
     let (mut silent, mut peer) = (T::Raw::connect(at, 0, 9), node_9(&mut cluster, at));
     drop(cluster.nodes.remove(0));
     until("both are closed", || peer.is_closed() && silent.is_closed());
-    TcpListener::bind(at).expect("nobody listens there any more");
+    bind_again(at);
 }
 
 /// Whole frames come, as many as were written, and it does not wait for the other side to read them.
 pub(crate) fn a_node_may_leave_in_the_middle_of_a_write<T: Socketed>() {
     for zero_copy_threshold in [None, Some(0)] {
-        let options = Options { zero_copy_threshold, ..Options::default() };
+        // Over QUIC, only silence may tell that the node has left.
+        let mut options = Options { zero_copy_threshold, ..Options::default() };
+        options.quic.idle_timeout = Duration::from_secs(3);
         let mut cluster = Cluster::new::<OverSockets<T>>(2, &options);
         let body = payload(0, 100_000);
         for number in 0..300 {

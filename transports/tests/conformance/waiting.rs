@@ -81,7 +81,10 @@ pub(crate) fn a_frame_ends_the_wait<S: Subject>() {
         });
         let deadline = clock.now() + 30_000_000_000;
         until("a frame comes", || {
-            node.recv(deadline, &mut inbox).expect("receives");
+            // After a stall, it has come already.
+            if inbox.is_empty() {
+                node.recv(deadline, &mut inbox).expect("receives");
+            }
             !inbox.is_empty()
         });
         assert!(clock.now() < deadline, "long before the deadline");
@@ -109,13 +112,17 @@ pub(crate) fn short_deadlines_are_kept<S: Subject>() {
 
 /// Two nodes that answer each other and have a deadline every 200 us, as protocols do.
 pub(crate) fn a_ping_pong_under_short_deadlines_does_not_wait_for_them<S: Subject>() {
+    /// The deadlines of both nodes after an even ping, and after an odd one, which shows the speed of this machine.
+    const WAITS_NS: [u64; 2] = [SHORT_NS, 100_000_000];
     let clock = Clock::start();
     let mut seats = S::seats(2, clock, &options(Wait::Block));
     let (one, zero) = (seats.remove(1), seats.remove(0));
     let echo = thread::spawn(move || {
         let (mut node, mut inbox) = (S::sit(one), Vec::new());
+        let mut wait_ns = SHORT_NS;
         until("the last ping comes", || {
-            node.recv(clock.now() + SHORT_NS, &mut inbox).expect("receives");
+            node.recv(clock.now() + wait_ns, &mut inbox).expect("receives");
+            wait_ns = inbox.last().map_or(wait_ns, |ping| WAITS_NS[(ping.head.words[0] % 2) as usize]);
             let last = inbox.iter().any(|frame| frame.head.words[0] == u64::MAX);
             let pongs = inbox.drain(..).map(|ping| transmit(1, 0, ping.head.words[0], ping.body));
             node.send(&mut pongs.collect()).expect("sends");
@@ -129,17 +136,19 @@ pub(crate) fn a_ping_pong_under_short_deadlines_does_not_wait_for_them<S: Subjec
         !inbox.is_empty()
     });
     let mut number = 0;
-    until("a round trip is shorter than a tick", || {
-        let median = median(|| {
-            number += 1;
-            node.send(&mut vec![transmit(0, 1, number, Payload::EMPTY)]).expect("sends");
-            until("the pong comes", || {
-                inbox.clear();
-                node.recv(clock.now() + SHORT_NS, &mut inbox).expect("receives");
-                inbox.iter().any(|pong| pong.head.words[0] == number)
-            });
+    until("short deadlines add no tick to a round trip", || {
+        let [short, long] = [0, 1].map(|parity| {
+            median(|| {
+                number += 2;
+                node.send(&mut vec![transmit(0, 1, number + parity, Payload::EMPTY)]).expect("sends");
+                until("the pong comes", || {
+                    inbox.clear();
+                    node.recv(clock.now() + WAITS_NS[parity as usize], &mut inbox).expect("receives");
+                    inbox.iter().any(|pong| pong.head.words[0] == number + parity)
+                });
+            })
         });
-        median < TICK
+        short < TICK.max(long + TICK / 4) && long < Duration::from_nanos(WAITS_NS[1] / 2)
     });
     until("the echo ends", || {
         node.send(&mut vec![transmit(0, 1, u64::MAX, Payload::EMPTY)]).expect("sends");

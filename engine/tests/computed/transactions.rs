@@ -11,8 +11,8 @@ use quorumbench::spec::{Point, Spec};
 use quorumbench_protocols::commit::{History, Scheme};
 use quorumbench_protocols::{NodeId, Prng};
 
+use crate::support;
 use crate::support::desk::Desk;
-use crate::support::{self, tries};
 
 const CONFIG: &str = "name = 'bank'
     cluster = { transport = 'sim', machine = 'bank', replicas = 3, groups = 3, copies = 1 }
@@ -88,7 +88,7 @@ fn times_throughput_and_messages_are_those_of_the_arithmetic() {
 }
 
 #[test]
-#[cfg(feature = "thorough")]
+#[ignore = "long"]
 fn refusals_follow_the_formula() {
     let ran = run("arrival=poisson rate=5000 accounts=900 retry=20ms duration=1s", &[]).remove(0);
     ran.assert_correct("conflicts");
@@ -102,6 +102,7 @@ fn refusals_follow_the_formula() {
 }
 
 #[test]
+#[ignore = "long"]
 fn only_the_floor_shows_audits_a_transfer_half_done() {
     for ran in run(&format!("{ALL} audits=0.3 accounts=12 jitter=1ms clients=4 outstanding=4 rollback=0.2"), &[]) {
         let (counts, rules) = (ran.result.counts, ran.point.transactions.rules);
@@ -111,6 +112,7 @@ fn only_the_floor_shows_audits_a_transfer_half_done() {
 }
 
 #[test]
+#[ignore = "long"]
 fn others_complete_the_transactions_of_a_dead_or_paused_coordinator() {
     let fault = |kind| Fault::new(ms(30), kind).on(Target::Client);
     for fault in [fault(FaultKind::Kill), fault(FaultKind::Restart), fault(FaultKind::Pause).lasting(ms(160))] {
@@ -142,11 +144,12 @@ fn the_check_finds_that_three_phase_commit_disagrees_in_a_partition() {
 
 /// Timers are so short that recovery races with living coordinators, and snapshots replace most of each log.
 #[test]
+#[ignore = "long"]
 fn every_property_holds_under_seeded_faults() {
     let schemes =
         ["scheme=implicit", "vote_timeout=30ms", "decide=first", "work=before rollback=0.1 vote_timeout=30ms"];
     let (mut in_doubt, mut barred, mut restored) = (0, 0, 0);
-    for seed in 0..tries(36, 4) {
+    for seed in 0..36 {
         let mut prng = Prng::new(seed as u64);
         let draw = |nth: u64| {
             let kind = [FaultKind::Kill, FaultKind::Pause, FaultKind::Partition][prng.below(3) as usize];
@@ -219,6 +222,7 @@ fn links_on_which_no_vote_arrives_in_time_are_refused() {
 }
 
 #[test]
+#[ignore = "long"]
 fn threads_and_processes_pass_the_check_when_a_client_restarts() {
     let desk = Desk::new("");
     let config = format!("{CONFIG}\n[[faults]]\nat = '50ms'\nkind = 'restart'\ntarget = 'client'");
@@ -232,7 +236,7 @@ fn threads_and_processes_pass_the_check_when_a_client_restarts() {
 }
 
 #[test]
-#[cfg(feature = "thorough")]
+#[ignore = "long"]
 fn the_bundled_configs_answer_their_questions() {
     for (config, set, answer) in [
         ("atomic-commit", ["duration=10ms", "warmup=5ms"], "A transaction over shards is answered after"),

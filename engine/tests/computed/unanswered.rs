@@ -39,6 +39,7 @@ fn lines(run: &str) -> Vec<Json> {
 }
 
 #[test]
+#[ignore = "long"]
 fn without_an_answer_there_is_no_percentile() {
     let desk = Desk::new("");
     let [_, new] = runs(&desk);
@@ -62,6 +63,7 @@ fn without_an_answer_there_is_no_percentile() {
 }
 
 #[test]
+#[ignore = "long"]
 fn no_answer_is_worse_than_any() {
     let desk = Desk::new("");
     let [base, new] = runs(&desk);
@@ -103,6 +105,7 @@ fn throughput_without_an_answer_in_time_is_not_called_nothing() {
 
 /// Earlier versions stored zeros, or the length of the run.
 #[test]
+#[ignore = "long"]
 fn results_with_numbers_instead_of_nothing_read_as_none() {
     let desk = Desk::new("");
     let [base, new] = runs(&desk);
@@ -123,6 +126,7 @@ fn results_with_numbers_instead_of_nothing_read_as_none() {
 
 /// A cluster of two loses one replica after two of four seconds.
 #[test]
+#[ignore = "long"]
 fn commands_that_were_given_up_stand_in_the_last_second() {
     let desk = Desk::new("");
     let config = "name = 'half'

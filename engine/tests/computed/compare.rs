@@ -42,7 +42,7 @@ fn differs(verdict: Verdict) -> bool {
 }
 
 #[test]
-#[cfg_attr(not(feature = "thorough"), ignore = "takes long: part two of .ci/run has it")]
+#[ignore = "long"]
 fn a_thousand_comparisons_of_the_same_raise_few_false_alarms() {
     for repetitions in [5, 10] {
         let alarms = share(1000, 1, 1.0, repetitions, differs);
@@ -63,6 +63,7 @@ fn share_of_pairs(of: usize, seed: u64, effect: f64, repetitions: usize, says: i
 }
 
 #[test]
+#[ignore = "long"]
 fn pairs_raise_few_false_alarms_and_catch_a_tenth() {
     for repetitions in [6, 10, 20] {
         let alarms = share_of_pairs(1000, 7, 1.0, repetitions, differs);
@@ -73,6 +74,7 @@ fn pairs_raise_few_false_alarms_and_catch_a_tenth() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_tenth_more_is_caught_with_ten_repetitions() {
     let caught = share(500, 2, 1.1, 10, |verdict| verdict == Verdict::Worse);
     assert!(caught > 0.8, "{caught}");
@@ -82,7 +84,7 @@ fn a_tenth_more_is_caught_with_ten_repetitions() {
 
 /// Each of 60 tables has 30 equal rows: the correction limits the false alarms of a whole table, not of each row.
 #[test]
-#[cfg_attr(not(feature = "thorough"), ignore = "takes long: part two of .ci/run has it")]
+#[ignore = "long"]
 fn large_tables_raise_no_more_alarms_than_small_ones() {
     let mut prng = Prng::new(4);
     let tables = (0..60).filter(|_| {
@@ -177,7 +179,7 @@ impl SharedMachine {
 }
 
 #[test]
-#[cfg_attr(not(feature = "thorough"), ignore = "takes long: part two of .ci/run has it")]
+#[ignore = "long"]
 fn a_shared_machine_raises_few_false_alarms_and_hides_nothing_from_runs_in_turn() {
     let mut machine = SharedMachine { prng: Prng::new(12), neighbour: false, far: false };
     let mut regressed = |in_turn, effect| (0..100).filter(|_| machine.compare(in_turn, effect).has_regressed()).count();
@@ -560,6 +562,7 @@ fn too_few_repetitions_are_said_to_be_too_few() {
 
 /// The table of bench-configs/regression.toml, measured in turn 20 times. One of its 24 rows is a tenth slower.
 #[test]
+#[ignore = "long"]
 fn one_row_of_a_table_that_got_slower_is_caught() {
     let mut prng = Prng::new(9);
     let caught = (0..100).filter(|_| {
@@ -628,6 +631,7 @@ fn what_was_measured_in_turn_is_judged_by_pairs() {
 
 /// Measures a build in turn with itself: both runs are stored in order, and can be compared.
 #[test]
+#[ignore = "long"]
 fn two_builds_are_measured_in_turn() {
     let at = tempfile::tempdir().expect("a folder");
     let program = env!("CARGO_BIN_EXE_quorumbench");
@@ -636,7 +640,7 @@ fn two_builds_are_measured_in_turn() {
         .args(["run", "--interleave", program, "--quiet", "--out"])
         .args([at.path(), &config])
         .args(["--set", "repetitions=2", "--set", "protocol=echo", "--set", "transport=mem"])
-        .args(["--set", "duration=100ms", "--set", "warmup=20ms", "--fail-on", "inconclusive"])
+        .args(["--set", "duration=500ms", "--set", "warmup=20ms", "--fail-on", "inconclusive"])
         .output()
         .expect("it runs");
     // Two repetitions are inconclusive.
@@ -660,7 +664,7 @@ fn two_builds_are_measured_in_turn() {
 #[test]
 fn what_does_not_tell_is_no_proof_that_looking_is_cheap() {
     let at = tempfile::tempdir().expect("a folder");
-    let script = include_str!("../../scripts/display-cost.sh");
+    let script = include_str!("../../../scripts/display-cost.sh");
     let judges = script.find("\"$program\" compare").map(|from| &script[from..]).expect("it compares");
     let store = |name: &str, throughputs: [f64; 8]| {
         let points = run_folder(at.path(), name, "A", "real", &throughputs).join("points.jsonl");

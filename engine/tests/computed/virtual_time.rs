@@ -123,6 +123,7 @@ fn with_group_commit_the_window_is_the_limit_and_not_the_syncs() {
 }
 
 #[test]
+#[ignore = "long"]
 fn what_comes_during_a_sync_waits_for_it_and_then_takes_one_itself() {
     // Commands arrive evenly during a sync: they wait for half of it on average, and then for a whole one.
     let set = ["arrival=constant", "rate=10_000", "window=1024", "delay=0us", "cost.sync=10ms"];
@@ -139,6 +140,7 @@ fn a_slow_disk_is_the_limit() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_same_seed_gives_the_same_world_and_another_seed_another() {
     let set = ["jitter=1ms", "loss=0.01", "arrival=poisson", "rate=2000", "resend=50ms"];
     let fingerprint = |seed| {
@@ -152,6 +154,7 @@ fn the_same_seed_gives_the_same_world_and_another_seed_another() {
 
 /// Clients with a constant rate send in turn, so their commands never coincide, however many clients there are.
 #[test]
+#[ignore = "long"]
 fn a_constant_rate_is_one_metronome_over_all_clients() {
     let of = |clients: &str, rate: &str| measure(&["arrival=constant", "cost.turn=5us", clients, rate]);
     let alone = of("clients=1", "rate=1000").recording;
@@ -166,6 +169,7 @@ fn a_constant_rate_is_one_metronome_over_all_clients() {
 /// With a round trip of 10 ms, a window of 4 batches of 16 carries 6,400 commands per second, but only 400 in batches of
 /// one.
 #[test]
+#[ignore = "long"]
 fn an_open_loop_fills_its_batches_where_the_window_is_short() {
     let common = ["arrival=constant", "delay=5ms", "commands=16", "window=4"];
     for more in [["clients=1", "groups=1", "client_delay=0us"], ["clients=8", "groups=2", "client_delay=5ms"]] {

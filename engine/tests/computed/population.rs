@@ -1,6 +1,6 @@
 //! Epidemics over a population: the tables of the paper, theory, cases computed by hand, and invariants.
 
-mod support;
+use crate::support;
 
 use std::process::Command;
 use std::sync::atomic::AtomicBool;
@@ -60,6 +60,7 @@ fn is_table(gossip: &str, trials: usize, rows: &[[&str; 3]]) {
 }
 
 #[test]
+#[ignore = "long"]
 fn table_1_of_demers_push_feedback_counter() {
     let rows = [
         ["0.18", "1.7", "16.8"],
@@ -72,6 +73,7 @@ fn table_1_of_demers_push_feedback_counter() {
 }
 
 #[test]
+#[ignore = "long"]
 fn table_2_of_demers_push_blind_coin() {
     let rows = [
         ["0.96", "0.04", ""],
@@ -84,6 +86,7 @@ fn table_2_of_demers_push_blind_coin() {
 }
 
 #[test]
+#[ignore = "long"]
 fn table_3_of_demers_pull_feedback_counter() {
     // With k = 3, four nodes in a million are missed, which this test cannot measure.
     let rows = [["3.1e-2", "2.7", "17.6"], ["5.8e-4", "4.5", ""], ["", "6.1", "14.0"]];
@@ -91,6 +94,7 @@ fn table_3_of_demers_pull_feedback_counter() {
 }
 
 #[test]
+#[ignore = "long"]
 fn anti_entropy_takes_as_long_as_theory_says() {
     for exchange in ["push", "pull", "push-pull"] {
         let gossip = format!("style = 'anti-entropy', exchange = '{exchange}', trials = 60");
@@ -110,6 +114,7 @@ fn anti_entropy_takes_as_long_as_theory_says() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_coin_leaves_what_the_equations_say() {
     for row in epidemics("10_000", "stop = 'coin', k = [1, 2, 3], trials = 20") {
         let (s, m) = (row.residue.mean, row.traffic.mean);
@@ -161,6 +166,7 @@ fn partners_of_a_cycle_are_all_different() {
 }
 
 #[test]
+#[ignore = "long"]
 fn connections_are_limited_and_hunted_for() {
     let nodes = 2000.0;
     let a_cycle = |more: &str| {
@@ -181,6 +187,7 @@ fn connections_are_limited_and_hunted_for() {
 }
 
 #[test]
+#[ignore = "long"]
 fn minimization_saves_traffic() {
     let [plain, minimized] = [false, true]
         .map(|minimize| one(1000, &format!("exchange = 'push-pull', k = 2, trials = 300, minimize = {minimize}")));
@@ -189,6 +196,7 @@ fn minimization_saves_traffic() {
 }
 
 #[test]
+#[ignore = "long"]
 fn who_tosses_first_sends_once_less() {
     let coins = |more: &str| trials(1000, &format!("interest = 'blind', stop = 'coin', {more}"), 100);
     assert!(
@@ -206,6 +214,7 @@ fn who_tosses_first_sends_once_less() {
 /// Once all nodes know the rumor, each is asked once per cycle on average, but often several times or not at all. Reaching k
 /// cycles with a request therefore takes longer than reaching k requests.
 #[test]
+#[ignore = "long"]
 fn who_counts_each_that_asks_is_tired_sooner() {
     let [together, each] = ["together", "each"]
         .map(|pulls| one(1000, &format!("exchange = 'pull', k = 3, pulls = '{pulls}', trials = 50")));
@@ -230,6 +239,7 @@ fn grows(exchange: &str, rules: &str, expected: f64, tolerance: f64) -> Vec<Epid
 /// = 1 for push or pull, and 2 for both. At the end of push, 1/e of the remaining nodes are missed per cycle, as with other
 /// rules.
 #[test]
+#[ignore = "long"]
 fn who_acts_at_once_is_faster() {
     for (exchange, r, end) in [("push", 1.0, 100_f64.ln()), ("pull", 1.0, 1.0), ("push-pull", 2.0, 1.0)] {
         grows(exchange, "acts = 'same-cycle'", 100_f64.ln() / r + end, 0.7);
@@ -242,6 +252,7 @@ fn who_acts_at_once_is_faster() {
 }
 
 #[test]
+#[ignore = "long"]
 fn what_is_lost_is_sent_all_the_same() {
     let mailed = one(10_000, "style = 'direct-mail', loss = 0.3, trials = 50");
     assert!((mailed.residue.mean - 0.3).abs() < 0.003, "{:?}", mailed.residue);
@@ -264,6 +275,7 @@ fn a_seed_says_it_all() {
 
 /// Combines all rules that are valid together.
 #[test]
+#[ignore = "long"]
 fn figures_add_up_whatever_the_rules() {
     let rumor = "exchange = ['push', 'pull', 'push-pull'], stop = ['counter', 'coin'], reset = [true, false],
         connection_limit = ['unlimited', 2], fanout = [1, 3], loss = [0.0, 0.2], trials = 3";
@@ -287,6 +299,7 @@ fn figures_add_up_whatever_the_rules() {
 
 /// Karp et al. 2000, theorem 3.1: every node is reached in O(log n) cycles with O(n log log n) updates.
 #[test]
+#[ignore = "long"]
 fn a_median_counter_knows_when_to_stop() {
     let of = |style: &str| epidemics("[100, 1000, 10_000]", &format!("{style}, trials = 30"));
     let counted = of("style = 'median-counter'");
@@ -329,6 +342,7 @@ fn a_tree_has_no_redundancy() {
 }
 
 #[test]
+#[ignore = "long"]
 fn nobody_tells_whom_it_heard_it_from() {
     // The first node tells the second, and the second tells the third. No node is told twice.
     for choice in ["not-sender", "not-sent"] {
@@ -345,6 +359,7 @@ fn nobody_tells_whom_it_heard_it_from() {
 /// Demers et al. 1987, section 3, and Kempe et al. 2001: an epidemic takes longer the closer the partners are. With a = 0
 /// all partners are equally likely; with only neighbors, it advances one step per cycle.
 #[test]
+#[ignore = "long"]
 fn distance_takes_time() {
     for (partners, nodes, neighbors) in [("ring", 100, 50.0), ("grid", 100, 10.0)] {
         let gossip = format!("style = 'anti-entropy', exchange = 'push-pull', partners = '{partners}', trials = 40");
@@ -361,6 +376,7 @@ fn distance_takes_time() {
 
 /// Leitão et al. 2007 (DSN), section 5: views of five peers are enough.
 #[test]
+#[ignore = "long"]
 fn partial_views_reach_everyone() {
     for exchange in ["push", "push-pull"] {
         let row = |view: &str| {
@@ -384,6 +400,7 @@ fn partial_views_reach_everyone() {
 }
 
 #[test]
+#[ignore = "long"]
 fn who_is_up_counts() {
     let gossip = "style = 'anti-entropy', exchange = 'push-pull', crash = 0.02";
     for trial in trials(1000, gossip, 10).iter().filter(|trial| trial.reached() > 1) {
@@ -416,6 +433,7 @@ fn who_is_up_counts() {
 /// turn at a random time in the next round. For pull r = e^-r: a node learns in its own turn, and answers from the next one
 /// on. For both r = 1 + e^-r.
 #[test]
+#[ignore = "long"]
 fn rounds_of_ones_own_are_faster() {
     for (exchange, r, end) in [("push", 1.0, 100_f64.ln()), ("pull", 0.567, 1.4), ("push-pull", 1.278, 1.0)] {
         for row in grows(exchange, "rounds = 'asynchronous'", 100_f64.ln() / r + end, 1.0) {
@@ -431,6 +449,7 @@ fn rounds_of_ones_own_are_faster() {
 /// request and the update. Pull grows with r = e^-r E[e^rL], if both trips fit between two turns: a node acts from the turn
 /// after the one in which it asked, and that request was sent before the update arrived.
 #[test]
+#[ignore = "long"]
 fn trips_take_their_time() {
     for (exchange, r, end) in [("push", 0.631, 100_f64.ln()), ("pull", 0.627, 1.4)] {
         grows(exchange, "rounds = 'asynchronous', latency = '250ms'", 100_f64.ln() / r + end, 1.0);
@@ -444,6 +463,7 @@ fn trips_take_their_time() {
 
 /// Rumors share only the contacts: each spreads as if it were alone.
 #[test]
+#[ignore = "long"]
 fn several_rumors_share_contacts() {
     let [alone, together] = [1, 4].map(|rumors| one(300, &format!("k = 2, trials = 200, rumors = {rumors}")));
     for (what, alone, together) in [
@@ -462,12 +482,14 @@ fn several_rumors_share_contacts() {
 }
 
 #[test]
+#[ignore = "long"]
 fn large_views_and_small_clusters_need_no_large_passive_view() {
     points("1000", "style = 'anti-entropy', view = 'partial', view_size = [5, 40, 64]");
     points("8", "style = 'anti-entropy', view = 'partial', view_size = 5, passive_size = 2");
 }
 
 #[test]
+#[ignore = "long"]
 fn an_overlay_in_parts_is_told() {
     let spec = points("100", "style = 'anti-entropy', view = 'partial', view_size = 3, passive_size = 3, crash = 0.3");
     let ran = run_spec(&spec);

@@ -55,6 +55,7 @@ impl Answered {
 const SHORT: [&str; 2] = ["run.warmup=300ms", "run.duration=300ms"];
 
 #[test]
+#[ignore = "long"]
 fn peak_names_the_most_that_a_protocol_carried() {
     let set = [&SHORT[..], &["transport=sim", "outstanding=64", "repetitions=2", "replicas=[3,5]"]].concat();
     let ran = Answered::of("peak", &set);
@@ -71,6 +72,7 @@ fn peak_names_the_most_that_a_protocol_carried() {
 }
 
 #[test]
+#[ignore = "long"]
 fn virtual_disk_names_p50_with_the_slowest_syncs() {
     let ran = Answered::of("virtual-disk", &[&SHORT[..], &["rate=2000"]].concat());
     let p50 = |sync: &str| {
@@ -94,6 +96,7 @@ fn regions_cost_what_raft_takes_beyond_echo() {
 }
 
 #[test]
+#[ignore = "long"]
 fn failover_names_the_shortest_outage() {
     let set = [
         "transport=sim",
@@ -115,6 +118,7 @@ fn failover_names_the_shortest_outage() {
 }
 
 #[test]
+#[ignore = "long"]
 fn answer_and_bars_are_about_the_worst_fault() {
     let config = r#"
         name = "two-faults"
@@ -149,6 +153,7 @@ fn gossip_under_churn_names_the_nodes_that_each_style_misses() {
 }
 
 #[test]
+#[ignore = "long"]
 fn gossip_with_latency_names_what_clocks_and_delays_cost() {
     let ran = Answered::of("gossip-latency", &["nodes=[100,200]", "trials=3"]);
     let timing = ["with rounds=", "with latency=4s"];
@@ -164,6 +169,7 @@ fn payload_sweep_names_the_payload_from_which_bytes_limit() {
 }
 
 #[test]
+#[ignore = "long"]
 fn replicas_that_reconcile_name_the_way_that_sends_least() {
     let ran = Answered::of("crdt", &["replication.updates=20", "replication.trials=1", "nodes=5"]);
     assert!(ran.answer[0].contains(" sends least for "), "{:?}", ran.answer);
@@ -171,6 +177,7 @@ fn replicas_that_reconcile_name_the_way_that_sends_least() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_duel_is_told_in_rounds_and_messages() {
     let ran = Answered::of("paxos-duel", &["proposers=[1,3]", "run.duration=300ms"]);
     assert!(

@@ -296,6 +296,7 @@ fn a_leader_that_dies_between_commit_and_answer_applies_nothing_twice() {
 
 /// The leader dies at every stage of a slot: sent, stored, acknowledged, committed or answered.
 #[test]
+#[ignore = "long"]
 fn whenever_the_leader_dies_everything_is_applied_once() {
     for step in 0..40 {
         let mut network = found::<Raft>(3, options(3));
@@ -331,6 +332,7 @@ fn stalled(in_flight_limit: usize) -> Recording {
 /// Tests for coordinated omission: a client that waited for answers would send little during the stall, and hardly measure
 /// it.
 #[test]
+#[ignore = "long"]
 fn a_stall_is_felt_by_everyone_who_meant_to_ask_during_it() {
     let (free, capped) = (stalled(100_000), stalled(100));
     for recording in [&free, &capped] {
@@ -434,6 +436,7 @@ fn a_closed_loops_smaller_batch_lingers_too() {
 }
 
 #[test]
+#[ignore = "long"]
 fn what_is_given_up_is_counted_with_its_time_so_far() {
     for closed in [true, false] {
         let mut network = found::<Echo>(1, options(1));
@@ -488,6 +491,7 @@ fn a_client_that_gave_up_is_served_again() {
 }
 
 #[test]
+#[ignore = "long"]
 fn what_was_due_and_never_sent_is_owed_too() {
     let mut network = found::<Echo>(1, ClientOptions { in_flight_limit: 10, ..options(1) });
     network.down.insert(0);
@@ -518,6 +522,7 @@ fn a_flood_that_was_never_sent_is_counted_and_has_its_percentiles() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_books_obey_littles_law() {
     for closed in [true, false] {
         let mut network = found::<Echo>(1, options(1));

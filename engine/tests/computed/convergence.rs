@@ -1,6 +1,6 @@
 //! Experiments with replicas that reconcile: invariants of all kinds, results from the papers, and refused settings.
 
-mod support;
+use crate::support;
 
 use std::process::Command;
 use std::sync::atomic::AtomicBool;
@@ -49,6 +49,7 @@ fn is_sound(point: &Point, row: &Convergence) {
 }
 
 #[test]
+#[ignore = "long"]
 fn all_agree_in_the_end_whatever_they_send() {
     let crdt = "crdt = { type = ['g-counter', 'pn-counter', 'or-set', 'lww-map'], sync = ['state', 'delta', 'op'],
         buffer = ['unlimited', 3], topology = ['ring', 'tree', 'random', 'full'], avoid_back_propagation = [true, false] }
@@ -80,6 +81,7 @@ fn rounds_are_those_of_the_longest_way() {
 /// Enes et al. 2019, section V: in topologies with cycles, naive deltas hardly save anything over whole states. Removing
 /// redundant parts does, and so does not sending a delta back in a tree.
 #[test]
+#[ignore = "long"]
 fn what_is_left_out_of_deltas_counts() {
     let text = "crdt = { type = 'or-set', sync = ['state', 'delta'], topology = ['tree', 'mesh'], avoid_back_propagation = [false, true], remove_redundant = [false, true] }
 replication = { updates = 300, update_rate = 15, removals = 0, elements = 100000, trials = 2 }";
@@ -104,6 +106,7 @@ replication = { updates = 300, update_rate = 15, removals = 0, elements = 100000
 /// Demers et al. 1987, section 1.3: digests save more the fewer updates there are, and the window must be longer than an
 /// update needs to reach everybody.
 #[test]
+#[ignore = "long"]
 fn digests_save_what_is_equal() {
     let text = "database = { digest = ['whole', 'checksum', 'recent', 'peel-back'], window = [1, 15] }
 replication = { updates = 15, update_rate = 0.05, elements = 300, trials = 2 }";
@@ -119,6 +122,7 @@ replication = { updates = 15, update_rate = 0.05, elements = 300, trials = 2 }";
 
 /// Demers et al. 1987, section 2: deleted items return unless enough replicas remember the deletion for long enough.
 #[test]
+#[ignore = "long"]
 fn deleted_items_come_back_when_nobody_remembers() {
     let text = "database = { deletion = ['none', 'certificates', 'dormant'], deletions = 10, retention = 20, dormant = [30, 500] }
 replication = { updates = 10, elements = 50, partition = [10, 40, 100], cut_off = 0.1, trials = 5 }";

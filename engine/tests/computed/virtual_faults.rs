@@ -61,6 +61,7 @@ fn is_within(measured: Option<u64>, least_ms: u64, most_ms: u64) -> bool {
 /// Followers wait for one to two election timeouts after the leader's last message, which was sent within a command of its
 /// death. The election, the client's time-out and its search for the new leader are added to this.
 #[test]
+#[ignore = "long"]
 fn a_leader_that_dies_costs_an_election_timeout_and_what_clients_take_to_notice() {
     for protocol in ["raft", "multipaxos", "zab"] {
         for timeout in [100, 300] {
@@ -80,6 +81,7 @@ fn a_leader_that_dies_costs_an_election_timeout_and_what_clients_take_to_notice(
 }
 
 #[test]
+#[ignore = "long"]
 fn where_every_replica_leads_none_begins_to() {
     let after = report(&["protocol=paxos"], Fault::new(AT, FaultKind::Kill).on(Target::Id(1)).lasting(ms(700)));
     assert_eq!(after.leader_ns, None, "it says that it leads as it comes back: {after:?}");
@@ -120,6 +122,7 @@ fn a_leader_that_stands_still_is_replaced_and_follows_when_it_goes_on() {
 
 /// One command per millisecond, each in its own slot: more slots are in flight to the far follower than fit into a window.
 #[test]
+#[ignore = "long"]
 fn a_far_follower_takes_the_place_of_a_near_one_that_dies() {
     for protocol in ["raft", "multipaxos", "zab"] {
         let set = [
@@ -151,6 +154,7 @@ fn a_follower_that_stands_still_costs_nothing_and_lags_by_what_was_decided_witho
 }
 
 #[test]
+#[ignore = "long"]
 fn a_slow_link_adds_what_it_says_to_every_way_from_there() {
     let slow = |lasts: Option<Duration>| {
         let fault = Fault::new(AT, FaultKind::SlowLink { extra: ms(5) });
@@ -201,6 +205,7 @@ fn of_a_slow_follower(cost: &str) -> (FaultReport, Vec<String>) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_follower_that_keeps_up_is_not_said_to_fall_behind() {
     // Ten times 10 us is far below a millisecond.
     let (after, said) = of_a_slow_follower("cost.turn=10us");
@@ -209,6 +214,7 @@ fn a_follower_that_keeps_up_is_not_said_to_fall_behind() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_follower_that_cannot_keep_up_is_said_to_fall_behind() {
     // The slowed follower needs 1.3 ms per slot, so it handles fewer than 800 of 1000 per second. The leader handles six
     // frames in 0.78 ms.
@@ -220,6 +226,7 @@ fn a_follower_that_cannot_keep_up_is_said_to_fall_behind() {
 
 /// Each slot is a batch of one command: a head, a length and 16 bytes.
 #[test]
+#[ignore = "long"]
 fn what_a_dead_follower_lacks_is_kept_until_a_snapshot_stands_for_it() {
     for protocol in ["raft", "multipaxos", "zab"] {
         let kept = |slots: &str| {
@@ -283,6 +290,7 @@ fn who_is_back_from_a_death_is_as_cut_off_as_before() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_same_seed_gives_the_same_aftermath() {
     let any = Fault::new(AT, FaultKind::Kill).on(Target::Any).lasting(ms(300));
     let run = || measure(&["network.jitter=200us"], &[any]).faults;
@@ -290,6 +298,7 @@ fn the_same_seed_gives_the_same_aftermath() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_fault_that_finds_nobody_is_said_not_to_have_happened() {
     let nobody = Fault::new(ms(1500), FaultKind::Kill).on(Target::Id(0));
     let outcome = measure(&["replicas=5"], &[Fault::new(AT, FaultKind::Kill).on(Target::Id(0)), nobody]);

@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
 
-use quorumbench::spec::{Spec, SpecError};
+use quorumbench::spec::{Key, Kind, Spec, SpecError};
 
 /// A case in the file: `=== title`, the config, `--- set` for each override, `--- error`, and the message.
 #[derive(Debug, Default)]
@@ -125,6 +125,7 @@ fn files_that_cannot_be_read() {
 }
 
 #[test]
+#[ignore = "long"]
 fn experiments_have_a_size() {
     let list = |count: usize| (1..=count).map(|n| n.to_string()).collect::<Vec<_>>().join(",");
     let fits = format!("name='x'\nbatch.commands=[{}]\nbatch.window=[{}]", list(100), list(100));
@@ -132,4 +133,30 @@ fn experiments_have_a_size() {
     let error = error(&format!("name='x'\nbatch.commands=[{}]\nbatch.window=[{}]", list(101), list(100)), &[]);
     assert_eq!(error.message, "more than 10000 points: 101 commands x 100 window");
     assert_eq!((error.line, error.column, error.key.as_deref()), (2, 16, Some("batch.commands")));
+}
+
+/// Returns an override for each choice of a key.
+fn choices(key: &Key) -> Vec<String> {
+    let Kind::Choice(choices) = key.kind else { return Vec::new() };
+    choices.iter().map(|choice| format!("{}={}", key.full(), choice.name)).collect()
+}
+
+/// Tries every choice with every protocol and transport. If two defaults conflict, that must be an error with a place, like
+/// any other conflict.
+#[test]
+#[ignore = "long"]
+fn defaults_that_conflict_are_an_error() {
+    let all: Vec<String> = Spec::keys().iter().flat_map(|key| choices(key)).collect();
+    let [protocols, transports] = ["cluster.protocol=", "cluster.transport="]
+        .map(|key| all.iter().filter(|set| set.starts_with(key)).collect::<Vec<_>>());
+    assert!(!protocols.is_empty() && !transports.is_empty());
+    for protocol in protocols {
+        for transport in transports.iter().copied().map(Some).chain([None]) {
+            for choice in &all {
+                let overrides: Vec<String> = [protocol, choice].into_iter().chain(transport).cloned().collect();
+                let error = Spec::parse("name = 'x'", "x.toml", &overrides).err().map(|error| error.to_string());
+                assert!(error.is_none_or(|error| error.contains(":1:")), "{overrides:?}: without a place");
+            }
+        }
+    }
 }

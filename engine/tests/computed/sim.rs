@@ -1,8 +1,6 @@
 //! The simulator: a seed always gives the same run, correct protocols pass, and broken ones violate the expected property.
 #![expect(clippy::disallowed_types, reason = "a protocol to break")]
 
-use crate::support::tries;
-
 use std::collections::BTreeSet;
 use std::process::{Command, Output};
 use std::sync::{Arc, Mutex};
@@ -41,6 +39,7 @@ fn traced(seed: u64) -> (Outcome, String) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_seed_is_a_world() {
     for seed in [1, 2, 3, 42] {
         let ((first, trace), (second, again)) = (traced(seed), traced(seed));
@@ -52,9 +51,10 @@ fn a_seed_is_a_world() {
 }
 
 #[test]
+#[ignore = "long"]
 fn raft_survives_and_every_fault_is_injected() {
     let (mut injected, mut leaders, mut commands, mut seeds) = (Injected::default(), 0, 0, Vec::new());
-    let count = tries(200, 80);
+    let count = 200;
     run_many(1, count, 2, |seed| run::<Raft>(seed, &ScenarioOverrides::default(), None), &mut |outcome| {
         if let Some(failure) = &outcome.failure {
             panic!("{}", report::failure(&outcome, failure, ""));
@@ -73,7 +73,7 @@ fn raft_survives_and_every_fault_is_injected() {
 }
 
 #[test]
-#[cfg_attr(not(feature = "thorough"), ignore = "takes long: part two of .ci/run has it")]
+#[ignore = "long"]
 fn what_clients_gave_up_is_unknown_to_them_and_some_of_it_happens() {
     let wishes = ScenarioOverrides { strong: vec![Fault::ClientGivesUp], ..ScenarioOverrides::default() };
     for protocol in [ProtocolName::Raft, ProtocolName::MultiPaxos, ProtocolName::Zab, ProtocolName::Paxos] {
@@ -97,10 +97,11 @@ fn what_clients_gave_up_is_unknown_to_them_and_some_of_it_happens() {
 }
 
 #[test]
+#[ignore = "long"]
 fn members_come_and_go() {
     let moves = [Fault::AddLearner, Fault::Promote, Fault::Remove, Fault::Replace].to_vec();
     let moving = ScenarioOverrides { strong: moves.clone(), ..ScenarioOverrides::default() };
-    let count = tries(60, 15);
+    let count = 60;
     let outcomes = |jobs| {
         let mut outcomes = Vec::new();
         run_many(1, count, jobs, |seed| run::<Raft>(seed, &moving, None), &mut |outcome| outcomes.push(outcome));
@@ -302,6 +303,7 @@ fn broken_deliveries_are_caught_by_name() {
 }
 
 #[test]
+#[ignore = "long"]
 fn broken_promises_are_caught_by_name() {
     let lost = [property::LEADER_COMPLETENESS, property::COMMITTED_NEVER_CHANGES, property::ACKNOWLEDGED_IS_KEPT];
     let hasty = found::<{ flaw::HASTY }>(200);
@@ -328,6 +330,7 @@ fn broken_nodes_are_caught_by_name() {
 /// If every message were answered with another one, duplicated frames and a slow node would cause an endless exchange. This
 /// seed once had 50 million events, and has 80,000 now.
 #[test]
+#[ignore = "long"]
 fn words_do_not_multiply() {
     let outcome = run::<Paxos>(86_467_399_801_267, &ScenarioOverrides::default(), None);
     assert_eq!(outcome.failure, None);
@@ -336,12 +339,13 @@ fn words_do_not_multiply() {
 
 /// This seed's clients give up more than a thousand batches, which basic Paxos then orders one at a time.
 #[test]
-#[cfg_attr(not(feature = "thorough"), ignore = "takes long: part two of .ci/run has it")]
+#[ignore = "long"]
 fn a_cluster_that_works_off_abandoned_batches_is_live() {
     assert_eq!(run::<Paxos>(777_351, &ScenarioOverrides::default(), None).failure, None);
 }
 
 #[test]
+#[ignore = "long"]
 fn reads_are_held_to_what_their_mode_promises() {
     assert_eq!(named(&found::<{ flaw::READS_AT_ONCE }>(20)), property::LINEARIZABLE_READS);
     // The same answers are correct for stale reads.
@@ -352,7 +356,7 @@ fn reads_are_held_to_what_their_mode_promises() {
 }
 
 #[test]
-#[cfg_attr(not(feature = "thorough"), ignore = "takes long: part two of .ci/run has it")]
+#[ignore = "long"]
 fn every_way_to_read_survives_and_is_counted() {
     for (at, &mode) in ReadsMode::ALL.iter().enumerate() {
         let wishes = ScenarioOverrides { reads: Some(mode), ..ScenarioOverrides::default() };
@@ -392,7 +396,7 @@ fn quiet_pair(operations: &[Operation]) -> Option<(usize, usize)> {
 }
 
 #[test]
-#[cfg_attr(not(feature = "thorough"), ignore = "takes long: part two of .ci/run has it")]
+#[ignore = "long"]
 fn what_no_map_would_have_said_is_not_linearizable() {
     let (mut stale, mut lost) = (0, 0);
     for seed in 1..=40 {
@@ -450,6 +454,7 @@ fn stdout(output: &Output) -> String {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_command_prints_the_same_with_any_number_of_threads() {
     let (one, two) = (sim("--seeds 20 --jobs 1"), sim("--protocol raft --seeds 20 --jobs 2"));
     assert!(one.status.success() && two.status.success());
@@ -467,6 +472,7 @@ fn the_command_shows_every_event() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_command_stops_when_its_time_is_over() {
     let output = sim("--seeds 1000000000 --seconds 1 --jobs 2");
     assert!(output.status.success());
@@ -477,6 +483,7 @@ fn the_command_stops_when_its_time_is_over() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_command_writes_what_clients_saw() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let written = |name: &str, arguments: &str| {
@@ -500,6 +507,7 @@ fn the_command_writes_what_clients_saw() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_command_refuses_what_makes_no_sense() {
     for (arguments, word) in [
         ("--protocol echo", "survives no faults"),
@@ -518,6 +526,7 @@ fn the_command_refuses_what_makes_no_sense() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_command_checks_an_experiments_clusters() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let config = folder.path().join("x.toml");

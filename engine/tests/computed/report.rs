@@ -79,6 +79,7 @@ fn a_sweep_is_drawn_as_it_was_stored() {
 }
 
 #[test]
+#[ignore = "long"]
 fn percentiles_are_those_of_the_lines() {
     let ran = sweep();
     let report = report(&[&ran.finished.dir]);
@@ -95,6 +96,7 @@ fn percentiles_are_those_of_the_lines() {
 }
 
 #[test]
+#[ignore = "long"]
 fn what_happened_is_marked_where_it_did() {
     let ran = failover();
     let report = report(&[&ran.finished.dir]);
@@ -132,6 +134,7 @@ fn what_happened_is_marked_where_it_did() {
 }
 
 #[test]
+#[ignore = "long"]
 fn loops_of_both_kinds_never_share_a_chart() {
     let ran = loops();
     let report = report(&[&ran.finished.dir]);
@@ -206,6 +209,7 @@ fn what_the_doctor_said_is_at_the_end() {
 }
 
 #[test]
+#[ignore = "long"]
 fn several_runs_stand_side_by_side() {
     let (one, other) = (sweep(), sweep());
     let report = report(&[&one.finished.dir, &other.finished.dir]);
@@ -218,6 +222,7 @@ fn several_runs_stand_side_by_side() {
 }
 
 #[test]
+#[ignore = "long"]
 fn each_of_several_runs_has_its_answer_before_any_has_the_rest() {
     let (one, other) = (sweep(), sweep());
     let alone = report(&[&one.finished.dir]);
@@ -234,6 +239,7 @@ fn each_of_several_runs_has_its_answer_before_any_has_the_rest() {
 }
 
 #[test]
+#[ignore = "long"]
 fn charts_of_an_earlier_report_do_not_stay() {
     let at = tempfile::tempdir().expect("a folder");
     let draw = |ran: &Path| {
@@ -268,6 +274,7 @@ fn charts_of_an_earlier_report_do_not_stay() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_page_asks_for_nothing_and_runs_only_what_it_came_with() {
     let ran = sweep();
     let html = report(&[&ran.finished.dir]).html();
@@ -291,6 +298,7 @@ fn without_scripts(html: &str) -> String {
 }
 
 #[test]
+#[ignore = "long"]
 fn hostile_names_are_only_names() {
     let ran = sweep();
     make_hostile(&ran.finished.dir);
@@ -309,13 +317,17 @@ fn hostile_names_are_only_names() {
 
 /// Returns how often the scripts themselves contain a script tag.
 fn library_mentions() -> usize {
-    [include_str!("../src/analysis/report/vendor/uPlot.iife.min.js"), include_str!("../src/analysis/report/app.js")]
-        .iter()
-        .map(|script| script.matches("<script").count())
-        .sum()
+    [
+        include_str!("../../src/analysis/report/vendor/uPlot.iife.min.js"),
+        include_str!("../../src/analysis/report/app.js"),
+    ]
+    .iter()
+    .map(|script| script.matches("<script").count())
+    .sum()
 }
 
 #[test]
+#[ignore = "long"]
 fn every_chart_is_an_svg_with_its_lines() {
     for ran in [sweep(), failover(), gossip()] {
         let report = report(&[&ran.finished.dir]);
@@ -358,6 +370,7 @@ fn said(output: &Output) -> String {
 }
 
 #[test]
+#[ignore = "long"]
 fn it_says_where_everything_is() {
     let ran = sweep();
     let dir = ran.finished.dir.to_str().expect("UTF-8");
@@ -382,6 +395,7 @@ fn it_says_where_everything_is() {
 }
 
 #[test]
+#[ignore = "long"]
 fn what_cannot_be_drawn_is_said_and_what_is_there_stays() {
     let ran = sweep();
     let dir = ran.finished.dir.to_str().expect("UTF-8");

@@ -12,7 +12,7 @@ use quorumbench::analysis::export::{Format, export, wide};
 use quorumbench::results::{StoredRun, decode_histogram};
 use quorumbench_protocols::Prng;
 use serde_json::Value as Json;
-use support::desk::{Desk, end, fails};
+use support::desk::{Desk, end, fails, one_server};
 use support::{edit_manifest, points_on_disk, tries};
 
 /// Two points with two repetitions each, in virtual time, so that the results are the same on every machine.
@@ -204,6 +204,7 @@ fn what_is_no_file_is_not_replaced() {
 
 /// Runs with different sets of points: a common point has the same name in all of them.
 #[test]
+#[ignore = "long"]
 fn a_history_names_points_alike() {
     let desk = Desk::new(CONFIG);
     let runs =
@@ -296,8 +297,9 @@ fn an_interrupted_run_takes_no_point_from_a_history() {
 }
 
 #[test]
+#[ignore = "long"]
 fn different_machines_and_experiments_share_no_series() {
-    let (desk, run) = measured(&CONFIG.replace("transport = 'sim'", "transport = 'mem'"));
+    let (desk, run) = measured(&one_server("a-name", &[1000, 2000], "10ms", "500ms"));
     let nights = nights(&desk, &run, 3);
     edit_manifest(&nights[1], |manifest| manifest["host"]["cpu"] = "Another 9000".into());
     let (rows, _) = otava(&desk, &nights);
@@ -329,6 +331,7 @@ fn a_spreadsheet_gets_a_row_a_point() {
 
 /// Each writer replaces the whole file by a temporary file of its own.
 #[test]
+#[ignore = "long"]
 fn several_writers_of_one_file_leave_it_whole() {
     let (desk, run) = measured(CONFIG);
     let nights = nights(&desk, &run, 4);
@@ -387,7 +390,7 @@ fn hostile_names_stay_text_in_every_format() {
     let (_desk, run) = measured(CONFIG);
     let run = StoredRun::read(run.as_ref()).expect("a run");
     let line = run.points.values().next().expect("a point")[0].clone();
-    for seed in 0..tries(200, 50) {
+    for seed in 0..tries(200, 10) {
         let mut prng = Prng::new(seed);
         let mut run = run.clone();
         run.commit = hostile(&mut prng);

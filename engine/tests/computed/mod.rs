@@ -1,0 +1,15 @@
+//! Tests that mostly compute. Their long ones run optimised, in the program `thorough`.
+
+mod answers;
+mod client;
+mod compare;
+mod convergence;
+mod export;
+mod population;
+mod report;
+mod sim;
+mod spec_errors;
+mod transactions;
+mod unanswered;
+mod virtual_faults;
+mod virtual_time;
