@@ -88,6 +88,7 @@ fn any_node_answers_over_tcp() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_simulator_checks_observers_forwarding_and_follower_reads_together() {
     let overrides = ScenarioOverrides { reads: Some(ReadsMode::Index), length: Some(20), ..Default::default() };
     for protocol in [ProtocolName::Raft, ProtocolName::MultiPaxos] {

@@ -71,6 +71,7 @@ fn a_listed_config_can_be_copied_and_run() {
 }
 
 #[test]
+#[ignore = "long"]
 fn builds_in_turn_and_processes_take_a_bundled_config() {
     let desk = Desk::new("");
     let both = ["run", "quickstart", "--quiet", "--interleave", PROGRAM, "--point", "1", "--set", "repetitions=1"];

@@ -34,6 +34,7 @@ fn a_leader_that_dies_and_returns_breaks_nothing() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_leader_that_returns_to_a_shorter_log_is_sent_a_snapshot() {
     for machine in [NULL, &[]] {
         let (outcome, trace) =

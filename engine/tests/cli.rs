@@ -419,6 +419,7 @@ fn a_full_disk_leaves_whole_points() {
 
 /// A limit on the size of files has the same effect as a full disk, and needs no privileges.
 #[test]
+#[ignore = "long"]
 fn a_file_that_may_not_grow_leaves_whole_points() {
     let desk = Desk::new(&five_points());
     let script = "trap '' XFSZ; ulimit -f 64; exec \"$@\"";

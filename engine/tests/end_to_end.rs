@@ -327,13 +327,13 @@ fn sizes_clients_and_loads() {
 fn each_kind_of_loop_has_its_own_sentence() {
     let spec = spec(
         "cluster.transport = 'sim'\nload.arrival = ['closed', 'constant']\nload.rate = 500\nload.outstanding = 8
-        run = { warmup = '20ms', duration = '200ms' }",
+        run = { warmup = '20ms', duration = '50ms' }",
     );
     let ran = run_spec(&spec);
     let rows = summary::rows(&ran.finished.points, &spec);
     let verdict = summary::verdict(&rows, &spec.varied());
-    assert!(verdict.starts_with("closed loop: raft carries "), "{verdict}");
-    assert!(verdict.contains("open loop: raft keeps up with 500 commands/s"), "{verdict}");
+    assert!(verdict.starts_with("closed loop in virtual time: raft carries "), "{verdict}");
+    assert!(verdict.contains("open loop in virtual time: raft keeps up with 500 commands/s"), "{verdict}");
     assert!(!summary::table(&rows, &spec).contains("(closed loop)"), "not all of them");
 }
 

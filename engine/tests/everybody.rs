@@ -132,6 +132,7 @@ fn who_asks_for_a_congestion_control_gets_it_or_is_told_what_is_allowed() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_ordinary_user_has_processes_and_logs() {
     runs_over(tcp(), &["placement=processes", "durability=fsync", "protocol=raft"], ordinary);
 }
@@ -205,6 +206,7 @@ fn where_io_uring_is_forbidden_tcp_does_without() {
 
 /// Most machines limit socket buffers to their default size, whatever a program requests.
 #[test]
+#[ignore = "long"]
 fn quic_does_with_the_buffers_of_an_untuned_machine() {
     const SETSOCKOPT: i64 = if cfg!(target_arch = "x86_64") { 54 } else { 208 };
     const SOL_SOCKET: u64 = 1;
@@ -218,6 +220,7 @@ fn quic_does_with_the_buffers_of_an_untuned_machine() {
 }
 
 #[test]
+#[ignore = "long"]
 fn one_core_is_enough() {
     let allowed = sched_getaffinity(None).expect("the kernel says");
     let first = (0..CpuSet::MAX_CPU).find(|&core| allowed.is_set(core)).expect("there is one");

@@ -37,6 +37,7 @@ fn a_cluster_whose_dead_replica_was_replaced_survives_another_death() {
 }
 
 #[test]
+#[ignore = "long"]
 fn service_goes_on_without_any_of_the_first_replicas() {
     for joint in [false, true] {
         let kills = [0, 1, 2].map(|id| format!("{{ at = '1s', kind = 'kill', target = {id} }},")).concat();

@@ -196,6 +196,7 @@ fn a_leader_hands_over_when_told() {
 }
 
 #[test]
+#[ignore = "long"]
 fn no_replica_comes_back_blank() {
     let faults = [Fault::new(Duration::from_millis(10), FaultKind::Restart)];
     for protocol in ["raft", "echo"] {

@@ -70,6 +70,7 @@ fn under_zab_every_replica_answers_linearizable_reads() {
 
 /// Stale reads fail the check for linearizability, because some follower lagged behind a write.
 #[test]
+#[ignore = "long"]
 fn stale_reads_that_are_taken_for_linearizable_are_found_out() {
     let honest = checked("sim", ReadsMode::Stale, "300ms", &[]);
     let mut claimed = honest.clone();

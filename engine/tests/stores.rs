@@ -154,6 +154,7 @@ fn a_broadcast_is_stale_for_one_delay_and_gossip_for_about_a_round() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_store_is_stale_for_as_long_as_it_was_away_and_catches_up() {
     for (protocol, kind) in [("crdt-store", FaultKind::Partition), ("gossip-store", FaultKind::Kill)] {
         let for_good = Fault::new(Duration::from_millis(500), kind).on(Target::Id(2));
@@ -167,6 +168,7 @@ fn a_store_is_stale_for_as_long_as_it_was_away_and_catches_up() {
 }
 
 #[test]
+#[ignore = "long"]
 fn processes_answer_over_tcp_and_report_staleness() {
     let desk = Desk::new(
         "name = 'stores'

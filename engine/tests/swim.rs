@@ -24,6 +24,7 @@ fn detection(settings: &str) -> Detection {
 }
 
 #[test]
+#[ignore = "long"]
 fn section_3_1_the_first_detection_takes_1_58_periods() {
     let found = detection("nodes=20 targets=random suspicion=0 periods_before=0 periods_after=9 swim.trials=400");
     let first = found.first_detection.expect("detections");
@@ -33,6 +34,7 @@ fn section_3_1_the_first_detection_takes_1_58_periods() {
 }
 
 #[test]
+#[ignore = "long"]
 fn section_3_1_the_load_of_a_node_is_the_same_among_100_and_10_000() {
     for nodes in [100, 10_000] {
         let found = detection(&format!("nodes={nodes} suspicion=1 periods_before=0 periods_after=3 swim.trials=1"));

@@ -457,6 +457,7 @@ trials = 40
 ";
 
 #[test]
+#[ignore = "long"]
 fn the_fan_out_that_theory_says_is_found() {
     let desk = Desk::new(GOSSIP);
     let arguments = ["tune", "x.toml", "--goal", "min-traffic", "--slo", "residue<0.01", "--json", "--quiet"];

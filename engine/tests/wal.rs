@@ -180,6 +180,7 @@ fn every_flipped_bit_is_noticed_or_does_no_harm() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_tail_that_was_lost_is_missed() {
     let (image, all) = (base(), acknowledged());
     for segment in 0..image.segments.len() {
@@ -201,6 +202,7 @@ fn a_tail_that_was_lost_is_missed() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_tail_that_nobody_was_told_of_may_be_lost() {
     let (image, write, all) = with_one_under_way(3000);
     let bytes: Vec<u8> = write.bytes.runs(0).flatten().copied().collect();

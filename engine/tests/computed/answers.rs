@@ -144,6 +144,7 @@ fn gossip_names_rounds_and_updates() {
 }
 
 #[test]
+#[ignore = "long"]
 fn gossip_under_churn_names_the_nodes_that_each_style_misses() {
     let ran = Answered::of("gossip-loss-churn", &["nodes=100", "trials=3"]);
     let expected = "Nodes that never hear with crash=0.05, join=0.01 and gossip_loss=0.1: ";

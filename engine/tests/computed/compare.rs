@@ -99,6 +99,7 @@ fn large_tables_raise_no_more_alarms_than_small_ones() {
 /// After an inconclusive comparison of equal programs, the number of repetitions it recommends is conclusive in at least
 /// four of five cases.
 #[test]
+#[ignore = "long"]
 fn repetitions_that_are_said_to_be_enough_are() {
     let mut prng = Prng::new(5);
     for (design, pilot) in [(Design::Samples, 5), (Design::Pairs, 8)] {

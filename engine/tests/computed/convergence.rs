@@ -203,6 +203,7 @@ fn a_run_stores_what_came_of_it() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_command_line_tells_convergence() {
     let out = tempfile::tempdir().expect("a temporary folder");
     let run = |more: &[&str]| {

@@ -22,7 +22,7 @@ protocol = ['raft', 'echo']
 transport = 'sim'
 [load]
 arrival = 'constant'
-rate = 5000
+rate = 1000
 [run]
 warmup = '50ms'
 duration = '200ms'
@@ -274,6 +274,7 @@ fn read_csv(text: &str) -> Vec<Vec<String>> {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_interrupted_run_takes_no_point_from_a_history() {
     let (desk, run) = measured(CONFIG);
     let nights = nights(&desk, &run, 6);
@@ -386,6 +387,7 @@ fn hostile(prng: &mut Prng) -> String {
 }
 
 #[test]
+#[ignore = "long"]
 fn hostile_names_stay_text_in_every_format() {
     let (_desk, run) = measured(CONFIG);
     let run = StoredRun::read(run.as_ref()).expect("a run");

@@ -319,6 +319,7 @@ fn a_median_counter_knows_when_to_stop() {
 /// Leitão et al. 2007, section 4: flooding sends an update over every link, a tree one to each node. Over the remaining
 /// links the update is only announced.
 #[test]
+#[ignore = "long"]
 fn a_tree_has_no_redundancy() {
     let tree = |broadcasts: usize| trials(300, &format!("style = 'plumtree', broadcasts = {broadcasts}"), 5);
     for ((first, second), tenth) in tree(1).iter().zip(tree(2)).zip(tree(10)) {

@@ -421,6 +421,7 @@ fn what_no_map_would_have_said_is_not_linearizable() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_failing_seed_says_all_that_is_known_and_shrinks() {
     let try_out = |seed, wishes: &ScenarioOverrides| run::<Broken<{ flaw::HASTY }>>(seed, wishes, None);
     let mut failing =

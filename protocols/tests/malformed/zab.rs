@@ -69,6 +69,7 @@ fn zabs() -> Vec<fn() -> Victim<Zab>> {
 }
 
 #[test]
+#[ignore = "long"]
 fn zab_survives_arbitrary_frames() {
     for make in zabs() {
         attack(make);

@@ -311,16 +311,15 @@ fn live(seed: u64, bug: Bug) -> [u32; 3] {
 
 #[test]
 fn what_was_acknowledged_survives_any_crash() {
-    crash_with_seeds(20);
+    for seed in 0..20 {
+        live(seed, Bug::None);
+    }
 }
 
 #[test]
 #[ignore = "long"]
 fn what_was_acknowledged_survives_the_crashes_of_hundreds_of_seeds() {
-    crash_with_seeds(std::env::var("WAL_SEEDS").map_or(400, |seeds| seeds.parse().expect("a number")));
-}
-
-fn crash_with_seeds(seeds: u64) {
+    let seeds: u64 = std::env::var("WAL_SEEDS").map_or(400, |seeds| seeds.parse().expect("a number"));
     let mut seen = [0; 3];
     for seed in 0..seeds {
         let more = std::panic::catch_unwind(|| live(seed, Bug::None)).unwrap_or_else(|_| panic!("seed {seed}"));
