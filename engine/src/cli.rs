@@ -5,8 +5,8 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
-use crate::analysis::compare::cli::{CompareArgs, gate};
-use crate::analysis::export::cli::{ExportArgs, ExportError};
+use crate::analysis::compare::cli::CompareArgs;
+use crate::analysis::export::cli::ExportArgs;
 use crate::analysis::history::cli::HistoryArgs;
 use crate::analysis::report::cli::ReportArgs;
 use crate::bundled;
@@ -19,7 +19,7 @@ use crate::run::external::cli::MeasureArgs;
 use crate::run::hosts::examine;
 use crate::schema::SchemaArgs;
 use crate::sim::cli::SimArgs;
-use crate::text::console::{exit, fail, print};
+use crate::text::console::{Failure, exit, fail, print};
 use crate::text::terminal::{width, wrap};
 use crate::tune::cli::TuneArgs;
 
@@ -92,48 +92,28 @@ impl Cli {
 
     /// Runs the subcommand, and returns its exit code.
     pub fn execute(self) -> ExitCode {
-        match self.command {
+        let ended = match self.command {
             Command::Run(arguments) => arguments.execute(),
-            Command::Sim(arguments) => arguments.execute(),
-            Command::Compare(arguments) => gate(arguments.compare()).into(),
+            Command::Compare(arguments) => arguments.execute(),
             Command::Measure(arguments) => arguments.execute(),
-            Command::History(arguments) => match arguments.history() {
-                Ok(text) => print(&text).into(),
-                Err(error) => fail(exit::FAILED, &error),
-            },
-            Command::Export(arguments) => match arguments.export() {
-                Ok(text) => print(&text).into(),
-                Err(error) => {
-                    let code = if matches!(error, ExportError::Usage(_)) { exit::USAGE } else { exit::FAILED };
-                    fail(code, &error)
-                }
-            },
-            Command::Schema(arguments) => print(&arguments.text()).into(),
-            Command::Doctor(arguments) => match &arguments.hosts {
-                None => print(&arguments.examine()).into(),
-                Some(list) => match examine(list, &arguments) {
-                    Ok(text) => print(&text).into(),
-                    Err(error) => fail(exit::FAILED, &error),
-                },
-            },
+            Command::History(arguments) => arguments.execute(),
+            Command::Export(arguments) => arguments.execute(),
             Command::Tune(arguments) => arguments.execute(),
-            Command::Report(arguments) => match arguments.report() {
-                Ok(text) => print(&text).into(),
-                Err(error) => fail(exit::FAILED, &error),
-            },
+            Command::Report(arguments) => arguments.execute(),
+            Command::Schema(arguments) => Ok(print(&arguments.text())),
+            Command::Doctor(arguments) => examine(&arguments),
             Command::List { config: None } => {
                 let list = bundled::list();
                 let lines = list.lines().map(|line| wrap(line, width(), &" ".repeat(second_column(line))) + "\n");
-                print(&lines.collect::<String>()).into()
+                Ok(print(&lines.collect::<String>()))
             }
-            Command::List { config: Some(path) } => match bundled::text(&path) {
-                Ok(text) => print(text).into(),
-                Err(error) => fail(exit::USAGE, &error),
-            },
-            Command::Node => child(cluster::node()),
-            Command::Host => child(remote::host()),
-            Command::Mover => child(cluster::mover()),
-        }
+            Command::List { config: Some(path) } => bundled::text(&path).map(print).map_err(Failure::usage),
+            Command::Sim(arguments) => return arguments.execute(),
+            Command::Node => return child(cluster::node()),
+            Command::Host => return child(remote::host()),
+            Command::Mover => return child(cluster::mover()),
+        };
+        ended.unwrap_or_else(Failure::report).into()
     }
 }
 

@@ -4,5 +4,6 @@ pub(crate) mod answer;
 pub mod compare;
 pub mod export;
 pub mod history;
+mod lists;
 pub mod report;
 pub mod summary;

@@ -2,8 +2,8 @@
 
 use serde_json::{Map, Value as Json};
 
-use crate::analysis::compare::statistics;
-use crate::results::{Percentiles, PointResult};
+use crate::analysis::lists::median;
+use crate::results::{Percentiles, PointResult, code_of};
 use crate::spec::{ProtocolName, Spec};
 
 /// Point with all of its repetitions, or those with the same leader if figures depend on the leader. Each figure is
@@ -23,15 +23,8 @@ pub fn rows<'a>(points: &'a [PointResult], spec: &Spec) -> Vec<Row<'a>> {
     let ranks = order.places(&axes, &["protocol"]).into_iter().zip(order.places(&axes, &[]));
     let mut ranked: Vec<_> = ranks.zip(points).collect();
     ranked.sort_by_cached_key(|&(rank, point)| (rank, point.led_by(), point.repetition));
-    let mut rows: Vec<Row<'a>> = Vec::new();
-    for (_, point) in ranked {
-        let is_alike = |row: &&mut Row<'_>| row.runs[0].axes == point.axes && row.runs[0].led_by() == point.led_by();
-        match rows.last_mut().filter(is_alike) {
-            Some(row) => row.runs.push(point),
-            None => rows.push(Row { runs: vec![point] }),
-        }
-    }
-    rows
+    let rows = ranked.chunk_by(|(_, one), (_, next)| one.axes == next.axes && one.led_by() == next.led_by());
+    rows.map(|runs| Row { runs: runs.iter().map(|&(_, run)| run).collect() }).collect()
 }
 
 type Coordinates = Map<String, Json>;
@@ -49,15 +42,11 @@ impl Row<'_> {
 
     /// Returns true if any repetition has a warning with this code.
     pub fn warned(&self, code: &str) -> bool {
-        self.runs.iter().any(|run| run.warnings.iter().any(|warning| warning_code(warning) == code))
+        self.runs.iter().any(|run| run.warnings.iter().any(|warning| code_of(warning) == code))
     }
 
     fn throughput(&self) -> f64 {
         self.median(|run| Some(run.completed_per_s)).unwrap_or_default()
-    }
-
-    fn cpu_per_command(&self) -> Option<f64> {
-        self.median(|run| Some(run.cost.cpu_ns_per_command))
     }
 
     fn axis(&self, name: &str) -> String {
@@ -69,25 +58,14 @@ impl Row<'_> {
     }
 }
 
-/// Returns the median, if there are values.
-pub(crate) fn median(values: &[f64]) -> Option<f64> {
-    (!values.is_empty()).then(|| statistics::median(values))
-}
-
-/// Returns the part of a warning before its colon.
-fn warning_code(warning: &str) -> &str {
-    warning.split(':').next().unwrap_or(warning)
-}
-
 mod commands;
-mod convergences;
-mod detections;
 mod doubts;
-mod epidemics;
 mod faults;
 mod figures;
+mod medians;
 mod order;
 mod transactions;
+mod trials;
 
 use order::Order;
 
@@ -95,15 +73,12 @@ pub use crate::analysis::answer::verdict;
 pub use crate::text::{thousands, time_text};
 pub(crate) use commands::commands;
 pub use commands::table;
-pub use convergences::convergence_table;
-pub(crate) use convergences::convergences;
-pub(crate) use detections::detections;
 pub use doubts::warnings_text;
-pub(crate) use epidemics::{detection_warnings, epidemics};
-pub use epidemics::{epidemic_table, epidemic_warnings};
 pub use faults::fault_table;
 pub(crate) use faults::faults;
 pub(crate) use transactions::transactions;
+pub(crate) use trials::{CONVERGENCES, DETECTIONS, detection_warnings, epidemics};
+pub use trials::{convergence_table, epidemic_table, epidemic_warnings};
 
 /// Formats a coordinate for people, with commas in large numbers.
 fn coordinate_text(text: String) -> String {

@@ -20,7 +20,7 @@ use std::fmt::{self, Write as _};
 use std::io::{self, BufRead, Write};
 
 use bytes::Bytes;
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Serialize};
 
 /// Kind of a client operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -72,21 +72,14 @@ pub struct History {
 }
 
 /// Error for a line that is not a valid operation, or for a file that cannot be read.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("line {line}: {reason}")]
 pub struct HistoryError {
     /// Line number, from 1.
     pub line: usize,
     /// Description of the error.
     pub reason: String,
 }
-
-impl fmt::Display for HistoryError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "line {}: {}", self.line, self.reason)
-    }
-}
-
-impl std::error::Error for HistoryError {}
 
 impl Operation {
     /// Returns why the operation is impossible, if it is: for example a return before the invocation, or a put without a
@@ -186,16 +179,12 @@ struct Line {
     op: Op,
     key: String,
     // `deserialize_with` makes the field mandatory: serde would read a missing one as null.
-    #[serde(deserialize_with = "present")]
+    #[serde(deserialize_with = "Option::deserialize")]
     value: Option<String>,
     invoke_ns: u64,
-    #[serde(deserialize_with = "present")]
+    #[serde(deserialize_with = "Option::deserialize")]
     return_ns: Option<u64>,
     result: Outcome,
-}
-
-fn present<'de, T: Deserialize<'de>, D: Deserializer<'de>>(from: D) -> Result<Option<T>, D::Error> {
-    Option::deserialize(from)
 }
 
 impl From<&Operation> for Line {
@@ -234,10 +223,7 @@ impl TryFrom<Line> for Operation {
 pub(super) fn escape(bytes: &[u8]) -> String {
     let mut text = String::with_capacity(bytes.len());
     for chunk in bytes.utf8_chunks() {
-        for (index, plain) in chunk.valid().split('\\').enumerate() {
-            text.push_str(if index > 0 { "\\\\" } else { "" });
-            text.push_str(plain);
-        }
+        text.push_str(&chunk.valid().replace('\\', "\\\\"));
         for byte in chunk.invalid() {
             let _ = write!(text, "\\x{byte:02x}");
         }

@@ -26,7 +26,7 @@ pub(crate) enum Note {
 }
 
 /// Verifies that replaying the logs gives the results that clients received, and that the transactions have all properties
-/// of [`History::check`], unless the scheme is the floor. Returns their history.
+/// of [`History::check`], unless the scheme is `none`, which promises nothing. Returns their history.
 ///
 /// # Errors
 /// The first [`Breach`].

@@ -110,10 +110,7 @@ impl Links {
 
     /// Takes the next frame that has arrived by `until`, and records how late that is at `now`.
     pub(super) fn arrived(&mut self, until: Nanos, now: Nanos) -> Option<Frame> {
-        if self.next_at() > until {
-            return None;
-        }
-        let (at, frame) = self.held.pop()?;
+        let (at, frame) = self.held.pop_due(until)?;
         self.held_frames -= 1;
         self.held_bytes -= bytes(&frame);
         self.lateness.saturating_record(now.saturating_since(at));

@@ -4,7 +4,6 @@ use std::time::{Duration, Instant};
 
 use crate::cluster::Phase;
 use crate::measure::live::Figures;
-use crate::results::{ConvergenceResult, DetectionResult, EpidemicResult, PointResult};
 use crate::text::{thousands, time_text};
 
 /// Point that will be run.
@@ -91,65 +90,6 @@ impl Forecast {
         let stretched = |lasts: Duration| lasts.mul_f64(slower.min(1000.0));
         let current = stretched(current.lasts).saturating_sub(now.saturating_duration_since(self.point_began));
         current + stretched(sum(rest))
-    }
-}
-
-/// Summary of a finished point in one line.
-pub(crate) trait Headline {
-    /// Returns the experiment's name.
-    fn name(&self) -> &str;
-    /// Returns the main figures.
-    fn headline(&self) -> String;
-}
-
-impl Headline for PointResult {
-    fn name(&self) -> &str {
-        &self.name
-    }
-
-    fn headline(&self) -> String {
-        let rate = thousands(self.completed_per_s);
-        let Some(times) = self.response_ns.if_any() else { return format!("{rate} commands/s") };
-        format!("{rate} commands/s, p50 {}, p99 {}", time_text(times.p50 as f64), time_text(times.p99 as f64))
-    }
-}
-
-impl Headline for EpidemicResult {
-    fn name(&self) -> &str {
-        &self.name
-    }
-
-    fn headline(&self) -> String {
-        let epidemic = &self.epidemic;
-        let (missed, rounds, traffic) = (epidemic.residue.mean, epidemic.rounds_last.mean, epidemic.traffic.mean);
-        if rounds.is_nan() {
-            return format!("nobody was reached, traffic {traffic:.2}");
-        }
-        format!("{rounds:.2} rounds, residue {missed:.3e}, traffic {traffic:.2}")
-    }
-}
-
-impl Headline for DetectionResult {
-    fn name(&self) -> &str {
-        &self.name
-    }
-
-    fn headline(&self) -> String {
-        let first =
-            self.detection.first_detection.map_or("never".into(), |first| format!("in {:.2} periods", first.mean));
-        format!("detected {first}, {:.2} messages a period", self.detection.messages.mean)
-    }
-}
-
-impl Headline for ConvergenceResult {
-    fn name(&self) -> &str {
-        &self.name
-    }
-
-    fn headline(&self) -> String {
-        let bytes = thousands(self.convergence.bytes.all.mean);
-        let rounds = self.convergence.rounds.map_or("never".into(), |rounds| format!("in {:.2} rounds", rounds.mean));
-        format!("agreed {rounds}, {bytes} bytes an update")
     }
 }
 

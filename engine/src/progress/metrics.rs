@@ -159,11 +159,8 @@ const PHASES: [(Phase, &str); 5] = [
 fn text(status: &Status) -> String {
     let mut registry = Registry::with_prefix("quorumbench");
     let experiment = vec![("experiment".to_owned(), status.name.clone())];
-    let labels: Labels = experiment
-        .iter()
-        .cloned()
-        .chain(status.axes.iter().map(|(name, value)| (label(name), value.clone())))
-        .collect();
+    let mut labels = experiment.clone();
+    labels.extend(status.axes.iter().map(|(name, value)| (label(name), value.clone())));
     let mut gauge = |name: &str, help: &str, labels: &Labels, value: f64| {
         let family = Values::default();
         family.get_or_create(labels).set(value);
@@ -185,12 +182,8 @@ fn text(status: &Status) -> String {
         gauge("throughput_commands_per_second", help, &labels, figures.throughput);
         gauge("commands", "Commands answered in the window so far", &labels, figures.completed as f64);
         gauge("errors", "Commands given up in the window so far", &labels, figures.errors as f64);
-        gauge(
-            "late",
-            "Commands in the window so far that were due and could not be sent",
-            &labels,
-            figures.late as f64,
-        );
+        let help = "Commands in the window so far that were due and could not be sent";
+        gauge("late", help, &labels, figures.late as f64);
         let families =
             [("response_seconds_p50", figures.p50_so_far_ns), ("response_seconds_p99", figures.p99_so_far_ns)];
         for (name, ns) in families {

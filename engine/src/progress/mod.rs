@@ -11,6 +11,7 @@ use crate::measure::live::{Gauge, Live};
 use crate::results::{ConvergenceResult, DetectionResult, EpidemicResult, PointResult};
 use crate::text::console::note;
 use crate::text::terminal::{line_width, width, wrap};
+use crate::text::{thousands, time_text};
 
 mod forecast;
 pub mod metrics;
@@ -18,7 +19,6 @@ mod observer;
 #[cfg(feature = "tui")]
 pub mod tui;
 
-pub(crate) use forecast::Headline;
 pub use forecast::{Forecast, Planned, Status};
 pub(crate) use observer::is_same_cause;
 pub use observer::{NoObserver, Observer};
@@ -98,9 +98,9 @@ impl<'a> Progress<'a> {
 
     /// Prints the line of a finished point. The experiment's name is its label if no axis varies. Without a terminal,
     /// long runs print a line only every few points, and sometimes the remaining time.
-    fn end(&mut self, result: &dyn Headline) {
-        let label = if self.status.label.is_empty() { result.name() } else { &self.status.label };
-        let mut text = format!("  {label}: {}", result.headline());
+    fn end(&mut self, name: &str, figures: &str) {
+        let label = if self.status.label.is_empty() { name } else { &self.status.label };
+        let mut text = format!("  {label}: {figures}");
         if matches!(self.view, View::Lines) {
             let (done, total) = (self.status.index + 1, self.status.total);
             if !is_shown(done - 1, total) {
@@ -210,10 +210,7 @@ impl Observer for Progress<'_> {
 
     fn begin(&mut self, index: usize, total: usize, label: &str) {
         let name = std::mem::take(&mut self.status.name);
-        let mut axes = Vec::new();
-        if let Some(forecast) = &mut self.forecast {
-            axes = forecast.begin(index, Instant::now());
-        }
+        let axes = self.forecast.as_mut().map(|forecast| forecast.begin(index, Instant::now())).unwrap_or_default();
         if let Some((_, gauge)) = &mut self.live {
             gauge.restart();
         }
@@ -248,19 +245,27 @@ impl Observer for Progress<'_> {
         if let View::Screen(screen) = &mut self.view {
             screen.add(&self.status.label, result);
         }
-        self.end(result);
+        let times = result.response_ns.if_any().map(|times| [times.p50, times.p99].map(|ns| time_text(ns as f64)));
+        let times = times.map(|[p50, p99]| format!(", p50 {p50}, p99 {p99}")).unwrap_or_default();
+        self.end(&result.name, &format!("{} commands/s{times}", thousands(result.completed_per_s)));
     }
 
-    fn spread(&mut self, result: &EpidemicResult) {
-        self.end(result);
+    fn spread(&mut self, EpidemicResult { name, epidemic, .. }: &EpidemicResult) {
+        let reach = match epidemic.rounds_last.mean {
+            rounds if rounds.is_nan() => "nobody was reached".into(),
+            rounds => format!("{rounds:.2} rounds, residue {:.3e}", epidemic.residue.mean),
+        };
+        self.end(name, &format!("{reach}, traffic {:.2}", epidemic.traffic.mean));
     }
 
-    fn converged(&mut self, result: &ConvergenceResult) {
-        self.end(result);
+    fn converged(&mut self, ConvergenceResult { name, convergence, .. }: &ConvergenceResult) {
+        let rounds = convergence.rounds.map_or("never".into(), |rounds| format!("in {:.2} rounds", rounds.mean));
+        self.end(name, &format!("agreed {rounds}, {} bytes an update", thousands(convergence.bytes.all.mean)));
     }
 
-    fn detected(&mut self, result: &DetectionResult) {
-        self.end(result);
+    fn detected(&mut self, DetectionResult { name, detection, .. }: &DetectionResult) {
+        let first = detection.first_detection.map_or("never".into(), |first| format!("in {:.2} periods", first.mean));
+        self.end(name, &format!("detected {first}, {:.2} messages a period", detection.messages.mean));
     }
 }
 

@@ -16,11 +16,11 @@ pub struct ConvergenceResult {
     pub schema: String,
     /// The experiment's name.
     pub name: String,
-    /// Which repetition, from 0.
+    /// Number of the repetition, from 0.
     pub repetition: usize,
     /// `"virtual"`: in rounds, without any time but their number.
     pub world: String,
-    /// The seed of this very run.
+    /// The seed of this repetition.
     pub seed: u64,
     /// The point's full coordinates, varied or not.
     pub axes: Map<String, Json>,
@@ -52,16 +52,16 @@ pub struct Convergence {
     pub bytes: Parts,
     /// Entries or operations that were sent until then, by update.
     pub elements: Spread,
-    /// Letters that were, by update.
+    /// Messages that were sent until then, by update.
     pub letters: Spread,
     /// Entries or operations that arrived and had to be joined or applied, by update.
     pub merged: Spread,
     /// Updates received by replicas that knew them, for each one received by a replica that did not: zero if none was
     /// sent in vain.
     pub redundancy: Spread,
-    /// After the partition, or the deletions; null without.
+    /// The cost of agreeing after the partition or the deletions; null without them.
     pub catch_up: Option<Restored>,
-    /// After somebody joined; null without.
+    /// The cost of agreeing after a replica joined; null if none did.
     pub join: Option<Restored>,
     /// Leftovers of a database; null for a data type.
     pub database: Option<Remainder>,

@@ -34,13 +34,6 @@ pub struct DetectionResult {
     pub warnings: Vec<String>,
 }
 
-impl DetectionResult {
-    /// A coordinate as text, as the config would have it; empty where the axis does not apply.
-    pub fn axis(&self, name: &str) -> String {
-        super::axis_text(&self.axes, name)
-    }
-}
-
 /// Figures of failure detection. Times are in periods from a crash, over the crashes that got so far, and null if none did.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Detection {
@@ -54,7 +47,8 @@ pub struct Detection {
     pub unfinished: usize,
     /// Time until the first probe of the crashed node has failed.
     pub first_detection: Option<Spread>,
-    /// Its mean by section 3.1 of the paper; null with asynchronous clocks.
+    /// The mean of `first_detection` by section 3.1 of the SWIM paper; null with asynchronous clocks, and where more
+    /// than half of the nodes crash.
     pub first_detection_theory: Option<f64>,
     /// Time until the first member declares the node dead.
     pub declared_dead: Option<Spread>,

@@ -19,12 +19,12 @@ pub struct EpidemicResult {
     pub schema: String,
     /// The experiment's name.
     pub name: String,
-    /// Which repetition, from 0.
+    /// Number of the repetition, from 0.
     pub repetition: usize,
     /// `"population"`: computed in rounds, without any time but their number. `"virtual"`: among nodes that
     /// are state machines, in virtual time. `"real"`: among the same, on a real transport.
     pub world: String,
-    /// The seed of this very run.
+    /// The seed of this repetition.
     pub seed: u64,
     /// The point's full coordinates, varied or not.
     pub axes: Map<String, Json>,
@@ -45,7 +45,8 @@ pub struct Real {
     pub hosts: usize,
     /// When the last update arrived, in nanoseconds from the beginning of the first cycle.
     pub last_ns: Spread,
-    /// Bytes that were handed to the transport, heads and all, by the number of nodes. Over `mem`, what they would be.
+    /// Bytes handed to the transport, heads included, by the number of nodes. Over `mem`, the bytes that a socket would
+    /// carry.
     pub wire_bytes_per_node: Spread,
     /// The share of frames that went over the transport. The others were between nodes of one host.
     pub travelled: f64,
@@ -78,7 +79,7 @@ pub struct Real {
 /// Statistics of the shaped links between nodes that gossip.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct NodeLinks {
-    /// The shortest way between two nodes that was asked for, and takes time at all; zero if none does.
+    /// The shortest configured one-way delay between two nodes that is above zero; zero if there is none.
     pub shortest_ns: u64,
     /// Frames that nodes sent each other, over all trials.
     pub frames: u64,
@@ -121,7 +122,7 @@ pub struct Epidemic {
     /// Newcomers and the other nodes apart; absent without newcomers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub newcomers: Option<Newcomers>,
-    /// Updates sent beyond one for each node reached, by these: zero if none was sent in vain.
+    /// Updates sent beyond one for each node reached, divided by the nodes reached: zero if none was sent in vain.
     pub redundancy: Spread,
     /// The share of nodes reached, the origin among them.
     pub coverage: Spread,

@@ -10,6 +10,7 @@ use serde_json::{Map, Value as Json};
 use crate::cluster::{LinkCounts, LinkLine, Memory, SplitReport, VotersUp};
 use crate::host::Interference;
 use crate::spec::{Mover, ProtocolName};
+use crate::text::json_text;
 
 mod convergence;
 mod detection;
@@ -17,7 +18,7 @@ mod encode;
 mod epidemic;
 mod machines;
 mod percentiles;
-mod store;
+pub(crate) mod store;
 mod stored;
 mod transactions;
 pub mod warnings;
@@ -30,9 +31,9 @@ pub use epidemic::{EPIDEMIC_SCHEMA, Epidemic, EpidemicResult, Newcomers, NodeLin
 pub(crate) use machines::Machines;
 pub use percentiles::Percentiles;
 pub use store::{Ending, RunDir, StoreError};
-pub(crate) use store::{ReopenError, replace, stamped_folder};
+pub(crate) use store::{replace, stamped_folder, write_manifest};
 pub use stored::{Coordinates, ReadError, SIDES, StoredRun};
-pub(crate) use stored::{WORLD, default_of, read_lines, read_manifest, runs_in};
+pub(crate) use stored::{WORLD, default_of, named, read_lines, read_manifest, runs_in};
 pub use transactions::{PerUser, TransactionResult, TransactionTheory};
 
 /// The version of a line of `points.jsonl`.
@@ -47,11 +48,11 @@ pub struct PointResult {
     pub schema: String,
     /// The experiment's name.
     pub name: String,
-    /// Which repetition, from 0.
+    /// Number of the repetition, from 0.
     pub repetition: usize,
     /// `"real"`: measured on a wall clock. Simulated time would say `"virtual"`; the two never compare.
     pub world: String,
-    /// The seed of this very run.
+    /// The seed of this repetition.
     pub seed: u64,
     /// The point's full coordinates, varied or not.
     pub axes: Map<String, Json>,
@@ -80,7 +81,7 @@ pub struct PointResult {
     /// not linearizable is not stored.
     #[serde(default)]
     pub checked: bool,
-    /// Commands of which that was verified, sent outside the window too; 0 if the run was not, or before they were counted.
+    /// Commands verified, including those outside the window; 0 without a check, and in results of older versions.
     #[serde(default)]
     pub checked_commands: u64,
     /// The measured window's length.
@@ -233,7 +234,7 @@ pub struct Storage {
 /// Statistics of emulated links, beside the settings.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Link {
-    /// The shortest way between two nodes that was asked for, and takes time at all; zero if none does.
+    /// The shortest configured one-way delay between two nodes that is above zero; zero if there is none.
     pub shortest_ns: u64,
     /// Delay beyond the due time of each frame that was held, from the start to the end of the point; or of each
     /// packet in the window. Null where the kernel moves packets, and does not say.
@@ -252,9 +253,9 @@ pub struct Packets {
     /// The mover of packets: `tun`, a process of this program, or `netem`, the kernel.
     #[serde(default = "tun")]
     pub mover: String,
-    /// The share that was to be lost; where links differ, of as many packets as went over each.
+    /// The configured share of lost packets; where links differ, weighted by their packets.
     pub loss_asked: f64,
-    /// The share that was.
+    /// The share of packets that were lost.
     pub loss: f64,
     /// Counts over all links.
     #[serde(flatten)]
@@ -273,7 +274,7 @@ fn tun() -> String {
     Mover::Tun.name().into()
 }
 
-/// A point beside its floors. Below 1 is less throughput, or, for the times, faster.
+/// Ratios of a point to its floors, the baselines `echo` and `star`. Below 1 is less throughput, or a shorter time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[allow(missing_docs)]
 pub struct Floor {
@@ -328,7 +329,7 @@ impl Leaders {
     }
 }
 
-/// Something that happened.
+/// An election, or a step of a fault.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct EventLine {
     /// Nanoseconds from the start of the window; negative before it.
@@ -346,11 +347,11 @@ pub struct EventLine {
 pub struct FaultLine {
     /// The kind of fault, as in the config.
     pub kind: String,
-    /// To which replica; null if it never was.
+    /// The replica that was hit; null if the fault never began.
     pub target: Option<u32>,
-    /// When it really was, in nanoseconds from the start of the window.
+    /// The actual start, in nanoseconds from the start of the window.
     pub at_ns: Option<i64>,
-    /// When it really was undone, or when a change of membership was committed.
+    /// The actual end, or the commit of a change of membership.
     pub until_ns: Option<i64>,
     /// The longest time without a completed command.
     pub gap_ns: Option<u64>,
@@ -360,8 +361,8 @@ pub struct FaultLine {
     pub throughput_back_ns: Option<u64>,
     /// Until p99 was back within twice what it had been; zero if it never left.
     pub p99_back_ns: Option<u64>,
-    /// From its end until the replica had what others had had then. After a split, until all replicas had; for new members,
-    /// from its start.
+    /// From the fault's end until the replica had applied what the others had at that moment. After a split, until all
+    /// replicas had; for new members, from the fault's start.
     pub catch_up_ns: Option<u64>,
     /// Bytes received in that time, for whatever purpose.
     pub catch_up_bytes: Option<u64>,
@@ -371,9 +372,9 @@ pub struct FaultLine {
     pub lag_grows: Option<bool>,
     /// The most bytes of its log that it kept in memory.
     pub kept_bytes: Option<u64>,
-    /// The most that another replica did.
+    /// The most bytes of log that any other replica kept in memory.
     pub others_kept_bytes: Option<u64>,
-    /// Commands whose outcome no client could know when its patience ended.
+    /// Commands whose outcome was unknown when their client stopped waiting.
     pub unknown: u64,
     /// Commands that were sent again.
     pub resent: u64,
@@ -451,23 +452,27 @@ impl PointResult {
 
 /// Returns true if a warning makes its point unfit as a reference for others.
 pub(crate) fn voids(warning: &str) -> bool {
-    let code = warning.split(':').next().unwrap_or_default();
-    ["late", "overloaded", "no_majority", "generator_limited", "unanswered", BUSY_MACHINE].contains(&code)
+    ["late", "overloaded", "no_majority", "generator_limited", "unanswered", BUSY_MACHINE].contains(&code_of(warning))
+}
+
+/// Returns the part of a warning before its colon.
+pub(crate) fn code_of(warning: &str) -> &str {
+    warning.split(':').next().unwrap_or(warning)
+}
+
+/// Returns the warnings of a stored line.
+pub(crate) fn warnings_of(line: &Json) -> impl Iterator<Item = &str> {
+    line["warnings"].as_array().into_iter().flatten().filter_map(Json::as_str)
 }
 
 /// Returns the codes of a stored line's warnings that make it unfit as a reference for others.
 pub(crate) fn voiding_codes(line: &Json) -> impl Iterator<Item = &str> {
-    let warnings = line.get("warnings").and_then(Json::as_array).into_iter().flatten();
-    warnings.filter_map(Json::as_str).filter(|warning| voids(warning)).filter_map(|warning| warning.split(':').next())
+    warnings_of(line).filter(|warning| voids(warning)).map(code_of)
 }
 
 /// Code of the warning that other processes or machines took much of the cores' time.
 pub(crate) const BUSY_MACHINE: &str = "busy_machine";
 
-fn axis_text(axes: &Map<String, Json>, name: &str) -> String {
-    match axes.get(name) {
-        None | Some(Json::Null) => String::new(),
-        Some(Json::String(text)) => text.clone(),
-        Some(value) => value.to_string(),
-    }
+pub(crate) fn axis_text(axes: &Map<String, Json>, name: &str) -> String {
+    axes.get(name).filter(|value| !value.is_null()).map(json_text).unwrap_or_default()
 }

@@ -15,10 +15,12 @@ use serde_json::{Value as Json, json};
 use super::stored::{ReadError, read_lines, read_manifest};
 use super::{ConvergenceResult, DetectionResult, EpidemicResult, Percentiles, PointResult, encode};
 use crate::measure::{INTERVAL_NS, Recording};
+use crate::spec::SpecError;
 
 /// Folder of a run: `manifest.json`, `points.jsonl`, `intervals.csv`, `latency.hlog`.
 ///
-/// A point is appended completely or not at all, and the manifest is replaced atomically.
+/// A point is appended completely or not at all, and the manifest is replaced atomically. After a [`StoreError`], all
+/// files are as they were before the call.
 #[derive(Debug)]
 pub struct RunDir {
     path: PathBuf,
@@ -55,7 +57,8 @@ impl Ending {
 }
 
 /// Error while writing a file of a run.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("cannot write {path}: {source}{}", remedy(source))]
 pub struct StoreError {
     /// Path of the file.
     pub path: PathBuf,
@@ -63,31 +66,17 @@ pub struct StoreError {
     pub source: io::Error,
 }
 
-impl std::fmt::Display for StoreError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "cannot write {}: {}", self.path.display(), self.source)?;
-        match self.source.kind() {
-            io::ErrorKind::StorageFull => write!(f, "; what was finished is whole. Free some space, or use --out DIR"),
-            io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => {
-                write!(f, "; choose another place with --out DIR")
-            }
-            io::ErrorKind::NotFound => write!(f, "; was the run's folder removed?"),
-            _ => Ok(()),
-        }
-    }
-}
-
-impl std::error::Error for StoreError {
-    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        Some(&self.source)
+fn remedy(error: &io::Error) -> &'static str {
+    match error.kind() {
+        io::ErrorKind::StorageFull => "; what was finished is whole. Free some space, or use --out DIR",
+        io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => "; choose another place with --out DIR",
+        io::ErrorKind::NotFound => "; was the run's folder removed?",
+        _ => "",
     }
 }
 
 impl RunDir {
     /// Creates `out/<UTC time>-<name>` and writes `manifest`, which is an object, with the run's state added.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the folder or a file cannot be created.
     pub fn create(out: &Path, name: &str, started: SystemTime, manifest: Json) -> Result<Self, StoreError> {
         let path = stamped_folder(out, name, started)?;
         let mut dir = Self {
@@ -109,10 +98,10 @@ impl RunDir {
 
     /// Reopens the folder of an unfinished run to resume it, and returns the lines of its finished points. Lines of a
     /// point that was being stored when the run ended are removed.
-    pub(crate) fn reopen(path: &Path) -> Result<(Self, Vec<Json>), ReopenError> {
+    pub(crate) fn reopen(path: &Path) -> Result<(Self, Vec<Json>), ResumeError> {
         let (mut points, bytes) = Appended::reopen(path.join("points.jsonl"))?;
         if let Err(TryLockError::WouldBlock) = points.file.try_lock() {
-            return Err(ReopenError::Busy(path.to_owned()));
+            return Err(ResumeError::Busy(path.to_owned()));
         }
         let (lines, len) = read_lines(&points.path, &bytes)?;
         let (mut intervals, seconds) = Appended::reopen(path.join("intervals.csv"))?;
@@ -162,9 +151,6 @@ impl RunDir {
 
     /// Appends the results of a measured point. `index` counts the lines before it, `label` describes the point to
     /// people, and `ended` is the time at which its window closed.
-    ///
-    /// # Errors
-    /// [`StoreError`]; then no file has anything of the point.
     pub fn append(
         &mut self,
         index: usize,
@@ -203,42 +189,27 @@ impl RunDir {
     }
 
     /// Appends the results of a gossip point, which have no intervals or response times.
-    ///
-    /// # Errors
-    /// [`StoreError`]; then no file has anything of the point.
     pub fn append_epidemic(&mut self, result: &EpidemicResult) -> Result<(), StoreError> {
         self.points.append(&line(result))
     }
 
     /// Appends the results of a point whose replicas reconcile, which have no intervals or response times.
-    ///
-    /// # Errors
-    /// [`StoreError`]; then no file has anything of the point.
     pub fn append_convergence(&mut self, result: &ConvergenceResult) -> Result<(), StoreError> {
         self.points.append(&line(result))
     }
 
     /// Appends the results of a point of failure detection, which have no intervals or response times.
-    ///
-    /// # Errors
-    /// [`StoreError`]; then no file has anything of the point.
     pub fn append_detection(&mut self, result: &DetectionResult) -> Result<(), StoreError> {
         self.points.append(&line(result))
     }
 
     /// Records the number of finished points in the manifest. If this fails, the points that [`append`](Self::append)
     /// stored stay valid.
-    ///
-    /// # Errors
-    /// [`StoreError`]; the old manifest remains.
     pub fn progress(&mut self, points: usize) -> Result<(), StoreError> {
         self.write_manifest("running", points)
     }
 
     /// Records in the manifest how the run ended, and `why` if it is not complete.
-    ///
-    /// # Errors
-    /// [`StoreError`]; the old manifest remains.
     pub fn finish(&mut self, ending: Ending, why: Option<String>, points: usize) -> Result<(), StoreError> {
         if let Some(why) = why {
             self.manifest["error"] = json!(why);
@@ -247,34 +218,36 @@ impl RunDir {
     }
 
     fn write_manifest(&mut self, state: &str, finished: usize) -> Result<(), StoreError> {
-        self.manifest["state"] = json!(state);
-        self.manifest["finished_points"] = json!(finished);
-        let path = self.path.join("manifest.json");
-        let mut text = serde_json::to_vec_pretty(&self.manifest).expect("a manifest has no keys but strings");
-        text.push(b'\n');
-        replace(&path, &text).map_err(|source| StoreError { path, source })
+        write_manifest(&self.path, &mut self.manifest, state, finished)
+            .map_err(|source| StoreError { path: self.path.join("manifest.json"), source })
     }
 }
 
-/// Error while reopening the folder of a run.
-#[derive(Debug)]
-pub(crate) enum ReopenError {
+/// Replaces the manifest in the folder of a run, after setting its state and its number of finished points.
+pub(crate) fn write_manifest(run: &Path, manifest: &mut Json, state: &str, finished: usize) -> io::Result<()> {
+    manifest["state"] = state.into();
+    manifest["finished_points"] = finished.into();
+    replace(&run.join("manifest.json"), format!("{manifest:#}\n").as_bytes())
+}
+
+/// Reason why a run cannot be resumed.
+#[derive(Debug, thiserror::Error)]
+pub enum ResumeError {
+    /// The folder has no run, or a file of it is damaged.
+    #[error("{0}")]
+    Read(#[from] ReadError),
+    /// This version does not accept the run's config.
+    #[error("{0}")]
+    Spec(#[from] SpecError),
+    /// The folder has an interleaved run of two builds.
+    #[error("{0}: two builds were measured in turn there, which cannot be resumed: run --interleave anew")]
+    Interleaved(PathBuf),
     /// Another process is measuring in this folder.
+    #[error("{0}: another `quorumbench run` is measuring there; wait for its end, or interrupt it")]
     Busy(PathBuf),
-    Read(ReadError),
-    Store(StoreError),
-}
-
-impl From<ReadError> for ReopenError {
-    fn from(error: ReadError) -> Self {
-        Self::Read(error)
-    }
-}
-
-impl From<StoreError> for ReopenError {
-    fn from(error: StoreError) -> Self {
-        Self::Store(error)
-    }
+    /// A file of the run could not be written.
+    #[error("{0}")]
+    Store(#[from] StoreError),
 }
 
 /// Returns the length in bytes of the head and the first `points` points of `intervals.csv`, and the number of their
@@ -409,16 +382,12 @@ fn behind(path: &Path) -> PathBuf {
     path
 }
 
-/// Creates the folder `out/<UTC time>-<name>`.
+/// Creates the folder `out/<UTC time>-<name>`, with `-2` and so on if it exists: two runs may start in the same second.
 pub(crate) fn stamped_folder(out: &Path, name: &str, started: SystemTime) -> Result<PathBuf, StoreError> {
     let stamp = humantime::format_rfc3339_seconds(started).to_string();
-    fresh_folder(out, &format!("{}-{name}", stamp.replace(['-', ':'], "")))
-}
-
-/// Creates the folder `out/name`, or `out/name-2` and so on if it exists: two runs may start in the same second.
-fn fresh_folder(out: &Path, name: &str) -> Result<PathBuf, StoreError> {
+    let name = format!("{}-{name}", stamp.replace(['-', ':'], ""));
     fs::create_dir_all(out).map_err(|source| StoreError { path: out.to_owned(), source })?;
-    let mut path = out.join(name);
+    let mut path = out.join(&name);
     for number in 2.. {
         match fs::create_dir(&path) {
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => path = out.join(format!("{name}-{number}")),

@@ -31,49 +31,17 @@ pub struct StoredRun {
 pub type Coordinates = BTreeMap<String, String>;
 
 /// A run that cannot be read.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs)]
 pub enum ReadError {
-    /// A file could not be read.
-    File {
-        /// Path of the file.
-        path: PathBuf,
-        /// Cause.
-        source: io::Error,
-    },
-    /// A file has invalid content.
-    Content {
-        /// Path of the file.
-        path: PathBuf,
-        /// Line number, from 1.
-        line: usize,
-        /// Explanation for the user.
-        why: String,
-    },
+    #[error("cannot read {path}: {source}{}", if source.kind() == io::ErrorKind::NotFound { NO_RUN } else { "" })]
+    File { path: PathBuf, source: io::Error },
+    /// A file has invalid content. Lines count from 1.
+    #[error("{path}:{line}: {why}")]
+    Content { path: PathBuf, line: usize, why: String },
 }
 
-impl std::fmt::Display for ReadError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::File { path, source } => {
-                write!(f, "cannot read {}: {source}", path.display())?;
-                if source.kind() == io::ErrorKind::NotFound {
-                    write!(f, "; give it the folder of a run, as `quorumbench run` names it at its end")?;
-                }
-                Ok(())
-            }
-            Self::Content { path, line, why } => write!(f, "{}:{line}: {why}", path.display()),
-        }
-    }
-}
-
-impl std::error::Error for ReadError {
-    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        match self {
-            Self::File { source, .. } => Some(source),
-            Self::Content { .. } => None,
-        }
-    }
-}
+const NO_RUN: &str = "; give it the folder of a run, as `quorumbench run` names it at its end";
 
 /// Property of the fingerprint that names the logs' file system. Result lines hold it, the manifest does not.
 const FILE_SYSTEM: &str = "file_system";
@@ -107,6 +75,10 @@ impl StoredRun {
             fingerprint.extend(file_systems(&points).map(|names| (FILE_SYSTEM.to_owned(), names)));
         }
         Ok(Self { path: path.to_owned(), points, fingerprint, commit: commit_of(&manifest), manifest })
+    }
+
+    pub(crate) fn read_all(paths: &[PathBuf]) -> Result<Vec<Self>, ReadError> {
+        paths.iter().map(|path| Self::read(path)).collect()
     }
 
     /// Returns the experiment's name.
@@ -309,7 +281,8 @@ fn coordinates(line: &Json) -> Result<Coordinates, String> {
     Ok(named(axes).chain([(WORLD.to_owned(), json_text(world))]).collect())
 }
 
-fn named(axes: &Map<String, Json>) -> impl Iterator<Item = (String, String)> {
+/// Returns the axes that apply, with their values as text.
+pub(crate) fn named(axes: &Map<String, Json>) -> impl Iterator<Item = (String, String)> {
     axes.iter().filter(|(_, value)| !value.is_null()).map(|(name, value)| (name.clone(), json_text(value)))
 }
 

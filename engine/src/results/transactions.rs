@@ -1,4 +1,4 @@
-//! Results of transactions, and the arithmetic beside them.
+//! Results of transactions, and the figures that theory predicts.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -7,7 +7,8 @@ use super::percentiles::Percentiles;
 use crate::measure::{TransactionCounts, TransactionRecording};
 use crate::spec::Point;
 
-/// Figures of a point's transactions. The point's commands are users, and its response time is the time until answered.
+/// Figures of a point's transactions. A user is one transaction with its retries, and counts as one command of the
+/// point.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct TransactionResult {
     /// From a user's intended start until every participant has finished.
@@ -26,7 +27,7 @@ pub struct TransactionResult {
     pub split: u64,
     /// Transactions that were not settled when the run ended.
     pub unsettled: u64,
-    /// The arithmetic; null with audits or rollbacks, or if only some transfers cross participants.
+    /// Predicted figures; null with audits or rollbacks, or if only some transfers cross participants.
     pub theory: Option<TransactionTheory>,
 }
 
@@ -45,7 +46,7 @@ pub struct PerUser {
     pub messages: f64,
 }
 
-/// The arithmetic of a transfer that waits for no other. Times are given for virtual time with a leader and even links.
+/// Predictions for a transfer that waits for no other. Times are given for virtual time with a leader and even links.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct TransactionTheory {
     /// Time until answered.
@@ -92,7 +93,7 @@ impl TransactionResult {
 }
 
 impl TransactionTheory {
-    /// Returns the arithmetic of a point at which `open_branches` hold locks on average: n λ H by Little's law.
+    /// Returns the predictions for a point at which `open_branches` hold locks on average: n λ H by Little's law.
     fn of(point: &Point, open_branches: f64) -> Option<Self> {
         let settings = point.transactions;
         if settings.audits + settings.rollback + settings.cross.fract() > 0.0 {

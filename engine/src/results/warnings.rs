@@ -10,255 +10,136 @@ use crate::results::{BUSY_MACHINE, Real};
 use crate::spec::{Point, ProtocolName, Wait, size_text};
 use crate::text::{thousands, time_or_none, time_text};
 
-/// Reason to doubt a result. Results store its `Display`: a code, a colon, and an explanation.
-#[derive(Clone, Debug, PartialEq)]
+/// Reason to doubt a result. Results store its `Display`: a code, a colon, and an explanation. Shares are of 1.
+#[derive(Clone, Debug, PartialEq, thiserror::Error)]
+#[allow(missing_docs)]
 pub enum Warning {
-    /// The system did not keep up with the load: percentiles only tell how long the run was.
-    Overloaded {
-        /// Answered over offered commands.
-        share: f64,
-    },
+    /// The system answered only this share of the offered commands.
+    #[error(
+        "overloaded: {:.1} % of what was offered was answered; the percentiles tell how long the run was, not how \
+         fast the system is",
+        share * 100.0
+    )]
+    Overloaded { share: f64 },
     /// The system was so far behind that it answered none of the commands due in the window.
-    NoneInTime {
-        /// Answered over offered commands.
-        share: f64,
-    },
+    #[error(
+        "overloaded: {:.1} % of what was offered was answered, and none of the commands due in the window",
+        share * 100.0
+    )]
+    NoneInTime { share: f64 },
     /// The load generator was the limit.
-    GeneratorLimited {
-        /// Explanation for the user.
-        reason: String,
-    },
+    #[error("generator_limited: {reason}")]
+    GeneratorLimited { reason: String },
     /// Throughput times latency differs from the commands in flight: the bookkeeping or the window is off.
-    LittlesLaw {
-        /// Throughput x mean service time, over the mean in flight.
-        ratio: f64,
-    },
+    #[error(
+        "littles_law: throughput x mean service time is {ratio:.2} times what was in flight; load or latency was not \
+         steady"
+    )]
+    LittlesLaw { ratio: f64 },
     /// Throughput never settled.
+    #[error("no_steady_state: throughput never stayed flat for half of the window")]
     NoSteadyState,
     /// Some percentiles have too few samples behind them.
-    TooFewSamples {
-        /// Names of these percentiles.
-        percentiles: Vec<&'static str>,
-        /// Samples recorded.
-        count: u64,
-    },
+    #[error("too_few_samples: {} from {count} commands", percentiles.join(", "))]
+    TooFewSamples { percentiles: Vec<&'static str>, count: u64 },
     /// Commands were never answered.
-    Unanswered {
-        /// Commands given up.
-        commands: u64,
-    },
+    #[error("unanswered: {commands} commands were given up; their time so far is counted")]
+    Unanswered { commands: u64 },
     /// No command that was due in the window was ever answered.
-    NoneAnswered {
-        /// Commands given up.
-        commands: u64,
-    },
+    #[error(
+        "unanswered: none of the {} commands due in the window was answered; there are no percentiles",
+        thousands(*commands as f64)
+    )]
+    NoneAnswered { commands: u64 },
     /// Commands waited for others to be answered because too many were in flight.
-    Late {
-        /// Commands that waited.
-        commands: u64,
-    },
+    #[error("late: {commands} commands waited because load.in_flight_limit was reached; their wait is counted")]
+    Late { commands: u64 },
     /// Frames were dropped by a full or absent link.
-    DroppedFrames {
-        /// Frames dropped.
-        frames: u64,
-    },
-    /// The mover of packets had no time left, or packets were lost beyond the configured loss.
-    LinkLimited {
-        /// Share of the window that the mover worked.
-        busy: f64,
-        /// Packets that the kernel dropped because the mover did not take them fast enough.
-        overrun: u64,
-    },
-    /// Connections were lost, refused, or closed because of malformed data.
-    Disturbed {
-        /// Established connections that were lost.
-        lost: u64,
-        /// Connections refused because they came from outside the cluster.
-        strangers: u64,
-        /// Frames and connections that no correct peer sends.
-        malformed: u64,
-    },
+    #[error("dropped_frames: a full or absent link dropped {frames} frames")]
+    DroppedFrames { frames: u64 },
+    /// The process that forwards packets over emulated links could not keep up.
+    #[error(
+        "link_limited: the mover of packets was {:.0} % busy, and the kernel dropped {overrun} that it did not take",
+        busy * 100.0
+    )]
+    LinkLimited { busy: f64, overrun: u64 },
+    /// Connections were lost, refused because they came from outside the cluster, or closed because of malformed data.
+    #[error("disturbed: {lost} connections lost, {strangers} strangers turned away, {malformed} malformed frames")]
+    Disturbed { lost: u64, strangers: u64, malformed: u64 },
     /// Leadership moved inside the window.
+    #[error("leader_changed: leadership moved inside the window")]
     LeaderChanged,
     /// The leader was lost, and nobody led when the window closed.
+    #[error("no_leader: the leader was lost, and nobody led at the window's end")]
     NoLeader,
     /// Too few replicas were up to decide anything.
-    NoMajority {
-        /// Fewest replicas up at the same time.
-        up: usize,
-        /// Replicas in the cluster.
-        replicas: usize,
-        /// Time without a majority, in nanoseconds.
-        lasted_ns: u64,
-    },
+    #[error(
+        "no_majority: for {} too few replicas were up to decide anything, {up} of {replicas} at worst",
+        time_text(*lasted_ns as f64)
+    )]
+    NoMajority { up: usize, replicas: usize, lasted_ns: u64 },
     /// A replica hit by a fault fell further and further behind.
-    LagGrows {
-        /// Id of the replica.
-        replica: u32,
-        /// Slots that it was behind.
-        slots: u64,
-        /// Most bytes of log that another replica kept in memory meanwhile.
-        kept_bytes: u64,
-    },
-    /// Frames left so late that the shortest emulated link was noticeably longer than configured.
-    CoarseLink {
-        /// Delay beyond the configured one at p99, in nanoseconds.
-        late_ns: u64,
-        /// Configured one-way delay, in nanoseconds.
-        way_ns: u64,
-    },
-    /// Several threads shared a core, so each also waited for the others.
-    SharedCores {
-        /// Threads that ran.
-        threads: usize,
-        /// Cores that they ran on.
-        cores: usize,
-        /// True if threads spin, and so use up their time slice before another has its turn.
-        spins: bool,
-    },
-    /// The distance between cores changed: the host moved the virtual cores.
-    CoresMoved {
-        /// Round trip of a cache line before and after the run, in nanoseconds.
-        round_trip_ns: [f64; 2],
-    },
+    #[error(
+        "lag_grows: replica {replica} was {slots} slots behind and still fell back; others kept {} of log in memory \
+         by then",
+        size_text(*kept_bytes)
+    )]
+    LagGrows { replica: u32, slots: u64, kept_bytes: u64 },
+    /// Frames left so late (at p99) that the shortest emulated link was noticeably longer than its one-way delay.
+    #[error(
+        "coarse_link: one frame in a hundred left {:.0} us late or more, over links of {:.0} us; poll \
+         (`cluster.wait`) where nodes can, or make them longer",
+        *late_ns as f64 / 1e3,
+        *way_ns as f64 / 1e3
+    )]
+    CoarseLink { late_ns: u64, way_ns: u64 },
+    /// Several threads shared a core. A thread that spins uses up its time slice before another has its turn.
+    #[error(
+        "shared_cores: {threads} threads on {cores} cores; latencies include waiting for a core{}",
+        if *spins { ", of a time slice each: try `cluster.wait` \"yield\"" } else { "" }
+    )]
+    SharedCores { threads: usize, cores: usize, spins: bool },
+    /// The round trip between cores differed before and after the run: the host moved the virtual cores.
+    #[error(
+        "cores_moved: a cache line's round trip between cores went from {:.0} to {:.0} ns; the host moved them",
+        round_trip_ns[0],
+        round_trip_ns[1]
+    )]
+    CoresMoved { round_trip_ns: [f64; 2] },
     /// Other processes or machines took much of the cores' time.
+    #[error("{BUSY_MACHINE}: {0}")]
     BusyMachine(Interference),
     /// Logs were in memory rather than on a disk.
-    MemoryDisk {
-        /// Name of the file system.
-        file_system: String,
-    },
+    #[error("memory_disk: the logs were on {file_system}, which is memory: set storage.path to a disk")]
+    MemoryDisk { file_system: String },
     /// The disk confirms syncs sooner than any device can.
-    FastSync {
-        /// Median sync time of the idle disk, in nanoseconds.
-        p50_ns: u64,
-    },
+    #[error(
+        "fast_sync: a sync alone took {:.1} us, quicker than any device: something on the way does not wait for it",
+        *p50_ns as f64 / 1e3
+    )]
+    FastSync { p50_ns: u64 },
     /// Gossip nodes began their turns in time, but their host stalled in between.
-    StalledHosts {
-        /// Stalls longer than half a cycle.
-        stalls: u64,
-    },
+    #[error(
+        "stalled_hosts: {stalls} times a host stood still for more than half a cycle, and saw late what came \
+         meanwhile; use a longer gossip.interval, or a machine that does nothing else"
+    )]
+    StalledHosts { stalls: u64 },
     /// Gossip nodes began their turns so late that others were in their next cycle already, or nearly.
-    LateRounds {
-        /// Late turns over all turns.
-        share: f64,
-    },
-    /// A floor was slower than the protocol above it, so something disturbed the floor itself.
-    SlowFloor {
-        /// Protocol of the floor.
-        floor: ProtocolName,
-        /// Commands a second that the floor answered.
-        per_s: f64,
-        /// Median response time in nanoseconds, if the floor answered.
-        p50_ns: Option<u64>,
-    },
+    #[error(
+        "late_rounds: {:.2} % of turns began more than half a cycle late; this machine needs a longer gossip.interval",
+        share * 100.0
+    )]
+    LateRounds { share: f64 },
+    /// A baseline (`echo` or `star`) was slower than the protocol, so something disturbed the baseline itself.
+    #[error(
+        "slow_floor: {floor} does less and was slower, with {} commands/s and a p50 of {}; there is no ratio to it",
+        thousands(*per_s),
+        time_or_none(p50_ns.map(|ns| ns as f64))
+    )]
+    SlowFloor { floor: ProtocolName, per_s: f64, p50_ns: Option<u64> },
     /// The program was built without optimisation.
+    #[error("debug_build: built without optimisation; use cargo run --release")]
     DebugBuild,
-}
-
-impl std::fmt::Display for Warning {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::Overloaded { share } => write!(
-                f,
-                "overloaded: {:.1} % of what was offered was answered; the percentiles tell how long the run was, not how fast the system is",
-                share * 100.0
-            ),
-            Self::NoneInTime { share } => write!(
-                f,
-                "overloaded: {:.1} % of what was offered was answered, and none of the commands due in the window",
-                share * 100.0
-            ),
-            Self::GeneratorLimited { reason } => write!(f, "generator_limited: {reason}"),
-            Self::LittlesLaw { ratio } => write!(
-                f,
-                "littles_law: throughput x mean service time is {ratio:.2} times what was in flight; load or latency was not steady"
-            ),
-            Self::NoSteadyState => write!(f, "no_steady_state: throughput never stayed flat for half of the window"),
-            Self::TooFewSamples { percentiles, count } => {
-                write!(f, "too_few_samples: {} from {count} commands", percentiles.join(", "))
-            }
-            Self::Unanswered { commands } => {
-                write!(f, "unanswered: {commands} commands were given up; their time so far is counted")
-            }
-            Self::NoneAnswered { commands } => write!(
-                f,
-                "unanswered: none of the {} commands due in the window was answered; there are no percentiles",
-                thousands(*commands as f64)
-            ),
-            Self::Late { commands } => write!(
-                f,
-                "late: {commands} commands waited because load.in_flight_limit was reached; their wait is counted"
-            ),
-            Self::DroppedFrames { frames } => {
-                write!(f, "dropped_frames: a full or absent link dropped {frames} frames")
-            }
-            Self::LinkLimited { busy, overrun } => write!(
-                f,
-                "link_limited: the mover of packets was {:.0} % busy, and the kernel dropped {overrun} that it did not take",
-                busy * 100.0
-            ),
-            Self::Disturbed { lost, strangers, malformed } => write!(
-                f,
-                "disturbed: {lost} connections lost, {strangers} strangers turned away, {malformed} malformed frames"
-            ),
-            Self::LeaderChanged => write!(f, "leader_changed: leadership moved inside the window"),
-            Self::NoLeader => write!(f, "no_leader: the leader was lost, and nobody led at the window's end"),
-            Self::NoMajority { up, replicas, lasted_ns } => write!(
-                f,
-                "no_majority: for {} too few replicas were up to decide anything, {up} of {replicas} at worst",
-                time_text(*lasted_ns as f64)
-            ),
-            Self::LagGrows { replica, slots, kept_bytes } => write!(
-                f,
-                "lag_grows: replica {replica} was {slots} slots behind and still fell back; others kept {} of log in memory by then",
-                size_text(*kept_bytes)
-            ),
-            Self::CoarseLink { late_ns, way_ns } => write!(
-                f,
-                "coarse_link: one frame in a hundred left {:.0} us late or more, over links of {:.0} us; poll (`cluster.wait`) where nodes can, or make them longer",
-                *late_ns as f64 / 1e3,
-                *way_ns as f64 / 1e3
-            ),
-            Self::SharedCores { threads, cores, spins } => {
-                write!(f, "shared_cores: {threads} threads on {cores} cores; latencies include waiting for a core")?;
-                if *spins {
-                    write!(f, ", of a time slice each: try `cluster.wait` \"{}\"", Wait::Yield)?;
-                }
-                Ok(())
-            }
-            Self::CoresMoved { round_trip_ns: [before, after] } => write!(
-                f,
-                "cores_moved: a cache line's round trip between cores went from {before:.0} to {after:.0} ns; the host moved them"
-            ),
-            Self::BusyMachine(interference) => write!(f, "{BUSY_MACHINE}: {interference}"),
-            Self::MemoryDisk { file_system } => {
-                write!(f, "memory_disk: the logs were on {file_system}, which is memory: set storage.path to a disk")
-            }
-            Self::FastSync { p50_ns } => write!(
-                f,
-                "fast_sync: a sync alone took {:.1} us, quicker than any device: something on the way does not wait for it",
-                *p50_ns as f64 / 1e3
-            ),
-            Self::StalledHosts { stalls } => write!(
-                f,
-                "stalled_hosts: {stalls} times a host stood still for more than half a cycle, and saw late what came \
-                 meanwhile; use a longer gossip.interval, or a machine that does nothing else"
-            ),
-            Self::LateRounds { share } => write!(
-                f,
-                "late_rounds: {:.2} % of turns began more than half a cycle late; this machine needs a longer gossip.interval",
-                share * 100.0
-            ),
-            Self::SlowFloor { floor, per_s, p50_ns } => write!(
-                f,
-                "slow_floor: {floor} does less and was slower, with {} commands/s and a p50 of {}; there is no ratio to it",
-                thousands(*per_s),
-                time_or_none(p50_ns.map(|ns| ns as f64))
-            ),
-            Self::DebugBuild => write!(f, "debug_build: built without optimisation; use cargo run --release"),
-        }
-    }
 }
 
 /// Returns all warnings about a measured point.
@@ -299,7 +180,7 @@ pub fn warnings(point: &Point, outcome: &Outcome, disk: Option<&Disk>, core_roun
 pub fn of_epidemic(real: Option<&Real>) -> Vec<Warning> {
     let Some(real) = real else { return Vec::new() };
     let late = real.late_turns as f64 / real.turns.max(1) as f64;
-    let Real { dropped_frames, lost_connections, malformed, .. } = *real;
+    let Real { dropped_frames, lost_connections: lost, malformed, .. } = *real;
     [
         cfg!(debug_assertions).then_some(Warning::DebugBuild),
         (late > 0.0).then_some(Warning::LateRounds { share: late }),
@@ -307,11 +188,7 @@ pub fn of_epidemic(real: Option<&Real>) -> Vec<Warning> {
         (dropped_frames > 0).then_some(Warning::DroppedFrames { frames: dropped_frames }),
         real.interference.and_then(busy_machine),
         real.link.as_ref().and_then(|link| coarse_link(link.shortest_ns, link.late_ns.p99)),
-        (lost_connections + malformed > 0).then_some(Warning::Disturbed {
-            lost: lost_connections,
-            strangers: 0,
-            malformed,
-        }),
+        (lost + malformed > 0).then_some(Warning::Disturbed { lost, strangers: 0, malformed }),
     ]
     .into_iter()
     .flatten()
@@ -365,7 +242,7 @@ fn fell_behind(point: &Point, outcome: &Outcome) -> Option<Warning> {
     no_majority(point, outcome).filter(|_| is_behind).or(overloaded)
 }
 
-/// Returns whether a fault hit a client, whose users then wait for no failing of the cluster or the generator.
+/// Returns whether a fault hit a client. Its commands are then late through no fault of the cluster or the generator.
 fn stops_client(point: &Point, outcome: &Outcome) -> bool {
     outcome.faults.iter().filter_map(|fault| fault.node).any(|node| node.0 as usize >= point.cluster.replicas)
 }

@@ -10,9 +10,10 @@ use crate::check::witness::Breach;
 use crate::cluster::DriveError;
 use crate::progress::is_same_cause;
 use crate::results::{ConvergenceResult, DetectionResult, EpidemicResult, PointResult, StoreError};
+use crate::text::prefix;
 
 /// Completely or partly finished run, stored on disk.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Finished {
     /// Folder of the run.
     pub dir: PathBuf,
@@ -47,17 +48,7 @@ pub struct FailedPoint {
 
 impl Finished {
     pub(super) fn new(dir: &Path, planned: usize) -> Self {
-        Self {
-            dir: dir.to_owned(),
-            points: Vec::new(),
-            epidemics: Vec::new(),
-            convergences: Vec::new(),
-            detections: Vec::new(),
-            doubts: Vec::new(),
-            planned,
-            failure: None,
-            failed: Vec::new(),
-        }
+        Self { dir: dir.to_owned(), planned, ..Self::default() }
     }
 
     /// Returns the number of finished points.
@@ -126,36 +117,35 @@ const MAX_FAILURES: usize = 2;
 const MAX_LABELS: usize = 4;
 
 /// Reason why a run or a point of it failed.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs)]
 pub enum RunError {
-    /// A point could not be measured.
-    Drive {
-        /// Coordinates of the point.
-        label: String,
-        /// Cause.
-        source: DriveError,
-    },
+    /// The point with the coordinates in `label` could not be measured.
+    #[error("{}{source}", prefix(label))]
+    Drive { label: String, source: DriveError },
     /// The measured history was not linearizable, so the run is invalid.
+    #[error("invalid: {}{breach}", prefix(label))]
     Unsafe {
-        /// Coordinates of the point.
         label: String,
-        /// Violated property.
+        #[source]
         breach: Box<Breach>,
     },
-    /// The folder for logs is not a folder, or its disk cannot be written to.
-    Disk {
-        /// Path of the folder.
-        folder: PathBuf,
-        /// Cause.
-        source: io::Error,
-    },
-    /// A result could not be stored.
-    Store(StoreError),
-    /// The user stopped the run.
+    #[error("cannot write logs to {folder}: {source}; set `storage.path` to a folder of yours, on a disk with room")]
+    Disk { folder: PathBuf, source: io::Error },
+    #[error("{0}")]
+    Store(#[from] StoreError),
+    #[error("interrupted")]
     Interrupted,
 }
 
 impl RunError {
+    pub(super) fn of_point(label: &str, source: DriveError) -> Self {
+        match source {
+            DriveError::Interrupted => Self::Interrupted,
+            source => Self::Drive { label: label.into(), source },
+        }
+    }
+
     /// Returns true if the error concerns one point, so that other points can still be measured.
     pub(super) fn is_of_a_point(&self) -> bool {
         matches!(self, Self::Drive { .. } | Self::Disk { .. })
@@ -166,36 +156,6 @@ impl RunError {
         match self {
             Self::Drive { source, .. } => source.to_string(),
             error => error.to_string(),
-        }
-    }
-}
-
-impl std::fmt::Display for RunError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::Drive { label, source } if label.is_empty() => source.fmt(f),
-            Self::Drive { label, source } => write!(f, "{label}: {source}"),
-            Self::Unsafe { label, breach } if label.is_empty() => write!(f, "invalid: {breach}"),
-            Self::Unsafe { label, breach } => write!(f, "invalid: {label}: {breach}"),
-            Self::Disk { folder, source } => write!(
-                f,
-                "cannot write logs to {}: {source}; set `storage.path` to a folder of yours, on a disk with room",
-                folder.display()
-            ),
-            Self::Store(error) => error.fmt(f),
-            Self::Interrupted => write!(f, "interrupted"),
-        }
-    }
-}
-
-impl std::error::Error for RunError {
-    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        match self {
-            Self::Drive { source, .. } => Some(source),
-            Self::Unsafe { breach, .. } => Some(breach),
-            Self::Disk { source, .. } => Some(source),
-            Self::Store(error) => Some(error),
-            Self::Interrupted => None,
         }
     }
 }

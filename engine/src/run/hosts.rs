@@ -8,7 +8,7 @@ use crate::cluster;
 use crate::host::doctor::cli::DoctorArgs;
 use crate::remote::{self, Connected, HostList};
 use crate::spec::{Placement, Point, Spec, TransportName};
-use crate::text::console::note;
+use crate::text::console::{Failure, note, print};
 
 /// Option `--hosts`.
 #[derive(Debug, Args)]
@@ -20,21 +20,17 @@ pub(crate) struct HostsArgs {
 }
 
 impl HostsArgs {
-    /// Returns the list, if there is one.
     pub(crate) fn list(&self) -> Option<&HostList> {
         self.hosts.as_ref()
     }
 
-    /// Returns the overrides of a config, after the placement that the option implies. So another placement in them is noticed.
+    /// Puts `cluster.placement=hosts` before the overrides, so that one which contradicts it wins and can be refused.
     pub(crate) fn and(&self, overrides: &[String]) -> Vec<String> {
         let placement = self.hosts.is_some().then(|| "cluster.placement=hosts".to_owned());
         placement.into_iter().chain(overrides.iter().cloned()).collect()
     }
 
-    /// Leaves out the points that cannot run over several hosts. Returns a note about them too.
-    ///
-    /// # Errors
-    /// No point is left.
+    /// Leaves out the points that cannot run over several hosts, with a note about them. Fails if none is left.
     pub(crate) fn fitting(&self, spec: Spec) -> Result<(Spec, Option<String>), String> {
         if self.hosts.is_none() {
             return Ok((spec, None));
@@ -60,9 +56,6 @@ impl HostsArgs {
     }
 
     /// Checks that a config runs over hosts if the option names some, and on this machine otherwise.
-    ///
-    /// # Errors
-    /// The placement of the config contradicts the option.
     pub(crate) fn check_placement(&self, spec: &Spec) -> Result<(), String> {
         let is_there = |point: &Point| point.cluster.placement == Placement::Hosts && point.fits_hosts();
         let why = match (self.hosts.is_some(), spec.points().iter().any(is_there)) {
@@ -75,16 +68,13 @@ impl HostsArgs {
 
     /// Connects to the hosts, tries every link between them that a point of the configs needs, and tells of them unless
     /// `quiet`. The connection lasts until the returned value is dropped.
-    ///
-    /// # Errors
-    /// A line for each host that cannot be used, and for each link that is blocked.
-    pub(crate) fn connect(&self, specs: &[Spec], quiet: bool) -> Result<Option<Connected>, String> {
+    pub(crate) fn connect(&self, specs: &[Spec], quiet: bool) -> Result<Option<Connected>, Failure> {
         let Some(list) = &self.hosts else { return Ok(None) };
-        let connected = remote::connect(list).map_err(|error| error.to_string())?;
+        let connected = remote::connect(list)?;
         let all = remote::connected().expect("they are connected");
         let mut lines = Vec::new();
         for point in needing_most(specs) {
-            lines.push(all.overview(&point).map_err(|error| error.to_string())?);
+            lines.push(all.overview(&point)?);
         }
         lines.iter().filter(|_| !quiet).for_each(|line| note(line));
         Ok(Some(connected))
@@ -104,14 +94,12 @@ fn needing_most(specs: &[Spec]) -> Vec<Point> {
     most.into_values().collect()
 }
 
-/// Examines hosts and the links between them, for `doctor --hosts`. Returns the text to print.
-///
-/// # Errors
-/// A host cannot be used.
-pub(crate) fn examine(list: &str, arguments: &DoctorArgs) -> Result<String, String> {
-    let list = HostList::parse(list).map_err(|error| error.to_string())?;
+/// Command `quorumbench doctor`: examines this machine, or the hosts of `--hosts` and the links between them.
+pub(crate) fn examine(arguments: &DoctorArgs) -> Result<u8, Failure> {
+    let Some(list) = &arguments.hosts else { return Ok(print(&arguments.examine())) };
+    let list = HostList::parse(list)?;
     cluster::set_program("/proc/self/exe");
-    let _connected = remote::connect(&list).map_err(|error| error.to_string())?;
+    let _connected = remote::connect(&list)?;
     let hosts = remote::connected().expect("they are connected");
     let set = [
         "cluster.placement=hosts".to_owned(),
@@ -119,12 +107,11 @@ pub(crate) fn examine(list: &str, arguments: &DoctorArgs) -> Result<String, Stri
         format!("cluster.replicas={}", hosts.for_replicas()),
         format!("cluster.base_port={}", arguments.port),
     ];
-    let spec = Spec::parse("name = \"doctor\"", "doctor", &set).map_err(|error| error.to_string())?;
+    let spec = Spec::parse("name = \"doctor\"", "doctor", &set)?;
     let point = &spec.points()[0];
     let mut findings = hosts.examine(point, arguments.quick);
     findings.extend(hosts.judge(point));
-    let description = hosts.description();
-    Ok(arguments.shown(&findings, &description))
+    Ok(print(&arguments.shown(&findings, &hosts.description())))
 }
 
 /// Names the setting that keeps a point from running over several hosts.

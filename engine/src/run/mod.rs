@@ -1,8 +1,7 @@
 //! Runs an experiment: every point in a fair order, with each result stored at once.
 
 use std::collections::BTreeMap;
-use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime};
@@ -11,37 +10,36 @@ use quorumbench_protocols::Prng;
 use serde_json::{Value as Json, json};
 
 use crate::bundled;
-use crate::check::witness::Breach;
-use crate::cluster::{self, DriveError};
+use crate::cluster;
 use crate::host;
 use crate::host::doctor::Watch;
 use crate::host::fingerprint::{fingerprint_hash, fingerprint_of};
 use crate::progress::Planned;
 use crate::remote::{self, Hosts};
-use crate::results::{Ending, RunDir, StoreError};
+use crate::results::{Ending, RunDir};
 use crate::spec::{Emulation, ExperimentKind, Mover, Placement, Point, ProtocolName, Run, Spec, question};
 use crate::text::json_text;
 
 pub(crate) mod cli;
 mod commands;
-mod convergence;
-mod detection;
-mod epidemic;
 pub(crate) mod external;
 mod figures;
 mod finished;
 pub(crate) mod hosts;
 mod notes;
+mod output;
 mod references;
 mod resume;
+mod trials;
 
 #[doc(hidden)]
 pub use crate::progress::NoObserver as Silence;
 pub use crate::progress::{NoObserver, Observer};
+pub use crate::results::store::ResumeError;
 pub use finished::{FailedPoint, Finished, RunError};
 pub(crate) use notes::notes;
 use references::References;
-pub use resume::{ResumeError, StoppedRun};
+pub use resume::StoppedRun;
 
 /// Experiment to run, and where to store its results.
 #[derive(Debug)]
@@ -64,6 +62,16 @@ struct PointRun {
     point: usize,
     repetition: usize,
     seed: u64,
+}
+
+/// Repetition of a point, with all that is needed to measure it.
+struct Job<'a> {
+    experiment: &'a Experiment<'a>,
+    point: &'a Point,
+    point_run: PointRun,
+    label: &'a str,
+    interrupted: &'a AtomicBool,
+    observer: &'a mut dyn Observer,
 }
 
 /// Runs every point. Points that cannot be measured are skipped and listed in [`Finished::failed`]. Setting
@@ -113,10 +121,8 @@ impl Sweep<'_> {
     fn run(mut self, interrupted: &AtomicBool, observer: &mut dyn Observer) -> Finished {
         let spec = self.experiment.spec;
         observer.found(&self.watch.lines(&self.points));
-        observer.plan(
-            spec.name(),
-            self.plan.iter().map(|point_run| planned(&self.points[point_run.point], spec.run())).collect(),
-        );
+        let planned = self.plan.iter().map(|point_run| planned(&self.points[point_run.point], spec.run()));
+        observer.plan(spec.name(), planned.collect());
         let logs = self.dir.path().join("logs");
         // Other hosts have folders of their own.
         let here = self.points.iter_mut().filter(|point| point.cluster.placement != Placement::Hosts);
@@ -160,12 +166,36 @@ impl Sweep<'_> {
         interrupted: &AtomicBool,
         observer: &mut dyn Observer,
     ) -> Result<(), RunError> {
-        let point = &self.points[point_run.point];
-        let measured = measure(self.experiment, point, point_run, &mut self.references, interrupted, observer);
-        let measured = measured.map_err(|missed| missed.at(label))?;
-        measured.store(&mut self.dir, self.finished.count(), label).map_err(RunError::Store)?;
-        measured.finish(&mut self.finished, observer);
-        self.dir.progress(self.finished.count()).map_err(RunError::Store)
+        let Self { experiment, points, dir, finished, references, .. } = self;
+        let job = &mut Job { experiment, point: &points[point_run.point], point_run, label, interrupted, observer };
+        let failed = |source| RunError::of_point(label, source);
+        match job.point.cluster.protocol.experiment() {
+            ExperimentKind::Commands => {
+                let (result, outcome) = commands::measure(job, references)?;
+                dir.append(finished.count(), &result, label, &outcome.recording, outcome.window_closed)?;
+                observer.finished(&result);
+                finished.points.push(result);
+            }
+            ExperimentKind::Epidemics => {
+                let result = trials::epidemic(job).map_err(failed)?;
+                dir.append_epidemic(&result)?;
+                observer.spread(&result);
+                finished.epidemics.push(result);
+            }
+            ExperimentKind::Detection => {
+                let result = trials::detection(job).map_err(failed)?;
+                dir.append_detection(&result)?;
+                observer.detected(&result);
+                finished.detections.push(result);
+            }
+            ExperimentKind::Reconciliation => {
+                let result = trials::convergence(job).map_err(failed)?;
+                dir.append_convergence(&result)?;
+                observer.converged(&result);
+                finished.convergences.push(result);
+            }
+        }
+        Ok(dir.progress(finished.count())?)
     }
 
     /// Records in the manifest how the run ended.
@@ -173,27 +203,25 @@ impl Sweep<'_> {
         let Self { points, mut dir, mut finished, references, mut watch, .. } = self;
         let hosts = hosts_of(&points);
         hosts.iter().for_each(|hosts| watch.add(hosts.watched()));
-        // Cores of other hosts were not tried.
+        // The round trip between cores is measured on this machine only.
         let here = finished.points.iter().filter(|point| !point.is_virtual() && hosts.is_none());
         let round_trips = here.flat_map(|point| point.core_round_trip_ns);
-        let (doctor, doubts) = watch.end(&points, references.disks.probed.values(), round_trips);
+        let (doctor, doubts) = watch.end(&points, references.disks.values(), round_trips);
         finished.doubts = doubts;
         dir.note("doctor", doctor);
         if !finished.failed.is_empty() {
             dir.note("failed", json!(finished.failed));
         }
-        let ending = match finished.failure {
-            None => Ending::Complete,
-            Some(RunError::Interrupted) => Ending::Interrupted,
-            Some(_) => Ending::Failed,
+        let (ending, why) = match &finished.failure {
+            None => (Ending::Complete, None),
+            Some(failure @ RunError::Interrupted) => (Ending::Interrupted, Some(failure.to_string())),
+            Some(failure) if failure.is_of_a_point() => (Ending::Failed, Some(finished.causes().join("; "))),
+            Some(failure) => (Ending::Failed, Some(failure.to_string())),
         };
-        let why = finished
-            .failure
-            .as_ref()
-            .map(|failure| if failure.is_of_a_point() { finished.causes().join("; ") } else { failure.to_string() });
-        if let Err(error) = dir.finish(ending, why, finished.count()) {
-            finished.failure =
-                finished.failure.take().filter(|failure| !failure.is_of_a_point()).or(Some(RunError::Store(error)));
+        if let Err(error) = dir.finish(ending, why, finished.count())
+            && !finished.ended_early()
+        {
+            finished.failure = Some(error.into());
         }
         finished
     }
@@ -239,8 +267,8 @@ pub(crate) fn lasts(point: &Point, run: Run) -> Duration {
     point.estimate().unwrap_or(run.warmup + run.duration)
 }
 
-/// Returns the coordinates that a point shares with its floors: all but the protocol, and those that only some
-/// protocols have.
+/// Returns the coordinates that a point shares with its floors, the baselines `echo` and `star`: all but the protocol
+/// and those that only some protocols have.
 fn without_protocol(point: &Point) -> String {
     let mut axes = point.axes();
     axes.remove("protocol");
@@ -255,62 +283,6 @@ fn label(point: &Point, spec: &Spec) -> String {
     let axes = point.axes();
     let varied = spec.varied().into_iter();
     varied.filter_map(|axis| Some(format!("{axis}={}", json_text(axes.get(axis)?)))).collect::<Vec<_>>().join("/")
-}
-
-/// Error while measuring a point.
-enum PointError {
-    Disk(PathBuf, io::Error),
-    Drive(DriveError),
-    Unsafe(Breach),
-}
-
-impl PointError {
-    fn at(self, label: &str) -> RunError {
-        match self {
-            Self::Drive(DriveError::Interrupted) => RunError::Interrupted,
-            Self::Disk(folder, source) => RunError::Disk { folder, source },
-            Self::Drive(source) => RunError::Drive { label: label.into(), source },
-            Self::Unsafe(breach) => RunError::Unsafe { label: label.into(), breach: Box::new(breach) },
-        }
-    }
-}
-
-/// Result of one repetition of a point. Each kind of experiment has a type of its own.
-trait Measured {
-    fn store(&self, dir: &mut RunDir, index: usize, label: &str) -> Result<(), StoreError>;
-
-    /// Reports a stored result to the observer and adds it to `finished`.
-    fn finish(self: Box<Self>, finished: &mut Finished, observer: &mut dyn Observer);
-}
-
-fn measure(
-    experiment: &Experiment<'_>,
-    point: &Point,
-    point_run: PointRun,
-    references: &mut References,
-    interrupted: &AtomicBool,
-    observer: &mut dyn Observer,
-) -> Result<Box<dyn Measured>, PointError> {
-    Ok(match point.cluster.protocol.experiment() {
-        ExperimentKind::Commands => {
-            Box::new(commands::measure_point(experiment, point, point_run, references, interrupted, observer)?)
-        }
-        ExperimentKind::Epidemics => {
-            Box::new(epidemic::measure_point(experiment, point, point_run, interrupted, observer)?)
-        }
-        ExperimentKind::Detection => {
-            Box::new(detection::measure_point(experiment, point, point_run, interrupted, observer)?)
-        }
-        ExperimentKind::Reconciliation => {
-            Box::new(convergence::measure_point(experiment, point, point_run, interrupted, observer)?)
-        }
-    })
-}
-
-/// Returns the question in the first line of a config; `None` if there is none, or the config is gone.
-fn question_of(config: &Path) -> Option<String> {
-    let text = bundled::read(config).ok()?;
-    question(&text).map(str::to_owned)
 }
 
 /// Returns the other hosts that points run on, if they do.
@@ -339,7 +311,7 @@ fn manifest(experiment: &Experiment<'_>, planned: usize, points: &[Point], watch
         "name": experiment.spec.name(),
         "config": experiment.config.display().to_string(),
         "folder": std::env::current_dir().ok().map(|folder| folder.display().to_string()),
-        "question": question_of(experiment.config),
+        "question": bundled::read(experiment.config).ok().as_deref().and_then(question),
         "command_line": experiment.command_line,
         "started": humantime::format_rfc3339_seconds(SystemTime::now()).to_string(),
         "commit": host::measured_commit(),
@@ -381,16 +353,13 @@ mod tests {
         let (spec, points) = (spec(), spec().points());
         let plan = plan(&points, &spec);
         assert_eq!(plan.len(), 36);
-        for (index, shots) in plan.chunks(3).enumerate() {
-            let protocols: Vec<_> = shots.iter().map(|point_run| points[point_run.point].cluster.protocol).collect();
+        for (index, group) in plan.chunks(3).enumerate() {
+            let protocols: Vec<_> = group.iter().map(|point_run| points[point_run.point].cluster.protocol).collect();
             let expected = [ProtocolName::Echo, ProtocolName::Star, ProtocolName::Raft];
             assert_eq!(protocols, expected, "floors come before what stands on them");
-            assert!(shots.iter().all(|point_run| point_run.repetition == index / 3), "repetition by repetition");
-            assert!(
-                shots
-                    .iter()
-                    .all(|point_run| points[point_run.point].load.arrival == points[shots[0].point].load.arrival)
-            );
+            assert!(group.iter().all(|point_run| point_run.repetition == index / 3), "repetition by repetition");
+            let arrival = |point_run: &PointRun| points[point_run.point].load.arrival;
+            assert!(group.iter().all(|point_run| arrival(point_run) == arrival(&group[0])));
         }
         let seeds: std::collections::BTreeSet<_> = plan.iter().map(|point_run| point_run.seed).collect();
         assert_eq!(seeds.len(), 36, "no two runs share a seed");

@@ -1,10 +1,10 @@
-//! Reference measurements that several points of a run share: floors, and the disks under the logs.
+//! Reference measurements that several points share: the floors (the baselines `echo` and `star`), and the disks under
+//! the logs.
 
 use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 use std::path::PathBuf;
 
-use super::{PointError, without_protocol};
+use super::{RunError, without_protocol};
 use crate::host::disk::Disk;
 use crate::remote;
 use crate::results::warnings::Warning;
@@ -14,51 +14,15 @@ use crate::spec::{Durability, Point, ProtocolName};
 /// Reference measurements, made once and stored with each point.
 #[derive(Debug, Default)]
 pub(super) struct References {
-    pub(super) floors: Floors,
-    pub(super) disks: Disks,
-}
-
-/// Measured disks, by folder, whether writes bypass the page cache, and number of logs.
-#[derive(Debug, Default)]
-pub(super) struct Disks {
-    pub(super) probed: BTreeMap<(PathBuf, bool, usize), Disk>,
-}
-
-impl Disks {
-    /// Returns the properties of the disk under a point's logs, measured while nothing else runs; `None` without logs
-    /// on a disk.
-    pub(super) fn under(&mut self, point: &Point) -> Result<Option<Disk>, PointError> {
-        let storage = &point.storage;
-        let hosts = remote::of(point);
-        let folder = hosts.as_ref().map(|hosts| hosts.folder(point)).or_else(|| storage.path.clone());
-        let Some(folder) = folder.filter(|_| storage.durability != Durability::None) else {
-            return Ok(None);
-        };
-        let logs = point.cluster.replicas;
-        let disk = match self.probed.entry((folder.clone(), storage.direct, logs)) {
-            Entry::Occupied(probed) => probed.get().clone(),
-            Entry::Vacant(new) => {
-                let disk = match hosts {
-                    Some(hosts) => hosts.disk(point),
-                    None => Disk::probe(&folder, storage.direct, logs),
-                };
-                let disk = disk.map_err(|source| PointError::Disk(folder, source))?;
-                new.insert(disk).clone()
-            }
-        };
-        Ok(Some(disk))
-    }
-}
-
-/// Floors measured so far, by protocol, repetition, and the coordinates they share with the points above them.
-#[derive(Debug, Default)]
-pub(super) struct Floors {
-    measured: BTreeMap<(ProtocolName, usize, String), Ground>,
+    /// Floors by protocol, repetition, and the coordinates they share with the points that are compared with them.
+    floors: BTreeMap<(ProtocolName, usize, String), Figures>,
+    /// Disks by folder, whether writes bypass the page cache, and number of logs.
+    pub(super) disks: BTreeMap<(PathBuf, bool, usize), Disk>,
 }
 
 /// Throughput and response times of a floor, or of a point above it.
 #[derive(Clone, Copy, Debug)]
-struct Ground {
+struct Figures {
     completed_per_s: f64,
     times: Option<Percentiles>,
     doubtful: bool,
@@ -72,12 +36,33 @@ struct Ratios {
     p99: Option<f64>,
 }
 
-impl Floors {
+impl References {
+    /// Returns the properties of the disk under a point's logs, measured while nothing else runs; `None` without logs
+    /// on a disk.
+    pub(super) fn disk_under(&mut self, point: &Point) -> Result<Option<Disk>, RunError> {
+        let storage = &point.storage;
+        let hosts = remote::of(point);
+        let folder = hosts.as_ref().map(|hosts| hosts.folder(point)).or_else(|| storage.path.clone());
+        let Some(folder) = folder.filter(|_| storage.durability != Durability::None) else {
+            return Ok(None);
+        };
+        let logs = point.cluster.replicas;
+        let key = (folder.clone(), storage.direct, logs);
+        if !self.disks.contains_key(&key) {
+            let disk = match hosts {
+                Some(hosts) => hosts.disk(point),
+                None => Disk::probe(&folder, storage.direct, logs),
+            };
+            self.disks.insert(key.clone(), disk.map_err(|source| RunError::Disk { folder, source })?);
+        }
+        Ok(self.disks.get(&key).cloned())
+    }
+
     /// Keeps `result` for the points above it, if it is a floor.
     pub(super) fn remember(&mut self, point: &Point, result: &PointResult) {
         let protocol = point.cluster.protocol;
         if protocol.is_floor() {
-            self.measured.insert((protocol, result.repetition, without_protocol(point)), Ground::of(result));
+            self.floors.insert((protocol, result.repetition, without_protocol(point)), Figures::of(result));
         }
     }
 
@@ -85,9 +70,9 @@ impl Floors {
     /// floor itself.
     pub(super) fn compare(&mut self, point: &Point, result: &mut PointResult) {
         self.remember(point, result);
-        let (protocol, shared, own) = (point.cluster.protocol, without_protocol(point), Ground::of(result));
+        let (protocol, shared, own) = (point.cluster.protocol, without_protocol(point), Figures::of(result));
         let floor = |name: ProtocolName| {
-            self.measured.get(&(name, result.repetition, shared.clone())).copied().filter(|_| name != protocol)
+            self.floors.get(&(name, result.repetition, shared.clone())).copied().filter(|_| name != protocol)
         };
         let echo = floor(ProtocolName::Echo);
         // `star` is the floor of replication, and `echo` does not replicate.
@@ -118,7 +103,7 @@ impl Floors {
     }
 }
 
-impl Ground {
+impl Figures {
     fn of(result: &PointResult) -> Self {
         let (completed_per_s, times) = (result.completed_per_s, result.response_ns.if_any());
         // A generator that is late at p99 only does not affect the median.

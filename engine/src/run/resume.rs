@@ -9,15 +9,14 @@ use std::time::SystemTime;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
-use super::{Experiment, Finished, Observer, PointRun, References, Sweep, described, plan, watch};
+use super::{Experiment, Finished, Observer, PointRun, References, ResumeError, Sweep, described, plan, watch};
 use crate::analysis::compare::INTERLEAVED;
 use crate::host::doctor::{doubts, findings_of};
 use crate::host::fingerprint::differences_to;
 use crate::results::{
-    CONVERGENCE_SCHEMA, DETECTION_SCHEMA, EPIDEMIC_SCHEMA, PointResult, ReadError, ReopenError, RunDir, StoreError,
-    read_lines, read_manifest,
+    CONVERGENCE_SCHEMA, DETECTION_SCHEMA, EPIDEMIC_SCHEMA, PointResult, ReadError, RunDir, read_lines, read_manifest,
 };
-use crate::spec::{Point, Spec, SpecError};
+use crate::spec::{Point, Spec};
 
 /// Stored run that may be unfinished: [`open`](Self::open) it, see whether it is [finished](Self::finished), and
 /// [resume](Self::resume) it if not. It keeps the config, overrides and seeds of its manifest.
@@ -26,68 +25,6 @@ pub struct StoppedRun {
     dir: PathBuf,
     manifest: Json,
     spec: Spec,
-}
-
-/// Reason why a run cannot be resumed.
-#[derive(Debug)]
-pub enum ResumeError {
-    /// The folder has no run, or a file of it is damaged.
-    Read(ReadError),
-    /// This version does not accept the run's config.
-    Spec(SpecError),
-    /// The folder has an interleaved run of two builds.
-    Interleaved(PathBuf),
-    /// Another process is measuring in this folder.
-    Busy(PathBuf),
-    /// A file of the run could not be written.
-    Store(StoreError),
-}
-
-impl std::fmt::Display for ResumeError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::Read(error) => error.fmt(f),
-            Self::Spec(error) => error.fmt(f),
-            Self::Interleaved(dir) => write!(
-                f,
-                "{}: two builds were measured in turn there, which cannot be resumed: run --interleave anew",
-                dir.display()
-            ),
-            Self::Busy(dir) => write!(
-                f,
-                "{}: another `quorumbench run` is measuring there; wait for its end, or interrupt it",
-                dir.display()
-            ),
-            Self::Store(error) => error.fmt(f),
-        }
-    }
-}
-
-impl std::error::Error for ResumeError {
-    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        match self {
-            Self::Read(error) => Some(error),
-            Self::Spec(error) => Some(error),
-            Self::Store(error) => Some(error),
-            Self::Interleaved(_) | Self::Busy(_) => None,
-        }
-    }
-}
-
-impl From<ReadError> for ResumeError {
-    fn from(error: ReadError) -> Self {
-        Self::Read(error)
-    }
-}
-
-impl From<ReopenError> for ResumeError {
-    fn from(error: ReopenError) -> Self {
-        match error {
-            ReopenError::Busy(dir) => Self::Busy(dir),
-            ReopenError::Read(error) => Self::Read(error),
-            ReopenError::Store(error) => Self::Store(error),
-        }
-    }
 }
 
 impl StoppedRun {
@@ -153,10 +90,9 @@ impl StoppedRun {
         let _ = fs::remove_dir_all(self.dir.join("logs"));
         let mut points = self.spec.points();
         let folder = self.manifest["folder"].as_str().unwrap_or_default();
-        points
-            .iter_mut()
-            .filter_map(|point| point.storage.path.as_mut())
-            .for_each(|path| *path = Path::new(folder).join(&path));
+        for path in points.iter_mut().filter_map(|point| point.storage.path.as_mut()) {
+            *path = Path::new(folder).join(&path);
+        }
         let mut watch = watch(&points, &self.dir);
         watch.resume(&self.manifest);
         let command_line = Vec::deserialize(&self.manifest["command_line"]).unwrap_or_default();
@@ -200,7 +136,7 @@ impl StoppedRun {
                 }
                 Some(DETECTION_SCHEMA) => serde_json::from_value(line).map(|result| finished.detections.push(result)),
                 _ => serde_json::from_value(line).map(|result: PointResult| {
-                    references.floors.remember(&points[point_run.point], &result);
+                    references.remember(&points[point_run.point], &result);
                     finished.points.push(result);
                 }),
             };

@@ -1,5 +1,6 @@
 //! Console functions of all subcommands: output, errors, signals and exit codes.
 
+use std::fmt::Display;
 use std::io::{self, IsTerminal, Write as _};
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -15,6 +16,35 @@ pub(crate) mod exit {
     pub(crate) const SLO_MISSED: u8 = 4;
     pub(crate) const INVALID: u8 = 5;
     pub(crate) const INCONCLUSIVE: u8 = 6;
+}
+
+/// Early end of a subcommand. `?` turns any error into one with [`exit::FAILED`].
+#[derive(Debug)]
+pub(crate) struct Failure {
+    pub(crate) code: u8,
+    pub(crate) message: String,
+}
+
+impl Failure {
+    pub(crate) fn usage(message: impl Display) -> Self {
+        Self { code: exit::USAGE, message: message.to_string() }
+    }
+
+    pub(crate) fn failed(message: impl Display) -> Self {
+        Self { code: exit::FAILED, message: message.to_string() }
+    }
+
+    /// Prints the message, and returns the exit code.
+    pub(crate) fn report(self) -> u8 {
+        say(&self.message);
+        self.code
+    }
+}
+
+impl<E: std::error::Error> From<E> for Failure {
+    fn from(error: E) -> Self {
+        Self::failed(error)
+    }
 }
 
 /// Returns the command line as typed, for manifests.
@@ -39,12 +69,13 @@ pub(crate) const STOPS: [i32; 3] =
     [signal_hook::consts::SIGINT, signal_hook::consts::SIGTERM, signal_hook::consts::SIGHUP];
 
 /// Returns a flag that any of [`STOPS`] sets. A second signal ends the program at once.
-pub(crate) fn stop_on_signals() -> std::io::Result<Arc<AtomicBool>> {
+pub(crate) fn stop_on_signals() -> Result<Arc<AtomicBool>, Failure> {
     let flag = Arc::new(AtomicBool::new(false));
     let ignored = hangup_is_ignored().then_some(signal_hook::consts::SIGHUP);
     for signal in STOPS.into_iter().filter(|&signal| Some(signal) != ignored) {
-        signal_hook::flag::register_conditional_shutdown(signal, exit::FAILED.into(), flag.clone())?;
-        signal_hook::flag::register(signal, flag.clone())?;
+        signal_hook::flag::register_conditional_shutdown(signal, exit::FAILED.into(), flag.clone())
+            .and_then(|_| signal_hook::flag::register(signal, flag.clone()))
+            .map_err(|error| Failure::failed(format!("cannot listen for signals: {error}")))?;
     }
     Ok(flag)
 }
@@ -58,12 +89,12 @@ fn hangup_is_ignored() -> bool {
     mask >> (signal_hook::consts::SIGHUP - 1) & 1 == 1
 }
 
-pub(crate) fn fail(code: u8, message: &dyn std::fmt::Display) -> ExitCode {
+pub(crate) fn fail(code: u8, message: &dyn Display) -> ExitCode {
     say(message);
     code.into()
 }
 
-pub(crate) fn say(message: &dyn std::fmt::Display) {
+pub(crate) fn say(message: &dyn Display) {
     note(&format!("error: {message}"));
 }
 

@@ -85,6 +85,11 @@ pub(crate) fn two_digits(value: f64) -> String {
     }
 }
 
+/// Returns `label: ` for the start of a message; nothing if the label is empty.
+pub(crate) fn prefix(label: &str) -> String {
+    if label.is_empty() { String::new() } else { format!("{label}: ") }
+}
+
 /// Formats a JSON value, with strings unquoted.
 pub(crate) fn json_text(value: &Json) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)

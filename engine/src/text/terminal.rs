@@ -67,6 +67,15 @@ pub(crate) struct Column {
 }
 
 impl Column {
+    /// Creates a column that names the rows, and is never dropped.
+    pub(crate) fn names(title: &str, cells: impl IntoIterator<Item = String>) -> Self {
+        Self { is_figure: false, ..Self::figures(title, 0, cells) }
+    }
+
+    pub(crate) fn figures(title: &str, rank: u8, cells: impl IntoIterator<Item = String>) -> Self {
+        Self { title: title.to_owned(), cells: cells.into_iter().collect(), is_figure: true, rank }
+    }
+
     /// Returns whether every cell is empty.
     pub(crate) fn is_empty(&self) -> bool {
         self.cells.iter().all(String::is_empty)

@@ -3,7 +3,6 @@
 use std::fs::{self, File, TryLockError};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 use std::sync::atomic::AtomicBool;
 use std::time::SystemTime;
 
@@ -20,10 +19,11 @@ use crate::bundled;
 use crate::cluster;
 use crate::host::fingerprint::differences_to;
 use crate::results::{self, StoreError};
+use crate::run::cli::check_origin;
 use crate::run::hosts::HostsArgs;
 use crate::run::{RunError, described, notes};
-use crate::spec::{Point, Spec};
-use crate::text::console::{exit, fail, note, print, say, stop_on_signals};
+use crate::spec::Point;
+use crate::text::console::{Failure, exit, note, print, say, stop_on_signals, typed};
 
 mod text;
 
@@ -100,82 +100,61 @@ struct Request {
     accept_send_lag: bool,
 }
 
-/// Failure without an outcome: the exit code and the message.
-struct Failure(u8, String);
-
-impl Failure {
-    fn usage(error: &dyn std::fmt::Display) -> Self {
-        Self(exit::USAGE, error.to_string())
-    }
-
-    fn failed(error: &dyn std::fmt::Display) -> Self {
-        Self(exit::FAILED, error.to_string())
-    }
-}
-
 impl TuneArgs {
-    pub(crate) fn execute(self) -> ExitCode {
-        match self.tune() {
-            Ok(code) => code.into(),
-            Err(Failure(code, why)) => fail(code, &why),
-        }
-    }
-
-    fn tune(&self) -> Result<u8, Failure> {
+    pub(crate) fn execute(&self) -> Result<u8, Failure> {
         let (request, before) = self.request()?;
-        let slo = Slo::parse(&request.slo, request.goal).map_err(|error| Failure::usage(&error))?;
+        let slo = Slo::parse(&request.slo, request.goal).map_err(Failure::usage)?;
         let slo = slo.accepting_send_lag(request.accept_send_lag);
         let file = request.config.display().to_string();
-        let space = Space::new(&request.config_text, &file, &request.overrides, request.goal);
-        let space = space.map_err(|error| Failure::usage(&error))?;
+        let space =
+            Space::new(&request.config_text, &file, &request.overrides, request.goal).map_err(Failure::usage)?;
         let plan = space.plan(request.goal, slo, request.tolerance);
         if self.dry_run {
             return Ok(print(&text::plan(&space, &plan)));
         }
-        if let (Some(path), Some(document)) = (&self.resume, &before)
-            && is_finished(document)
-        {
-            let outcome = Outcome::deserialize(&document["outcome"])
-                .map_err(|error| Failure::usage(&format!("{}: its outcome cannot be read: {error}", path.display())))?;
-            return Ok(self.show(&outcome, document, path, &space, &plan));
+        if let Some(folder) = before.as_ref().filter(|folder| folder.document["state"] == "complete") {
+            let unreadable = |error| format!("{}: its outcome cannot be read: {error}", folder.path.display());
+            let outcome = Outcome::deserialize(&folder.document["outcome"]).map_err(unreadable);
+            return Ok(self.show(&outcome.map_err(Failure::usage)?, folder, &space, &plan));
         }
-        let spec = space.spec();
-        self.hosts.check_placement(spec).map_err(|error| Failure::usage(&error))?;
-        if let (_, Some(left_out)) = self.hosts.fitting(spec.clone()).map_err(|error| Failure::usage(&error))? {
-            return Err(Failure::usage(&left_out));
+        let spec = &space.spec;
+        self.hosts.check_placement(spec).map_err(Failure::usage)?;
+        if let (_, Some(left_out)) = self.hosts.fitting(spec.clone()).map_err(Failure::usage)? {
+            return Err(Failure::usage(left_out));
         }
         // Child processes run this very program, even if its file has been replaced since.
         cluster::set_program("/proc/self/exe");
-        let _hosts =
-            self.hosts.connect(std::slice::from_ref(spec), self.quiet).map_err(|error| Failure::failed(&error))?;
-        if let (Some(path), Some(document)) = (&self.resume, &before) {
-            begun_here(path, document, space.spec())?;
+        let _hosts = self.hosts.connect(std::slice::from_ref(spec), self.quiet)?;
+        if let Some(Folder { path, document }) = &before {
+            let differences = differences_to(document, &described(&spec.points()));
+            check_origin(path, &differences, spec.points().iter().all(Point::is_computed), "begin a new search")?;
         }
-        for line in notes(space.spec()) {
+        for line in notes(spec) {
             note(&format!("note: {line}"));
         }
-        let interrupted =
-            stop_on_signals().map_err(|error| Failure::failed(&format!("cannot listen for signals: {error}")))?;
-        let mut folder = match (&self.resume, before) {
-            (Some(path), Some(document)) => Folder { path: path.clone(), document },
-            _ => Folder::create(&self.out, &request, &space, &plan).map_err(|error| Failure::failed(&error))?,
-        };
-        // While the lock is held, no other search can use the folder.
+        let interrupted = stop_on_signals()?;
+        let mut folder = before.map_or_else(|| Folder::create(&self.out, &request, &space, &plan), Ok)?;
         let _lock = folder.lock()?;
-        folder.write("running").map_err(|error| Failure::failed(&error))?;
-        let searched = self.search(&space, &plan, &request.config, &folder.path, &interrupted);
-        self.conclude(searched, &mut folder, &space, &plan)
+        folder.write("running")?;
+        let outcome = match self.search(&space, &plan, &request.config, &folder.path, &interrupted) {
+            Ok(outcome) => outcome,
+            Err(error) => return folder.abandon(&error),
+        };
+        folder.document["outcome"] = json!(outcome);
+        folder.document["recommendation"] = json!(outcome.recommended().map(|each| each.settings.to_string()));
+        folder.write("complete")?;
+        Ok(self.show(&outcome, &folder, &space, &plan))
     }
 
-    /// Returns the request of the command line, or that of the resumed search with its document.
-    fn request(&self) -> Result<(Request, Option<Json>), Failure> {
+    /// Returns the request of the command line, or that of the resumed search with its folder.
+    fn request(&self) -> Result<(Request, Option<Folder>), Failure> {
         if let Some(dir) = &self.resume {
-            return resumed(dir).map(|(request, document)| (request, Some(document)));
+            return resumed(dir).map(|(request, document)| (request, Some(Folder { path: dir.clone(), document })));
         }
         let (Some(config), Some(goal), Some(slo)) = (&self.config, self.goal, &self.slo) else {
-            return Err(Failure::usage(&"CONFIG, --goal and --slo are needed, or --resume DIR"));
+            return Err(Failure::usage("CONFIG, --goal and --slo are needed, or --resume DIR"));
         };
-        let config_text = bundled::read(config).map_err(|error| Failure::usage(&error))?.into_owned();
+        let config_text = bundled::read(config).map_err(Failure::usage)?.into_owned();
         let request = Request {
             config: config.clone(),
             config_text,
@@ -208,38 +187,8 @@ impl TuneArgs {
         search(plan, &mut journal)
     }
 
-    fn conclude(
-        &self,
-        searched: Result<Outcome, JournalError<TrialError>>,
-        folder: &mut Folder,
-        space: &Space,
-        plan: &Plan,
-    ) -> Result<u8, Failure> {
-        let outcome = match searched {
-            Ok(outcome) => outcome,
-            Err(error) => {
-                let interrupted = matches!(error, JournalError::Bench(TrialError::Run(RunError::Interrupted)));
-                folder.document["error"] = json!(error.to_string());
-                folder
-                    .write(if interrupted { "interrupted" } else { "failed" })
-                    .map_err(|error| Failure::failed(&error))?;
-                say(&error);
-                // A journal that differs from the search would differ again after a resume.
-                if !matches!(error, JournalError::Differs { .. }) {
-                    let dir = folder.path.display();
-                    note(&format!("what was measured is kept; to go on: quorumbench tune --resume {dir}"));
-                }
-                return Ok(exit::FAILED);
-            }
-        };
-        folder.document["outcome"] = json!(outcome);
-        folder.document["recommendation"] = json!(outcome.recommended().map(|each| each.settings.to_string()));
-        folder.write("complete").map_err(|error| Failure::failed(&error))?;
-        Ok(self.show(&outcome, &folder.document, &folder.path, space, plan))
-    }
-
-    /// Prints the outcome of the search in the folder `dir`. Returns the exit code.
-    fn show(&self, outcome: &Outcome, document: &Json, dir: &Path, space: &Space, plan: &Plan) -> u8 {
+    /// Prints the outcome of a search. Returns the exit code.
+    fn show(&self, outcome: &Outcome, Folder { path: dir, document }: &Folder, space: &Space, plan: &Plan) -> u8 {
         let printed =
             print(&if self.json { format!("{document}\n") } else { text::outcome(outcome, space, plan, dir) });
         match outcome.finding {
@@ -258,7 +207,7 @@ struct Folder {
 
 impl Folder {
     fn create(out: &Path, request: &Request, space: &Space, plan: &Plan) -> Result<Self, StoreError> {
-        let (name, started) = (space.spec().name(), SystemTime::now());
+        let (name, started) = (space.spec.name(), SystemTime::now());
         let path = results::stamped_folder(out, &format!("{name}-tune"), started)?;
         let axes: serde_json::Map<_, _> = space
             .axes
@@ -269,14 +218,14 @@ impl Folder {
             "schema": TUNE_SCHEMA,
             "name": name,
             "run": path.display().to_string(),
-            "command_line": std::env::args_os().map(|each| each.to_string_lossy().into_owned()).collect::<Vec<_>>(),
+        "command_line": typed(),
             "started": humantime::format_rfc3339_seconds(started).to_string(),
             "request": request,
             "axes": axes,
             "combinations": space.combinations,
             "candidates": plan.candidates.len(),
             "default": plan.default,
-            "host": described(&space.spec().points()),
+            "host": described(&space.spec.points()),
         });
         Ok(Self { path, document })
     }
@@ -284,16 +233,29 @@ impl Folder {
     /// Locks the folder against other searches, until the returned file is dropped or the process ends.
     fn lock(&self) -> Result<File, Failure> {
         let dir = self.path.display();
-        let cannot = |error: io::Error| Failure::failed(&format!("cannot lock {dir}: {error}"));
+        let cannot = |error: io::Error| Failure::failed(format!("cannot lock {dir}: {error}"));
         let folder = File::open(&self.path).map_err(cannot)?;
         match folder.try_lock() {
             Ok(()) => Ok(folder),
             Err(TryLockError::WouldBlock) => {
                 let why = "another `quorumbench tune` is searching there; wait for its end, or interrupt it";
-                Err(Failure::failed(&format!("{dir}: {why}")))
+                Err(Failure::failed(format!("{dir}: {why}")))
             }
             Err(TryLockError::Error(error)) => Err(cannot(error)),
         }
+    }
+
+    /// Records and reports why the search ended early. Returns the exit code.
+    fn abandon(&mut self, error: &JournalError<TrialError>) -> Result<u8, Failure> {
+        let interrupted = matches!(error, JournalError::Bench(TrialError::Run(RunError::Interrupted)));
+        self.document["error"] = json!(error.to_string());
+        self.write(if interrupted { "interrupted" } else { "failed" })?;
+        say(error);
+        // A journal that differs from the search would differ again after a resume.
+        if !matches!(error, JournalError::Differs { .. }) {
+            note(&format!("what was measured is kept; to go on: quorumbench tune --resume {}", self.path.display()));
+        }
+        Ok(exit::FAILED)
     }
 
     /// Replaces `tune.json` by the document with this state.
@@ -303,47 +265,24 @@ impl Folder {
             self.document.as_object_mut().map(|document| document.remove("error"));
         }
         let path = self.path.join("tune.json");
-        let mut text = serde_json::to_vec_pretty(&self.document).expect("it has no keys but strings");
-        text.push(b'\n');
-        results::replace(&path, &text).map_err(|source| StoreError { path, source })
+        results::replace(&path, format!("{:#}\n", self.document).as_bytes())
+            .map_err(|source| StoreError { path, source })
     }
-}
-
-/// Checks that the search in the folder `dir` was begun on this machine by this build. If not, notes the differences.
-///
-/// # Errors
-/// Fails if it was begun elsewhere and its figures are measured: they would not be comparable.
-fn begun_here(dir: &Path, document: &Json, spec: &Spec) -> Result<(), Failure> {
-    let differences = differences_to(document, &described(&spec.points())).join("; ");
-    if differences.is_empty() {
-        return Ok(());
-    }
-    let elsewhere = format!("{}: it was begun on another machine or by another build ({differences})", dir.display());
-    if !spec.points().iter().all(Point::is_computed) {
-        return Err(Failure::usage(&format!("{elsewhere}; begin a new search")));
-    }
-    note(&format!("note: {elsewhere}"));
-    Ok(())
 }
 
 /// Returns the request of the search in the folder `dir`, and its document.
 fn resumed(dir: &Path) -> Result<(Request, Json), Failure> {
     let path = dir.join("tune.json");
     let wrong = |why: String| {
-        Failure::usage(&format!("{}: {why}; give --resume the folder that `quorumbench tune` made", path.display()))
+        Failure::usage(format!("{}: {why}; give --resume the folder that `quorumbench tune` made", path.display()))
     };
     let text = fs::read_to_string(&path).map_err(|error| wrong(format!("cannot read it: {error}")))?;
     let document: Json = serde_json::from_str(&text).map_err(|error| wrong(format!("this is no JSON: {error}")))?;
     if document["schema"] != TUNE_SCHEMA {
         return Err(wrong(format!("schema {}, and this program knows {TUNE_SCHEMA}", document["schema"])));
     }
-    let request: Request =
-        serde_json::from_value(document["request"].clone()).map_err(|error| wrong(error.to_string()))?;
+    let request = Request::deserialize(&document["request"]).map_err(|error| wrong(error.to_string()))?;
     Ok((request, document))
-}
-
-fn is_finished(document: &Json) -> bool {
-    document["state"] == "complete"
 }
 
 fn goal(name: &str) -> Result<Goal, String> {

@@ -3,22 +3,13 @@
 use quorumbench_protocols::Prng;
 use serde::{Deserialize, Serialize};
 
-use super::halving::{epidemics, traffic};
+use super::halving::epidemics;
 use super::rates::{Ceiling, rounded};
 use super::search::Search;
 use super::slo::Verdict;
 use super::{Bench, Goal, Load, Observation, Phase, Plan, Settings};
 use crate::analysis::compare::statistics::median;
 use crate::analysis::compare::{self, Design, Judged, Metric, judge};
-
-/// Settings to be confirmed.
-#[derive(Clone, Debug)]
-pub(super) struct Finalist {
-    pub(super) settings: Settings,
-    pub(super) is_default: bool,
-    /// Highest rate found for the settings; `None` for gossip.
-    pub(super) ceiling: Option<Ceiling>,
-}
 
 /// A finalist with the results of its confirming runs.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -71,6 +62,12 @@ pub struct Versus {
 }
 
 impl Contender {
+    /// Creates a finalist that has had no confirming run yet.
+    pub(super) fn new(plan: &Plan, settings: Settings, ceiling: Option<Ceiling>) -> Self {
+        let is_default = settings == plan.default;
+        Self { settings, is_default, ceiling, levels: Vec::new(), confirmed: None, versus_default: None }
+    }
+
     /// Returns the confirmed level.
     pub fn level(&self) -> Option<&Level> {
         self.levels.get(self.confirmed?)
@@ -84,14 +81,14 @@ impl Contender {
 
 /// Runs of a finalist, which begin at its highest rate and go to a lower one whenever a run does not hold.
 struct Descent {
-    finalist: Finalist,
+    finalist: Contender,
     levels: Vec<(Load, Vec<(Observation, Verdict)>)>,
     /// Set when the next rate would be too low.
     gave_up: bool,
 }
 
 impl Descent {
-    fn new(plan: &Plan, finalist: Finalist) -> Self {
+    fn new(plan: &Plan, finalist: Contender) -> Self {
         let load = match &finalist.ceiling {
             None => Some(epidemics(plan.full)),
             Some(ceiling) => ceiling.rate.map(|rate| Load::Open { rate }),
@@ -120,15 +117,14 @@ impl Descent {
     }
 
     fn contender(self, goal: Goal) -> Contender {
-        let Self { finalist: Finalist { settings, is_default, ceiling }, levels, .. } = self;
-        let levels: Vec<Level> = levels.iter().map(|(load, seen)| level(goal, *load, seen)).collect();
+        let levels: Vec<Level> = self.levels.iter().map(|(load, seen)| level(goal, *load, seen)).collect();
         // A rate needs all runs to hold it; for epidemics most are enough.
         let holds = |level: &Level| match goal {
             Goal::MaxThroughput => level.held == level.values.len(),
             Goal::MinTraffic => level.held * 2 > level.values.len(),
         };
         let confirmed = levels.len().checked_sub(1).filter(|&last| holds(&levels[last]));
-        Contender { settings, is_default, ceiling, levels, confirmed, versus_default: None }
+        Contender { levels, confirmed, ..self.finalist }
     }
 }
 
@@ -136,7 +132,7 @@ impl Descent {
 /// default.
 pub(super) fn confirm<B: Bench>(
     search: &mut Search<'_, B>,
-    finalists: Vec<Finalist>,
+    finalists: Vec<Contender>,
 ) -> Result<Vec<Contender>, B::Error> {
     let plan = search.plan;
     let mut descents: Vec<Descent> = finalists.into_iter().map(|finalist| Descent::new(plan, finalist)).collect();
@@ -179,11 +175,7 @@ const LOWER: f64 = 0.95;
 const LOWEST: f64 = 0.5;
 
 fn level(goal: Goal, load: Load, seen: &[(Observation, Verdict)]) -> Level {
-    let of = |value: fn(&Observation) -> f64| -> Vec<f64> { seen.iter().map(|(seen, _)| value(seen)).collect() };
-    let (values, delays) = match goal {
-        Goal::MaxThroughput => (of(|seen| seen.throughput), of(|seen| seen.figure("p99"))),
-        Goal::MinTraffic => (of(traffic), of(|seen| seen.figure("rounds_mean"))),
-    };
+    let (values, delays): (Vec<f64>, Vec<f64>) = seen.iter().map(|(seen, _)| goal.value_and_delay(seen)).unzip();
     let count = |is: fn(&Verdict) -> bool| seen.iter().filter(|(_, verdict)| is(verdict)).count();
     Level {
         rate: if let Load::Open { rate } = load { Some(rate) } else { None },

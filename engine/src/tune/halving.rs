@@ -3,7 +3,7 @@
 use super::rates::How;
 use super::search::{FINALISTS, Search};
 use super::slo::Verdict;
-use super::{Bench, Goal, Load, Observation, Phase, Plan, Settings};
+use super::{Bench, Goal, Load, Phase, Plan, Settings};
 
 /// Returns the length of the first runs, in seconds or epidemics.
 pub(super) fn first(plan: &Plan) -> f64 {
@@ -16,13 +16,7 @@ pub(super) fn first(plan: &Plan) -> f64 {
 
 /// Returns how often this number of candidates is halved.
 fn rungs(candidates: usize) -> i32 {
-    let mut left = candidates;
-    let mut rungs = 0;
-    while left > FINALISTS {
-        left = half(left);
-        rungs += 1;
-    }
-    rungs
+    if candidates > FINALISTS { 1 + rungs(half(candidates)) } else { 0 }
 }
 
 fn half(candidates: usize) -> usize {
@@ -102,15 +96,11 @@ fn rank<B: Bench>(search: &mut Search<'_, B>, candidates: &[Settings], trials: f
     for settings in candidates {
         let (seen, verdict) = search.run(Phase::Halving, settings, epidemics(trials), 0.0)?;
         let excess = if verdict == Verdict::Held { 0.0 } else { slo.excess(&seen).max(f64::MIN_POSITIVE) };
-        ranked.push(((excess, traffic(&seen)), settings.clone()));
+        ranked.push(((excess, seen.figure("traffic")), settings.clone()));
     }
     ranked
         .sort_by(|((excess, traffic), _), ((more, others), _)| excess.total_cmp(more).then(traffic.total_cmp(others)));
     Ok(ranked.into_iter().map(|(_, settings)| settings).collect())
-}
-
-pub(super) fn traffic(seen: &Observation) -> f64 {
-    seen.figure("traffic")
 }
 
 pub(super) fn epidemics(trials: f64) -> Load {

@@ -46,23 +46,14 @@ pub struct Journal<'a, B> {
 
 /// Error that stops a search.
 #[derive(Debug)]
+#[allow(missing_docs)]
 pub enum JournalError<E> {
     /// Error of the bench that measures.
     Bench(E),
     /// The journal could not be read or written.
-    File {
-        /// Path of the journal.
-        path: PathBuf,
-        /// Cause of the error.
-        source: io::Error,
-    },
-    /// The journal belongs to another search.
-    Differs {
-        /// Path of the journal.
-        path: PathBuf,
-        /// First line that differs, from 1.
-        line: usize,
-    },
+    File { path: PathBuf, source: io::Error },
+    /// The journal belongs to another search, from this line on (counted from 1).
+    Differs { path: PathBuf, line: usize },
 }
 
 impl<E: std::fmt::Display> std::fmt::Display for JournalError<E> {

@@ -27,24 +27,12 @@ pub(super) struct Measured<'a> {
 }
 
 /// Reason why a trial has no result.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error(transparent)]
 pub(super) enum TrialError {
-    /// The trial's settings make no valid config.
-    Spec(SpecError),
-    /// The run failed.
-    Run(RunError),
+    Spec(#[from] SpecError),
+    Run(#[from] RunError),
 }
-
-impl std::fmt::Display for TrialError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::Spec(error) => error.fmt(f),
-            Self::Run(error) => error.fmt(f),
-        }
-    }
-}
-
-impl std::error::Error for TrialError {}
 
 impl Bench for Measured<'_> {
     type Error = TrialError;
@@ -54,16 +42,11 @@ impl Bench for Measured<'_> {
         if self.interrupted.load(Ordering::Relaxed) {
             return Err(TrialError::Run(RunError::Interrupted));
         }
-        let spec = self.space.experiment(trial).map_err(TrialError::Spec)?;
+        let spec = self.space.experiment(trial)?;
         let step = self.next;
-        let experiment = Experiment {
-            spec: &spec,
-            config: self.config,
-            out: &self.dir.join(run_folder(step)),
-            command_line: typed(),
-            check: false,
-        };
-        let finished = run::run(&experiment, self.interrupted, &mut NoObserver).map_err(TrialError::Run)?;
+        let out = &self.dir.join(run_folder(step));
+        let experiment = Experiment { spec: &spec, config: self.config, out, command_line: typed(), check: false };
+        let finished = run::run(&experiment, self.interrupted, &mut NoObserver)?;
         if let Some(failure) = finished.failure {
             return Err(TrialError::Run(failure));
         }

@@ -94,6 +94,14 @@ impl Goal {
     pub fn named(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|goal| goal.name() == name)
     }
+
+    /// Returns the figure to optimise in a run, and the delay that comes with it.
+    fn value_and_delay(self, seen: &Observation) -> (f64, f64) {
+        match self {
+            Self::MaxThroughput => (seen.throughput, seen.figure("p99")),
+            Self::MinTraffic => (seen.figure("traffic"), seen.figure("rounds_mean")),
+        }
+    }
 }
 
 impl fmt::Display for Goal {
@@ -141,10 +149,7 @@ impl<const N: usize> From<[(&str, String); N]> for Settings {
 /// Formats the settings as `--set` options, to be pasted behind a command.
 impl fmt::Display for Settings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (index, each) in self.overrides().enumerate() {
-            write!(f, "{}--set {each}", if index > 0 { " " } else { "" })?;
-        }
-        Ok(())
+        f.write_str(&self.overrides().map(|each| format!("--set {each}")).collect::<Vec<_>>().join(" "))
     }
 }
 

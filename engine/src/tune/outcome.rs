@@ -177,19 +177,10 @@ fn front(goal: Goal, whole: &[Whole]) -> Vec<Tradeoff> {
     let tradeoff = |((settings, _), runs): (&(&Settings, u64), &Vec<&Whole>)| {
         let held = runs.iter().filter(|run| run.verdict == Verdict::Held).count();
         // Runs that missed the SLO count as well: otherwise a rate would look as good as its luckiest run.
-        let middle = |of: &dyn Fn(&Whole) -> f64| median(&runs.iter().map(|run| of(run)).collect::<Vec<_>>());
-        let figure = |metric: &str| middle(&|run| run.seen.figure(metric));
-        let (value, delay) = match goal {
-            Goal::MaxThroughput => (middle(&|run| run.seen.throughput), figure("p99")),
-            Goal::MinTraffic => (figure("traffic"), figure("rounds_mean")),
-        };
-        (held * 2 > runs.len()).then(|| Tradeoff {
-            settings: (*settings).clone(),
-            value,
-            delay,
-            runs: runs.len(),
-            held,
-        })
+        let (values, delays): (Vec<f64>, Vec<f64>) = runs.iter().map(|run| goal.value_and_delay(&run.seen)).unzip();
+        let settings = (*settings).clone();
+        let tradeoff = Tradeoff { settings, value: median(&values), delay: median(&delays), runs: runs.len(), held };
+        (held * 2 > runs.len()).then_some(tradeoff)
     };
     let all: Vec<Tradeoff> = groups.iter().filter_map(tradeoff).collect();
     let worth = |each: &Tradeoff| if goal == Goal::MaxThroughput { each.value } else { -each.value };

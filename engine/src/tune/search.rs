@@ -2,10 +2,10 @@
 
 use quorumbench_protocols::Prng;
 
-use super::confirm::{self, Finalist};
+use super::confirm::{self, Contender};
 use super::halving;
 use super::outcome::Outcome;
-use super::rates::{Ceiling, How};
+use super::rates::How;
 use super::slo::Verdict;
 use super::{Bench, Goal, Load, Observation, Phase, Plan, Settings, Trial};
 
@@ -20,7 +20,9 @@ pub fn search<B: Bench>(plan: &Plan, bench: &mut B) -> Result<Outcome, B::Error>
     let mut search = Search { plan, bench, runs: 0, whole: Vec::new() };
     let finalists = match plan.goal {
         Goal::MaxThroughput => search.fastest()?,
-        Goal::MinTraffic => search.cheapest()?,
+        Goal::MinTraffic => {
+            halving::by_traffic(&mut search)?.into_iter().map(|settings| Contender::new(plan, settings, None)).collect()
+        }
     };
     let contenders = confirm::confirm(&mut search, finalists)?;
     Ok(Outcome::new(plan, contenders, &search.whole))
@@ -65,7 +67,7 @@ impl<B: Bench> Search<'_, B> {
     }
 
     /// Returns the candidates with the highest rates, and the default, each with its highest rate.
-    fn fastest(&mut self) -> Result<Vec<Finalist>, B::Error> {
+    fn fastest(&mut self) -> Result<Vec<Contender>, B::Error> {
         let guesses = self.guesses()?;
         let survivors = halving::by_rate(self, guesses)?;
         let mut finalists = Vec::new();
@@ -77,9 +79,8 @@ impl<B: Bench> Search<'_, B> {
                 votes: 3,
                 stride: 1.0 + tolerance,
             };
-            let ceiling: Ceiling = self.ceiling(&settings, guess, how)?;
-            let is_default = settings == self.plan.default;
-            finalists.push(Finalist { settings, is_default, ceiling: Some(ceiling) });
+            let ceiling = self.ceiling(&settings, guess, how)?;
+            finalists.push(Contender::new(self.plan, settings, Some(ceiling)));
         }
         Ok(finalists)
     }
@@ -93,16 +94,6 @@ impl<B: Bench> Search<'_, B> {
             Ok((settings.clone(), (OF_THE_PEAK * seen.throughput).max(1.0)))
         };
         candidates.iter().map(guess).collect()
-    }
-
-    /// Returns the candidates that hold the SLO with the least traffic, and the default.
-    fn cheapest(&mut self) -> Result<Vec<Finalist>, B::Error> {
-        let survivors = halving::by_traffic(self)?;
-        let finalist = |settings: Settings| {
-            let is_default = settings == self.plan.default;
-            Finalist { settings, is_default, ceiling: None }
-        };
-        Ok(survivors.into_iter().map(finalist).collect())
     }
 }
 

@@ -66,16 +66,9 @@ static METRICS: [Metric; 13] = [
 const ERRORS: &str = "errors";
 
 /// Error for an invalid SLO: what is wrong with it, and how to correct it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
 pub struct SloError(String);
-
-impl fmt::Display for SloError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-impl std::error::Error for SloError {}
 
 /// Result of checking a run against an SLO.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

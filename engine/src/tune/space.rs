@@ -1,6 +1,6 @@
 //! Search space of a config: the values of its tuned keys, and their combinations as experiments.
 
-use std::fmt;
+use std::error::Error;
 use std::time::Duration;
 
 use super::grid::grid;
@@ -14,37 +14,13 @@ pub(super) struct Space {
     text: String,
     file: String,
     overrides: Vec<String>,
-    spec: Spec,
+    pub(super) spec: Spec,
     /// Values to try for each key, in order.
     pub(super) axes: Vec<(&'static Key, Vec<Value>)>,
     /// Number of combinations in the whole grid, before it is thinned out.
     pub(super) combinations: usize,
     default: Settings,
     pub(super) candidates: Vec<Settings>,
-}
-
-/// Reason why a config cannot be tuned, for the user to correct.
-#[derive(Debug)]
-pub(super) enum SpaceError {
-    /// The config is invalid.
-    Spec(SpecError),
-    /// The config is valid but cannot be tuned: why, and how to correct it.
-    Unfit(String),
-}
-
-impl fmt::Display for SpaceError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Spec(error) => error.fmt(f),
-            Self::Unfit(why) => f.write_str(why),
-        }
-    }
-}
-
-impl From<SpecError> for SpaceError {
-    fn from(error: SpecError) -> Self {
-        Self::Spec(error)
-    }
 }
 
 /// Most combinations to try. In a larger grid, the longest axes are thinned out.
@@ -57,14 +33,15 @@ const LINGER: &str = "batch.linger";
 const DRIVEN: [&str; 3] = ["arrival", "rate", "outstanding"];
 
 impl Space {
-    pub(super) fn new(text: &str, file: &str, overrides: &[String], goal: Goal) -> Result<Self, SpaceError> {
+    /// Fails with a message for the user if the config is invalid, or cannot be tuned.
+    pub(super) fn new(text: &str, file: &str, overrides: &[String], goal: Goal) -> Result<Self, Box<dyn Error>> {
         let spec = Spec::parse(text, file, overrides)?;
         let tuned = spec.tuned();
-        check(&spec, &tuned, overrides, goal).map_err(SpaceError::Unfit)?;
+        check(&spec, &tuned, overrides, goal)?;
         let mut axes = Vec::new();
         let mut default = Settings::default();
         for key in tuned {
-            let (usual, values) = axis(key, spec.values(key), spec.is_list(key)).map_err(SpaceError::Unfit)?;
+            let (usual, values) = axis(key, spec.values(key), spec.is_list(key))?;
             default = default.with(key.full(), usual.to_string());
             axes.push((key, values, usual));
         }
@@ -80,12 +57,11 @@ impl Space {
         };
         space.candidates = space.products().into_iter().filter(fits).collect();
         if space.tunes_linger() && space.candidates.iter().all(|settings| space.has_usual_linger(settings)) {
-            return Err(SpaceError::Unfit(format!(
-                "{LINGER} does nothing here, where a batch is full with one command: leave it out of `tune`"
-            )));
+            let why = "does nothing here, where a batch is full with one command: leave it out of `tune`";
+            return Err(format!("{LINGER} {why}").into());
         }
         if !space.candidates.contains(&space.default) {
-            return Err(SpaceError::Unfit("the config itself is not among what can be tried".into()));
+            return Err("the config itself is not among what can be tried".into());
         }
         Ok(space)
     }
@@ -102,10 +78,6 @@ impl Space {
 
     fn tunes_linger(&self) -> bool {
         self.axes.iter().any(|(key, values)| key.full() == LINGER && values.len() > 1)
-    }
-
-    pub(super) fn spec(&self) -> &Spec {
-        &self.spec
     }
 
     pub(super) fn plan(&self, goal: Goal, slo: Slo, tolerance: f64) -> Plan {
@@ -249,11 +221,7 @@ fn thin(axes: &mut [(&'static Key, Vec<Value>, Value)]) {
         // If several axes are the longest, `max_by_key` returns the last.
         let Some((_, values, usual)) = ordered.max_by_key(|(_, values, _)| values.len()) else { return };
         let parity = values.iter().position(|value| value == usual).unwrap_or(0) % 2;
-        let mut index = 0;
-        values.retain(|_| {
-            index += 1;
-            (index - 1) % 2 == parity
-        });
+        *values = values.iter().skip(parity).step_by(2).cloned().collect();
     }
 }
 
@@ -270,22 +238,12 @@ mod tests {
 
     #[test]
     fn lists_are_grids_and_what_is_not_listed_gets_one() {
-        let space = space("tune = ['window', 'batch.commands']\n[batch]\ncommands = [16, 64]", &[]).expect("it is");
-        assert_eq!((space.candidates.len(), space.combinations), (16, 16));
-        assert_eq!(space.default.text(), "batch.commands=64 batch.window=32", "the default, as it is listed");
-        let single = super::Space::new(
-            "name = 'x'\ntune = ['batch.commands', 'batch.window']\nbatch = { commands = [5], window = [8, 32] }",
-            "x.toml",
-            &[],
-            Goal::MaxThroughput,
-        );
+        let two = space("tune = ['window', 'batch.commands']\n[batch]\ncommands = [16, 64]", &[]).expect("it is");
+        assert_eq!((two.candidates.len(), two.combinations), (16, 16));
+        assert_eq!(two.default.text(), "batch.commands=64 batch.window=32", "the default, as it is listed");
+        let single = space("tune = ['commands', 'window']\nbatch = { commands = [5], window = [8, 32] }", &[]);
         assert_eq!(single.expect("it is").candidates.len(), 2, "a list of one value is a list");
-        let three = super::Space::new(
-            "name = 'x'\ntune = ['batch.commands', 'batch.window', 'batch.linger']",
-            "x.toml",
-            &["batch.commands=128".into()],
-            Goal::MaxThroughput,
-        );
+        let three = space("tune = ['batch.commands', 'batch.window', 'batch.linger']", &["batch.commands=128"]);
         let three = three.expect("it is");
         assert_eq!((three.combinations, three.candidates.len()), (512, 64));
         assert!(three.candidates.contains(&three.default));
@@ -324,12 +282,9 @@ mod tests {
     #[test]
     fn a_trial_is_one_point_under_its_load() {
         let text = "tune = ['commands']\n[load]\nrate = [10, 20]\n[run]\nwarmup = '1s'\nduration = '4s'";
-        let space = space(text, &["outstanding=77", "in_flight_limit=500"]);
         // `outstanding` only applies to a closed loop, and the config has an open one.
-        assert!(space.is_err_and(|why| why.contains("does nothing")));
-        let space =
-            Space::new(&format!("name = 'x'\n{text}"), "x.toml", &["in_flight_limit=500".into()], Goal::MaxThroughput);
-        let space = space.expect("it is");
+        assert!(space(text, &["outstanding=77"]).is_err_and(|why| why.contains("does nothing")));
+        let space = space(text, &["in_flight_limit=500"]).expect("it is");
         let trial = |load| Trial {
             phase: Phase::Halving,
             settings: Settings::from([("batch.commands", "8".into())]),

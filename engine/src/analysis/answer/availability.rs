@@ -1,15 +1,14 @@
 //! Answer for clients with a time limit: the share of commands that were answered within it.
 
-use super::cases::{Axis, Case, sorted};
+use super::cases::{Axis, Point, sorted};
 use super::words::{place, some_of};
-use crate::results::PointResult;
 use crate::text::nines_text;
 
 /// The coordinate of `load.timeout`.
 pub(super) const AXIS: &str = "client_timeout";
 
 /// Returns the sentence; `None` if no client has a limit.
-pub(super) fn answer(cases: &[&Case<'_, PointResult>], axes: &[Axis]) -> Option<String> {
+pub(super) fn answer(cases: &[&Point<'_>], axes: &[Axis]) -> Option<String> {
     let cases = sorted(cases, axes).into_iter();
     let shares: Vec<_> = cases.filter_map(|case| Some((case, case.median(|run| run.availability)?))).collect();
     let (first, _) = shares.first()?;

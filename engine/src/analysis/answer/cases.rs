@@ -3,11 +3,10 @@
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::{Map, Value as Json};
-
 use crate::analysis::compare::statistics::{ALPHA, Design, least_observations, mann_whitney, median_interval};
-use crate::analysis::summary::{LED_BY, median};
-use crate::results::{ConvergenceResult, DetectionResult, EpidemicResult, PointResult};
+use crate::analysis::lists::{bounds, distinct, median};
+use crate::analysis::summary::LED_BY;
+use crate::results::{Coordinates, PointResult};
 use crate::spec::{Kind, Spec};
 
 /// Relative difference below which single runs of two points do not differ: runs of the same program vary as much.
@@ -16,47 +15,13 @@ pub(super) const NOISE: f64 = 0.1;
 /// Relative difference that does not matter, even if repetitions are precise enough to show it.
 const ALIKE: f64 = 0.01;
 
-/// Line of `points.jsonl` of any kind.
-pub(super) trait Stored {
-    fn axes(&self) -> &Map<String, Json>;
-
-    fn led_by(&self) -> Option<String> {
-        None
-    }
-}
-
-impl Stored for PointResult {
-    fn axes(&self) -> &Map<String, Json> {
-        &self.axes
-    }
-
-    fn led_by(&self) -> Option<String> {
-        self.led_by()
-    }
-}
-
-impl Stored for EpidemicResult {
-    fn axes(&self) -> &Map<String, Json> {
-        &self.axes
-    }
-}
-
-impl Stored for ConvergenceResult {
-    fn axes(&self) -> &Map<String, Json> {
-        &self.axes
-    }
-}
-
-impl Stored for DetectionResult {
-    fn axes(&self) -> &Map<String, Json> {
-        &self.axes
-    }
-}
+/// Case whose clients send commands.
+pub(super) type Point<'a> = Case<'a, PointResult>;
 
 /// Repetitions of one point, with the same leader if figures depend on the leader.
 #[derive(Debug)]
 pub(super) struct Case<'a, R> {
-    at: BTreeMap<String, String>,
+    at: Coordinates,
     pub(super) runs: Vec<&'a R>,
 }
 
@@ -69,14 +34,10 @@ pub(super) struct Axis {
 }
 
 /// Groups results into cases, in an order that does not depend on when they ran.
-pub(super) fn cases<'a, R: Stored>(results: impl IntoIterator<Item = &'a R>) -> Vec<Case<'a, R>> {
-    let mut cases: BTreeMap<BTreeMap<String, String>, Vec<&R>> = BTreeMap::new();
+pub(super) fn cases<'a, R>(results: impl IntoIterator<Item = &'a R>, at: fn(&R) -> Coordinates) -> Vec<Case<'a, R>> {
+    let mut cases: BTreeMap<Coordinates, Vec<&R>> = BTreeMap::new();
     for result in results {
-        let axes = result.axes().iter().filter(|(_, value)| !value.is_null());
-        let text = |value: &Json| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-        let leader = result.led_by().map(|leader| (LED_BY.to_owned(), leader));
-        let at = axes.map(|(name, value)| (name.clone(), text(value))).chain(leader).collect();
-        cases.entry(at).or_default().push(result);
+        cases.entry(at(result)).or_default().push(result);
     }
     cases.into_iter().map(|(at, runs)| Case { at, runs }).collect()
 }
@@ -85,16 +46,11 @@ pub(super) fn cases<'a, R: Stored>(results: impl IntoIterator<Item = &'a R>) -> 
 pub(super) fn axes<R>(cases: &[&Case<'_, R>]) -> Vec<Axis> {
     let known = || Spec::keys().iter().map(|key| key.coordinate).chain([LED_BY]);
     // Programs of other projects have their own axes.
-    let others: BTreeSet<&str> = cases
-        .iter()
-        .flat_map(|case| case.at.keys())
-        .map(String::as_str)
-        .filter(|name| known().all(|key| key != *name))
-        .collect();
+    let mut others: BTreeSet<&str> = cases.iter().flat_map(|case| case.at.keys()).map(String::as_str).collect();
+    others.retain(|name| known().all(|key| key != *name));
     let axis = |name: &str| {
-        let mut known = BTreeSet::new();
-        let values = cases.iter().filter_map(|case| case.at.get(name)).filter(|value| known.insert(*value));
-        let mut ranked: Vec<(f64, String)> = values.map(|value| (rank(name, value), value.clone())).collect();
+        let values = distinct(cases.iter().filter_map(|case| case.at.get(name)));
+        let mut ranked: Vec<(f64, String)> = values.into_iter().map(|value| (rank(name, &value), value)).collect();
         ranked.sort_by(|(a, _), (b, _)| a.total_cmp(b));
         Axis { name: name.to_owned(), values: ranked.into_iter().map(|(_, value)| value).collect() }
     };
@@ -111,20 +67,28 @@ pub(super) fn sorted<'c, 'a, R>(cases: &[&'c Case<'a, R>], axes: &[Axis]) -> Vec
     cases
 }
 
-/// Returns the best of `cases` for each value of an axis, in the order of the values; of equals, the last.
-pub(super) fn best_by_value<'c, 'a, R>(
-    cases: impl Iterator<Item = &'c Case<'a, R>>,
+/// Returns a case for each value of `axis`, with the other settings of `base`. Of several, it takes the last that is
+/// greatest by `compare`.
+pub(super) fn along<'c, 'a, R>(
+    base: &Case<'_, R>,
+    cases: &[&'c Case<'a, R>],
+    axes: &[Axis],
     axis: &Axis,
     compare: impl Fn(&Case<'a, R>, &Case<'a, R>) -> Ordering,
 ) -> Vec<&'c Case<'a, R>> {
     let mut best: BTreeMap<&str, &Case<'a, R>> = BTreeMap::new();
-    for case in cases {
+    for &case in cases.iter().filter(|case| case.matches(base, axes, &[&axis.name])) {
         let known = best.entry(case.at(&axis.name)).or_insert(case);
         if compare(case, known).is_ge() {
             *known = case;
         }
     }
     axis.values.iter().filter_map(|value| best.get(value.as_str()).copied()).collect()
+}
+
+/// Returns the cases that have this value on an axis.
+pub(super) fn having<'c, 'a, R>(cases: &[&'c Case<'a, R>], axis: &str, value: &str) -> Vec<&'c Case<'a, R>> {
+    cases.iter().copied().filter(|case| case.at(axis) == value).collect()
 }
 
 /// Returns the index of a value among the choices of its key, or its size.
@@ -196,7 +160,21 @@ impl<R> Case<'_, R> {
     }
 }
 
-impl Case<'_, PointResult> {
+impl Point<'_> {
+    /// Returns the commands answered a second.
+    pub(super) fn rate(&self) -> f64 {
+        self.median(|run| Some(run.completed_per_s)).unwrap_or_default()
+    }
+
+    /// Returns the median response time in nanoseconds.
+    pub(super) fn p50(&self) -> Option<f64> {
+        self.median(|run| Some(run.response_ns.if_any()?.p50 as f64))
+    }
+
+    pub(super) fn bytes_per_command(&self) -> Option<f64> {
+        self.median(|run| Some(run.cost.wire_bytes_per_command))
+    }
+
     /// Returns the protocol, or the name of another project's program.
     pub(super) fn subject(&self) -> &str {
         match self.at("protocol") {
@@ -231,7 +209,7 @@ pub(super) fn difference(one: &[f64], other: &[f64]) -> Difference {
     if one.len().min(other.len()) >= least_observations(Design::Samples, 1) {
         return if mann_whitney(one, other) < ALPHA { Difference::Clear } else { Difference::Tie };
     }
-    let ([low, high], [least, most]) = (range(one), range(other));
+    let [[low, high], [least, most]] = [one, other].map(|values| bounds(values.iter().copied()));
     if low <= most && least <= high { Difference::Tie } else { Difference::Clear }
 }
 
@@ -239,12 +217,7 @@ pub(super) fn difference(one: &[f64], other: &[f64]) -> Difference {
 pub(super) fn extent(values: &[f64]) -> [f64; 2] {
     /// Number of values from which the interval is narrower than the range.
     const MANY: usize = 6;
-    if values.len() < MANY { range(values) } else { median_interval(values) }
-}
-
-/// Returns the smallest and the largest value.
-fn range(values: &[f64]) -> [f64; 2] {
-    [values.iter().copied().fold(f64::INFINITY, f64::min), values.iter().copied().fold(f64::NEG_INFINITY, f64::max)]
+    if values.len() < MANY { bounds(values.iter().copied()) } else { median_interval(values) }
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Answers for failure detection: periods until a crash is known, false alarms, and messages.
 
 use super::by_axis;
-use super::cases::{Axis, Case, axes, best_by_value};
+use super::cases::{Axis, Case, along, axes};
 use super::words::{count, figure, percent, place, with};
 use crate::results::{Detection, DetectionResult};
 
@@ -21,12 +21,9 @@ pub(super) fn answer(cases: &[Point<'_>]) -> Vec<String> {
     let Some(last) = cases.iter().max_by_key(ranks) else { return Vec::new() };
     let place = place(last, &axes, &[]);
     let lines: Vec<(&Axis, Vec<&Point<'_>>)> =
-        axes.iter().map(|axis| (axis, along(axis, last, cases, &axes))).collect();
+        axes.iter().map(|axis| (axis, along(last, &all, &axes, axis, |_, _| std::cmp::Ordering::Equal))).collect();
     if axes.iter().any(|axis| HARMS.contains(&axis.name.as_str())) {
-        return [Some(errors(last, &place)), errors_instead(&lines), Some(times(last, ""))]
-            .into_iter()
-            .flatten()
-            .collect();
+        return [errors(last, &place)].into_iter().chain(errors_instead(&lines)).chain([times(last, "")]).collect();
     }
     let mut answer = vec![times(last, &place)];
     if cases.iter().any(|case| mean(case, |it| Some(it.false_alarms.mean)) > Some(0.0)) {
@@ -34,8 +31,7 @@ pub(super) fn answer(cases: &[Point<'_>]) -> Vec<String> {
     }
     for (axis, line) in &lines {
         for (title, of) in BY_AXIS {
-            let pair = |case: &&Point<'_>| Some((case.at(&axis.name).to_owned(), figure(mean(case, of)?)));
-            answer.extend(by_axis(title, axis, &line.iter().filter_map(pair).collect::<Vec<_>>()));
+            answer.extend(by_axis(title, axis, line, |case| mean(case, of).map(figure)));
         }
     }
     answer
@@ -54,12 +50,6 @@ const BY_AXIS: [(&str, Figure); 3] = [
 
 fn mean(case: &Point<'_>, of: Figure) -> Option<f64> {
     case.median(|run| of(&run.detection))
-}
-
-/// Returns a case for each value of `axis`, with the other settings of `base`.
-fn along<'c, 'a>(axis: &Axis, base: &Point<'a>, cases: &'c [Point<'a>], axes: &[Axis]) -> Vec<&'c Point<'a>> {
-    let near = cases.iter().filter(|case| case.matches(base, axes, &[&axis.name]));
-    best_by_value(near, axis, |_, _| std::cmp::Ordering::Equal)
 }
 
 fn times(case: &Point<'_>, place: &str) -> String {

@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 
 use super::by_axis;
-use super::cases::{Axis, Case, axes, best_by_value};
+use super::cases::{Axis, Case, along, axes};
 use super::words::{and, count, figure, percent, place, with};
 use crate::results::{Epidemic, EpidemicResult};
 
@@ -74,13 +74,11 @@ fn missed(cases: &[&Point<'_>], harms: &[Axis], others: &[Axis]) -> Option<Strin
 
 /// Lists rounds by the number of nodes, or the worst number if some nodes are never reached.
 fn growth(best: &Point<'_>, cases: &[&Point<'_>], axes: &[Axis], sizes: &Axis) -> Option<String> {
-    let near = cases.iter().copied().filter(|case| case.matches(best, axes, &["nodes"]));
-    let line = best_by_value(near, sizes, |a, b| compare(b, a));
+    let line = along(best, cases, axes, sizes, |a, b| compare(b, a));
     if line.iter().any(|case| residue(case) >= NOBODY) {
         return instead(best, cases, axes, std::slice::from_ref(sizes));
     }
-    let pair = |case: &&Point<'_>| (case.at("nodes").to_owned(), figure(rounds(case)));
-    by_axis("Rounds", sizes, &line.iter().map(pair).collect::<Vec<_>>())
+    by_axis("Rounds", sizes, &line, |case| Some(figure(rounds(case))))
 }
 
 fn mean(case: &Point<'_>, of: fn(&Epidemic) -> f64) -> f64 {

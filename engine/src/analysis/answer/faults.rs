@@ -1,34 +1,28 @@
 //! Answers for faults: the time without service, and the time until a new leader.
 
 use std::cmp::Ordering;
+use std::collections::BTreeSet;
 
-use super::cases::{Axis, Case, Difference, best_by_value, difference};
+use super::cases::{Axis, Difference, Point, along, difference};
 use super::words::{and, capitalized, spread, time, title};
 use super::{MAX_LINES, by_axis};
-use crate::analysis::summary;
+use crate::analysis::lists;
 use crate::cluster::VotersUp;
 use crate::results::{FaultLine, PointResult};
 use crate::spec::ProtocolName;
 use crate::text::thousands;
 
-type Point<'a> = Case<'a, PointResult>;
-
 /// Returns the answer about each point's fault with the longest outage; `None` if no fault happened.
 pub(super) fn answer(cases: &[&Point<'_>], axes: &[Axis]) -> Option<Vec<String>> {
-    let happened: Vec<&Point<'_>> = cases
-        .iter()
-        .copied()
-        .filter(|case| case.runs.iter().any(|run| run.faults.iter().any(|fault| fault.at_ns.is_some())))
-        .collect();
+    let mut happened = cases.to_vec();
+    happened.retain(|case| case.runs.iter().flat_map(|run| &run.faults).any(|fault| fault.at_ns.is_some()));
     let faults = &happened.first()?.runs[0].faults;
     let is_slow = faults.iter().all(|fault| fault.kind.starts_with("slow"));
     let mut lines = if is_slow { slowed(&happened, axes, &faults.first()?.kind) } else { outage(&happened, axes)? };
     let best = *happened.iter().min_by(|a, b| compare(a, b))?;
     for axis in axes.iter().filter(|axis| axis.name != "protocol").take(2) {
-        let near = happened.iter().copied().filter(|case| case.matches(best, axes, &[&axis.name]));
-        let line = best_by_value(near, axis, |a, b| compare(b, a));
-        let pair = |case: &&Point<'_>| (case.at(&axis.name).to_owned(), length(case));
-        lines.extend(by_axis("No service", axis, &line.iter().map(pair).collect::<Vec<_>>()));
+        let line = along(best, &happened, axes, axis, |a, b| compare(b, a));
+        lines.extend(by_axis("No service", axis, &line, |case| Some(length(case))));
     }
     if !is_slow
         && happened.iter().all(|case| case.runs.len() == 1)
@@ -54,13 +48,9 @@ pub(super) fn never_began(runs: &[&PointResult]) -> Option<String> {
     Some(format!("Fault {} never began in some run: it waited for its target, or for an earlier fault.", index + 1))
 }
 
-/// Returns a figure of the first fault of each repetition that has it.
-fn figures(case: &Point<'_>, of: fn(&FaultLine) -> Option<f64>) -> Vec<f64> {
-    case.each(|run| run.faults.first().and_then(of))
-}
-
+/// Returns the median of a figure of the first fault.
 fn median(case: &Point<'_>, of: fn(&FaultLine) -> Option<f64>) -> Option<f64> {
-    summary::median(&figures(case, of))
+    case.median(|run| run.faults.first().and_then(of))
 }
 
 /// Returns the longest time without an answer to expect without faults: by random arrivals, or in a closed loop the
@@ -119,11 +109,11 @@ fn gaps(case: &Point<'_>) -> Vec<f64> {
 }
 
 fn gap(case: &Point<'_>) -> f64 {
-    summary::median(&gaps(case)).unwrap_or(f64::MAX)
+    lists::median(&gaps(case)).unwrap_or(f64::MAX)
 }
 
 fn leader(case: &Point<'_>) -> Option<f64> {
-    summary::median(&of_worst(case, |fault| fault.leader_ns))
+    lists::median(&of_worst(case, |fault| fault.leader_ns))
 }
 
 /// Returns true if no fault interrupted service.
@@ -181,9 +171,7 @@ fn event(case: &Point<'_>) -> String {
 
 /// Ranks protocols by the longest time without a completed command, each at its best.
 fn outage(cases: &[&Point<'_>], axes: &[Axis]) -> Option<Vec<String>> {
-    let mut protocols: Vec<&str> = cases.iter().map(|case| case.at("protocol")).collect();
-    protocols.sort_unstable();
-    protocols.dedup();
+    let protocols: BTreeSet<&str> = cases.iter().map(|case| case.at("protocol")).collect();
     let best = |protocol: &&str| {
         let own = cases.iter().copied().filter(|case| case.at("protocol") == *protocol && gap(case) < f64::MAX);
         own.min_by(|a, b| compare(a, b))
@@ -235,11 +223,9 @@ fn slowed(cases: &[&Point<'_>], axes: &[Axis], kind: &str) -> Vec<String> {
     let names = |cases: &[&Point<'_>]| and(&cases.iter().map(title).collect::<Vec<_>>());
     let mut said: Vec<String> = Vec::new();
     said.extend((!kept.is_empty()).then(|| format!("{} kept it", names(&kept))));
-    said.extend(
-        recovered
-            .iter()
-            .map(|case| format!("{} had it back after {}", title(case), time(back(case).unwrap_or_default()))),
-    );
+    for case in &recovered {
+        said.push(format!("{} had it back after {}", title(case), time(back(case).unwrap_or_default())));
+    }
     said.extend((!lost.is_empty()).then(|| format!("{} lost more than a tenth of it", names(&lost))));
     let mut lines = vec![format!("Throughput {}: {}.", cause(kind), said.join("; "))];
     let lag = |case: &&Point<'_>| {

@@ -1,19 +1,17 @@
 //! Answers for clients at followers: the cost of redirects, of forwarding, and of reads there.
 
-use super::cases::{Axis, Case};
+use super::cases::{Axis, Point};
 use super::words::{figure, place, time};
-use crate::results::PointResult;
 use crate::text::thousands;
 
-type Point<'a> = Case<'a, PointResult>;
-
-/// Compares the ways into the cluster at the settings that answered most; `None` unless these ways vary.
-pub(super) fn answer(cases: &[&Point<'_>], axes: &[Axis], is_closed: bool) -> Option<Vec<String>> {
+/// Compares the routes of commands (to the leader, redirected, forwarded) at the fastest settings; `None` unless they
+/// vary.
+pub(super) fn answer<'a>(cases: &[&Point<'a>], axes: &[Axis], is_closed: bool) -> Option<Vec<String>> {
     let asked = axes.iter().find(|axis| ["entry", "followers"].contains(&axis.name.as_str()))?;
     let name = asked.name.as_str();
     let able = cases.iter().copied().filter(|case| !case.at(name).is_empty());
-    let chosen = able.max_by_key(|case| throughput(case).unwrap_or_default() as u64)?;
-    let line = |of: fn(&Point<'_>) -> Option<f64>, text: fn(f64) -> String| {
+    let chosen = able.max_by_key(|case| case.rate() as u64)?;
+    let line = |of: fn(&Point<'a>) -> Option<f64>, text: fn(f64) -> String| {
         let figures = asked.values.iter().filter_map(|value| {
             let case = cases.iter().find(|case| case.at(name) == value && case.matches(chosen, axes, &[name]))?;
             Some(format!("{} {}", text(of(case)?), phrase(value)))
@@ -23,13 +21,13 @@ pub(super) fn answer(cases: &[&Point<'_>], axes: &[Axis], is_closed: bool) -> Op
     let subject = format!("{}{}", chosen.subject(), place(chosen, axes, &["protocol", name]));
     Some(if is_closed {
         vec![
-            format!("Commands/s of {subject}: {}.", line(throughput, thousands)),
-            format!("Median response time: {}.", line(response, time)),
+            format!("Commands/s of {subject}: {}.", line(|case| Some(case.rate()), thousands)),
+            format!("Median response time: {}.", line(Point::p50, time)),
         ]
     } else {
         vec![
-            format!("Median response time of {subject}: {}.", line(response, time)),
-            format!("Bytes sent for a command: {}.", line(bytes, figure)),
+            format!("Median response time of {subject}: {}.", line(Point::p50, time)),
+            format!("Bytes sent for a command: {}.", line(Point::bytes_per_command, figure)),
         ]
     })
 }
@@ -43,16 +41,4 @@ fn phrase(value: &str) -> &str {
         "true" => "with reads at every replica",
         other => other,
     }
-}
-
-fn throughput(case: &Point<'_>) -> Option<f64> {
-    case.median(|run| Some(run.completed_per_s))
-}
-
-fn response(case: &Point<'_>) -> Option<f64> {
-    case.median(|run| Some(run.response_ns.if_any()?.p50 as f64))
-}
-
-fn bytes(case: &Point<'_>) -> Option<f64> {
-    case.median(|run| Some(run.cost.wire_bytes_per_command))
 }

@@ -1,12 +1,10 @@
 //! Answer for changes of membership: their duration, the dip in throughput, and the catching up of new members.
 
-use super::cases::{Axis, Case, sorted};
+use super::cases::{Axis, Point, sorted};
 use super::words::{place, spread, time};
 use crate::results::{FaultLine, PointResult};
 use crate::spec::FaultName;
 use crate::text::bytes_text;
-
-type Point<'a> = Case<'a, PointResult>;
 
 /// Returns a sentence for each change and point; `None` without a change.
 pub(super) fn answer(cases: &[&Point<'_>], axes: &[Axis]) -> Option<Vec<String>> {

@@ -3,8 +3,10 @@
 //! The axes that vary determine the question: protocols are ranked, a log on a disk has a cost, a fault causes an
 //! outage, an epidemic takes rounds. The first sentence answers it; at most three more give details.
 
+use std::collections::BTreeSet;
+
 use crate::analysis::summary::{LED_BY, Row};
-use crate::results::{ConvergenceResult, DetectionResult, EpidemicResult, PointResult};
+use crate::results::{ConvergenceResult, DetectionResult, EpidemicResult, PointResult, named};
 use crate::spec::ProtocolName;
 
 mod availability;
@@ -27,7 +29,7 @@ mod words;
 #[cfg(test)]
 mod tests;
 
-use cases::{Axis, Case, axes, cases};
+use cases::{Axis, Case, Point, axes, cases, having};
 
 /// Largest number of sentences in an answer.
 const MAX_LINES: usize = 4;
@@ -41,10 +43,10 @@ pub(crate) fn answer<'a>(
 ) -> Vec<String> {
     let points: Vec<&PointResult> = points.into_iter().collect();
     let mut lines = of_commands(&points);
-    let epidemics = cases(epidemics);
+    let epidemics = cases(epidemics, |run| named(&run.axes).collect());
     lines.extend(newcomers::answer(&epidemics).unwrap_or_else(|| epidemics::answer(&epidemics)));
-    lines.extend(detections::answer(&cases(detections)));
-    lines.extend(reconciliation::answer(&cases(convergences)));
+    lines.extend(detections::answer(&cases(detections, |run| named(&run.axes).collect())));
+    lines.extend(reconciliation::answer(&cases(convergences, |run| named(&run.axes).collect())));
     lines.truncate(MAX_LINES);
     lines
 }
@@ -66,14 +68,11 @@ pub fn verdict(rows: &[Row<'_>], _varied: &[&str]) -> String {
 /// Answers separately for measured and computed results, and for open and closed loops.
 fn of_commands(points: &[&PointResult]) -> Vec<String> {
     let mut parts: Vec<(String, Vec<String>)> = Vec::new();
-    for (is_virtual, world) in [(false, ""), (true, "in virtual time")] {
+    for (is_virtual, world) in [(false, ""), (true, " in virtual time")] {
         for (is_closed, kind) in [(true, "closed loop"), (false, "open loop")] {
-            let is_here = |point: &&&PointResult| {
-                point.is_virtual() == is_virtual && (point.offered_per_s.is_none()) == is_closed
-            };
-            let here: Vec<&PointResult> = points.iter().filter(is_here).copied().collect();
-            let label = [kind, world].into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ");
-            parts.extend((!here.is_empty()).then(|| (label, of_loop(&here, is_closed))));
+            let mut here = points.to_vec();
+            here.retain(|point| point.is_virtual() == is_virtual && point.offered_per_s.is_none() == is_closed);
+            parts.extend((!here.is_empty()).then(|| (format!("{kind}{world}"), of_loop(&here, is_closed))));
         }
     }
     if let [(_, lines)] = &mut parts[..] {
@@ -87,14 +86,14 @@ fn of_commands(points: &[&PointResult]) -> Vec<String> {
 
 /// Returns the answer of points with the same world and kind of loop.
 fn of_loop(points: &[&PointResult], is_closed: bool) -> Vec<String> {
-    let all = cases(points.iter().copied());
-    let is_floor =
-        |case: &&Case<'_, PointResult>| ProtocolName::named(case.at("protocol")).is_some_and(ProtocolName::is_floor);
-    let mut asked: Vec<&Case<'_, PointResult>> = all.iter().filter(|case| !is_floor(case)).collect();
+    let at = |run: &PointResult| named(&run.axes).chain(run.led_by().map(|leader| (LED_BY.into(), leader))).collect();
+    let all = cases(points.iter().copied(), at);
+    let is_floor = |case: &&Point<'_>| ProtocolName::named(case.at("protocol")).is_some_and(ProtocolName::is_floor);
+    let mut asked: Vec<&Point<'_>> = all.iter().filter(|case| !is_floor(case)).collect();
     if asked.is_empty() {
         asked = all.iter().collect();
     }
-    let answered: Vec<&Case<'_, PointResult>> =
+    let answered: Vec<&Point<'_>> =
         asked.iter().copied().filter(|case| case.runs.iter().any(|run| run.completed_per_s > 0.0)).collect();
     if answered.is_empty() {
         return vec!["No command was answered.".into()];
@@ -146,47 +145,50 @@ pub(crate) fn importance(axis: &str, is_quantity: bool) -> usize {
 }
 
 /// Returns the end of a sentence that compares a point with `echo`; empty unless the figures of `echo` are doubtful.
-fn doubts_about_echo(case: &Case<'_, PointResult>) -> &'static str {
+fn doubts_about_echo(case: &Point<'_>) -> &'static str {
     let is_doubtful = case.runs.iter().any(|run| run.floor.as_ref().is_some_and(|floor| floor.echo_doubtful));
     if is_doubtful { ", whose own figures are doubtful" } else { "" }
 }
 
 /// Returns the cases with the highest loss if it varies: the question is how well protocols tolerate losses.
-fn lossiest<'c, 'a>(cases: &[&'c Case<'a, PointResult>], axes: &[Axis]) -> Vec<&'c Case<'a, PointResult>> {
+fn lossiest<'c, 'a>(cases: &[&'c Point<'a>], axes: &[Axis]) -> Vec<&'c Point<'a>> {
     let highest = axes.iter().find(|axis| axis.name == "loss").and_then(|axis| axis.values.last());
-    let is_there = |case: &&Case<'_, PointResult>| highest.is_none_or(|loss| case.at("loss") == loss);
-    cases.iter().copied().filter(is_there).collect()
+    highest.map_or_else(|| cases.to_vec(), |loss| having(cases, "loss", loss))
 }
 
 /// Returns cases with the same leader for all values of `axis`, if figures depend on the leader; `None` if chance
 /// gave them different ones.
-fn led_alike<'c, 'a>(cases: &[&'c Case<'a, PointResult>], axis: &Axis) -> Option<Vec<&'c Case<'a, PointResult>>> {
-    let mut leaders: Vec<&str> = cases.iter().map(|case| case.at(LED_BY)).collect();
-    leaders.sort_unstable();
-    leaders.dedup();
+fn led_alike<'c, 'a>(cases: &[&'c Point<'a>], axis: &Axis) -> Option<Vec<&'c Point<'a>>> {
+    let leaders: BTreeSet<&str> = cases.iter().map(|case| case.at(LED_BY)).collect();
     if leaders.len() < 2 {
         return Some(cases.to_vec());
     }
-    let led_by = |leader: &str| -> Vec<&'c Case<'a, PointResult>> {
-        cases.iter().copied().filter(|case| case.at(LED_BY) == leader).collect()
-    };
-    let candidates = leaders.into_iter().filter(|leader| !leader.is_empty()).map(led_by);
-    let has_all = |cases: &Vec<&Case<'_, PointResult>>| {
-        axis.values.iter().all(|value| cases.iter().any(|case| case.at(&axis.name) == value))
-    };
+    let candidates = leaders.iter().filter(|leader| !leader.is_empty()).map(|leader| having(cases, LED_BY, leader));
+    let has_all = |cases: &Vec<_>| axis.values.iter().all(|value| !having(cases, &axis.name, value).is_empty());
     candidates.filter(has_all).max_by_key(Vec::len)
 }
 
 /// Returns the beginning of a sentence about cases without a clear difference, such as `raft and zab tie`.
-fn tie(cases: &[&Case<'_, PointResult>], axis: &Axis) -> String {
+fn tie(cases: &[&Point<'_>], axis: &Axis) -> String {
     let names: Vec<String> = cases.iter().map(|case| words::name(&axis.name, case.at(&axis.name))).collect();
     let is_untold = cases.iter().any(|case| case.runs.len() < 2);
     let why = if is_untold { "cannot be told apart from one repetition" } else { "tie" };
     format!("{} {why}", words::and(&names))
 }
 
+/// Lists the figure of each case that has it, by their values on an axis.
+fn by_axis<R>(
+    figure: &str,
+    axis: &Axis,
+    cases: &[&Case<'_, R>],
+    of: impl Fn(&Case<'_, R>) -> Option<String>,
+) -> Option<String> {
+    let figures = cases.iter().filter_map(|case| Some((case.at(&axis.name).to_owned(), of(case)?)));
+    by_value(figure, axis, &figures.collect::<Vec<_>>())
+}
+
 /// Returns a sentence such as `Commands/s by transport: 412,000 with mem, 200,000 with tcp.`, shortened to a few values.
-fn by_axis(figure: &str, axis: &Axis, figures: &[(String, String)]) -> Option<String> {
+fn by_value(figure: &str, axis: &Axis, figures: &[(String, String)]) -> Option<String> {
     const MAX_VALUES: usize = 6;
     let last = figures.len().checked_sub(1).filter(|&last| last > 0)?;
     let step = figures.len().div_ceil(MAX_VALUES);

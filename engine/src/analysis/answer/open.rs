@@ -1,14 +1,13 @@
 //! Answers for open loops: the highest sustained rate, and its response times.
 
-use super::cases::{Axis, Case, Difference, best_by_value, difference};
-use super::closed::{fastest, p50, rate};
+use super::cases::{Axis, Difference, Point, along, difference, having};
+use super::closed::fastest;
 use super::words::{and, name, place, spread, time, value, with};
-use super::{by_axis, doubts_about_echo, led_alike, lossiest, tie};
-use crate::analysis::summary::{LED_BY, median};
+use super::{by_axis, by_value, doubts_about_echo, led_alike, lossiest, tie};
+use crate::analysis::lists::{listed, median};
+use crate::analysis::summary::LED_BY;
 use crate::results::{Percentiles, PointResult};
 use crate::text::thousands;
-
-type Point<'a> = Case<'a, PointResult>;
 
 /// Share of the offered commands that counts as all.
 const WHOLE: f64 = 0.99;
@@ -101,7 +100,7 @@ impl<'s, 'a> Sweep<'s, 'a> {
     fn overloaded(&self) -> String {
         let Some(best) = fastest(self.cases) else { return "No command was answered.".into() };
         let rates = if self.axes.iter().any(|axis| axis.name == "rate") { "any of the rates" } else { "the rate" };
-        let (protocol, most) = (best.subject(), thousands(rate(best)));
+        let (protocol, most) = (best.subject(), thousands(best.rate()));
         format!("Nothing kept up with {rates}: {protocol} carried {most} commands/s at most{}.", self.place(best, &[]))
     }
 
@@ -141,20 +140,15 @@ impl<'s, 'a> Sweep<'s, 'a> {
         let Some(mut alike) = led_alike(&cases, asked) else { return self.led_apart(asked) };
         let Some(best) = self.sustained(&alike) else { return self.overloaded() };
         alike.retain(|case| case.matches(best, self.axes, &[&asked.name, "rate"]));
-        let of_value = |value: &String| {
-            let own: Vec<&Point<'_>> = alike.iter().copied().filter(|case| case.at(&asked.name) == value).collect();
-            self.sustained(&own)
-        };
+        let of_value = |value: &String| self.sustained(&having(&alike, &asked.name, value));
         let mut able: Vec<&Point<'_>> = asked.values.iter().filter_map(of_value).collect();
         let sooner = |a: &&Point<'_>, b: &&Point<'_>| self.median_time(a).total_cmp(&self.median_time(b));
         able.sort_by(|a, b| offered(b).total_cmp(&offered(a)).then(sooner(a, b)));
         let Some(first) = able.first().copied() else { return self.overloaded() };
         let (level, behind): (Vec<&Point<'_>>, Vec<&Point<'_>>) =
             able.iter().partition(|case| offered(case).to_bits() == offered(first).to_bits());
-        let mut fallen: Vec<String> = behind
-            .iter()
-            .map(|case| format!("{} keeps up with only {}", title(case), thousands(offered(case))))
-            .collect();
+        let slower = |case: &&Point<'_>| format!("{} keeps up with only {}", title(case), thousands(offered(case)));
+        let mut fallen: Vec<String> = behind.iter().map(slower).collect();
         let was_tried = |value: &&String| alike.iter().any(|case| case.at(&asked.name) == *value);
         let unable = asked.values.iter().filter(was_tried).filter(|value| of_value(value).is_none());
         let unable: Vec<String> = unable.map(|value| name(&asked.name, value)).collect();
@@ -172,8 +166,7 @@ impl<'s, 'a> Sweep<'s, 'a> {
         }
         let is_tied = |case: &&&Point<'_>| difference(&own, &self.times(case)) != Difference::Clear;
         let (tied, later): (Vec<&Point<'_>>, Vec<&Point<'_>>) = level.iter().partition(is_tied);
-        let later: Vec<String> = later.iter().map(|case| format!(", {} {}", title(case), self.time(case))).collect();
-        let later = later.concat();
+        let later = listed(later, |case| format!(", {} {}", title(case), self.time(case)), "");
         let at = format!("at {rate} commands/s{place}: {percentile}");
         if tied.len() == 1 {
             return format!("{} answers soonest {at} {soonest}{spread}{later}{fallen}.", title(first));
@@ -185,8 +178,7 @@ impl<'s, 'a> Sweep<'s, 'a> {
     /// Names the fastest values of an axis at each distance.
     fn soonest(&self, asked: &Axis, distance: &Axis) -> Option<String> {
         let winner = |far: &String| {
-            let here: Vec<&Point<'_>> =
-                self.cases.iter().copied().filter(|case| case.at(&distance.name) == far).collect();
+            let here = having(self.cases, &distance.name, far);
             let best = self.sustained(&here)?;
             let rivals = here.iter().copied().filter(|case| case.matches(best, self.axes, &[&asked.name]));
             let is_level = |case: &&Point<'_>| {
@@ -196,24 +188,19 @@ impl<'s, 'a> Sweep<'s, 'a> {
                 rivals.filter(is_level).map(|case| name(&asked.name, case.at(&asked.name))).collect();
             Some((far.clone(), format!("{} ({})", and(&level), self.time(best))))
         };
-        by_axis("Soonest", distance, &distance.values.iter().filter_map(winner).collect::<Vec<_>>())
+        by_value("Soonest", distance, &distance.values.iter().filter_map(winner).collect::<Vec<_>>())
     }
 
     /// Lists response times that do not compare, because the points had different leaders.
     fn led_apart(&self, asked: &Axis) -> String {
         let figure = |value: &String| {
-            let own: Vec<&Point<'_>> =
-                self.cases.iter().copied().filter(|case| case.at(&asked.name) == value).collect();
-            let best = self.sustained(&own)?;
+            let best = self.sustained(&having(self.cases, &asked.name, value))?;
             let place = place(best, self.axes, &[&asked.name]);
             Some(format!("{} {}{place}", name(&asked.name, value), self.time(best)))
         };
-        let figures: Vec<String> = asked.values.iter().filter_map(figure).collect();
+        let figures = and(&asked.values.iter().filter_map(figure).collect::<Vec<_>>());
         let percentile = self.percentile.name;
-        format!(
-            "Chance gave them other leaders, so {percentile} does not compare: {}; set cluster.leader.",
-            and(&figures)
-        )
+        format!("Chance gave them other leaders, so {percentile} does not compare: {figures}; set cluster.leader.")
     }
 
     /// Describes what each other value of an axis adds to the response time of the first.
@@ -265,18 +252,13 @@ impl<'s, 'a> Sweep<'s, 'a> {
 
     /// Returns the points that differ from `best` only on this axis, sorted by their values.
     fn along(&self, best: &Point<'_>, axis: &Axis) -> Vec<&'s Point<'a>> {
-        let line = self.cases.iter().copied().filter(|case| case.matches(best, self.axes, &[&axis.name]));
-        best_by_value(line, axis, |a, b| a.runs.len().cmp(&b.runs.len()))
+        along(best, self.cases, self.axes, axis, |a, b| a.runs.len().cmp(&b.runs.len()))
     }
 
     /// Lists response times by the values of one axis, with the other settings of the best point.
     fn around(&self, best: &Point<'_>, axis: &Axis) -> Option<String> {
-        let line = self.along(best, axis);
-        let figure = |case: &&Point<'_>| {
-            let rest = if keeps_up(case) { "" } else { " (overloaded)" };
-            (case.at(&axis.name).to_owned(), format!("{}{rest}", self.time(case)))
-        };
-        by_axis(self.percentile.name, axis, &line.iter().map(figure).collect::<Vec<_>>())
+        let figure = |case: &Point<'_>| Some(self.time(case) + if keeps_up(case) { "" } else { " (overloaded)" });
+        by_axis(self.percentile.name, axis, &self.along(best, axis), figure)
     }
 
     /// Describes what replication adds to the p50 of a single server (`echo`) at each sustained rate; `None` if
@@ -289,7 +271,7 @@ impl<'s, 'a> Sweep<'s, 'a> {
         let subject = able.first()?.subject();
         let added = |case: &Point<'_>| {
             let ratio = case.median(|run| run.floor.as_ref()?.echo_p50_ratio)?;
-            Some(p50(case)? * (1.0 - 1.0 / ratio)).filter(|&added| added > 0.0)
+            Some(case.p50()? * (1.0 - 1.0 / ratio)).filter(|&added| added > 0.0)
         };
         let mut costs: Vec<String> = Vec::new();
         let mut doubts = "";

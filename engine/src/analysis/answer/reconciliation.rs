@@ -1,8 +1,9 @@
 //! Answers for replicas that reconcile: bytes and rounds until all agree, and deleted items that come back.
 
-use super::cases::{Axis, Case, axes, best_by_value};
+use super::cases::{Axis, Case, along, axes, having};
 use super::words::{count, figure, one, percent, place};
-use crate::analysis::summary::median;
+use super::{by_axis, by_value};
+use crate::analysis::lists::median;
 use crate::results::ConvergenceResult;
 
 type Point<'a> = Case<'a, ConvergenceResult>;
@@ -14,15 +15,16 @@ pub(super) fn answer(cases: &[Point<'_>]) -> Vec<String> {
     if let Some(deletion) = axes.iter().find(|axis| axis.name == "deletion") {
         return resurrected(&all, &axes, deletion);
     }
-    let types = axes.iter().find(|axis| axis.name == "type");
-    let of_type = |kind: &String| least(all.iter().copied().filter(|case| case.at("type") == kind));
-    let Some(types) = types else {
-        let Some(best) = least(all.iter().copied()) else { return Vec::new() };
+    let Some(types) = axes.iter().find(|axis| axis.name == "type") else {
+        let Some(best) = least(&all) else { return Vec::new() };
         let mut lines = vec![cost(best, &axes)];
-        lines.extend(axes.iter().filter_map(|axis| along(best, &all, &axes, axis)));
+        for axis in &axes {
+            let line = along(best, &all, &axes, axis, |a, b| bytes(b).total_cmp(&bytes(a)));
+            lines.extend(by_axis("Bytes", axis, &line, |case| Some(figure(bytes(case)))));
+        }
         return lines;
     };
-    let best: Vec<&Point<'_>> = types.values.iter().filter_map(of_type).collect();
+    let best: Vec<&Point<'_>> = types.values.iter().filter_map(|kind| least(&having(&all, "type", kind))).collect();
     let Some(sync) = axes.iter().find(|axis| axis.name == "crdt_sync") else {
         return best.iter().map(|case| cost(case, &axes)).collect();
     };
@@ -32,13 +34,13 @@ pub(super) fn answer(cases: &[Point<'_>]) -> Vec<String> {
         best.iter().filter_map(|case| case.median(|run| run.convergence.rounds.map(|rounds| rounds.mean))).collect();
     let rounds =
         median(&rounds).map(|rounds| format!("; all agree after {}", count(rounds, "round"))).unwrap_or_default();
-    let (won, all) = (wins(&winner), best.len());
-    let of = if won == all { format!("all {all}") } else { format!("{won} of {all}") };
+    let (won, total) = (wins(&winner), best.len());
+    let of = if won == total { format!("all {total}") } else { format!("{won} of {total}") };
     let mut lines = vec![format!("{winner} sends least for {of} types of data{rounds}.")];
     for kind in &types.values {
         let bytes_by = |value: &String| {
-            let own = cases.iter().filter(|case| case.at("type") == kind && case.at("crdt_sync") == value);
-            Some(format!("{} by {value}", figure(bytes(least(own)?))))
+            let best = least(&having(&having(&all, "type", kind), "crdt_sync", value))?;
+            Some(format!("{} by {value}", figure(bytes(best))))
         };
         let figures: Vec<String> = sync.values.iter().filter_map(bytes_by).collect();
         lines.push(format!("Bytes for an update of {}: {}.", one(kind), figures.join(", ")));
@@ -50,11 +52,8 @@ fn bytes(case: &Point<'_>) -> f64 {
     case.median(|run| Some(run.convergence.bytes.all.mean)).unwrap_or(f64::MAX)
 }
 
-fn least<'c, 'a>(cases: impl Iterator<Item = &'c Point<'a>>) -> Option<&'c Point<'a>>
-where
-    'a: 'c,
-{
-    cases.min_by(|a, b| bytes(a).total_cmp(&bytes(b)))
+fn least<'c, 'a>(cases: &[&'c Point<'a>]) -> Option<&'c Point<'a>> {
+    cases.iter().copied().min_by(|a, b| bytes(a).total_cmp(&bytes(b)))
 }
 
 /// Returns the rounds and bytes until all replicas agreed.
@@ -69,14 +68,6 @@ fn cost(case: &Point<'_>, axes: &[Axis]) -> String {
     let place = place(case, axes, &["type"]);
     let place = if place.is_empty() { place } else { format!(" (best:{place})") };
     format!("{kind}{rounds}, with {} bytes sent for an update{place}.", figure(bytes(case)))
-}
-
-/// Lists bytes by the values of one axis, with the other settings of the best case.
-fn along(best: &Point<'_>, cases: &[&Point<'_>], axes: &[Axis], axis: &Axis) -> Option<String> {
-    let near = cases.iter().copied().filter(|case| case.matches(best, axes, &[&axis.name]));
-    let line = best_by_value(near, axis, |a, b| bytes(b).total_cmp(&bytes(a)));
-    let pair = |case: &&Point<'_>| (case.at(&axis.name).to_owned(), figure(bytes(case)));
-    super::by_axis("Bytes", axis, &line.iter().map(pair).collect::<Vec<_>>())
 }
 
 /// Lists the largest share of deleted items that come back, by method of deletion; then by how long replicas were away.
@@ -95,7 +86,7 @@ fn resurrected(cases: &[&Point<'_>], axes: &[Axis], deletion: &Axis) -> Vec<Stri
         let Some(partition) = axes.iter().find(|axis| axis.name == "partition") else { break };
         let figure = |value: &String| Some((value.clone(), percent(most(way, &partition.name, value)?)));
         let figures: Vec<(String, String)> = partition.values.iter().filter_map(figure).collect();
-        lines.extend(super::by_axis(&format!("With {way},"), partition, &figures));
+        lines.extend(by_value(&format!("With {way},"), partition, &figures));
     }
     lines
 }

@@ -1,14 +1,11 @@
 //! Answer for a split: which side answers, how stale its answers are, and the time until all agree again.
 
-use std::collections::BTreeSet;
-
-use super::cases::{Axis, Case, sorted};
+use super::cases::{Axis, Point, sorted};
 use super::words::{percent, place, some_of, spread, time, title};
+use crate::analysis::lists::distinct;
 use crate::cluster::SplitReport;
 use crate::results::{FaultLine, PointResult};
 use crate::text::thousands;
-
-type Point<'a> = Case<'a, PointResult>;
 
 /// Returns the answer about each point's first split; `None` without one.
 pub(super) fn answer(cases: &[&Point<'_>], axes: &[Axis]) -> Option<Vec<String>> {
@@ -27,11 +24,8 @@ pub(super) fn answer(cases: &[&Point<'_>], axes: &[Axis]) -> Option<Vec<String>>
         (commands > 0.0).then(|| format!("{}{}", thousands(commands), place(case, axes, &[])))
     });
     let rolled_back = some_of(rolled_back.collect());
-    let healed = cases
-        .iter()
-        .flat_map(|case| &case.runs)
-        .any(|run| first_split(run).is_some_and(|split| split.until_ns.is_some()));
-    let healing = if healed {
+    let mut splits = cases.iter().flat_map(|case| &case.runs).filter_map(|run| first_split(run));
+    let healing = if splits.any(|split| split.until_ns.is_some()) {
         format!("From healing until all agree: {}.", some_of(agreed.collect()))
     } else {
         "The split never healed.".into()
@@ -48,9 +42,8 @@ fn who_answers(cases: &[&Point<'_>], axes: &[Axis]) -> String {
     let kinds = [(false, true), (true, false), (false, false), (true, true)].into_iter().zip(sides);
     let clauses = kinds.filter_map(|(kind, sides)| {
         let answers = |case, of| figure(case, of).is_some_and(|commands| commands > 0.0);
-        let alike: Vec<&Point<'_>> = (cases.iter().copied())
-            .filter(|case| (answers(case, SMALL_ANSWERED), answers(case, LARGE_ANSWERED)) == kind)
-            .collect();
+        let mut alike = cases.to_vec();
+        alike.retain(|&case| (answers(case, SMALL_ANSWERED), answers(case, LARGE_ANSWERED)) == kind);
         let stale =
             alike.iter().filter_map(|case| figure(case, |split| split.small.stale_ns.max(split.large.stale_ns)));
         let stale = stale.reduce(f64::max).filter(|&ns| ns > 0.0).map(|ns| format!(", up to {} out of date", time(ns)));
@@ -63,9 +56,7 @@ fn who_answers(cases: &[&Point<'_>], axes: &[Axis]) -> String {
             .map(|share| format!(" (on the small one as few as {} of the commands)", percent(share)))
             .unwrap_or_default();
         let differing = if alike.len() < cases.len() { axes } else { &[] };
-        let mut names: Vec<String> = alike.iter().map(|case| title(case, differing)).collect();
-        let mut seen = BTreeSet::new();
-        names.retain(|name| seen.insert(name.clone()));
+        let names = distinct(alike.iter().map(|case| title(case, differing)));
         let verb = if names.len() == 1 { "answers" } else { "answer" };
         let names = some_of(names);
         (!alike.is_empty()).then(|| format!("{names} {verb} {sides}{few}{}", stale.unwrap_or_default()))

@@ -1,11 +1,8 @@
 //! Answers for replicas that merge: the time that a local answer saves, and its price in staleness and bytes.
 
-use super::cases::{Axis, Case};
+use super::cases::{Axis, Point};
 use super::words::{figure, percent, place, time};
-use crate::results::PointResult;
 use crate::text::thousands;
-
-type Point<'a> = Case<'a, PointResult>;
 
 /// Share of merges below which an answer mentions the missing ones. The last writes of any run are still on their way.
 const MIN_MERGED_SHARE: f64 = 0.9;
@@ -15,14 +12,15 @@ pub(super) fn answer(cases: &[&Point<'_>], axes: &[Axis]) -> Option<Vec<String>>
     let stores = cases.iter().copied().filter(|case| staleness(case).is_some());
     let chosen = stores.max_by_key(|store| {
         let mut runs = beside(store, cases, axes).into_iter().flat_map(|case| &case.runs);
-        (!runs.any(|run| run.is_doubtful()), throughput(store) as u64)
+        (!runs.any(|run| run.is_doubtful()), store.rate() as u64)
     })?;
     let all = beside(chosen, cases, axes);
+    let times = by_protocol(&all, |case| case.p50().map(time));
     Some(vec![
-        format!("Median response time{}: {}.", place(chosen, axes, &["protocol"]), by_protocol(&all, response)),
+        format!("Median response time{}: {times}.", place(chosen, axes, &["protocol"])),
         format!("Other replicas have a write after {}.", by_protocol(&all, staleness)),
-        format!("Bytes sent for a command: {}.", by_protocol(&all, bytes)),
-        format!("Commands/s: {}.", by_protocol(&all, |case| Some(thousands(throughput(case))))),
+        format!("Bytes sent for a command: {}.", by_protocol(&all, |case| case.bytes_per_command().map(figure))),
+        format!("Commands/s: {}.", by_protocol(&all, |case| Some(thousands(case.rate())))),
     ])
 }
 
@@ -37,18 +35,6 @@ fn beside<'c, 'a>(store: &Point<'a>, cases: &[&'c Point<'a>], axes: &[Axis]) -> 
 fn by_protocol(cases: &[&Point<'_>], of: fn(&Point<'_>) -> Option<String>) -> String {
     let figures = cases.iter().filter_map(|case| Some(format!("{} with {}", of(case)?, case.subject())));
     figures.collect::<Vec<_>>().join(", ")
-}
-
-fn throughput(case: &Point<'_>) -> f64 {
-    case.median(|run| Some(run.completed_per_s)).unwrap_or_default()
-}
-
-fn response(case: &Point<'_>) -> Option<String> {
-    case.median(|run| Some(run.response_ns.if_any()?.p50 as f64)).map(time)
-}
-
-fn bytes(case: &Point<'_>) -> Option<String> {
-    case.median(|run| Some(run.cost.wire_bytes_per_command)).map(figure)
 }
 
 fn staleness(case: &Point<'_>) -> Option<String> {

@@ -172,10 +172,8 @@ fn killed(protocol: &str, rate: f64, kills: &[(u64, u64, Option<u64>)]) -> Point
     (point.window_ns, point.commands) = (4_000_000_000, (4.0 * rate) as u64);
     let fault = |(at_ms, gap_ms, leader_ms): &(u64, u64, Option<u64>)| {
         let fault = json!({
-            "kind": "kill", "target": 0, "at_ns": at_ms * 1_000_000, "until_ns": null, "gap_ns": gap_ms * 1_000_000,
-            "leader_ns": leader_ms.map(|ms| ms * 1_000_000), "throughput_back_ns": null, "p99_back_ns": null,
-            "catch_up_ns": null, "catch_up_bytes": null, "lag_slots": null, "lag_grows": null, "kept_bytes": null,
-            "others_kept_bytes": null, "unknown": 0, "resent": 0, "lost": null,
+            "kind": "kill", "target": 0, "at_ns": at_ms * 1_000_000, "gap_ns": gap_ms * 1_000_000,
+            "leader_ns": leader_ms.map(|ms| ms * 1_000_000), "unknown": 0, "resent": 0,
         });
         serde_json::from_value(fault).expect("a fault")
     };

@@ -1,6 +1,6 @@
 //! Answers about transactions: their cost, that of conflicts, and the wait for those in doubt.
 
-use super::cases::{Axis, Case};
+use super::cases::{Axis, Point};
 use super::words::{self, figure, percent, time};
 use crate::results::{PointResult, TransactionResult};
 use crate::text::thousands;
@@ -10,12 +10,12 @@ const VARIANTS: [&str; 4] = ["scheme", "work", "decide", "termination"];
 
 /// The schemes at one place of the other axes, with their names.
 struct Schemes<'c, 'a> {
-    cases: Vec<(String, &'c Case<'a, PointResult>)>,
+    cases: Vec<(String, &'c Point<'a>)>,
     place: String,
 }
 
 /// Compares the schemes where they are under most strain; `None` unless all cases have transactions.
-pub(super) fn answer(cases: &[&Case<'_, PointResult>], axes: &[Axis]) -> Option<Vec<String>> {
+pub(super) fn answer(cases: &[&Point<'_>], axes: &[Axis]) -> Option<Vec<String>> {
     let all: Vec<&TransactionResult> =
         cases.iter().flat_map(|case| &case.runs).map(|run| run.transactions.as_ref()).collect::<Option<_>>()?;
     let mut by_strain = cases.to_vec();
@@ -44,7 +44,7 @@ pub(super) fn answer(cases: &[&Case<'_, PointResult>], axes: &[Axis]) -> Option<
 }
 
 impl<'c, 'a> Schemes<'c, 'a> {
-    fn beside(one: &Case<'a, PointResult>, cases: &[&'c Case<'a, PointResult>], axes: &[Axis]) -> Self {
+    fn beside(one: &Point<'a>, cases: &[&'c Point<'a>], axes: &[Axis]) -> Self {
         let mut alike: Vec<_> = cases.iter().copied().filter(|case| case.matches(one, axes, &VARIANTS)).collect();
         alike.sort_by_key(|case| {
             axes.iter().filter(|axis| is_variant(axis)).map(|axis| index(case, axis)).collect::<Vec<_>>()
@@ -63,11 +63,8 @@ impl<'c, 'a> Schemes<'c, 'a> {
     }
 
     fn throughput(&self) -> Option<String> {
-        Some(format!(
-            "Transactions a second{}: {}.",
-            self.place,
-            self.list(thousands, |run, _| Some(run.completed_per_s))?
-        ))
+        let rates = self.list(thousands, |run, _| Some(run.completed_per_s))?;
+        Some(format!("Transactions a second{}: {rates}.", self.place))
     }
 
     fn refusals(&self) -> Option<String> {
@@ -85,10 +82,8 @@ impl<'c, 'a> Schemes<'c, 'a> {
     }
 
     fn blocked(&self) -> Option<String> {
-        Some(format!(
-            "Users who wait for locked accounts: {}.",
-            self.list(thousands, |_, of| Some(of.counts.blocked as f64))?
-        ))
+        let users = self.list(thousands, |_, of| Some(of.counts.blocked as f64))?;
+        Some(format!("Users who wait for locked accounts: {users}."))
     }
 
     /// Lists a figure by scheme, such as `2 ms with 2pc and 1 ms with implicit`; `None` if no scheme has it.
@@ -101,7 +96,7 @@ impl<'c, 'a> Schemes<'c, 'a> {
 }
 
 /// Returns a scheme's name, with the variant if that varies.
-fn name(case: &Case<'_, PointResult>, axes: &[Axis]) -> String {
+fn name(case: &Point<'_>, axes: &[Axis]) -> String {
     let scheme = if case.at("work") == "before" { "XA" } else { case.at("scheme") };
     let varied = axes.iter().filter(|axis| ["decide", "termination"].contains(&axis.name.as_str()));
     let variant = varied.map(|axis| case.at(&axis.name)).find(|value| !value.is_empty());
@@ -109,7 +104,7 @@ fn name(case: &Case<'_, PointResult>, axes: &[Axis]) -> String {
 }
 
 /// Ranks a case by the other axes: higher values and fewer accounts strain more.
-fn strain(case: &Case<'_, PointResult>, axes: &[Axis]) -> Vec<usize> {
+fn strain(case: &Point<'_>, axes: &[Axis]) -> Vec<usize> {
     // An axis that does not apply ranks between its first two values, so that such a case is no extreme.
     let rank = |axis: &Axis| match index(case, axis) {
         None => 1,
@@ -123,6 +118,6 @@ fn is_variant(axis: &Axis) -> bool {
     VARIANTS.contains(&axis.name.as_str())
 }
 
-fn index(case: &Case<'_, PointResult>, axis: &Axis) -> Option<usize> {
+fn index(case: &Point<'_>, axis: &Axis) -> Option<usize> {
     axis.values.iter().position(|value| value == case.at(&axis.name))
 }

@@ -1,7 +1,8 @@
 //! Phrases for coordinates, figures and differences.
 
 use super::cases::{Axis, Case, extent};
-use crate::analysis::summary::{LED_BY, median};
+use crate::analysis::lists::median;
+use crate::analysis::summary::LED_BY;
 use crate::text::{digits, thousands, trimmed};
 
 pub(super) use crate::text::short_time_text as time;

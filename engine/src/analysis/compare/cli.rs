@@ -1,7 +1,6 @@
 //! Command `quorumbench compare`: decides whether a new run is worse, for use in CI.
 
 use std::collections::BTreeSet;
-use std::fmt::Write as _;
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
@@ -9,9 +8,10 @@ use serde_json::{Value as Json, json};
 
 use super::markdown::markdown;
 use super::{Comparison, Design, Judged, Metric, Row, Terms, Verdict};
-use crate::results::{ReadError, StoredRun, runs_in};
+use crate::analysis::lists::grouped;
+use crate::results::{StoredRun, runs_in};
 use crate::text::NONE;
-use crate::text::console::{exit, print, say};
+use crate::text::console::{Failure, exit, print};
 use crate::text::terminal::{self, Column, width, wrap};
 
 /// The version of `compare --json`.
@@ -76,103 +76,58 @@ host disturbed the machine.
 Exit codes: 0 nothing is worse, 1 a run cannot be read, 2 the runs do not compare, 3 something is worse, 6 something
 is inconclusive or doubtful (with --fail-on inconclusive)";
 
-/// Reason why there is no comparison.
-#[derive(Debug)]
-pub(crate) enum CompareError {
-    Read(ReadError),
-    Incomparable(super::Incomparable),
-    /// Number of runs named, if it is not two.
-    NotTwo(usize),
-}
-
-impl std::fmt::Display for CompareError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::Read(error) => error.fmt(f),
-            Self::Incomparable(error) => error.fmt(f),
-            Self::NotTwo(1) => f.write_str("name the run to judge too: quorumbench compare BASE NEW"),
-            Self::NotTwo(count) => {
-                write!(f, "these are {count} runs, and two are compared: name the base or new one within")
-            }
-        }
-    }
-}
-
 /// Default threshold.
 pub(crate) const THRESHOLD: &str = "5%";
 
-/// Compares two folders, and returns the text for a terminal with the exit code. If `metrics` is empty, the default
-/// ones are compared.
-pub(crate) fn compared(
-    [base, new]: [PathBuf; 2],
-    metrics: Vec<Metric>,
-    threshold: f64,
-    fail_on: FailOn,
-) -> Result<(String, u8), CompareError> {
+/// Prints the comparison of two folders, and returns the exit code. If `metrics` is empty, the default ones are
+/// compared.
+pub(crate) fn gate([base, new]: [PathBuf; 2], metrics: Vec<Metric>, threshold: f64, fail_on: FailOn) -> u8 {
     let (json, markdown, across_hosts, partial) = (false, false, false, false);
     let new = Some(new);
-    CompareArgs { base, new, metrics, threshold, json, markdown, across_hosts, partial, fail_on }.compare()
+    let arguments = CompareArgs { base, new, metrics, threshold, json, markdown, across_hosts, partial, fail_on };
+    arguments.execute().unwrap_or_else(Failure::report)
 }
 
 impl CompareArgs {
-    /// Returns the comparison in the requested format, with the exit code.
-    pub(crate) fn compare(&self) -> Result<(String, u8), CompareError> {
+    pub(crate) fn execute(&self) -> Result<u8, Failure> {
         let paths = runs_in(&[Some(self.base.clone()), self.new.clone()].into_iter().flatten().collect::<Vec<_>>());
-        let [base, new] = &paths[..] else { return Err(CompareError::NotTwo(paths.len())) };
-        let [base, new] = [base, new].map(|path| StoredRun::read(path).map_err(CompareError::Read));
-        let (base, new) = (base?, new?);
+        let [base, new] = &paths[..] else {
+            return Err(Failure::usage(match paths.len() {
+                1 => "name the run to judge too: quorumbench compare BASE NEW".into(),
+                count => format!("these are {count} runs, and two are compared: name the base or new one within"),
+            }));
+        };
+        let (base, new) = (StoredRun::read(base)?, StoredRun::read(new)?);
         let by_default = || Metric::ALL.into_iter().filter(|metric| metric.by_default).collect();
         let metrics = if self.metrics.is_empty() { by_default() } else { self.metrics.clone() };
         let terms =
             Terms { metrics, threshold: self.threshold, across_hosts: self.across_hosts, partial: self.partial };
-        let comparison = Comparison::of(&base, &new, &terms).map_err(CompareError::Incomparable)?;
+        let comparison = Comparison::of(&base, &new, &terms).map_err(Failure::usage)?;
         let text = match (self.json, self.markdown) {
             (true, _) => format!("{}\n", json_document(&comparison, &base, &new)),
             (_, true) => markdown(&comparison, &base, &new),
             _ => text(&comparison, width()) + &commits(&base, &new),
         };
-        let code = match self.fail_on {
-            _ if comparison.has_regressed() => exit::REGRESSION,
-            FailOn::Inconclusive if comparison.is_inconclusive() => exit::INCONCLUSIVE,
-            _ => 0,
-        };
-        Ok((text, code))
-    }
-}
-
-/// Prints a comparison or the reason for having none, and returns the exit code.
-pub(crate) fn gate(compared: Result<(String, u8), CompareError>) -> u8 {
-    match compared {
-        Ok((text, compared)) => match print(&text) {
-            0 => compared,
+        Ok(match print(&text) {
+            0 if comparison.has_regressed() => exit::REGRESSION,
+            0 if self.fail_on == FailOn::Inconclusive && comparison.is_inconclusive() => exit::INCONCLUSIVE,
             code => code,
-        },
-        Err(error) => {
-            say(&error);
-            if matches!(error, CompareError::Read(_)) { exit::FAILED } else { exit::USAGE }
-        }
+        })
     }
 }
 
 /// Formats the comparison for a terminal of `width` columns.
-pub(crate) fn text(comparison: &Comparison, width: usize) -> String {
-    let mut text = format!("\n{}\n\n", terminal::table(columns(comparison), width));
-    let mut say = |line: &str| _ = writeln!(text, "{}", wrap(line, width, "  "));
-    for note in &comparison.notes {
-        say(&format!("note: {note}"));
-    }
-    if let Some(needs) = needs(comparison) {
-        say(&needs);
-    }
+fn text(comparison: &Comparison, width: usize) -> String {
+    let mut lines: Vec<String> = comparison.notes.iter().map(|note| format!("note: {note}")).collect();
+    lines.extend(needs(comparison));
     let warned: BTreeSet<&str> = comparison.rows.iter().flat_map(|row| &row.warned).map(String::as_str).collect();
     if !warned.is_empty() {
-        say(&format!("warned: runs say of themselves {}", warned.into_iter().collect::<Vec<_>>().join(", ")));
+        lines.push(format!("warned: runs say of themselves {}", Vec::from_iter(warned).join(", ")));
     }
-    say(&sentence(comparison));
-    if let Some(unseen) = unseen(comparison) {
-        say(&unseen);
-    }
-    text
+    lines.push(sentence(comparison));
+    lines.extend(unseen(comparison));
+    let lines: String = lines.iter().map(|line| wrap(line, width, "  ") + "\n").collect();
+    format!("\n{}\n\n{lines}", terminal::table(columns(comparison), width))
 }
 
 /// Returns a line with the repetitions that would decide the inconclusive rows.
@@ -211,25 +166,15 @@ pub(super) const FIGURES: [&str; 6] = ["base", "new", "ratio", "95 % interval", 
 
 fn columns(comparison: &Comparison) -> Vec<Column> {
     let rows = by_importance(comparison);
-    let column = |title: &str, is_figure: bool, rank: u8, cell: &dyn Fn(&Row) -> String| Column {
-        title: title.to_owned(),
-        cells: rows.iter().map(|row| cell(row)).collect(),
-        is_figure,
-        rank,
-    };
-    let axes = axes(comparison).into_iter();
-    let mut columns: Vec<Column> =
-        axes.map(|axis| column(axis, false, 0, &|row| row.point.get(axis).cloned().unwrap_or_default())).collect();
-    columns.push(column("metric", false, 0, &|row| row.metric.name.to_owned()));
-    let ranks = [2, 1, 0, 3, 5, 4];
-    columns.extend(
-        FIGURES
-            .iter()
-            .zip(ranks)
-            .enumerate()
-            .map(|(at, (title, rank))| column(title, true, rank, &|row| figures_of(row)[at].clone())),
-    );
-    columns.push(column("verdict", false, 0, &short_verdict));
+    let mut columns = Vec::new();
+    for axis in axes(comparison) {
+        columns.push(Column::names(axis, rows.iter().map(|row| row.point.get(axis).cloned().unwrap_or_default())));
+    }
+    columns.push(Column::names("metric", rows.iter().map(|row| row.metric.name.to_owned())));
+    for (at, rank) in [2, 1, 0, 3, 5, 4].into_iter().enumerate() {
+        columns.push(Column::figures(FIGURES[at], rank, rows.iter().map(|row| figures_of(row)[at].clone())));
+    }
+    columns.push(Column::names("verdict", rows.iter().map(|row| short_verdict(row))));
     columns
 }
 
@@ -265,34 +210,24 @@ fn ratio(judged: &Judged) -> Option<f64> {
 
 /// Returns the verdict without the repetitions needed, which are printed below the table.
 fn short_verdict(row: &Row) -> String {
-    let verdict = match row.judged.verdict {
-        Verdict::Inconclusive { .. } => "inconclusive".to_owned(),
-        verdict => verdict.to_string(),
-    };
-    let doubt = match (row.disturbances.is_empty(), row.warned.is_empty()) {
-        (false, _) => " (doubtful)",
-        (true, false) => " (warned)",
-        (true, true) => "",
-    };
-    format!("{verdict}{}{doubt}", who_has_none(row))
-}
-
-fn who_has_none(row: &Row) -> &'static str {
-    match [row.judged.base, row.judged.new].map(|value| row.metric.is_void(value)) {
-        [true, false] => ": base has none",
-        [false, true] => ": new has none",
-        _ => "",
+    match row.judged.verdict {
+        Verdict::Inconclusive { .. } => format!("inconclusive{}", caveats(row, "warned")),
+        verdict => format!("{verdict}{}", caveats(row, "warned")),
     }
 }
 
-pub(super) fn verdict_text(row: &Row) -> String {
-    let why = who_has_none(row);
-    let doubt = match (row.disturbances.is_empty(), row.warned.is_empty()) {
-        (false, _) => " (doubtful)".to_owned(),
-        (true, false) => format!(" ({})", row.warned.iter().cloned().collect::<Vec<_>>().join(", ")),
-        (true, true) => String::new(),
+/// Returns the words after a verdict: which side has no result, and `warned` if the runs have warnings.
+pub(super) fn caveats(row: &Row, warned: &str) -> String {
+    let void = match [row.judged.base, row.judged.new].map(|value| row.metric.is_void(value)) {
+        [true, false] => ": base has none",
+        [false, true] => ": new has none",
+        _ => "",
     };
-    format!("{}{why}{doubt}", row.judged.verdict)
+    match (row.disturbances.is_empty(), row.warned.is_empty()) {
+        (false, _) => format!("{void} (doubtful)"),
+        (true, false) => format!("{void} ({warned})"),
+        (true, true) => void.into(),
+    }
 }
 
 /// Summarises the comparison in one line.
@@ -309,23 +244,18 @@ pub(super) fn sentence(comparison: &Comparison) -> String {
 /// Names the smallest detectable change of each metric, at the point where it is largest. Points without valid
 /// results are left out.
 pub(super) fn unseen(comparison: &Comparison) -> Option<String> {
-    let mut largest: Vec<(&str, f64)> = Vec::new();
     let has_values = |row: &&Row| ![row.judged.base, row.judged.new].iter().any(|&value| row.metric.is_void(value));
-    for row in comparison.rows.iter().filter(has_values) {
-        match largest.iter_mut().find(|(name, _)| *name == row.metric.name) {
-            Some((_, detectable)) => *detectable = detectable.max(row.judged.detectable),
-            None => largest.push((row.metric.name, row.judged.detectable)),
-        }
-    }
-    let text = |&(name, detectable): &(&str, f64)| {
+    let metrics = grouped(comparison.rows.iter().filter(has_values), |row| row.metric.name);
+    let text = |(name, rows): &(&str, Vec<&Row>)| {
+        let detectable = rows.iter().map(|row| row.judged.detectable).fold(0.0, f64::max);
         let size =
             if detectable.is_finite() { format!("{:.0} %", (detectable * 100.0).ceil()) } else { "of any size".into() };
         format!("{name} {size}")
     };
-    let changes = largest.iter().map(text).collect::<Vec<_>>().join(", ");
+    let changes = metrics.iter().map(text).collect::<Vec<_>>().join(", ");
     let undecided = if comparison.rows.iter().any(Row::is_decided) { "" } else { "Nothing could be decided. " };
     let text = format!("{undecided}Smaller changes than these could have passed unseen: {changes}");
-    (!largest.is_empty()).then_some(text)
+    (!metrics.is_empty()).then_some(text)
 }
 
 fn json_document(comparison: &Comparison, base: &StoredRun, new: &StoredRun) -> Json {

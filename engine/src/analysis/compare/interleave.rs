@@ -26,66 +26,26 @@ use crate::text::console::note;
 mod side;
 
 /// Reason why two builds could not be interleaved.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs)]
 pub enum InterleaveError {
     /// A build did not start, or its results could not be read or merged.
-    File {
-        /// Path of the program or file.
-        path: PathBuf,
-        /// Cause.
-        source: io::Error,
-    },
+    #[error("{path}: {source}")]
+    File { path: PathBuf, source: io::Error },
     /// A build failed; it has printed the cause itself.
-    Failed {
-        /// Path of the program.
-        program: PathBuf,
-        /// Exit status of the program.
-        status: ExitStatus,
-    },
-    /// A build answered nothing inside the window.
-    Invalid {
-        /// Name of the build, one of [`SIDES`].
-        side: &'static str,
-    },
+    #[error("{program}: {status}{}", if status.code() == Some(USAGE.into()) { UNKNOWN_KEY } else { "" })]
+    Failed { program: PathBuf, status: ExitStatus },
+    /// One of the [`SIDES`] answered nothing.
+    #[error("invalid: the {side} build answered nothing inside the window, so there is nothing to compare")]
+    Invalid { side: &'static str },
     /// A program succeeded without measuring anything.
-    NoRun {
-        /// Path of the program.
-        program: PathBuf,
-    },
-    /// The user stopped the measurement.
+    #[error("{program}: it left no run. Is it a build of quorumbench?")]
+    NoRun { program: PathBuf },
+    #[error("interrupted")]
     Interrupted,
 }
 
-impl std::fmt::Display for InterleaveError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::File { path, source } => write!(f, "{}: {source}", path.display()),
-            Self::Failed { program, status } if status.code() == Some(USAGE.into()) => {
-                write!(f, "{}: {status}. Both builds must know everything that the config has", program.display())
-            }
-            Self::Failed { program, status } => write!(f, "{}: {status}", program.display()),
-            Self::Invalid { side } => {
-                write!(
-                    f,
-                    "invalid: the {side} build answered nothing inside the window, so there is nothing to compare"
-                )
-            }
-            Self::NoRun { program } => {
-                write!(f, "{}: it left no run. Is it a build of quorumbench?", program.display())
-            }
-            Self::Interrupted => f.write_str("interrupted"),
-        }
-    }
-}
-
-impl std::error::Error for InterleaveError {
-    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        match self {
-            Self::File { source, .. } => Some(source),
-            _ => None,
-        }
-    }
-}
+const UNKNOWN_KEY: &str = ". Both builds must know everything that the config has";
 
 /// Plan for interleaving two builds.
 #[derive(Clone, Debug)]
@@ -134,8 +94,7 @@ pub fn interleave(
     progress: &mut dyn FnMut(usize, usize),
 ) -> Result<[PathBuf; 2], InterleaveError> {
     let paths = SIDES.map(|side| out.join(side));
-    let pairing = out.file_name().unwrap_or_default().to_string_lossy();
-    let mut sides = paths.clone().map(|path| Side::new(path, &pairing, plan));
+    let mut sides = paths.clone().map(Side::new);
     let mut heard = Heard::default();
     let measured = measure(plan, out, &mut sides, &mut heard, interrupted, progress);
     heard.lines().iter().for_each(|line| note(line));
@@ -301,11 +260,6 @@ impl Heard {
     }
 }
 
-/// Runs a program to its end. On interruption it is asked to stop and waited for, so that it keeps finished results.
-pub(crate) fn finish(command: &mut Command, interrupted: &AtomicBool) -> io::Result<ExitStatus> {
-    wait(&mut command.spawn()?, interrupted)
-}
-
 /// Runs a program to its end and collects its standard error in `heard`.
 fn hear(command: &mut Command, heard: &mut Heard, interrupted: &AtomicBool) -> io::Result<ExitStatus> {
     let mut child = command.stderr(Stdio::piped()).spawn()?;
@@ -316,7 +270,8 @@ fn hear(command: &mut Command, heard: &mut Heard, interrupted: &AtomicBool) -> i
     })
 }
 
-fn wait(child: &mut Child, interrupted: &AtomicBool) -> io::Result<ExitStatus> {
+/// Waits for a program's end. On interruption it is asked to stop and waited for, so that it keeps finished results.
+pub(crate) fn wait(child: &mut Child, interrupted: &AtomicBool) -> io::Result<ExitStatus> {
     let mut asked = false;
     loop {
         if let Some(status) = child.try_wait()? {

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::Comparison;
-use super::cli::{FIGURES, axes, by_importance, figures_of, sentence, unseen, verdict_text};
+use super::cli::{FIGURES, axes, by_importance, caveats, figures_of, sentence, unseen};
 use crate::results::StoredRun;
 
 /// Formats the comment: a summary, a table with regressions first, and the notes.
@@ -16,7 +16,8 @@ pub(super) fn markdown(comparison: &Comparison, base: &StoredRun, new: &StoredRu
     let _ = writeln!(text, "| {} |\n|{}|", head.join(" | "), rule.collect::<Vec<_>>().join("|"));
     for row in by_importance(comparison) {
         let coordinates = axes.iter().map(|axis| row.point.get(*axis).map_or_else(String::new, |value| escaped(value)));
-        let cells = coordinates.chain([row.metric.name.to_owned()]).chain(figures_of(row)).chain([verdict_text(row)]);
+        let verdict = row.judged.verdict.to_string() + &caveats(row, &Vec::from_iter(row.warned.clone()).join(", "));
+        let cells = coordinates.chain([row.metric.name.to_owned()]).chain(figures_of(row)).chain([verdict]);
         let _ = writeln!(text, "| {} |", cells.collect::<Vec<_>>().join(" | "));
     }
     text.push('\n');

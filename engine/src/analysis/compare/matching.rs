@@ -7,8 +7,8 @@ use serde_json::Value as Json;
 
 use super::interleave::INTERLEAVED;
 use super::metric::void;
-use super::statistics::median;
 use super::{Design, Disturbance, DisturbanceKind, Incomparable, Metric};
+use crate::analysis::lists::median;
 use crate::results::{BUSY_MACHINE, Coordinates, Leaders, StoredRun, WORLD, default_of, voiding_codes};
 use crate::text::time_text;
 
@@ -47,12 +47,6 @@ impl<'a> Pair<'a> {
                 [base, new]
             }
         }
-    }
-
-    /// Returns the metrics that only the base run has.
-    pub(super) fn lost<'m>(&self, metrics: &'m [Metric]) -> impl Iterator<Item = &'m Metric> {
-        let has = |lines: &[Json], metric: &Metric| lines.iter().any(|line| metric.rank_value(line).is_some());
-        metrics.iter().filter(move |metric| has(self.base, metric) && !has(self.new, metric))
     }
 
     /// Returns the lines of repetitions that both runs have, side by side.
@@ -151,7 +145,8 @@ pub(super) fn lost(base: &StoredRun, pairs: &[Pair<'_>], metrics: &[Metric]) -> 
         lost.push(format!("{} of {} points", base.points.len() - pairs.len(), base.points.len()));
     }
     for metric in metrics {
-        let points = pairs.iter().filter(|pair| pair.lost(std::slice::from_ref(metric)).next().is_some()).count();
+        let has = |lines: &[Json]| lines.iter().any(|line| metric.rank_value(line).is_some());
+        let points = pairs.iter().filter(|pair| has(pair.base) && !has(pair.new)).count();
         if points > 0 {
             lost.push(format!("{} of {points} points", metric.name));
         }
@@ -199,8 +194,7 @@ pub(super) fn circumstances(base: &StoredRun, new: &StoredRun) -> Vec<String> {
 /// Returns the median sync time of the idle disk under a run's logs, in nanoseconds.
 fn sync_ns(run: &StoredRun) -> Option<f64> {
     let lines = run.points.values().flatten();
-    let syncs: Vec<f64> = lines.filter_map(|line| line.pointer("/storage/alone_ns/p50")?.as_f64()).collect();
-    (!syncs.is_empty()).then(|| median(&syncs))
+    median(&lines.filter_map(|line| line.pointer("/storage/alone_ns/p50")?.as_f64()).collect::<Vec<_>>())
 }
 
 /// Ratio of sync times from which the disk is probably a different one.
@@ -244,19 +238,11 @@ impl<'a> Axes<'a> {
 
 /// Returns the axes on which the runs have no value in common, with the values of each.
 pub(super) fn apart(base: &StoredRun, new: &StoredRun, shared: &BTreeSet<&str>) -> Vec<(String, [String; 2])> {
-    let values = |run: &StoredRun, axis: &str| -> BTreeSet<String> {
-        run.points.keys().filter_map(|point| point.get(axis).cloned()).collect()
-    };
-    let text = |values: BTreeSet<String>| {
+    let text = |values: Vec<&str>| {
         let more = if values.len() > MAX_VALUES { ", ..." } else { "" };
-        values.into_iter().take(MAX_VALUES).collect::<Vec<_>>().join(", ") + more
+        values[..values.len().min(MAX_VALUES)].join(", ") + more
     };
-    let of = |&axis: &&str| {
-        let (ours, theirs) = (values(base, axis), values(new, axis));
-        let is_apart = ours.is_disjoint(&theirs) && !ours.is_empty() && !theirs.is_empty();
-        is_apart.then(|| (axis.to_owned(), [text(ours), text(theirs)]))
-    };
-    shared.iter().filter_map(of).collect()
+    shared.iter().filter_map(|&axis| Some((axis.to_owned(), disjoint([base, new], axis)?.map(text)))).collect()
 }
 
 /// Largest number of values of an axis that a message names.
@@ -268,10 +254,9 @@ pub(super) fn only(point: &Coordinates, axes: &BTreeSet<&str>) -> Coordinates {
     kept.map(|(axis, value)| (axis.clone(), value.clone())).collect()
 }
 
-/// Returns the worlds of both runs if they have none in common.
-pub(super) fn worlds(base: &StoredRun, new: &StoredRun) -> Option<[String; 2]> {
-    let of = |run: &StoredRun| run.points.keys().filter_map(|point| point.get(WORLD).cloned()).collect::<BTreeSet<_>>();
-    let (ours, theirs) = (of(base), of(new));
-    let named = |worlds: BTreeSet<String>| worlds.into_iter().collect::<Vec<_>>().join(" and ");
-    (ours.is_disjoint(&theirs) && !ours.is_empty() && !theirs.is_empty()).then(|| [named(ours), named(theirs)])
+/// Returns the values of both runs on an axis, if each has some and they share none.
+pub(super) fn disjoint<'a>(runs: [&'a StoredRun; 2], axis: &str) -> Option<[Vec<&'a str>; 2]> {
+    let values = |run: &'a StoredRun| run.points.keys().filter_map(|point| Some(point.get(axis)?.as_str())).collect();
+    let [ours, theirs]: [BTreeSet<&str>; 2] = runs.map(values);
+    (ours.is_disjoint(&theirs) && !ours.is_empty() && !theirs.is_empty()).then(|| [ours, theirs].map(Vec::from_iter))
 }

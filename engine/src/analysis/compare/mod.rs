@@ -24,7 +24,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::results::{Coordinates, StoredRun};
+use crate::analysis::lists::listed;
+use crate::results::{Coordinates, StoredRun, WORLD};
 
 pub mod cli;
 mod disturbance;
@@ -36,9 +37,9 @@ pub mod statistics;
 
 use disturbance::DRIFT;
 pub use disturbance::{Disturbance, DisturbanceKind};
-pub(crate) use interleave::{INTERLEAVED, finish};
+pub(crate) use interleave::{INTERLEAVED, wait};
 pub use interleave::{InterleaveError, Interleaving, SIDES, end_with_conductor, interleave};
-use matching::{Axes, Sample, apart, circumstances, design, lost, only, other_leaders, pairs, voids, worlds};
+use matching::{Axes, Sample, apart, circumstances, design, disjoint, lost, only, other_leaders, pairs, voids};
 pub use metric::{Metric, Unit};
 use statistics::{ALPHA, benjamini_hochberg, detectable_change, median, observations_needed};
 pub use statistics::{Design, least_observations};
@@ -133,66 +134,43 @@ impl std::fmt::Display for Verdict {
 }
 
 /// Reason why two runs do not compare.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Incomparable {
     /// The hosts or builds differ in these properties, with the value in each run.
+    #[error(
+        "the runs are of different machines or builds:\n  {}\nTheir figures say little about each other. run \
+         --interleave measures both builds on one machine; --across-hosts compares these all the same",
+        listed(.0, |(what, [base, new])| format!("{what}: {base} and {new}"), "\n  ")
+    )]
     Fingerprint(Vec<(String, [String; 2])>),
     /// An axis that varies in one run is unknown to the other.
+    #[error("{0} varies in one of the runs and is unknown to the other: run both from one config")]
     Axis(String),
     /// The runs have no point or metric in common.
+    #[error("no point and metric is in both runs: run both from one config, or choose others by --metric")]
     NothingInCommon,
     /// The runs have no point in common, because these keys have different values.
+    #[error(
+        "no point is in both runs: {}; run both from one config",
+        listed(.0, |(key, [base, new])| format!("{key} is {base} in base and {new} in new"), ", ")
+    )]
     NoSharedPoint(Vec<(String, [String; 2])>),
     /// The new run lacks these points or figures of the base.
+    #[error(
+        "the new run lacks what the base has: {}. That is no pass; --partial compares what both have",
+        .0.join(", ")
+    )]
     Lost(Vec<String>),
     /// The run with this name has no points.
+    #[error("the {0} run has no points: nothing of it was finished")]
     Empty(&'static str),
     /// The figures of one run were measured, those of the other computed.
+    #[error(
+        "the base run is {} and the new one {}: what was computed never compares with what was measured",
+        .0[0], .0[1]
+    )]
     Worlds([String; 2]),
 }
-
-impl std::fmt::Display for Incomparable {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::Fingerprint(differences) => {
-                f.write_str("the runs are of different machines or builds:")?;
-                for (what, [base, new]) in differences {
-                    write!(f, "\n  {what}: {base} and {new}")?;
-                }
-                f.write_str(
-                    "\nTheir figures say little about each other. run --interleave measures both builds on one machine; \
-                     --across-hosts compares these all the same",
-                )
-            }
-            Self::Axis(axis) => {
-                write!(f, "{axis} varies in one of the runs and is unknown to the other: run both from one config")
-            }
-            Self::NothingInCommon => f.write_str(
-                "no point and metric is in both runs: run both from one config, or choose others by --metric",
-            ),
-            Self::NoSharedPoint(keys) => {
-                let key =
-                    |(key, [base, new]): &(String, [String; 2])| format!("{key} is {base} in base and {new} in new");
-                let keys = keys.iter().map(key).collect::<Vec<_>>().join(", ");
-                write!(f, "no point is in both runs: {keys}; run both from one config")
-            }
-            Self::Lost(what) => write!(
-                f,
-                "the new run lacks what the base has: {}. That is no pass; --partial compares what both have",
-                what.join(", ")
-            ),
-            Self::Empty(name) => write!(f, "the {name} run has no points: nothing of it was finished"),
-            Self::Worlds([base, new]) => {
-                write!(
-                    f,
-                    "the base run is {base} and the new one {new}: what was computed never compares with what was measured"
-                )
-            }
-        }
-    }
-}
-
-impl std::error::Error for Incomparable {}
 
 /// Metrics to compare, and the strictness of the comparison.
 #[derive(Clone, Debug)]
@@ -216,13 +194,12 @@ impl Comparison {
         let metrics = &terms.metrics;
         let mut notes = circumstances(base, new);
         let differences = base.differences(new);
-        match (differences.is_empty(), terms.across_hosts) {
-            (true, _) => {}
-            (false, true) => {
-                let what = differences.iter().map(|(what, _)| what.as_str()).collect::<Vec<_>>().join(", ");
-                notes.push(format!("across hosts: the runs differ in {what}"));
+        if !differences.is_empty() {
+            if !terms.across_hosts {
+                return Err(Incomparable::Fingerprint(differences));
             }
-            (false, false) => return Err(Incomparable::Fingerprint(differences)),
+            let what = listed(differences, |(what, _)| what, ", ");
+            notes.push(format!("across hosts: the runs differ in {what}"));
         }
         if let Some((name, _)) = [("base", base), ("new", new)].iter().find(|(_, run)| run.points.is_empty()) {
             return Err(Incomparable::Empty(name));
@@ -236,8 +213,8 @@ impl Comparison {
         notes.extend(voids(&pairs));
         notes.extend(other_leaders(&pairs));
         let lost = lost(base, &pairs, metrics);
-        if let (Some(worlds), true) = (worlds(base, new), pairs.is_empty()) {
-            return Err(Incomparable::Worlds(worlds));
+        if let Some(worlds) = disjoint([base, new], WORLD) {
+            return Err(Incomparable::Worlds(worlds.map(|names| names.join(" and "))));
         }
         if !lost.is_empty() && !pairs.is_empty() {
             if !terms.partial {

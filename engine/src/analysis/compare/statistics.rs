@@ -98,18 +98,21 @@ fn beyond(deviations: f64) -> f64 {
 /// Returns the number of standard deviations that a normal variable exceeds, on either side, with this chance: the
 /// inverse of [`beyond`].
 fn deviations(chance: f64) -> f64 {
-    let [mut low, mut high] = [0.0, 40.0];
+    bisect([0.0, 40.0], |deviations| beyond(deviations) > chance)
+}
+
+/// Returns the smallest value of a range that is not too low.
+fn bisect([mut low, mut high]: [f64; 2], is_too_low: impl Fn(f64) -> bool) -> f64 {
     for _ in 0..60 {
         let middle = f64::midpoint(low, high);
-        if beyond(middle) > chance { low = middle } else { high = middle }
+        if is_too_low(middle) { low = middle } else { high = middle }
     }
     high
 }
 
 /// Returns twice the rank of each value, which is a whole number even for shared ranks.
 fn doubled_ranks(all: &[f64]) -> Vec<usize> {
-    let mut sorted = all.to_vec();
-    sorted.sort_unstable_by(f64::total_cmp);
+    let sorted = sorted(all);
     let rank = |value: &f64| {
         let below = sorted.partition_point(|other| other.total_cmp(value).is_lt());
         let up_to = sorted.partition_point(|other| other.total_cmp(value).is_le());
@@ -188,13 +191,14 @@ pub fn benjamini_hochberg(ps: &[f64]) -> Vec<f64> {
 /// # Panics
 /// If there are no values.
 pub fn median(values: &[f64]) -> f64 {
-    let mut sorted = values.to_vec();
-    median_of(&mut sorted)
+    let sorted = sorted(values);
+    f64::midpoint(sorted[(sorted.len() - 1) / 2], sorted[sorted.len() / 2])
 }
 
-fn median_of(values: &mut [f64]) -> f64 {
-    values.sort_unstable_by(f64::total_cmp);
-    f64::midpoint(values[(values.len() - 1) / 2], values[values.len() / 2])
+fn sorted(values: &[f64]) -> Vec<f64> {
+    let mut sorted = values.to_vec();
+    sorted.sort_unstable_by(f64::total_cmp);
+    sorted
 }
 
 /// Returns `new` over `base`; 1 if they are equal, even for zeros.
@@ -209,25 +213,17 @@ pub fn ratio(base: f64, new: f64) -> f64 {
 /// # Panics
 /// If either sample is empty.
 pub fn ratio_interval(base: &[f64], new: &[f64]) -> [f64; 2] {
-    let (base, new) = (drawn_medians(base), drawn_medians(new));
+    let (base, new) = (drawn_medians(base), cumulative(drawn_medians(new)));
     let least = |values: &[(f64, f64)]| values.first().expect("a median").0;
     let most = |values: &[(f64, f64)]| values.last().expect("a median").0;
     let ends = [ratio(most(&base), least(&new)), ratio(least(&base), most(&new))];
     // Chance that the ratio of a bootstrap sample is at most this large.
-    let mut sum = 0.0;
-    let up_to: Vec<f64> = new
-        .iter()
-        .map(|(_, chance)| {
-            sum += chance;
-            sum
-        })
-        .collect();
     let chance = |ratio: f64| {
         let below = |base: f64| new.partition_point(|(value, _)| *value <= ratio * base).checked_sub(1);
-        base.iter().map(|&(value, chance)| chance * below(value).map_or(0.0, |last| up_to[last])).sum::<f64>()
+        base.iter().map(|&(value, chance)| chance * below(value).map_or(0.0, |last| new[last].1)).sum::<f64>()
     };
     [0.025, 0.975].map(|quantile| {
-        let [mut low, mut high] = ends;
+        let [low, mut high] = ends;
         if high.is_infinite() {
             let largest = new.iter().rev().map(|(value, _)| *value).find(|value| value.is_finite()).unwrap_or_default();
             high =
@@ -236,32 +232,27 @@ pub fn ratio_interval(base: &[f64], new: &[f64]) -> [f64; 2] {
                 return f64::INFINITY;
             }
         }
-        for _ in 0..60 {
-            let middle = f64::midpoint(low, high);
-            if chance(middle) < quantile { low = middle } else { high = middle }
-        }
-        high
+        bisect([low, high], |ratio| chance(ratio) < quantile)
     })
 }
 
 /// Returns the 95 % interval of a median, by the same bootstrap.
 pub(crate) fn median_interval(sample: &[f64]) -> [f64; 2] {
-    let medians = drawn_medians(sample);
-    [0.025, 0.975].map(|quantile| {
-        let mut sum = 0.0;
-        let reached = medians.iter().find(|(_, chance)| {
-            sum += chance;
-            sum >= quantile
-        });
-        reached.or(medians.last()).expect("a median").0
-    })
+    let medians = cumulative(drawn_medians(sample));
+    let at = |quantile| medians.iter().find(|&&(_, chance)| chance >= quantile).or(medians.last());
+    [0.025, 0.975].map(|quantile| at(quantile).expect("a median").0)
+}
+
+/// Adds to the chance of each value those of all before it.
+fn cumulative(mut chances: Vec<(f64, f64)>) -> Vec<(f64, f64)> {
+    (1..chances.len()).for_each(|at| chances[at].1 += chances[at - 1].1);
+    chances
 }
 
 /// Returns the possible medians of bootstrap samples, which are drawn with replacement and have the size of `sample`,
 /// in order and with the chance of each.
 fn drawn_medians(sample: &[f64]) -> Vec<(f64, f64)> {
-    let mut sorted = sample.to_vec();
-    sorted.sort_unstable_by(f64::total_cmp);
+    let sorted = sorted(sample);
     if sorted.len() < MANY { medians_exactly(&sorted) } else { medians_normally(&sorted) }
 }
 
@@ -325,10 +316,6 @@ fn choose(count: usize, some: usize) -> f64 {
 /// An interval narrows with the square root of their number. If nothing changed, it must lie within `threshold`, with
 /// room for a median that is off by chance. If a change is already certain, it must stay significant among the
 /// `tests` that are judged together.
-///
-/// An interval narrows with the square root of their number. Where nothing changed, it has to lie within `threshold`, with
-/// room for a median that is off by chance. Where it is certain already that something changed, that has to show among so
-/// many `tests` that are judged together.
 pub fn observations_needed(
     design: Design,
     observations: usize,

@@ -36,23 +36,17 @@ fn measure(metric: Metric) -> &'static str {
 /// Returns two files for github-action-benchmark: `customSmallerIsBetter` and `customBiggerIsBetter`.
 pub(super) fn github_action(run: &StoredRun) -> Vec<Document> {
     let labels = Labels::of([run]);
-    let entries = |more_is_better: bool| -> Vec<Json> {
-        let of_point = |(point, lines): (_, &Vec<Json>)| {
-            let name = code(&labels.name(run, point));
-            let these =
-                summaries(lines).into_iter().filter(move |summary| summary.metric.more_is_better == more_is_better);
-            these.map(move |summary| entry(&name, &summary)).collect::<Vec<_>>()
-        };
-        run.points.iter().flat_map(of_point).collect()
-    };
-    let files = [("smaller-is-better.json", entries(false)), ("bigger-is-better.json", entries(true))];
+    let mut files = [("smaller-is-better.json", Vec::new()), ("bigger-is-better.json", Vec::new())];
+    for (point, lines) in &run.points {
+        // The action shows a name in a table's cell, between backticks.
+        let name = percent_encoded(&labels.name(run, point), |c| matches!(c, '|' | '`') || c.is_control());
+        for summary in summaries(lines) {
+            let (_, entries) = &mut files[usize::from(summary.metric.more_is_better)];
+            entries.push(entry(&name, &summary));
+        }
+    }
     let document = |(name, entries)| Document::new(name, format!("{:#}\n", Json::Array(entries)));
     files.into_iter().filter(|(_, entries)| !entries.is_empty()).map(document).collect()
-}
-
-/// Encodes a text for a table's cell between backticks, where github-action-benchmark shows it.
-fn code(text: &str) -> String {
-    percent_encoded(text, |c| matches!(c, '|' | '`') || c.is_control())
 }
 
 fn entry(label: &str, summary: &Summary) -> Json {

@@ -24,12 +24,12 @@
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
 
 use serde_json::{Value as Json, json};
 
 use crate::analysis::compare::Metric;
 use crate::analysis::compare::statistics::median;
+use crate::analysis::lists::listed;
 use crate::results::{Coordinates, StoredRun};
 
 mod benchstat;
@@ -161,19 +161,8 @@ impl<'a> Labels<'a> {
 
 /// Encodes the characters that `is_special` as URLs do, and `%` too, so that different texts stay different.
 fn percent_encoded(text: &str, is_special: impl Fn(char) -> bool) -> String {
-    let is_special = |c: char| c == '%' || is_special(c);
-    let mut encoded = String::new();
-    for c in text.chars() {
-        if is_special(c) {
-            let mut bytes = [0; 4];
-            for byte in c.encode_utf8(&mut bytes).bytes() {
-                let _ = write!(encoded, "%{byte:02X}");
-            }
-        } else {
-            encoded.push(c);
-        }
-    }
-    encoded
+    let encoded = |c: char| listed(c.to_string().bytes(), |byte| format!("%{byte:02X}"), "");
+    text.chars().map(|c| if c == '%' || is_special(c) { encoded(c) } else { c.to_string() }).collect()
 }
 
 /// Metric over the repetitions of a point.

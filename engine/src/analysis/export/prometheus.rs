@@ -12,23 +12,21 @@ use crate::results::StoredRun;
 /// Returns a gauge for each metric, with a sample for each point and repetition, labelled with the axes that vary.
 pub(super) fn prometheus(run: &StoredRun) -> Vec<Document> {
     let labels = Labels::of([run]);
-    let samples: Vec<(String, &Json)> = run
-        .points
-        .iter()
-        .flat_map(|(point, lines)| {
-            let mut names = vec!["experiment".to_owned(), "repetition".to_owned()];
-            let mut coordinates = String::new();
-            for (axis, value) in labels.coordinates(point) {
-                let name = label_name(axis, &names);
-                let _ = write!(coordinates, ",{name}=\"{}\"", escaped(value));
-                names.push(name);
-            }
-            lines.iter().enumerate().map(move |(number, line)| {
-                let repetition = line.get("repetition").and_then(Json::as_u64).unwrap_or(number as u64);
-                (format!("experiment=\"{}\",repetition=\"{repetition}\"{coordinates}", escaped(run.name())), line)
-            })
-        })
-        .collect();
+    let mut samples = Vec::new();
+    for (point, lines) in &run.points {
+        let mut names = vec!["experiment".to_owned(), "repetition".to_owned()];
+        let mut coordinates = String::new();
+        for (axis, value) in labels.coordinates(point) {
+            let name = label_name(axis, &names);
+            let _ = write!(coordinates, ",{name}=\"{}\"", escaped(value));
+            names.push(name);
+        }
+        for (number, line) in lines.iter().enumerate() {
+            let repetition = line.get("repetition").and_then(Json::as_u64).unwrap_or(number as u64);
+            let labels = format!("experiment=\"{}\",repetition=\"{repetition}\"{coordinates}", escaped(run.name()));
+            samples.push((labels, line));
+        }
+    }
     let mut text = String::new();
     for metric in Metric::ALL {
         let (name, scale) = name(metric);

@@ -70,7 +70,7 @@ struct Division {
 }
 
 /// Returns the stretches between changes, as half-open ranges of indices.
-fn clusters(changes: &[usize], len: usize) -> impl Iterator<Item = (usize, usize)> {
+pub(super) fn clusters(changes: &[usize], len: usize) -> impl Iterator<Item = (usize, usize)> {
     let ends = changes.iter().copied().chain([len]);
     std::iter::once(0).chain(changes.iter().copied()).zip(ends)
 }

@@ -10,6 +10,8 @@ use super::{History, Series, runs};
 use crate::analysis::compare::Metric;
 use crate::analysis::compare::cli::metric;
 use crate::analysis::compare::statistics::median;
+use crate::analysis::lists::bounds;
+use crate::text::console::{Failure, print};
 
 /// The version of `history --json`.
 pub const HISTORY_SCHEMA: &str = "quorumbench.history/1";
@@ -48,23 +50,20 @@ asks of the place where two stretches differ most whether a thousand shufflings 
 const BY_DEFAULT: [&str; 5] = ["throughput", "p99", "rounds", "traffic", "bytes-per-update"];
 
 impl HistoryArgs {
-    /// Returns the text to print.
-    ///
-    /// # Errors
-    /// A message if there is nothing to print.
-    pub(crate) fn history(&self) -> Result<String, String> {
+    pub(crate) fn execute(&self) -> Result<u8, Failure> {
         let by_default = || BY_DEFAULT.iter().filter_map(|name| Metric::named(name)).collect();
         let metrics = if self.metrics.is_empty() { by_default() } else { self.metrics.clone() };
         let folder = self.folder.display();
         let mut notes = Vec::new();
+        let remedy = "give it the folder that runs lie in";
         let runs = runs(&self.folder, &mut notes)
-            .map_err(|error| format!("cannot read {folder}: {error}; give it the folder that runs lie in"))?;
+            .map_err(|error| Failure::failed(format!("cannot read {folder}: {error}; {remedy}")))?;
         if runs.is_empty() && !self.json {
-            let none = format!("there are no runs in {folder}: give it the folder that runs lie in");
-            return Err([none].into_iter().chain(notes).collect::<Vec<_>>().join("\nnote: "));
+            notes.insert(0, format!("there are no runs in {folder}: {remedy}"));
+            return Err(Failure::failed(notes.join("\nnote: ")));
         }
         let history = History::of(&runs, &metrics, self.significance, self.across_hosts, notes);
-        Ok(if self.json { format!("{}\n", document(&history)) } else { text(&history) })
+        Ok(print(&if self.json { format!("{}\n", document(&history)) } else { text(&history) }))
     }
 }
 
@@ -74,16 +73,10 @@ fn text(history: &History) -> String {
     for series in &history.series {
         let point: Vec<String> = series.point.iter().map(|(axis, value)| format!("{axis}={value}")).collect();
         let _ = writeln!(text, "\n{} {}  {}", series.name, point.join("/"), series.metric.name);
-        let (first, last) = (&series.values[0], &series.values[series.values.len() - 1]);
-        let _ = writeln!(
-            text,
-            "  {}  {} runs, {} to {}, now {}",
-            spark(series),
-            series.values.len(),
-            first.started,
-            last.started,
-            series.metric.text(last.value)
-        );
+        let runs = series.values.len();
+        let (first, last) = (&series.values[0], &series.values[runs - 1]);
+        let now = series.metric.text(last.value);
+        let _ = writeln!(text, "  {}  {runs} runs, {} to {}, now {now}", spark(series), first.started, last.started);
         for change in change_texts(series) {
             let _ = writeln!(text, "  {change}");
         }
@@ -100,22 +93,14 @@ fn text(history: &History) -> String {
 /// Draws a character for each value, or for several values of a long series, and `|` before each change.
 fn spark(series: &Series) -> String {
     const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
-    let values = || series.values.iter().map(|value| value.value);
-    let (low, high) = (values().fold(f64::INFINITY, f64::min), values().fold(f64::NEG_INFINITY, f64::max));
+    let [low, high] = bounds(series.values.iter().map(|value| value.value));
     let bar = |value: f64| match (value - low) / (high - low) {
         share if share.is_finite() => BARS[(share * 7.0).round() as usize],
         _ => BARS[3],
     };
-    let mut line = String::new();
-    let ends = series.changes.iter().copied().chain([series.values.len()]);
-    let mut begin = 0;
-    for end in ends {
-        line.extend((begin > 0).then_some('|'));
-        let stretch: Vec<f64> = values().skip(begin).take(end - begin).collect();
-        line.extend(stretch.chunks(series.values.len().div_ceil(MAX_BARS)).map(|together| bar(median(together))));
-        begin = end;
-    }
-    line
+    let per_bar = series.values.len().div_ceil(MAX_BARS);
+    let bars = |stretch: Vec<f64>| stretch.chunks(per_bar).map(median).map(bar).collect();
+    series.stretches().map(bars).collect::<Vec<String>>().join("|")
 }
 
 /// Approximate length of a drawn series in characters.
@@ -142,10 +127,6 @@ fn change_texts(series: &Series) -> impl Iterator<Item = String> {
 
 fn document(history: &History) -> Json {
     let series = history.series.iter().map(|series| {
-        let values = series
-            .values
-            .iter()
-            .map(|value| json!({"started": value.started, "commit": value.commit, "value": value.value}));
         let changes = series.shifts().into_iter().map(|shift| {
             let (at, commit) = (shift.at, &series.values[shift.at].commit);
             let (from, to, ratio, better) = (shift.from, shift.to, shift.ratio(), shift.better);
@@ -156,7 +137,7 @@ fn document(history: &History) -> Json {
             "name": series.name,
             "point": series.point,
             "metric": series.metric.name,
-            "values": values.collect::<Vec<_>>(),
+            "values": series.values,
             "changes": changes.collect::<Vec<_>>(),
         })
     });

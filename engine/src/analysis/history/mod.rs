@@ -52,7 +52,7 @@ pub struct Series {
 }
 
 /// Value of one run.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, serde::Serialize)]
 pub struct Value {
     /// Start time of the run, from its manifest.
     pub started: String,
@@ -65,17 +65,18 @@ pub struct Value {
 impl Series {
     /// Returns the changes, with the median levels before and after each.
     pub fn shifts(&self) -> Vec<Shift> {
-        let begins = std::iter::once(0).chain(self.changes.iter().copied());
-        let ends = self.changes.iter().copied().chain([self.values.len()]);
-        let level = |(from, to): (usize, usize)| {
-            median(&self.values[from..to].iter().map(|value| value.value).collect::<Vec<_>>())
-        };
-        let levels: Vec<f64> = begins.zip(ends).map(level).collect();
+        let levels: Vec<f64> = self.stretches().map(|values| median(&values)).collect();
         let shift = |(&at, pair): (&usize, &[f64])| {
             let (from, to) = (pair[0], pair[1]);
             Shift { at, from, to, better: (to > from) == self.metric.more_is_better }
         };
         self.changes.iter().zip(levels.windows(2)).map(shift).collect()
+    }
+
+    /// Returns the values from each change to the next.
+    fn stretches(&self) -> impl Iterator<Item = Vec<f64>> {
+        let ranges = changes::clusters(&self.changes, self.values.len());
+        ranges.map(|(from, to)| self.values[from..to].iter().map(|value| value.value).collect())
     }
 }
 
@@ -230,9 +231,7 @@ fn runs(folder: &Path, notes: &mut Vec<String>) -> io::Result<Vec<StoredRun>> {
     let mut all = Vec::new();
     for path in paths {
         match StoredRun::read(&path) {
-            Ok(run) if run.points.is_empty() => {
-                notes.push(format!("passed over: {} has no points", path.display()));
-            }
+            Ok(run) if run.points.is_empty() => notes.push(format!("passed over: {} has no points", path.display())),
             Ok(run) => all.push(run),
             Err(error) => notes.push(format!("passed over: {error}")),
         }

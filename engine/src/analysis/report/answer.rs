@@ -6,9 +6,11 @@ use serde::de::DeserializeOwned;
 use serde_json::Value as Json;
 
 use super::document::{Badge, Document, Level, REPORT_SCHEMA, Section};
-use super::material::{Group, Material, Point, run_names};
+use super::material::{Group, Material, run_names};
 use crate::analysis::answer::{answer, partial};
-use crate::results::{CONVERGENCE_SCHEMA, DETECTION_SCHEMA, EPIDEMIC_SCHEMA, StoredRun, WORLD, voids};
+use crate::results::{
+    CONVERGENCE_SCHEMA, DETECTION_SCHEMA, EPIDEMIC_SCHEMA, PointResult, StoredRun, WORLD, voiding_codes,
+};
 
 /// Creates the document of these runs from its sections.
 pub(super) fn document(runs: &[StoredRun], material: &Material, sections: Vec<Section>) -> Document {
@@ -63,7 +65,6 @@ fn results<'a, R: DeserializeOwned>(lines: impl Iterator<Item = &'a Json>, schem
 
 /// Returns signs of how far the results can be trusted.
 fn badges(runs: &[StoredRun], material: &Material) -> Vec<Badge> {
-    let badge = |level, text: String, why: &str| Badge { text, level, why: why.into() };
     let mut badges = Vec::new();
     let points = || material.groups().into_iter().flat_map(|group| &group.points);
     badges.extend(runs.iter().filter_map(unfinished));
@@ -93,22 +94,19 @@ fn badges(runs: &[StoredRun], material: &Material) -> Vec<Badge> {
             _ if least == most => format!("{least} repetitions"),
             _ => format!("{least} to {most} repetitions"),
         };
-        let level = if *least < 2 { Level::Doubtful } else { Level::Plain };
-        let why =
-            if *least < 2 { "a single run says nothing of how far runs lie apart" } else { "each on a fresh cluster" };
-        badges.push(badge(level, text, why));
+        badges.push(match least {
+            0 | 1 => badge(Level::Doubtful, text, "a single run says nothing of how far runs lie apart"),
+            _ => badge(Level::Plain, text, "each on a fresh cluster"),
+        });
     }
-    if !material.commands.points.is_empty() && material.commands.points.iter().all(Point::is_checked) {
-        let mut results = material.commands.points.iter().flat_map(|point| &point.results);
-        let (level, why) = if results.any(|result| result.axis("scheme") == "none" || result.axis("mode") == "stale") {
-            (
-                Level::Plain,
-                "all logs were verified, but stale reads are not linearizable and the scheme none is not atomic",
-            )
+    let results = || material.commands.results();
+    if !material.commands.points.is_empty() && results().all(PointResult::is_verified) {
+        if results().any(|result| result.axis("scheme") == "none" || result.axis("mode") == "stale") {
+            let why = "all logs were verified, but stale reads are not linearizable and the scheme none is not atomic";
+            badges.push(badge(Level::Plain, "checked".into(), why));
         } else {
-            (Level::Good, "all that was measured was verified to be linearizable")
-        };
-        badges.push(badge(level, "checked".into(), why));
+            badges.push(badge(Level::Good, "checked".into(), "all that was measured was verified to be linearizable"));
+        }
     }
     badges.extend(void(&material.commands));
     badges.extend(doubtful(&material.commands));
@@ -129,37 +127,25 @@ fn unfinished(run: &StoredRun) -> Option<Badge> {
     let state = run.unfinished()?;
     let count = |key: &str| run.manifest.get(key).and_then(Json::as_u64).unwrap_or_default();
     let why = run.manifest.get("error").and_then(Json::as_str).unwrap_or("it did not come to its end");
-    Some(Badge {
-        text: format!("{state}: {} of {} points", count("finished_points"), count("planned_points")),
-        level: Level::Bad,
-        why: why.into(),
-    })
+    Some(badge(Level::Bad, format!("{state}: {} of {} points", count("finished_points"), count("planned_points")), why))
 }
 
 /// Returns a badge if some repetitions answered nothing.
 fn void(commands: &Group) -> Option<Badge> {
-    let runs = || commands.points.iter().flat_map(|point| &point.results);
-    let void = runs().filter(|result| result.completed_per_s == 0.0).count();
-    (void > 0).then(|| Badge {
-        text: format!("{void} of {} runs void", runs().count()),
-        level: Level::Bad,
-        why: "nothing was answered inside the window".into(),
-    })
+    let void = commands.results().filter(|result| result.completed_per_s == 0.0).count();
+    let text = format!("{void} of {} runs void", commands.results().count());
+    (void > 0).then(|| badge(Level::Bad, text, "nothing was answered inside the window"))
 }
 
 fn doubtful(commands: &Group) -> Option<Badge> {
-    let runs = || commands.points.iter().flat_map(|point| &point.results);
-    let doubted = runs().filter(|result| result.is_doubtful()).count();
-    let codes: BTreeSet<&str> = runs()
-        .flat_map(|result| &result.warnings)
-        .filter(|warning| voids(warning))
-        .filter_map(|warning| warning.split(':').next())
-        .collect();
-    let why = codes.into_iter().collect::<Vec<_>>().join(", ");
-    let all = runs().count();
-    (doubted > 0).then(|| Badge {
-        text: format!("{doubted} of {all} runs doubtful"),
-        level: if doubted < all { Level::Doubtful } else { Level::Bad },
-        why: format!("{why}: they are drawn hollow, and listed below"),
-    })
+    let all = commands.results().count();
+    let doubted = commands.results().filter(|result| result.is_doubtful()).count();
+    let codes: BTreeSet<&str> = commands.points.iter().flat_map(|point| &point.lines).flat_map(voiding_codes).collect();
+    let why = format!("{}: they are drawn hollow, and listed below", Vec::from_iter(codes).join(", "));
+    let level = if doubted < all { Level::Doubtful } else { Level::Bad };
+    (doubted > 0).then(|| badge(level, format!("{doubted} of {all} runs doubtful"), &why))
+}
+
+fn badge(level: Level, text: String, why: &str) -> Badge {
+    Badge { text, level, why: why.into() }
 }

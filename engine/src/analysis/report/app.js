@@ -183,7 +183,7 @@
       if (series.dense) this.band(context, series);
       else this.bars(context, series);
       for (let from = 0; from + 1 < places.length; from++) {
-        // What has too few samples behind it is pale and thin.
+        // Stretches with too few samples are pale and thin.
         const doubted = series.dense && series.dots[from + 1].doubts;
         context.setLineDash(dash.map((length) => length * scale));
         context.globalAlpha = doubted ? 0.5 : 1;

@@ -1,6 +1,7 @@
 //! Ranges and ticks of axes.
 
 use super::document::{Axis, Unit};
+use crate::analysis::lists::bounds;
 use crate::text::{digits, short_time_text, thousands, time_text, trimmed};
 
 /// Ratio of the largest to the smallest value from which an axis is logarithmic.
@@ -24,7 +25,7 @@ impl Axis {
     /// Creates a logarithmic axis from below all positive `values` to above them.
     pub(super) fn log(label: &str, unit: Unit, values: impl IntoIterator<Item = f64>) -> Self {
         let positive = values.into_iter().filter(|&value| value > 0.0 && value.is_finite());
-        let (least, most) = positive.fold((f64::MAX, 0.0_f64), |(low, high), value| (low.min(value), high.max(value)));
+        let [least, most] = bounds(positive);
         let (least, most) = if most > 0.0 { (least, most) } else { (1.0, 10.0) };
         let (min, max) = (least / 1.15, most * 1.15);
         let (first, last) = (min.log10().floor() as i32, max.log10().ceil() as i32);
@@ -44,7 +45,7 @@ impl Axis {
     /// Creates an axis that is logarithmic if the values are far apart.
     pub(super) fn fitting(label: &str, unit: Unit, values: &[f64]) -> Self {
         let positive = || values.iter().copied().filter(|&value| value > 0.0);
-        let (least, most) = (positive().fold(f64::MAX, f64::min), positive().fold(0.0, f64::max));
+        let [least, most] = bounds(positive());
         if most > WIDE * least { Self::log(label, unit, positive()) } else { Self::linear(label, unit, positive()) }
     }
 

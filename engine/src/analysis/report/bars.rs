@@ -2,21 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use super::document::{Bar, BarGroup, Bars, Section, Unit};
-use super::material::{Group, Material, Point, Varied, label, lines, range};
+use super::document::{Bar, BarGroup, Bars, Section, Unit, range};
+use super::material::{Group, Material, Measure, Point, Varied, label, less, lines, more};
 use crate::analysis::answer::importance;
 use crate::results::WORLD;
 
-/// Figure shown by bars.
-struct Measure<'m> {
-    title: &'m str,
-    /// Place in a line, as a JSON pointer (RFC 6901).
-    pointer: &'m str,
-    unit: Unit,
-    more_is_better: bool,
-    /// Name and place of a part of the figure.
-    part: Option<(&'m str, &'m str)>,
-}
+const THROUGHPUT: Measure<'_> = more("Commands answered a second", "/completed_per_s", Unit::PerSecond);
+const LATENCY: Measure<'_> = less("Median response time", "/response_ns/p50", Unit::Nanoseconds);
+const DOUBT: Measure<'_> = less("Longest time in doubt", "/transactions/longest_doubt_ns", Unit::Nanoseconds);
+const BYTES: Measure<'_> = less("Bytes sent for an update until all agree", "/convergence/bytes/all/mean", Unit::Bytes);
 
 impl Measure<'_> {
     /// Returns the bar of the best of these points.
@@ -29,30 +23,6 @@ impl Measure<'_> {
         Some(Bar { key, value, range: range(&point.each(self.pointer)), part, doubts: point.doubts() })
     }
 }
-
-const THROUGHPUT: Measure<'_> = Measure {
-    title: "Commands answered a second",
-    pointer: "/completed_per_s",
-    unit: Unit::PerSecond,
-    more_is_better: true,
-    part: None,
-};
-const LATENCY: Measure<'_> = Measure {
-    title: "Median response time",
-    pointer: "/response_ns/p50",
-    unit: Unit::Nanoseconds,
-    more_is_better: false,
-    part: None,
-};
-const DOUBT: Measure<'_> =
-    Measure { title: "Longest time in doubt", pointer: "/transactions/longest_doubt_ns", ..LATENCY };
-const BYTES: Measure<'_> = Measure {
-    title: "Bytes sent for an update until all agree",
-    pointer: "/convergence/bytes/all/mean",
-    unit: Unit::Bytes,
-    more_is_better: false,
-    part: None,
-};
 
 /// Returns bar charts of all points with a single load or a fault. Points with several rates are drawn as lines instead.
 pub(super) fn section(material: &Material) -> Option<Section> {
@@ -76,13 +46,8 @@ pub(super) fn section(material: &Material) -> Option<Section> {
                 _ => format!("Time without service after fault {} of {count}", fault + 1),
             };
             let [gap, leader] = ["gap_ns", "leader_ns"].map(|figure| format!("/faults/{fault}/{figure}"));
-            let outage = Measure {
-                title: &title,
-                pointer: &gap,
-                unit: Unit::Nanoseconds,
-                more_is_better: false,
-                part: Some(("until a new leader", &leader)),
-            };
+            let outage =
+                Measure { part: Some(("until a new leader", &leader)), ..less(&title, &gap, Unit::Nanoseconds) };
             let measure = match (here.first(), is_closed) {
                 (None, _) => continue,
                 _ if here.iter().any(|point| point.median(DOUBT.pointer).is_some()) => &DOUBT,
@@ -99,7 +64,7 @@ pub(super) fn section(material: &Material) -> Option<Section> {
     bars.iter_mut().zip(1..).for_each(|(bars, number)| bars.id = format!("answer-{number}"));
     let text = "Bars are medians over the repetitions, thin lines their least and most. Grey: the floors, which are no \
                 protocols. A hollow bar is to be doubted.";
-    Section { id: "answer", title: "At a glance", text: vec![text.into()], bars, ..Section::default() }.unless_empty()
+    Section { bars, ..Section::new("answer", "At a glance", &[text]) }.unless_empty()
 }
 
 /// Draws the commands that each side of the first split answered.
@@ -109,7 +74,7 @@ fn of_split(world: &str, group: &Group, points: &[&Point]) -> Vec<Bars> {
     let bars = |side: &str| {
         let pointer = &format!("/faults/{}/split/{side}/answered", split?);
         let title = &format!("Commands answered on the {side} side of the split");
-        drawn(&Measure { title, pointer, unit: Unit::Number, more_is_better: true, part: None }, world, group, points)
+        drawn(&more(title, pointer, Unit::Number), world, group, points)
     };
     ["large", "small"].into_iter().filter_map(bars).collect()
 }
@@ -134,10 +99,8 @@ const COLOURED: [&str; 5] = ["run", "protocol", "crdt_sync", "digest", "deletion
 
 /// Draws the best point for each value of a coloured axis, or else of the first one, grouped by the next axis.
 fn drawn(measure: &Measure<'_>, world: &str, group: &Group, points: &[&Point]) -> Option<Bars> {
-    let is_quantity = |axis: &Varied| axis.values.iter().all(|value| value.starts_with(|c: char| c.is_ascii_digit()));
-    let varies = |axis: &&Varied| points.iter().any(|point| axis.rank(point) != axis.rank(points[0]));
-    let mut axes: Vec<&Varied> = group.axes_but(&[WORLD]).into_iter().filter(varies).collect();
-    axes.sort_by_key(|axis| (axis.name != "run", importance(&axis.name, is_quantity(axis))));
+    let mut axes: Vec<&Varied> = group.axes_but(&[WORLD]).into_iter().filter(|axis| axis.varies(points)).collect();
+    axes.sort_by_key(|axis| (axis.name != "run", importance(&axis.name, axis.is_quantity())));
     let colours = axes.iter().position(|axis| COLOURED.contains(&axis.name.as_str())).unwrap_or_default();
     let colours: Vec<&Varied> = (colours < axes.len()).then(|| axes.remove(colours)).into_iter().collect();
     let rest = axes.split_off(axes.len().min(1));
@@ -170,13 +133,6 @@ fn drawn(measure: &Measure<'_>, world: &str, group: &Group, points: &[&Point]) -
     }
     let part = measure.part.filter(|_| bars().any(|bar| bar.part.is_some())).map_or("", |(name, _)| name);
     // A single bar repeats the answer, unless it shows an outage.
-    (bars().count() > usize::from(measure.part.is_none()) && max > 0.0).then(|| Bars {
-        id: String::new(),
-        title,
-        unit: measure.unit,
-        max,
-        part: part.to_owned(),
-        legend,
-        groups,
-    })
+    let is_useful = bars().count() > usize::from(measure.part.is_none()) && max > 0.0;
+    is_useful.then(|| Bars { id: String::new(), title, unit: measure.unit, max, part: part.into(), legend, groups })
 }

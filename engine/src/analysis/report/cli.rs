@@ -8,18 +8,17 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde_json::json;
 
-use super::{BadLine, Report};
-use crate::results::{self, ReadError, StoredRun};
+use super::Report;
+use crate::analysis::lists::listed;
+use crate::results::{self, StoredRun};
+use crate::text::console::{Failure, print};
 
 /// The version of `report --json`.
 pub const REPORT_FILES_SCHEMA: &str = "quorumbench.report-files/1";
 
-/// Name of the report in a run's folder.
-const FILE: &str = "report.html";
-
 /// Returns the path of the report for the run in the folder `run`.
 pub(crate) fn report_in(run: &Path) -> PathBuf {
-    run.join(FILE)
+    run.join("report.html")
 }
 
 /// Draws runs as one HTML file that needs no network: several runs stand side by side.
@@ -48,41 +47,15 @@ Examples:
 
 `quorumbench run` writes the report of its own run by itself.";
 
-/// Reason for not writing a report.
-#[derive(Debug)]
-pub(crate) enum ReportError {
-    Read(ReadError),
-    Line(BadLine),
-    Empty(Vec<PathBuf>),
-    Write(PathBuf, io::Error),
-}
-
-impl std::fmt::Display for ReportError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::Read(error) => error.fmt(f),
-            Self::Line(error) => error.fmt(f),
-            Self::Empty(runs) => {
-                let runs = runs.iter().map(|run| run.display().to_string()).collect::<Vec<_>>().join(", ");
-                write!(f, "{runs}: there is no point yet, so there is nothing to draw")
-            }
-            Self::Write(path, source) => {
-                write!(f, "cannot write {}: {source}; choose another place with --out or --svg", path.display())
-            }
-        }
-    }
-}
-
 impl ReportArgs {
-    /// Writes the requested files and returns the text that names them.
-    pub(crate) fn report(&self) -> Result<String, ReportError> {
-        let report = read(&self.runs)?;
+    pub(crate) fn execute(&self) -> Result<u8, Failure> {
         let page = self.out.clone().unwrap_or_else(|| report_in(&self.runs[0]));
-        write(&report, &page)?;
-        let (charts, removed) = match &self.svg {
-            Some(folder) => (write_charts(&report, folder)?, remove_stale(&report, folder)?),
-            None => (Vec::new(), Vec::new()),
-        };
+        let report = write(&self.runs, &page)?;
+        let (mut charts, mut removed) = (Vec::new(), Vec::new());
+        if let Some(folder) = &self.svg {
+            charts = write_charts(&report, folder)?;
+            removed = remove_stale(&charts, folder)?;
+        }
         if self.json {
             let path = |path: &PathBuf| path.display().to_string();
             let document = json!({
@@ -91,7 +64,7 @@ impl ReportArgs {
                 "charts": charts.iter().map(path).collect::<Vec<_>>(),
                 "removed": removed.iter().map(path).collect::<Vec<_>>(),
             });
-            return Ok(format!("{document}\n"));
+            return Ok(print(&format!("{document}\n")));
         }
         let mut text = format!("Report: {}\n", page.display());
         for chart in &charts {
@@ -100,31 +73,24 @@ impl ReportArgs {
         for chart in &removed {
             let _ = writeln!(text, "Removed, as an earlier report's: {}", chart.display());
         }
-        Ok(text)
+        Ok(print(&text))
     }
 }
 
-/// Writes the report of a run into its folder, and returns its path.
-pub(crate) fn beside(run: &Path) -> Result<PathBuf, ReportError> {
-    let page = report_in(run);
-    write(&read(&[run.to_owned()])?, &page)?;
-    Ok(page)
-}
-
-fn read(runs: &[PathBuf]) -> Result<Report, ReportError> {
-    let stored: Vec<_> = results::runs_in(runs)
-        .iter()
-        .map(|run| StoredRun::read(run))
-        .collect::<Result<_, _>>()
-        .map_err(ReportError::Read)?;
+/// Writes the report of the runs in these folders to the file `page`.
+pub(crate) fn write(runs: &[PathBuf], page: &Path) -> Result<Report, Failure> {
+    let stored = StoredRun::read_all(&results::runs_in(runs))?;
     if stored.iter().all(|run| run.points.is_empty()) {
-        return Err(ReportError::Empty(runs.to_vec()));
+        let runs = listed(runs, |run| run.display().to_string(), ", ");
+        return Err(Failure::failed(format!("{runs}: there is no point yet, so there is nothing to draw")));
     }
-    Report::of(&stored).map_err(ReportError::Line)
+    let report = Report::of(&stored)?;
+    report.write(page).map_err(failed(page))?;
+    Ok(report)
 }
 
 /// Writes each chart to a file in `folder`, which is created if it is missing.
-fn write_charts(report: &Report, folder: &Path) -> Result<Vec<PathBuf>, ReportError> {
+fn write_charts(report: &Report, folder: &Path) -> Result<Vec<PathBuf>, Failure> {
     fs::create_dir_all(folder).map_err(failed(folder))?;
     let charts = report.charts().into_iter().map(|(name, svg)| {
         let path = folder.join(format!("{name}.svg"));
@@ -134,13 +100,12 @@ fn write_charts(report: &Report, folder: &Path) -> Result<Vec<PathBuf>, ReportEr
 }
 
 /// Removes charts of earlier reports that this one does not have, and returns their paths.
-fn remove_stale(report: &Report, folder: &Path) -> Result<Vec<PathBuf>, ReportError> {
-    let ours: Vec<String> = report.charts().into_iter().map(|(name, _)| name).collect();
+fn remove_stale(charts: &[PathBuf], folder: &Path) -> Result<Vec<PathBuf>, Failure> {
     let mut stale = Vec::new();
     for entry in fs::read_dir(folder).map_err(failed(folder))? {
         let path = entry.map_err(failed(folder))?.path();
         let name = path.file_name().and_then(|name| name.to_str()?.strip_suffix(".svg"));
-        if name.is_some_and(|name| Report::is_name_of_chart(name) && ours.iter().all(|each| each != name)) {
+        if name.is_some_and(Report::is_name_of_chart) && !charts.contains(&path) {
             fs::remove_file(&path).map_err(failed(&path))?;
             stale.push(path);
         }
@@ -149,11 +114,7 @@ fn remove_stale(report: &Report, folder: &Path) -> Result<Vec<PathBuf>, ReportEr
     Ok(stale)
 }
 
-fn failed(path: &Path) -> impl FnOnce(io::Error) -> ReportError + use<> {
-    let path = path.to_owned();
-    move |source| ReportError::Write(path, source)
-}
-
-fn write(report: &Report, page: &Path) -> Result<(), ReportError> {
-    report.write(page).map_err(|source| ReportError::Write(page.to_owned(), source))
+fn failed(path: &Path) -> impl FnOnce(io::Error) -> Failure + use<> {
+    let path = path.display().to_string();
+    move |error| Failure::failed(format!("cannot write {path}: {error}; choose another place with --out or --svg"))
 }

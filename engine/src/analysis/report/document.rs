@@ -2,7 +2,11 @@
 //!
 //! The page and the SVGs are drawn from it. The page also contains it as a JSON document.
 
+#![allow(missing_docs)]
+
 use serde::Serialize;
+
+use crate::analysis::lists::{bounds, median};
 
 /// Version of the document.
 pub const REPORT_SCHEMA: &str = "quorumbench.report/1";
@@ -38,7 +42,6 @@ pub struct Badge {
 /// Meaning of a badge for the runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-#[allow(missing_docs)]
 pub enum Level {
     Good,
     Plain,
@@ -51,7 +54,6 @@ pub enum Level {
 pub struct Section {
     /// Anchor for links.
     pub id: &'static str,
-    /// Heading.
     pub title: &'static str,
     /// Explanation of the charts and tables.
     pub text: Vec<String>,
@@ -70,7 +72,6 @@ pub struct Bars {
     pub id: String,
     /// Name of the figure, and where it was measured.
     pub title: String,
-    /// Unit of the figure.
     pub unit: Unit,
     /// Right end of the scale, which begins at zero.
     pub max: f64,
@@ -96,7 +97,6 @@ pub struct BarGroup {
 pub struct Bar {
     /// Index of the bar's name in the legend.
     pub key: usize,
-    /// Median.
     pub value: f64,
     /// Smallest and largest value of several repetitions.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -118,14 +118,12 @@ pub struct Figure {
     pub title: String,
     /// Names and styles of the series.
     pub legend: Vec<Key>,
-    /// Charts of the figure.
     pub charts: Vec<Chart>,
 }
 
 /// Entry of a legend: the name of a series, and its style.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Key {
-    /// Name of the series.
     pub name: String,
     /// Index of the colour in the palette.
     pub colour: usize,
@@ -136,13 +134,9 @@ pub struct Key {
 /// Line chart.
 #[derive(Clone, Debug, Serialize)]
 pub struct Chart {
-    /// Title of the chart.
     pub title: String,
-    /// Horizontal axis.
     pub x: Axis,
-    /// Vertical axis.
     pub y: Axis,
-    /// Lines of the chart.
     pub series: Vec<Series>,
     /// Events marked on the horizontal axis.
     pub marks: Vec<Mark>,
@@ -150,7 +144,6 @@ pub struct Chart {
 
 /// Axis from `min` to `max`.
 #[derive(Clone, Debug, Serialize)]
-#[allow(missing_docs)]
 pub struct Axis {
     pub label: String,
     pub unit: Unit,
@@ -167,7 +160,6 @@ pub struct Axis {
 pub enum Unit {
     /// Commands a second.
     PerSecond,
-    /// Nanoseconds.
     Nanoseconds,
     /// Seconds, as labels of an axis of time.
     Seconds,
@@ -177,7 +169,6 @@ pub enum Unit {
     Share,
     /// Multiple of another figure.
     Times,
-    /// Bytes.
     Bytes,
     /// Number without a unit.
     Number,
@@ -197,9 +188,7 @@ pub struct Series {
 /// Dot on a line: the median of the repetitions.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Dot {
-    /// Horizontal value.
     pub x: f64,
-    /// Vertical value.
     pub y: f64,
     /// Smallest and largest `x` of the repetitions.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -221,11 +210,9 @@ pub struct Dot {
 /// Event on a chart.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Mark {
-    /// Horizontal place.
     pub x: f64,
     /// Index of the legend's entry that the event concerns.
     pub key: usize,
-    /// Description of the event.
     pub text: String,
     /// Repetition, from 0. Only events of the first have labels.
     pub repetition: usize,
@@ -234,24 +221,19 @@ pub struct Mark {
 /// Table of figures, with names for its rows.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Table {
-    /// Title of the table.
     pub title: String,
     /// Explanation of the table; may be empty.
     pub note: String,
     /// Heads of the columns that name a row.
     pub names: Vec<String>,
-    /// Columns of figures.
     pub columns: Vec<Column>,
-    /// Rows.
     pub rows: Vec<Row>,
 }
 
 /// Column of figures.
 #[derive(Clone, Debug, Serialize)]
 pub struct Column {
-    /// Head of the column.
     pub title: String,
-    /// Unit of the figures.
     pub unit: Unit,
 }
 
@@ -284,6 +266,19 @@ pub struct Cell {
     pub grey: bool,
 }
 
+impl Dot {
+    /// Creates a dot from the value of each repetition.
+    pub(super) fn of(x: f64, values: &[f64]) -> Option<Self> {
+        let runs = values.iter().map(|&y| [x, y]).collect();
+        Some(Self { x, y: median(values)?, y_range: range(values), runs, ..Self::default() })
+    }
+}
+
+/// Returns the smallest and largest of several values.
+pub(super) fn range(values: &[f64]) -> Option<[f64; 2]> {
+    (values.len() > 1).then(|| bounds(values.iter().copied()))
+}
+
 impl Cell {
     /// Creates a cell with a figure, or an empty one.
     pub fn of(value: Option<f64>) -> Self {
@@ -297,6 +292,10 @@ impl Cell {
 }
 
 impl Section {
+    pub(super) fn new(id: &'static str, title: &'static str, text: &[&str]) -> Self {
+        Self { id, title, text: text.iter().map(|&text| text.into()).collect(), ..Self::default() }
+    }
+
     /// Returns the section if it has any content.
     pub(super) fn unless_empty(self) -> Option<Self> {
         (!self.bars.is_empty() || !self.figures.is_empty() || !self.tables.is_empty()).then_some(self)

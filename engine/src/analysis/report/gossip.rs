@@ -1,8 +1,9 @@
 //! Charts of gossip: coverage by round, and rounds by number of nodes.
 
+use serde_json::Value as Json;
+
 use super::document::{Axis, Chart, Dot, Figure, Key, Section, Series, Unit};
-use super::material::{Group, Point, Varied, divide, lines, range};
-use crate::analysis::summary::median;
+use super::material::{Group, Point, Varied, divide, lines};
 use crate::results::WORLD;
 
 /// Axis for the number of nodes.
@@ -51,7 +52,7 @@ pub(super) fn coverage(group: &Group, of: &Curve) -> Option<Section> {
         "{}, over all trials; the line is the median of the repetitions, and the band their least and most.",
         of.text
     );
-    Section { id: of.id, title: of.title, text: vec![text], figures, ..Section::default() }.unless_empty()
+    Section { figures, ..Section::new(of.id, of.title, &[&text]) }.unless_empty()
 }
 
 fn titled(label: String) -> String {
@@ -59,26 +60,18 @@ fn titled(label: String) -> String {
 }
 
 fn curve(key: usize, point: &Point, pointer: &str) -> Series {
-    let curves: Vec<Vec<f64>> = (0..point.lines.len())
-        .map(|line| {
-            let curve = point.lines[line].pointer(pointer).and_then(|curve| curve.as_array());
-            curve.into_iter().flatten().filter_map(serde_json::Value::as_f64).collect()
-        })
-        .collect();
+    let shares =
+        |line: &Json| line.pointer(pointer)?.as_array().map(|all| all.iter().filter_map(Json::as_f64).collect());
+    let curves: Vec<Vec<f64>> = point.lines.iter().filter_map(shares).collect();
     let rounds = curves.iter().map(Vec::len).max().unwrap_or_default();
     let dot = |round: usize| {
         // Coverage stays constant after the end of an epidemic.
         let each: Vec<f64> = curves.iter().filter_map(|curve| curve.get(round).or(curve.last()).copied()).collect();
         let x = round as f64;
-        Dot {
-            x,
-            y: median(&each).unwrap_or_default(),
-            y_range: range(&each),
-            runs: curves.iter().filter_map(|curve| Some([x, *curve.get(round)?])).collect(),
-            ..Dot::default()
-        }
+        let runs = curves.iter().filter_map(|curve| Some([x, *curve.get(round)?])).collect();
+        Some(Dot { runs, ..Dot::of(x, &each)? })
     };
-    Series { key, dense: true, dots: (0..rounds).map(dot).collect() }
+    Series { key, dense: true, dots: (0..rounds).filter_map(dot).collect() }
 }
 
 /// Charts the rounds until the last arrival, with those that theory predicts.
@@ -90,8 +83,7 @@ pub(super) fn rounds(group: &Group) -> Option<Section> {
     let figures = group.apart(&apart).into_iter().enumerate().map(figure).collect();
     let text = "Until the last node is reached that ever is: the mean over the trials, with its 95 % interval, or, over several \
                 repetitions, their median with their least and most. Dashed: what the literature says, where it says it.";
-    Section { id: "rounds", title: "Rounds by number of nodes", text: vec![text.into()], figures, ..Section::default() }
-        .unless_empty()
+    Section { figures, ..Section::new("rounds", "Rounds by number of nodes", &[text]) }.unless_empty()
 }
 
 fn rounds_figure(index: usize, title: String, points: &[&Point], together: &[&Varied]) -> Figure {
@@ -122,11 +114,9 @@ fn nodes(point: &Point) -> Option<f64> {
 }
 
 fn measured(point: &Point) -> Option<Dot> {
-    let means = point.each("/epidemic/rounds_last/mean");
-    let (x, y) = (nodes(point)?, median(&means)?);
+    let dot = Dot::of(nodes(point)?, &point.each("/epidemic/rounds_last/mean"))?;
     let half = point.median("/epidemic/rounds_last/half_interval");
-    let y_range = range(&means).or(half.map(|half| [y - half, y + half]));
-    Some(Dot { x, y, y_range, runs: means.into_iter().map(|mean| [x, mean]).collect(), ..Dot::default() })
+    Some(Dot { y_range: dot.y_range.or(half.map(|half| [dot.y - half, dot.y + half])), ..dot })
 }
 
 fn in_theory(point: &Point) -> Option<Dot> {

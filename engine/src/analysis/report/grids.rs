@@ -1,38 +1,27 @@
 //! Tables with shaded cells: protocols side by side, and sweeps over two axes.
 
 use super::document::{Cell, Column, Row, Section, Table, Unit};
-use super::material::{Group, Point, Varied};
+use super::material::{Group, Measure, Point, Varied, less, more};
+use crate::analysis::lists::bounds;
 use crate::results::WORLD;
 
-/// Figure that cells compare.
-struct Figure {
-    title: &'static str,
-    pointer: &'static str,
-    unit: Unit,
-    more_is_better: bool,
-}
-
-const fn less(title: &'static str, pointer: &'static str, unit: Unit) -> Figure {
-    Figure { title, pointer, unit, more_is_better: false }
-}
-
-const THROUGHPUT: Figure = Figure { more_is_better: true, ..less("commands/s", "/completed_per_s", Unit::PerSecond) };
-const P50: Figure = less("p50", "/response_ns/p50", Unit::Nanoseconds);
-const P99: Figure = less("p99", "/response_ns/p99", Unit::Nanoseconds);
+const THROUGHPUT: Measure<'_> = more("commands/s", "/completed_per_s", Unit::PerSecond);
+const P50: Measure<'_> = less("p50", "/response_ns/p50", Unit::Nanoseconds);
+const P99: Measure<'_> = less("p99", "/response_ns/p99", Unit::Nanoseconds);
 
 /// Open loops are compared by response time, since they answer the offered rate; closed loops by throughput first.
-const OPEN: [Figure; 2] = [P50, P99];
-const CLOSED: [Figure; 2] = [THROUGHPUT, P50];
-const EPIDEMIC: [Figure; 3] = [
+const OPEN: [Measure<'_>; 2] = [P50, P99];
+const CLOSED: [Measure<'_>; 2] = [THROUGHPUT, P50];
+const EPIDEMIC: [Measure<'_>; 3] = [
     less("round of the last arrival", "/epidemic/rounds_last/mean", Unit::Number),
     less("traffic a node", "/epidemic/traffic/mean", Unit::Number),
     less("share of nodes left out", "/epidemic/residue/mean", Unit::Share),
 ];
-const DETECTION: [Figure; 2] = [
+const DETECTION: [Measure<'_>; 2] = [
     less("share of probes that are false alarms", "/detection/false_alarms/mean", Unit::Share),
     less("share of nodes falsely declared dead", "/detection/false_deaths/mean", Unit::Share),
 ];
-const CONVERGENCE: [Figure; 2] = [
+const CONVERGENCE: [Measure<'_>; 2] = [
     less("bytes an update", "/convergence/bytes/all/mean", Unit::Bytes),
     less("rounds until all agree", "/convergence/rounds/mean", Unit::Number),
 ];
@@ -43,33 +32,27 @@ pub(super) fn matrix(group: &Group) -> Option<Section> {
     let workloads = group.axes_but(&["protocol"]);
     let mut tables = Vec::new();
     for (closed, figures) in [(false, &OPEN), (true, &CLOSED)] {
-        let rows: Vec<(String, Vec<&Point>)> = group
-            .apart(&workloads)
-            .into_iter()
-            .map(|(name, points)| (name, points.into_iter().filter(|point| point.is_closed() == closed).collect()))
-            .filter(|(_, points): &(String, Vec<&Point>)| points.len() > 1)
-            .collect();
-        tables
-            .extend(figures.iter().filter(|_| !rows.is_empty()).map(|figure| ratios(figure, closed, protocols, &rows)));
+        let mut rows = group.apart(&workloads);
+        rows.iter_mut().for_each(|(_, points)| points.retain(|point| point.is_closed() == closed));
+        rows.retain(|(_, points)| points.len() > 1);
+        if !rows.is_empty() {
+            tables.extend(figures.iter().map(|figure| ratios(figure, closed, protocols, &rows)));
+        }
     }
     let text = "Each row is one workload; its protocols stand over echo, one server that replicates nothing, or over the best \
                 of them where there is no echo. The stronger the shade, the further behind.";
-    Section { id: "matrix", title: "Protocols by workload", text: vec![text.into()], tables, ..Section::default() }
-        .unless_empty()
+    Section { tables, ..Section::new("matrix", "Protocols by workload", &[text]) }.unless_empty()
 }
 
-fn ratios(figure: &Figure, closed: bool, protocols: &Varied, rows: &[(String, Vec<&Point>)]) -> Table {
+fn ratios(figure: &Measure<'_>, closed: bool, protocols: &Varied, rows: &[(String, Vec<&Point>)]) -> Table {
     let of_row = |(name, points): &(String, Vec<&Point>)| {
         let value = |protocol: &str| {
-            points
-                .iter()
-                .find(|point| point.axis("protocol") == protocol)?
-                .median(figure.pointer)
-                .filter(|&value| value > 0.0)
+            let point = points.iter().find(|point| point.axis("protocol") == protocol)?;
+            point.median(figure.pointer).filter(|&value| value > 0.0)
         };
         let values: Vec<Option<f64>> = protocols.values.iter().map(|protocol| value(protocol)).collect();
         let best = |a: f64, b: f64| if figure.more_is_better { a.max(b) } else { a.min(b) };
-        let disturbed = points.iter().any(|point| point.warnings().any(is_disturbed_echo));
+        let disturbed = points.iter().flat_map(|point| point.warnings()).any(|it| it.starts_with("slow_floor: echo "));
         let base = value("echo").or_else(|| values.iter().flatten().copied().reduce(best)).filter(|_| !disturbed);
         let cells = values.iter().map(|value| Cell::of(value.zip(base).map(|(value, base)| value / base))).collect();
         let disturbed = disturbed.then(|| "echo was slower than what stands on it, so there is no ratio".to_owned());
@@ -92,11 +75,6 @@ fn ratios(figure: &Figure, closed: bool, protocols: &Varied, rows: &[(String, Ve
     }
 }
 
-/// Returns true if a warning says that `echo` was slower than the point.
-fn is_disturbed_echo(warning: &str) -> bool {
-    warning.strip_prefix("slow_floor: ").is_some_and(|what| what.starts_with("echo "))
-}
-
 /// Returns tables of sweeps over two quantities.
 pub(super) fn heatmaps(groups: [&Group; 4]) -> Option<Section> {
     let [commands, epidemics, convergences, detections] = groups;
@@ -107,28 +85,25 @@ pub(super) fn heatmaps(groups: [&Group; 4]) -> Option<Section> {
     tables.extend(of_group(convergences, &CONVERGENCE, &|_| true));
     tables.extend(of_group(detections, &DETECTION, &|_| true));
     let text = "Medians over the repetitions. The stronger the shade, the worse.";
-    Section { id: "heatmap", title: "Sweeps over two axes", text: vec![text.into()], tables, ..Section::default() }
-        .unless_empty()
+    Section { tables, ..Section::new("heatmap", "Sweeps over two axes", &[text]) }.unless_empty()
 }
 
-fn of_group(group: &Group, figures: &[Figure], is: &dyn Fn(&Point) -> bool) -> Vec<Table> {
-    let is_quantity = |axis: &&Varied| axis.values.iter().all(|value| value.starts_with(|c: char| c.is_ascii_digit()));
-    let mut quantities: Vec<&Varied> = group.axes_but(&[WORLD]).into_iter().filter(is_quantity).collect();
+fn of_group(group: &Group, figures: &[Measure<'_>], is: &dyn Fn(&Point) -> bool) -> Vec<Table> {
+    let mut quantities: Vec<&Varied> = group.axes_but(&[WORLD]).into_iter().filter(|axis| axis.is_quantity()).collect();
     // Takes the two axes with the most values; of equals, the first.
     quantities.sort_by_key(|axis| std::cmp::Reverse(axis.values.len()));
     let [down, across, ..] = quantities[..] else { return Vec::new() };
     let mut tables = Vec::new();
     for (name, points) in group.apart(&group.axes_but(&[&down.name, &across.name])) {
         let points: Vec<&Point> = points.into_iter().filter(|point| is(point)).collect();
-        let several = |axis: &Varied| points.iter().any(|point| axis.rank(point) != axis.rank(points[0]));
-        if !points.is_empty() && several(down) && several(across) {
+        if down.varies(&points) && across.varies(&points) {
             tables.extend(figures.iter().map(|figure| heatmap(figure, &name, &points, down, across)));
         }
     }
     tables
 }
 
-fn heatmap(figure: &Figure, name: &str, points: &[&Point], down: &Varied, across: &Varied) -> Table {
+fn heatmap(figure: &Measure<'_>, name: &str, points: &[&Point], down: &Varied, across: &Varied) -> Table {
     let at = |row: &str, column: &str| {
         points.iter().find(|point| point.axis(&down.name) == row && point.axis(&across.name) == column)
     };
@@ -165,8 +140,7 @@ fn shade<'a>(cells: impl Iterator<Item = &'a mut Cell>, more_is_better: bool) {
         if more_is_better { -value } else { value }
     };
     let zero = |cell: &Cell| cell.value.is_some_and(|value| value <= 0.0);
-    let bounds = cells.iter().filter(|cell| !zero(cell)).map(|cell| worth(cell));
-    let (best, worst) = bounds.fold((f64::MAX, f64::MIN), |(low, high), value| (low.min(value), high.max(value)));
+    let [best, worst] = bounds(cells.iter().filter(|cell| !zero(cell)).map(|cell| worth(cell)));
     // Cells that are nearly equal stay light.
     let span = (worst - best).max(0.2);
     for cell in &mut cells {

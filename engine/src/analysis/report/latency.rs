@@ -1,8 +1,8 @@
 //! Charts of latency over throughput: response times under each load, and the load that is too much.
 
-use super::document::{Axis, Chart, Dot, Figure, Section, Series, Unit};
-use super::material::{Group, Point, Varied, lines, range};
-use crate::analysis::summary::median;
+use super::document::{Axis, Chart, Dot, Figure, Section, Series, Unit, range};
+use super::material::{Group, Point, Varied, lines};
+use crate::analysis::lists::median;
 use crate::results::warnings::{PERCENTILES, samples_needed};
 
 /// Axes that set the load.
@@ -42,8 +42,7 @@ pub(super) fn section(group: &Group) -> Option<Section> {
          chart. A hollow dot is to be doubted: the point was late, overloaded or limited by its generator, or a percentile has \
          too few samples.",
     ];
-    let text = text.map(str::to_owned).to_vec();
-    Section { id: "latency", title: "Latency and throughput", text, figures, ..Section::default() }.unless_empty()
+    Section { figures, ..Section::new("latency", "Latency and throughput", &text) }.unless_empty()
 }
 
 fn figure(index: usize, title: String, points: &[&Point], together: &[&Varied]) -> Figure {

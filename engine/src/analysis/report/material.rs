@@ -5,13 +5,15 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 use serde_json::Value as Json;
 
-use super::document::Key;
-use crate::analysis::summary::{LED_BY, median};
+use super::document::{Key, Unit};
+use crate::analysis::lists::{distinct, grouped, median};
+use crate::analysis::summary::LED_BY;
 use crate::results::{
     CONVERGENCE_SCHEMA, Coordinates, DETECTION_SCHEMA, EPIDEMIC_SCHEMA, POINT_SCHEMA, PointResult, StoredRun, WORLD,
-    voids,
+    code_of, voids, warnings_of,
 };
 use crate::spec::{ProtocolName, Spec};
+use crate::text::json_text;
 
 /// Axis that distinguishes several runs.
 const RUN: &str = "run";
@@ -55,8 +57,28 @@ pub(super) struct Material {
     pub(super) detections: Group,
 }
 
+/// Figure by which bars and shaded tables compare points.
+pub(super) struct Measure<'a> {
+    pub(super) title: &'a str,
+    /// Place in a line, as a JSON pointer (RFC 6901).
+    pub(super) pointer: &'a str,
+    pub(super) unit: Unit,
+    pub(super) more_is_better: bool,
+    /// Name and place of a part of the figure.
+    pub(super) part: Option<(&'a str, &'a str)>,
+}
+
+pub(super) const fn less<'a>(title: &'a str, pointer: &'a str, unit: Unit) -> Measure<'a> {
+    Measure { title, pointer, unit, more_is_better: false, part: None }
+}
+
+pub(super) const fn more<'a>(title: &'a str, pointer: &'a str, unit: Unit) -> Measure<'a> {
+    Measure { more_is_better: true, ..less(title, pointer, unit) }
+}
+
 /// Error for a result line that does not match its schema.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{run}: points.jsonl has a line that is not whole: {source}; was it edited?")]
 pub struct BadLine {
     /// Name of the run.
     pub run: String,
@@ -64,20 +86,7 @@ pub struct BadLine {
     pub source: serde_json::Error,
 }
 
-impl std::fmt::Display for BadLine {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}: points.jsonl has a line that is not whole: {}; was it edited?", self.run, self.source)
-    }
-}
-
-impl std::error::Error for BadLine {
-    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        Some(&self.source)
-    }
-}
-
 impl Material {
-    /// Collects the points of these runs.
     pub(super) fn of(runs: &[StoredRun]) -> Result<Self, BadLine> {
         Ok(Self {
             commands: Group::of(runs, POINT_SCHEMA)?,
@@ -87,7 +96,6 @@ impl Material {
         })
     }
 
-    /// Returns the groups of all kinds.
     pub(super) fn groups(&self) -> [&Group; 4] {
         [&self.commands, &self.epidemics, &self.convergences, &self.detections]
     }
@@ -122,17 +130,13 @@ impl Group {
 
     /// Splits the points into groups by their values on `axes`, each with a label of these values.
     pub(super) fn apart(&self, axes: &[&Varied]) -> Vec<(String, Vec<&Point>)> {
-        let mut parts: Vec<(String, Vec<&Point>)> = Vec::new();
-        let mut places: BTreeMap<Vec<usize>, usize> = BTreeMap::new();
-        for point in &self.points {
-            let rank = axes.iter().map(|axis| axis.rank(point)).collect();
-            let at = *places.entry(rank).or_insert_with(|| {
-                parts.push((label(point, axes), Vec::new()));
-                parts.len() - 1
-            });
-            parts[at].1.push(point);
-        }
-        parts
+        let parts = grouped(&self.points, |point| axes.iter().map(|axis| axis.rank(point)).collect::<Vec<_>>());
+        parts.into_iter().map(|(_, points)| (label(points[0], axes), points)).collect()
+    }
+
+    /// Returns the repetitions of all points with commands.
+    pub(super) fn results(&self) -> impl Iterator<Item = &PointResult> {
+        self.points.iter().flat_map(|point| &point.results)
     }
 
     /// Splits commands into charts. Returns the axes that distinguish lines within a chart, and each chart's title
@@ -184,6 +188,14 @@ impl Varied {
         let value = point.at.get(&self.name);
         value.and_then(|value| self.values.iter().position(|each| each == value)).unwrap_or(self.values.len())
     }
+
+    pub(super) fn varies(&self, points: &[&Point]) -> bool {
+        points.iter().any(|point| self.rank(point) != self.rank(points[0]))
+    }
+
+    pub(super) fn is_quantity(&self) -> bool {
+        self.values.iter().all(|value| value.starts_with(|c: char| c.is_ascii_digit()))
+    }
 }
 
 impl Point {
@@ -192,17 +204,10 @@ impl Point {
         self.at.get(name).map_or("", String::as_str)
     }
 
-    /// Returns true for a closed loop.
     pub(super) fn is_closed(&self) -> bool {
         self.axis("arrival") == "closed"
     }
 
-    /// Returns true if each repetition was verified.
-    pub(super) fn is_checked(&self) -> bool {
-        self.results.iter().all(PointResult::is_verified)
-    }
-
-    /// Returns true if the protocol is a floor.
     pub(super) fn is_floor(&self) -> bool {
         ProtocolName::named(self.axis("protocol")).is_some_and(ProtocolName::is_floor)
     }
@@ -225,30 +230,16 @@ impl Point {
 
     /// Returns the stored warnings of all repetitions.
     pub(super) fn warnings(&self) -> impl Iterator<Item = &str> {
-        let warnings = self.lines.iter().filter_map(|line| line.get("warnings")?.as_array()).flatten();
-        warnings.filter_map(Json::as_str)
+        self.lines.iter().flat_map(warnings_of)
     }
 
     /// Returns the reasons for which the point is unfit as a reference for others, each kind once.
     pub(super) fn doubts(&self) -> Vec<String> {
         let void = self.results.iter().any(|result| result.completed_per_s == 0.0);
         let void = void.then(|| "void: nothing was answered inside the window".to_owned());
-        let mut doubts: Vec<String> = void.into_iter().collect();
-        for warning in self.warnings().filter(|warning| voids(warning)) {
-            let code = |warning: &str| warning.split(':').next().map(str::to_owned);
-            if !doubts.iter().any(|doubt| code(doubt) == code(warning)) {
-                doubts.push(warning.to_owned());
-            }
-        }
-        doubts
+        let kinds = grouped(self.warnings().filter(|warning| voids(warning)), |warning| code_of(warning));
+        void.into_iter().chain(kinds.iter().map(|(_, warnings)| warnings[0].to_owned())).collect()
     }
-}
-
-/// Returns the smallest and largest of several values.
-pub(super) fn range(values: &[f64]) -> Option<[f64; 2]> {
-    let (least, most) =
-        values.iter().fold((f64::INFINITY, f64::NEG_INFINITY), |(low, high), &value| (low.min(value), high.max(value)));
-    (values.len() > 1).then_some([least, most])
 }
 
 /// Formats the coordinates on `axes` for people, such as `raft, replicas=3`.
@@ -272,17 +263,8 @@ const SPEAK_FOR_THEMSELVES: [&str; 9] =
 
 /// Groups points into the lines of a chart. Returns the legend, and the points of each line.
 pub(super) fn lines<'a>(points: &[&'a Point], axes: &[&Varied]) -> (Vec<Key>, Vec<Vec<&'a Point>>) {
-    let mut names: Vec<String> = Vec::new();
-    let mut lines: Vec<Vec<&Point>> = Vec::new();
-    for point in points {
-        let name = label(point, axes);
-        let at = names.iter().position(|each| *each == name).unwrap_or_else(|| {
-            names.push(name);
-            lines.push(Vec::new());
-            lines.len() - 1
-        });
-        lines[at].push(point);
-    }
+    let lines = grouped(points.iter().copied(), |point| label(point, axes));
+    let (names, lines): (Vec<_>, Vec<_>) = lines.into_iter().unzip();
     let mut floors = 0;
     let mut colours = 0;
     let keys = names.into_iter().zip(&lines).map(|(name, line)| {
@@ -318,17 +300,13 @@ pub(super) fn divide<'a>(axes: &[&'a Varied], always_apart: &[&str]) -> (Vec<&'a
 fn varied(points: &[Point], runs: &[StoredRun]) -> Vec<Varied> {
     let keys = Spec::keys().iter().map(|key| key.coordinate);
     let order: Vec<&str> = [WORLD, RUN].into_iter().chain(keys).chain([LED_BY]).collect();
-    let mut values: BTreeMap<&str, Vec<String>> = BTreeMap::new();
-    for point in points {
-        for (axis, value) in &point.at {
-            let known = values.entry(axis).or_default();
-            if !known.contains(value) {
-                known.push(value.clone());
-            }
-        }
+    let mut values: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for (axis, value) in points.iter().flat_map(|point| &point.at) {
+        values.entry(axis).or_default().push(value);
     }
+    let values = values.into_iter().map(|(axis, values)| (axis, distinct(values)));
     let mut axes: Vec<Varied> = Vec::new();
-    for (name, mut values) in values.into_iter().filter(|(name, values)| values.len() > 1 || *name == LED_BY) {
+    for (name, mut values) in values.filter(|(name, values)| values.len() > 1 || *name == LED_BY) {
         let configured = configured(name, runs);
         let place = |value: &String| configured.iter().position(|each| each == value).unwrap_or(usize::MAX);
         let number = |value: &String| value.parse::<f64>().unwrap_or(f64::MAX);
@@ -349,16 +327,9 @@ fn configured(axis: &str, runs: &[StoredRun]) -> Vec<String> {
     let Some(key) = Spec::keys().iter().find(|key| key.coordinate == axis) else {
         return if axis == RUN { run_names(runs) } else { Vec::new() };
     };
-    let pointer = if key.section.is_empty() {
-        format!("/spec/{}", key.name)
-    } else {
-        format!("/spec/{}/{}", key.section, key.name)
-    };
+    let pointer = format!("/spec/{}", key.full().replace('.', "/"));
     let lists = runs.iter().filter_map(|run| run.manifest.pointer(&pointer));
-    let plain = |value: &Json| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-    lists
-        .flat_map(|list| list.as_array().map_or_else(|| vec![plain(list)], |list| list.iter().map(plain).collect()))
-        .collect()
+    lists.flat_map(|list| list.as_array().map_or(std::slice::from_ref(list), Vec::as_slice)).map(json_text).collect()
 }
 
 /// Returns the names of the runs: their folders, or their paths if two folders have the same name.

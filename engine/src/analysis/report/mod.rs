@@ -48,8 +48,7 @@ impl Report {
     pub fn of(runs: &[StoredRun]) -> Result<Self, BadLine> {
         let material = Material::of(runs)?;
         let (commands, epidemics, convergences) = (&material.commands, &material.epidemics, &material.convergences);
-        let has_faults =
-            commands.points.iter().flat_map(|point| &point.results).any(|result| !result.faults.is_empty());
+        let has_faults = commands.results().any(|result| !result.faults.is_empty());
         let course = timeline::section(runs, commands);
         let (course_of_fault, course) = if has_faults { (course, None) } else { (None, course) };
         let sections = [

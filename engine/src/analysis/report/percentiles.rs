@@ -3,8 +3,7 @@
 use hdrhistogram::Histogram;
 
 use super::document::{Axis, Chart, Dot, Figure, Section, Series, Unit};
-use super::material::{Group, Point, lines, range};
-use crate::analysis::summary::median;
+use super::material::{Group, Point, lines};
 use crate::results::decode_histogram;
 use crate::results::warnings::{PERCENTILES, samples_needed};
 
@@ -26,14 +25,7 @@ pub(super) fn section(group: &Group) -> Option<Section> {
     let figures = facets.into_iter().enumerate().map(figure).filter(|figure| !figure.charts[0].series.is_empty());
     let text = "From the full histograms; each repetition's percentile is one observation, the line is their median, and \
                 the band their least and most. Thin and pale: too few samples for that percentile.";
-    Section {
-        id: "percentiles",
-        title: "Percentiles",
-        text: vec![text.into()],
-        figures: figures.collect(),
-        ..Section::default()
-    }
-    .unless_empty()
+    Section { figures: figures.collect(), ..Section::new("percentiles", "Percentiles", &[text]) }.unless_empty()
 }
 
 /// Returns ten quantiles for each nine, and those with names.
@@ -57,17 +49,10 @@ fn curve(key: usize, point: &Point) -> Option<Series> {
     let dot = |quantile: f64| {
         let each: Vec<f64> = histograms.iter().map(|each| each.value_at_quantile(quantile) as f64).collect();
         let needed = samples_needed(quantile);
-        let x = 1.0 / (1.0 - quantile);
-        Dot {
-            x,
-            y: median(&each).unwrap_or_default(),
-            y_range: range(&each),
-            doubts: if count < needed { vec![format!("{count} commands; it wants {needed}")] } else { Vec::new() },
-            runs: each.into_iter().map(|value| [x, value]).collect(),
-            ..Dot::default()
-        }
+        let doubts = if count < needed { vec![format!("{count} commands; it wants {needed}")] } else { Vec::new() };
+        Some(Dot { doubts, ..Dot::of(1.0 / (1.0 - quantile), &each)? })
     };
-    Some(Series { key, dense: true, dots: quantiles(count).into_iter().map(dot).collect() })
+    Some(Series { key, dense: true, dots: quantiles(count).into_iter().filter_map(dot).collect() })
 }
 
 #[cfg(test)]
@@ -78,10 +63,7 @@ mod tests {
     fn there_are_as_many_nines_as_samples() {
         assert_eq!(quantiles(1), [0.0]);
         let some = quantiles(1000);
-        assert!(
-            some.contains(&0.5) && some.contains(&0.9) && some.contains(&0.99) && some.contains(&0.999),
-            "{some:?}"
-        );
+        assert!([0.5, 0.9, 0.99, 0.999].iter().all(|named| some.contains(named)), "{some:?}");
         assert!(some.iter().all(|&quantile| quantile <= 0.999));
         assert!(some.windows(2).all(|pair| pair[1] - pair[0] > 1e-9), "{some:?}");
     }

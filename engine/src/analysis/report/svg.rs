@@ -42,21 +42,33 @@ const TITLE: usize = 100;
 
 type Drawing<'a> = DrawingArea<SVGBackend<'a>, Shift>;
 type Plane<'a, 'b> = ChartContext<'a, SVGBackend<'b>, Cartesian2d<Scale, Scale>>;
+type Drawn = Result<(), Box<dyn Error>>;
 
-/// Draws a line chart.
-pub(super) fn svg(figure: &Figure, chart: &Chart) -> String {
+/// Returns a white image with a title, on which `draw` has drawn.
+fn image(title: &str, height: u32, draw: &dyn Fn(&Drawing<'_>) -> Drawn) -> String {
+    let paint = |root: Drawing<'_>| -> Drawn {
+        root.fill(&WHITE)?;
+        root.draw(&Text::new(fit(title, TITLE), (14, 12), font(16)))?;
+        draw(&root)?;
+        Ok(root.present()?)
+    };
     let mut text = String::new();
-    draw(&mut text, figure, chart).expect("a String takes everything");
+    paint(SVGBackend::with_string(&mut text, (SIZE.0, height)).into_drawing_area()).expect("a String takes everything");
     text
 }
 
-fn draw(text: &mut String, figure: &Figure, chart: &Chart) -> Result<(), Box<dyn Error>> {
-    let (width, height) = (SIZE.0, SIZE.1.max(60 + ROW * figure.legend.len() as u32));
-    let root = SVGBackend::with_string(text, (width, height)).into_drawing_area();
-    root.fill(&WHITE)?;
-    let title = fit(&format!("{}. {}", chart.title, figure.title), TITLE);
-    root.draw(&Text::new(title, (14, 12), ("sans-serif", 16).into_font().color(&TEXT)))?;
-    let (body, legend) = root.margin(36, 8, 6, 6).split_horizontally(width - 12 - LEGEND);
+fn font(size: u32) -> TextStyle<'static> {
+    ("sans-serif", size).into_font().color(&TEXT)
+}
+
+/// Draws a line chart.
+pub(super) fn svg(figure: &Figure, chart: &Chart) -> String {
+    let height = SIZE.1.max(60 + ROW * figure.legend.len() as u32);
+    image(&format!("{}. {}", chart.title, figure.title), height, &|root| draw(root, figure, chart))
+}
+
+fn draw(root: &Drawing<'_>, figure: &Figure, chart: &Chart) -> Drawn {
+    let (body, legend) = root.margin(36, 8, 6, 6).split_horizontally(SIZE.0 - 12 - LEGEND);
     let mut plane = ChartBuilder::on(&body)
         .x_label_area_size(44)
         .y_label_area_size(72)
@@ -67,8 +79,8 @@ fn draw(text: &mut String, figure: &Figure, chart: &Chart) -> Result<(), Box<dyn
         .light_line_style(WHITE)
         .bold_line_style(GRID)
         .axis_style(GREY)
-        .label_style(("sans-serif", 12).into_font().color(&TEXT))
-        .axis_desc_style(("sans-serif", 13).into_font().color(&TEXT))
+        .label_style(font(12))
+        .axis_desc_style(font(13))
         .x_desc(chart.x.label.clone())
         .y_desc(chart.y.label.clone())
         .draw()?;
@@ -78,52 +90,39 @@ fn draw(text: &mut String, figure: &Figure, chart: &Chart) -> Result<(), Box<dyn
     for (mark, label) in chart.marks.iter().zip(label_places(chart)) {
         draw_mark(&mut plane, chart, label, mark, &figure.legend[mark.key])?;
     }
-    draw_legend(&legend, figure)?;
-    root.present()?;
-    Ok(())
+    draw_legend(&legend, figure)
 }
 
 /// Draws horizontal bars, with their names to the left and their figures to the right.
 pub(super) fn bars(bars: &Bars) -> String {
-    let mut text = String::new();
-    draw_bars(&mut text, bars).expect("a String takes everything");
-    text
-}
-
-fn draw_bars(text: &mut String, bars: &Bars) -> Result<(), Box<dyn Error>> {
     const TOP: i32 = 40;
     let count = bars.groups.iter().map(|group| group.bars.len() as u32).sum::<u32>();
     let heads = bars.groups.iter().filter(|group| !group.name.is_empty()).count() as u32;
     let height = TOP.cast_unsigned() + BAR * count + HEAD * heads + 10;
-    let root = SVGBackend::with_string(text, (SIZE.0, height)).into_drawing_area();
-    root.fill(&WHITE)?;
     let part = if bars.part.is_empty() { String::new() } else { format!("; solid: {}", bars.part) };
-    let title = fit(&format!("{}{part}", bars.title), TITLE);
-    root.draw(&Text::new(title, (14, 12), ("sans-serif", 16).into_font().color(&TEXT)))?;
-    let mut y = TOP;
-    for group in &bars.groups {
-        if !group.name.is_empty() {
-            let name = fit(&group.name, TITLE);
-            root.draw(&Text::new(name, (14, y + 6), ("sans-serif", 13).into_font().color(&TEXT)))?;
-            y += HEAD.cast_signed();
+    image(&format!("{}{part}", bars.title), height, &|root| {
+        let mut y = TOP;
+        for group in &bars.groups {
+            if !group.name.is_empty() {
+                root.draw(&Text::new(fit(&group.name, TITLE), (14, y + 6), font(13)))?;
+                y += HEAD.cast_signed();
+            }
+            for bar in &group.bars {
+                draw_bar(root, bars, bar, y)?;
+                y += BAR.cast_signed();
+            }
         }
-        for bar in &group.bars {
-            draw_bar(&root, bars, bar, y)?;
-            y += BAR.cast_signed();
-        }
-    }
-    root.present()?;
-    Ok(())
+        Ok(())
+    })
 }
 
-fn draw_bar(root: &Drawing<'_>, bars: &Bars, bar: &Bar, y: i32) -> Result<(), Box<dyn Error>> {
+fn draw_bar(root: &Drawing<'_>, bars: &Bars, bar: &Bar, y: i32) -> Drawn {
     const LEFT: i32 = 190;
     const WIDTH: f64 = 450.0;
     let key = &bars.legend[bar.key];
     let colour = PALETTE[key.colour.min(COLOURS)];
     let at = |value: f64| LEFT + (value / bars.max * WIDTH).round() as i32;
-    let font = || ("sans-serif", 12).into_font().color(&TEXT);
-    root.draw(&Text::new(fit(&key.name, NAME), (14, y + 4), font()))?;
+    root.draw(&Text::new(fit(&key.name, NAME), (14, y + 4), font(12)))?;
     let area = [(LEFT, y + 2), (at(bar.value), y + BAR.cast_signed() - 4)];
     let strength = if bar.part.is_some() { 0.4 } else { 1.0 };
     let style = if bar.doubts.is_empty() { colour.mix(strength).filled() } else { colour.stroke_width(1) };
@@ -136,7 +135,7 @@ fn draw_bar(root: &Drawing<'_>, bars: &Bars, bar: &Bar, y: i32) -> Result<(), Bo
         root.draw(&PathElement::new([(at(low), middle), (at(high), middle)], TEXT.stroke_width(1)))?;
     }
     let end = at(bar.range.map_or(bar.value, |[_, high]| high));
-    root.draw(&Text::new(bars.unit.text(bar.value), (end + 8, y + 4), font()))?;
+    root.draw(&Text::new(bars.unit.text(bar.value), (end + 8, y + 4), font(12)))?;
     Ok(())
 }
 
@@ -170,7 +169,7 @@ impl ValueFormatter<f64> for Scale {
     }
 }
 
-fn draw_series(plane: &mut Plane<'_, '_>, series: &Series, key: &Key) -> Result<(), Box<dyn Error>> {
+fn draw_series(plane: &mut Plane<'_, '_>, series: &Series, key: &Key) -> Drawn {
     let colour = PALETTE[key.colour.min(COLOURS)];
     let line = ShapeStyle::from(&colour).stroke_width(2);
     let thin = ShapeStyle::from(&colour).stroke_width(1);
@@ -201,11 +200,8 @@ fn draw_series(plane: &mut Plane<'_, '_>, series: &Series, key: &Key) -> Result<
     if !series.dense || dots.len() == 1 {
         for dot in dots {
             let at = (dot.x, dot.y);
-            plane.draw_series([Circle::new(
-                at,
-                4,
-                if dot.doubts.is_empty() { colour.filled() } else { WHITE.filled() },
-            )])?;
+            let fill = if dot.doubts.is_empty() { colour } else { WHITE };
+            plane.draw_series([Circle::new(at, 4, fill.filled())])?;
             plane.draw_series([Circle::new(at, 4, thin)])?;
         }
     }
@@ -248,13 +244,7 @@ fn label_places(chart: &Chart) -> Vec<Option<LabelPlace>> {
 }
 
 /// Draws an event as a vertical line with its label.
-fn draw_mark(
-    plane: &mut Plane<'_, '_>,
-    chart: &Chart,
-    label: Option<LabelPlace>,
-    mark: &Mark,
-    key: &Key,
-) -> Result<(), Box<dyn Error>> {
+fn draw_mark(plane: &mut Plane<'_, '_>, chart: &Chart, label: Option<LabelPlace>, mark: &Mark, key: &Key) -> Drawn {
     let (x, bottom, top) = (mark.x, chart.y.min, chart.y.max);
     let colour = PALETTE[key.colour.min(COLOURS)];
     plane.draw_series(DashedLineSeries::new([(x, bottom), (x, top)], 3, 3, ShapeStyle::from(&colour)))?;
@@ -268,7 +258,7 @@ fn draw_mark(
     Ok(())
 }
 
-fn draw_legend(area: &Drawing<'_>, figure: &Figure) -> Result<(), Box<dyn Error>> {
+fn draw_legend(area: &Drawing<'_>, figure: &Figure) -> Drawn {
     for (row, key) in (0..).zip(&figure.legend) {
         let y = 14 + row * ROW.cast_signed();
         let colour = PALETTE[key.colour.min(COLOURS)];
@@ -282,7 +272,7 @@ fn draw_legend(area: &Drawing<'_>, figure: &Figure) -> Result<(), Box<dyn Error>
         for &(from, to) in strokes {
             area.draw(&PathElement::new([(from, y), (to, y)], line))?;
         }
-        area.draw(&Text::new(fit(&key.name, NAME), (34, y - 6), ("sans-serif", 12).into_font().color(&TEXT)))?;
+        area.draw(&Text::new(fit(&key.name, NAME), (34, y - 6), font(12)))?;
     }
     Ok(())
 }

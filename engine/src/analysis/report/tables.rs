@@ -108,22 +108,19 @@ const CONVERGENCES: [Figure; 15] = [
     ("resurrected", "/convergence/database/resurrected/mean", Unit::Share),
 ];
 
-/// Returns the table of costs by command.
 pub(super) fn costs(group: &Group) -> Option<Section> {
     let text = "By command answered, clients included unless it says otherwise. `~` marks a percentile that has too few \
                 samples behind it.";
     section(group, &COSTS, "costs", "Costs", text)
 }
 
-/// Returns the table of transactions.
 pub(super) fn transactions(group: &Group) -> Option<Section> {
-    group.points.iter().flat_map(|point| &point.results).find(|result| result.transactions.is_some())?;
+    group.results().find(|result| result.transactions.is_some())?;
     let text =
         "Each command on this page is a transaction. Times are p50; theory is for an idle cluster without retries.";
     section(group, &TRANSACTIONS, "transactions", "Transactions", text)
 }
 
-/// Returns the table of epidemics.
 pub(super) fn epidemics(group: &Group) -> Option<Section> {
     let text =
         "Means over the trials, medians over the repetitions; beside them what the literature says, where it says it.";
@@ -135,14 +132,12 @@ pub(super) fn epidemics(group: &Group) -> Option<Section> {
     section(group, &figures, "epidemics", "Epidemics", text)
 }
 
-/// Returns the table of failure detection.
 pub(super) fn detections(group: &Group) -> Option<Section> {
     let text = "Periods from a crash; false alarms among probes, false deaths among nodes; messages and bytes that a node \
                 sends in a period. Means over the trials, medians over the repetitions.";
     section(group, &DETECTIONS, "detection", "Failure detection", text)
 }
 
-/// Returns the table of replicas that reconcile.
 pub(super) fn convergences(group: &Group) -> Option<Section> {
     let text = "Means over the trials, medians over the repetitions.";
     section(group, &CONVERGENCES, "convergence", "Bytes until replicas agree", text)
@@ -232,7 +227,7 @@ fn section(group: &Group, figures: &[Figure], id: &'static str, title: &'static 
         rows: group.points.iter().map(row).collect(),
         ..Table::default()
     };
-    Some(Section { id, title, text: vec![text.into()], tables: vec![table], ..Section::default() })
+    Some(Section { tables: vec![table], ..Section::new(id, title, &[text]) })
 }
 
 fn cell(point: &Point, &(title, pointer, _): &Figure) -> Cell {

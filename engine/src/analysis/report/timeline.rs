@@ -14,13 +14,13 @@ const FEWEST: usize = 3;
 
 /// Returns the section, if any point lasted long enough.
 pub(super) fn section(runs: &[StoredRun], group: &Group) -> Option<Section> {
-    let courses: Vec<Courses> = runs.iter().map(courses).collect();
+    let intervals: Vec<Intervals> = runs.iter().map(intervals).collect();
     let (together, facets) = group.facets(&[]);
     let mut figures = Vec::new();
     for (title, points) in facets {
         let (legend, lines) = lines(&points, &together);
         let of_line = |(key, line): (usize, &Vec<&Point>)| {
-            let seconds = |result: &PointResult| courses[line[0].run].of(&runs[line[0].run], result);
+            let seconds = |result: &PointResult| seconds(&intervals[line[0].run], &runs[line[0].run], result);
             line[0].results.iter().map(|result| (key, seconds(result))).collect::<Vec<_>>()
         };
         let seconds: Vec<(usize, Vec<Second>)> = lines.iter().enumerate().flat_map(of_line).collect();
@@ -38,16 +38,8 @@ pub(super) fn section(runs: &[StoredRun], group: &Group) -> Option<Section> {
     }
     let text = "Each repetition is a line. Dashed from top to bottom: elections and faults, with the replica's id; those of \
                 the first repetition are labelled.";
-    let tables = tables::faults(group);
-    Section {
-        id: "timeline",
-        title: "Second by second",
-        text: vec![text.into()],
-        figures,
-        tables,
-        ..Section::default()
-    }
-    .unless_empty()
+    Section { figures, tables: tables::faults(group), ..Section::new("timeline", "Second by second", &[text]) }
+        .unless_empty()
 }
 
 fn chart(
@@ -66,13 +58,9 @@ fn chart(
             series.push(Series { key, dense: true, dots: stretch.iter().filter_map(dot).collect() });
         }
     }
-    let dots = || series.iter().flat_map(|series| &series.dots);
-    let x = Axis::linear(
-        "since the window opened",
-        Unit::Seconds,
-        lines.iter().flat_map(|(_, seconds)| seconds).map(|second| second.end),
-    );
-    let values = dots().map(|dot| dot.y);
+    let ends = lines.iter().flat_map(|(_, seconds)| seconds).map(|second| second.end);
+    let x = Axis::linear("since the window opened", Unit::Seconds, ends);
+    let values = series.iter().flat_map(|series| &series.dots).map(|dot| dot.y);
     let mut y =
         if unit == Unit::Nanoseconds { Axis::log(label, unit, values) } else { Axis::linear(label, unit, values) };
     if !marks.is_empty() {
@@ -94,18 +82,15 @@ struct Second {
 }
 
 /// Content of a run's `intervals.csv`, by label and repetition.
-#[derive(Debug, Default)]
-struct Courses {
-    rows: BTreeMap<(String, usize), Vec<Interval>>,
-}
+type Intervals = BTreeMap<(String, usize), Vec<Interval>>;
 
 /// Interval: its second, the number of answered commands, and p99 in nanoseconds if there is one.
 type Interval = (usize, f64, Option<f64>);
 
 /// Reads the intervals of a run; none if the file is missing or has an older format.
-fn courses(run: &StoredRun) -> Courses {
+fn intervals(run: &StoredRun) -> Intervals {
     let text = fs::read_to_string(run.path.join("intervals.csv")).unwrap_or_default();
-    let mut courses = Courses::default();
+    let mut intervals = Intervals::default();
     for line in text.lines().skip(1) {
         let fields: Vec<&str> = line.split(',').collect();
         // Labels may contain commas.
@@ -117,30 +102,24 @@ fn courses(run: &StoredRun) -> Courses {
         let (Some(completed), Some(count)) = (number(after + 1), number(after + 2)) else { continue };
         let p99 = number(after + 5).filter(|_| count > 0.0);
         let label = fields[2..after].join(",");
-        courses.rows.entry((label, repetition)).or_default().push((second, completed, p99));
+        intervals.entry((label, repetition)).or_default().push((second, completed, p99));
     }
-    courses
+    intervals
 }
 
-impl Courses {
-    fn of(&self, run: &StoredRun, result: &PointResult) -> Vec<Second> {
-        let varied = run.manifest.get("varied").and_then(|varied| varied.as_array()).into_iter().flatten();
-        let varied: Vec<&str> = varied.filter_map(|axis| axis.as_str()).collect();
-        let rows = self.rows.get(&(result.label(&varied), result.repetition)).map(Vec::as_slice).unwrap_or_default();
-        let has_times = result.response_ns.if_any().is_some();
-        let second = |&(second, completed, p99_ns): &Interval| {
-            let from = second as u64 * INTERVAL_NS;
-            let length = INTERVAL_NS.min(result.window_ns.saturating_sub(from)).max(1) as f64 / 1e9;
-            let from = from as f64 / 1e9;
-            Second {
-                middle: from + length / 2.0,
-                end: from + length,
-                rate: completed / length,
-                p99_ns: p99_ns.filter(|_| has_times),
-            }
-        };
-        rows.iter().map(second).collect()
-    }
+fn seconds(intervals: &Intervals, run: &StoredRun, result: &PointResult) -> Vec<Second> {
+    let varied = run.manifest.get("varied").and_then(|varied| varied.as_array()).into_iter().flatten();
+    let varied: Vec<&str> = varied.filter_map(|axis| axis.as_str()).collect();
+    let rows = intervals.get(&(result.label(&varied), result.repetition)).map(Vec::as_slice).unwrap_or_default();
+    let has_times = result.response_ns.if_any().is_some();
+    let second = |&(second, completed, p99_ns): &Interval| {
+        let from = second as u64 * INTERVAL_NS;
+        let length = INTERVAL_NS.min(result.window_ns.saturating_sub(from)).max(1) as f64 / 1e9;
+        let from = from as f64 / 1e9;
+        let p99_ns = p99_ns.filter(|_| has_times);
+        Second { middle: from + length / 2.0, end: from + length, rate: completed / length, p99_ns }
+    };
+    rows.iter().map(second).collect()
 }
 
 /// Returns the events inside the window.

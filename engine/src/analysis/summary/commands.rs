@@ -6,6 +6,7 @@ use serde_json::Value as Json;
 
 use super::doubts::Doubts;
 use super::{LED_BY, Row, coordinate_text};
+use crate::analysis::lists::bounds;
 use crate::results::warnings::{PERCENTILES, samples_needed};
 use crate::results::{Floor, Leaders, Percentiles};
 use crate::spec::Spec;
@@ -63,7 +64,7 @@ fn columns(rows: &[Row<'_>], spec: &Spec, doubts: &Doubts<'_>) -> Vec<Column> {
         figure("p99", 0, &|row| time(row, "p99", |times| times.p99)),
         figure("in time", 1, &|row| row.median(|run| run.availability).map(nines_text).unwrap_or_default()),
         figure("p99.9", 3, &|row| time(row, "p99.9", |times| times.p99_9)),
-        figure("CPU/cmd", 4, &|row| time_or_none(row.cpu_per_command())),
+        figure("CPU/cmd", 4, &|row| time_or_none(row.median(|run| Some(run.cost.cpu_ns_per_command)))),
         figure("to echo", 5, &|row| {
             ratio(row, [|floor| floor.echo_throughput_ratio, |floor| floor.echo_p50_ratio], |floor| floor.echo_doubtful)
         }),
@@ -129,7 +130,7 @@ fn leader(row: &Row<'_>, all: usize) -> String {
     if row.runs.len() == all { leader } else { format!("{leader} ({} of {all} runs)", row.runs.len()) }
 }
 
-/// A percentile, marked if it is not what it seems.
+/// Formats a percentile, with `?` if it is mostly the generator's own delay, and `~` if it has too few samples.
 fn time(row: &Row<'_>, name: &str, of: fn(Percentiles) -> u64) -> String {
     let Some(time) = row.time(of) else { return NONE.to_owned() };
     let needed =
@@ -157,8 +158,7 @@ fn spread(row: &Row<'_>) -> String {
     if row.runs.len() < 2 {
         return String::new();
     }
-    let rates = row.runs.iter().map(|run| run.completed_per_s);
-    let (low, high) = rates.fold((f64::MAX, 0.0_f64), |(low, high), rate| (low.min(rate), high.max(rate)));
+    let [low, high] = bounds(row.runs.iter().map(|run| run.completed_per_s));
     let middle = row.throughput();
     if middle == 0.0 { String::new() } else { format!(" \u{b1}{:.0} %", (high - low) / 2.0 / middle * 100.0) }
 }

@@ -2,9 +2,10 @@
 
 use std::fmt::Write as _;
 
-use super::{Row, warning_code};
+use super::Row;
+use crate::analysis::lists::grouped;
 use crate::results::warnings::is_mostly_lag;
-use crate::results::{FaultLine, Percentiles, PointResult};
+use crate::results::{FaultLine, Percentiles, PointResult, code_of};
 use crate::spec::FaultName;
 use crate::text::terminal::wrap;
 
@@ -26,20 +27,14 @@ struct Kind<'a> {
 
 impl<'a> Doubts<'a> {
     pub(super) fn of(rows: &'a [Row<'a>]) -> Self {
-        let mut kinds: Vec<Kind<'a>> = Vec::new();
-        for warning in rows.iter().flat_map(|row| &row.runs).flat_map(|run| run.doubts()) {
-            let code = warning_code(warning);
-            match kinds.iter_mut().find(|kind| kind.code == code) {
-                Some(kind) => kind.runs += 1,
-                None => kinds.push(Kind { code, example: warning, runs: 1, letter: None }),
-            }
-        }
+        let warnings = rows.iter().flat_map(|row| &row.runs).flat_map(|run| run.doubts());
         let mut letters = 'a'..='z';
-        for kind in &mut kinds {
-            let noted = rows.iter().filter(|row| is_noted(row, kind.code)).count();
-            kind.letter = if noted > 0 && noted < rows.len() { letters.next() } else { None };
-        }
-        Self { rows, kinds }
+        let kinds = grouped(warnings, |warning| code_of(warning)).into_iter().map(|(code, alike)| {
+            let noted = rows.iter().filter(|row| is_noted(row, code)).count();
+            let letter = if noted > 0 && noted < rows.len() { letters.next() } else { None };
+            Kind { code, example: alike[0], runs: alike.len(), letter }
+        });
+        Self { rows, kinds: kinds.collect() }
     }
 
     /// Returns the letters of the warnings that this row has, but not all rows.
@@ -127,7 +122,7 @@ fn is_noted(row: &Row<'_>, code: &str) -> bool {
     match code {
         "too_few_samples" => false,
         "generator_limited" if marks.into_iter().any(|of| row.is_mostly_lag(of)) => false,
-        _ => row.runs.iter().any(|run| run.doubts().any(|warning| warning_code(warning) == code)),
+        _ => row.runs.iter().any(|run| run.doubts().any(|warning| code_of(warning) == code)),
     }
 }
 
@@ -159,7 +154,7 @@ fn explains(fault: &FaultLine, warning: &str) -> bool {
         FaultName::named(&fault.kind),
         Some(FaultName::Kill | FaultName::Restart | FaultName::Pause | FaultName::Partition | FaultName::Split)
     );
-    match warning_code(warning) {
+    match code_of(warning) {
         "leader_changed" => fault.leader_ns.is_some(),
         "dropped_frames" => cuts_off,
         "overloaded" | "littles_law" | "no_steady_state" => {

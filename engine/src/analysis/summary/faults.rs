@@ -1,13 +1,12 @@
 //! Table of faults and their consequences, shown below the table of commands.
 
-use std::borrow::Borrow;
-
 use super::Row;
+use super::medians::{Column, Line, axes};
 use crate::cluster::Side;
 use crate::results::FaultLine;
 use crate::spec::Spec;
 use crate::text::terminal::{self, wrap};
-use crate::text::{NONE, bytes_text, nines_text, thousands, time_text};
+use crate::text::{bytes_text, nines_text, thousands, time_text};
 
 /// Formats a table with a row for each point and fault, and one for the sides of splits; `None` without faults. Each figure
 /// is the median over the repetitions.
@@ -17,7 +16,7 @@ pub fn fault_table(rows: &[Row<'_>], spec: &Spec) -> Option<String> {
 
 /// Formats the same tables for `width` columns.
 pub(crate) fn faults(rows: &[Row<'_>], spec: &Spec, width: usize) -> Option<String> {
-    let lines: Vec<Line<'_, &FaultLine>> = rows.iter().flat_map(fault_lines).collect();
+    let lines: Vec<Line<'_, FaultLine>> = rows.iter().flat_map(fault_lines).collect();
     let first = &lines.first()?.name;
     let is_one = lines.iter().all(|line| line.name == *first);
     let kind = if is_one { format!(" of the kind {first}") } else { String::new() };
@@ -33,18 +32,11 @@ pub(crate) fn faults(rows: &[Row<'_>], spec: &Spec, width: usize) -> Option<Stri
     Some(format!("On each side of a split:\n{served}\n{legend}\n\nCommands that failed there:\n{failed}\n\n{faults}"))
 }
 
-/// Row of a table, whose figures are medians over its `items`.
-struct Line<'a, T> {
-    row: &'a Row<'a>,
-    name: String,
-    items: Vec<T>,
-}
-
 /// A side of a split, and the time after it until all replicas agreed.
 type SideAfter = (Side, Option<u64>);
 
 /// Returns a line for each fault of a point. Many faults share lines by kind, apart from those that left no majority.
-fn fault_lines<'a>(row: &'a Row<'a>) -> Vec<Line<'a, &'a FaultLine>> {
+fn fault_lines<'a>(row: &'a Row<'a>) -> Vec<Line<'a, FaultLine>> {
     let mut lines: Vec<Line<'_, _>> = Vec::new();
     for run in &row.runs {
         for (number, fault) in (1..).zip(&run.faults) {
@@ -53,17 +45,17 @@ fn fault_lines<'a>(row: &'a Row<'a>) -> Vec<Line<'a, &'a FaultLine>> {
             let lacking = if fault.minority().is_some() { ": no majority" } else { "" };
             let name = format!("{number}{}{joint}{lacking}", fault.kind);
             match lines.iter_mut().find(|line| line.name == name) {
-                Some(line) => line.items.push(fault),
-                None => lines.push(Line { row, name, items: vec![fault] }),
+                Some(line) => line.items.push(fault.clone()),
+                None => lines.push(Line { row, name, items: vec![fault.clone()] }),
             }
         }
     }
     lines
 }
 
-fn side_lines<'a>(line: &Line<'a, &FaultLine>, is_only: bool) -> impl Iterator<Item = Line<'a, SideAfter>> {
+fn side_lines<'a>(line: &Line<'a, FaultLine>, is_only: bool) -> impl Iterator<Item = Line<'a, SideAfter>> {
     [true, false].into_iter().filter_map(move |is_small| {
-        let side = |fault: &&FaultLine| {
+        let side = |fault: &FaultLine| {
             fault.split.map(|split| (if is_small { split.small } else { split.large }, fault.catch_up_ns))
         };
         let items: Vec<SideAfter> = line.items.iter().filter_map(side).collect();
@@ -72,32 +64,11 @@ fn side_lines<'a>(line: &Line<'a, &FaultLine>, is_only: bool) -> impl Iterator<I
     })
 }
 
-/// Formats lines after the axes that vary, and after their names if these have a `head`.
-fn table<T: Borrow<U>, U>(
-    lines: &[Line<'_, T>],
-    head: Option<&str>,
-    figures: &[Column<U>],
-    spec: &Spec,
-    width: usize,
-) -> String {
-    let column = |title: &str, rank: Option<u8>, cell: &dyn Fn(&Line<'_, T>) -> String| terminal::Column {
-        title: title.to_owned(),
-        cells: lines.iter().map(cell).collect(),
-        is_figure: rank.is_some(),
-        rank: rank.unwrap_or_default(),
-    };
-    let mut columns: Vec<_> =
-        spec.varied().iter().map(|axis| column(axis, None, &|line| line.row.coordinate(axis))).collect();
-    columns.extend(head.map(|head| column(head, None, &|line| line.name.clone())));
-    for figure in figures {
-        let median = |line: &Line<'_, T>| {
-            super::median(&line.items.iter().map(Borrow::borrow).filter_map(figure.of).collect::<Vec<_>>())
-        };
-        if lines.iter().any(|line| median(line).is_some()) {
-            let text = |line: &Line<'_, T>| median(line).map_or_else(|| NONE.to_owned(), figure.text);
-            columns.push(column(figure.title, Some(figure.rank), &text));
-        }
-    }
+/// Formats lines after the axes that vary, and after their names if these have a `head`. Leaves out empty columns.
+fn table<T>(lines: &[Line<'_, T>], head: Option<&str>, figures: &[Column<T>], spec: &Spec, width: usize) -> String {
+    let mut columns = axes(lines, spec);
+    columns.extend(head.map(|head| terminal::Column::names(head, lines.iter().map(|line| line.name.clone()))));
+    columns.extend(figures.iter().filter_map(|figure| figure.filled(lines, |_| true)));
     terminal::table(columns, width)
 }
 
@@ -109,65 +80,35 @@ const LEGEND: &str = " no service: the longest time without an answer. Other tim
 const SIDES_LEGEND: &str =
     " stale by: the age of the oldest acknowledged write that an answer missed. all agree: from the end of the split";
 
-/// Figure of a fault, named as in the report. Columns without any value are left out.
-struct Column<T> {
-    title: &'static str,
-    of: fn(&T) -> Option<f64>,
-    text: fn(f64) -> String,
-    /// Priority for removal on narrow terminals; the highest rank goes first.
-    rank: u8,
-}
-
-#[expect(clippy::cast_precision_loss, reason = "times and counts far below 2^53")]
 const COLUMNS: [Column<FaultLine>; 14] = [
-    Column { title: "no service", of: |fault| fault.gap_ns.map(|ns| ns as f64), text: time_text, rank: 0 },
-    Column { title: "new leader", of: |fault| fault.leader_ns.map(|ns| ns as f64), text: time_text, rank: 0 },
-    Column {
-        title: "throughput back",
-        of: |fault| fault.throughput_back_ns.map(|ns| ns as f64),
-        text: time_text,
-        rank: 3,
-    },
-    Column { title: "p99 back", of: |fault| fault.p99_back_ns.map(|ns| ns as f64), text: time_text, rank: 4 },
-    Column {
-        title: "dip",
-        of: |fault| fault.change_ns.and(fault.dip_percent).map(|dip| dip as f64 / 100.0),
-        text: nines_text,
-        rank: 1,
-    },
-    Column { title: "took", of: |fault| fault.change_ns.map(|ns| ns as f64), text: time_text, rank: 1 },
-    Column { title: "caught up", of: |fault| fault.catch_up_ns.map(|ns| ns as f64), text: time_text, rank: 1 },
-    Column { title: "with", of: |fault| fault.catch_up_bytes.map(|bytes| bytes as f64), text: bytes_text, rank: 9 },
-    Column { title: "lag, slots", of: |fault| fault.lag_slots.map(|slots| slots as f64), text: thousands, rank: 5 },
-    Column {
-        title: "its lag",
-        of: |fault| fault.lag_grows.map(|grows| f64::from(u8::from(grows))),
-        text: lag_text,
-        rank: 2,
-    },
-    Column {
-        title: "others keep",
-        of: |fault| fault.others_kept_bytes.map(|bytes| bytes as f64),
-        text: bytes_text,
-        rank: 10,
-    },
-    Column { title: "unknown", of: |fault| Some(fault.unknown as f64), text: thousands, rank: 7 },
-    Column { title: "resent", of: |fault| Some(fault.resent as f64), text: thousands, rank: 8 },
-    Column { title: "lost", of: |fault| fault.lost.map(|lost| lost as f64), text: thousands, rank: 6 },
+    Column::new("no service", 0, time_text, |fault| fault.gap_ns.map(|ns| ns as f64)),
+    Column::new("new leader", 0, time_text, |fault| fault.leader_ns.map(|ns| ns as f64)),
+    Column::new("throughput back", 3, time_text, |fault| fault.throughput_back_ns.map(|ns| ns as f64)),
+    Column::new("p99 back", 4, time_text, |fault| fault.p99_back_ns.map(|ns| ns as f64)),
+    Column::new("dip", 1, nines_text, |fault| fault.change_ns.and(fault.dip_percent).map(|dip| dip as f64 / 100.0)),
+    Column::new("took", 1, time_text, |fault| fault.change_ns.map(|ns| ns as f64)),
+    Column::new("caught up", 1, time_text, |fault| fault.catch_up_ns.map(|ns| ns as f64)),
+    Column::new("with", 9, bytes_text, |fault| fault.catch_up_bytes.map(|bytes| bytes as f64)),
+    Column::new("lag, slots", 5, thousands, |fault| fault.lag_slots.map(|slots| slots as f64)),
+    Column::new("its lag", 2, lag_text, |fault| fault.lag_grows.map(|grows| f64::from(u8::from(grows)))),
+    Column::new("others keep", 10, bytes_text, |fault| fault.others_kept_bytes.map(|bytes| bytes as f64)),
+    Column::new("unknown", 7, thousands, |fault| Some(fault.unknown as f64)),
+    Column::new("resent", 8, thousands, |fault| Some(fault.resent as f64)),
+    Column::new("lost", 6, thousands, |fault| fault.lost.map(|lost| lost as f64)),
 ];
 
 const SERVED: [Column<SideAfter>; 4] = [
-    Column { title: "sent", of: |(side, _)| Some(side.sent as f64), text: thousands, rank: 2 },
-    Column { title: "answered", of: |(side, _)| Some(side.answered as f64), text: thousands, rank: 0 },
-    Column { title: "stale by", of: |(side, _)| side.stale_ns.map(|ns| ns as f64), text: time_text, rank: 0 },
-    Column { title: "all agree", of: |(_, agree_ns)| agree_ns.map(|ns| ns as f64), text: time_text, rank: 0 },
+    Column::new("sent", 2, thousands, |(side, _)| Some(side.sent as f64)),
+    Column::new("answered", 0, thousands, |(side, _)| Some(side.answered as f64)),
+    Column::new("stale by", 0, time_text, |(side, _)| side.stale_ns.map(|ns| ns as f64)),
+    Column::new("all agree", 0, time_text, |(_, agree_ns)| agree_ns.map(|ns| ns as f64)),
 ];
 
 const FAILED: [Column<SideAfter>; 4] = [
-    Column { title: "refused", of: |(side, _)| Some(side.refused as f64), text: thousands, rank: 0 },
-    Column { title: "given up", of: |(side, _)| Some(side.errors as f64), text: thousands, rank: 1 },
-    Column { title: "uncommitted", of: |(side, _)| side.uncommitted.map(|all| all as f64), text: thousands, rank: 2 },
-    Column { title: "rolled back", of: |(side, _)| side.rolled_back.map(|all| all as f64), text: thousands, rank: 0 },
+    Column::new("refused", 0, thousands, |(side, _)| Some(side.refused as f64)),
+    Column::new("given up", 1, thousands, |(side, _)| Some(side.errors as f64)),
+    Column::new("uncommitted", 2, thousands, |(side, _)| side.uncommitted.map(|all| all as f64)),
+    Column::new("rolled back", 0, thousands, |(side, _)| side.rolled_back.map(|all| all as f64)),
 ];
 
 /// Returns `grows` if the lag still grew at the end of at least half of the faults.

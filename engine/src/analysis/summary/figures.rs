@@ -1,79 +1,55 @@
 //! Tables of results over many trials, with a row for each point and repetition.
 
-use serde_json::{Map, Value as Json};
-
-use super::Order;
-use crate::results::{ConvergenceResult, DetectionResult, EpidemicResult, Spread};
+use super::{Coordinates, Order, coordinate_text};
+use crate::results::{Spread, axis_text};
 use crate::spec::Spec;
 use crate::text::{digits, terminal, two_digits};
 
-/// Result shown in a row.
-pub(super) trait Line {
-    /// Returns the point's coordinates and the number of the repetition.
-    fn place(&self) -> (&Map<String, Json>, usize);
-    /// Returns a coordinate as text.
-    fn axis(&self, name: &str) -> String;
-}
-
-impl Line for EpidemicResult {
-    fn place(&self) -> (&Map<String, Json>, usize) {
-        (&self.axes, self.repetition)
-    }
-
-    fn axis(&self, name: &str) -> String {
-        self.axis(name)
-    }
-}
-
-impl Line for ConvergenceResult {
-    fn place(&self) -> (&Map<String, Json>, usize) {
-        (&self.axes, self.repetition)
-    }
-
-    fn axis(&self, name: &str) -> String {
-        self.axis(name)
-    }
-}
-
-impl Line for DetectionResult {
-    fn place(&self) -> (&Map<String, Json>, usize) {
-        (&self.axes, self.repetition)
-    }
-
-    fn axis(&self, name: &str) -> String {
-        self.axis(name)
-    }
+/// Layout of the table for results of type `R`.
+pub(crate) struct Table<R: 'static> {
+    pub(super) title: &'static str,
+    pub(super) legend: &'static str,
+    /// Returns a result's coordinates and the number of its repetition.
+    pub(super) place: fn(&R) -> (&Coordinates, usize),
+    pub(super) columns: &'static [Column<R>],
 }
 
 /// Column of figures, named as in the report.
 pub(super) struct Column<R> {
-    pub(super) title: &'static str,
+    title: &'static str,
     /// Priority for removal on narrow terminals; the highest rank goes first.
-    pub(super) rank: u8,
-    pub(super) of: fn(&R) -> Option<String>,
+    rank: u8,
+    of: fn(&R) -> Option<String>,
 }
 
-/// Formats a table for `width` columns, its rows in the order of the config, without empty columns; `None` without rows.
-pub(super) fn table<R: Line>(results: &[R], spec: &Spec, columns: &[Column<R>], width: usize) -> Option<String> {
-    let axes: Vec<_> = results.iter().map(|row| row.place().0).collect();
-    let mut rows: Vec<(Option<usize>, &R)> = Order::of(spec).places(&axes, &[]).into_iter().zip(results).collect();
-    rows.sort_by_key(|(place, row)| (*place, row.place().1));
-    let rows: Vec<&R> = rows.into_iter().map(|(_, row)| row).collect();
-    let axis = |axis: &str| terminal::Column {
-        title: axis.to_owned(),
-        cells: rows.iter().map(|row| super::coordinate_text(row.axis(axis))).collect(),
-        is_figure: false,
-        rank: 0,
-    };
-    let figure = |column: &Column<R>| terminal::Column {
-        title: column.title.to_owned(),
-        cells: rows.iter().map(|row| (column.of)(row).unwrap_or_default()).collect(),
-        is_figure: true,
-        rank: column.rank,
-    };
-    let names = spec.varied().into_iter().map(axis);
-    let figures = columns.iter().map(figure).filter(|column| !column.is_empty());
-    (!rows.is_empty()).then(|| terminal::table(names.chain(figures).collect(), width))
+impl<R> Column<R> {
+    pub(super) const fn new(title: &'static str, rank: u8, of: fn(&R) -> Option<String>) -> Self {
+        Self { title, rank, of }
+    }
+}
+
+impl<R> Table<R> {
+    /// Formats title, table and legend for `width` columns; `None` without results.
+    pub(crate) fn text(&self, results: &[R], spec: &Spec, width: usize) -> Option<String> {
+        let legend = terminal::wrap(&format!(" {}", self.legend), width, " ");
+        Some(format!("{}, means over the trials:\n{}\n{legend}", self.title, self.bare(results, spec, width)?))
+    }
+
+    /// Formats the table alone: its rows in the order of the config, without empty columns.
+    pub(super) fn bare(&self, results: &[R], spec: &Spec, width: usize) -> Option<String> {
+        let (axes, repetitions): (Vec<_>, Vec<_>) = results.iter().map(self.place).unzip();
+        let places = Order::of(spec).places(&axes, &[]);
+        let mut rows: Vec<usize> = (0..results.len()).collect();
+        rows.sort_by_key(|&row| (places[row], repetitions[row]));
+        let axis =
+            |axis| terminal::Column::names(axis, rows.iter().map(|&row| coordinate_text(axis_text(axes[row], axis))));
+        let figure = |&Column { title, rank, of }: &Column<R>| {
+            terminal::Column::figures(title, rank, rows.iter().map(|&row| of(&results[row]).unwrap_or_default()))
+        };
+        let names = spec.varied().into_iter().map(axis);
+        let figures = self.columns.iter().map(figure).filter(|column| !column.is_empty());
+        (!rows.is_empty()).then(|| terminal::table(names.chain(figures).collect(), width))
+    }
 }
 
 /// Formats the mean, with half of its 95 % interval unless that is zero.

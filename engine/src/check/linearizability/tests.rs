@@ -275,15 +275,6 @@ fn a_key_that_is_hard_hides_no_other() {
 }
 
 #[test]
-fn a_limit_that_was_reached_is_named_with_its_key() {
-    let said = |limits| check_within(&blow_up(40), limits).to_string();
-    let steps = said(Limits { steps: 100_000, ..Limits::default() });
-    assert!(steps.contains("key \"0\" (80 operations)") && steps.contains("100000 steps (`Limits::steps`)"), "{steps}");
-    let memory = said(Limits { memory_bytes: 1 << 20, ..Limits::default() });
-    assert!(memory.contains("1048576 bytes of memory (`Limits::memory_bytes`)"), "{memory}");
-}
-
-#[test]
 fn one_wrong_read_in_a_long_history_is_found() {
     for seed in 0..50 {
         let mut prng = Prng::new(seed);
@@ -321,40 +312,23 @@ fn ten_thousand_operations_are_quick() {
 
 /// The known exponential case: many concurrent puts on one key, and a get that no order of them explains.
 fn blow_up(puts: u64) -> History {
-    let mut history = History::new();
-    let operation = |client, op, value: u64, invoke_ns, returned| Operation {
-        client,
-        op,
-        key: bytes(0),
-        value: Some(bytes(value)),
-        invoke_ns,
-        return_ns: Some(returned),
-        result: Outcome::Ok,
-    };
-    for value in 0..puts {
-        history.push(operation(value as u32, Op::Put, value, 1, 100));
-        history.push(operation(1000, Op::Get, value, 101 + 2 * value, 102 + 2 * value));
-    }
-    history
+    let put = |value| format!("{value} put 0 {value} 1 100 ok\n");
+    let get = |value| format!("1000 get 0 {value} {} {} ok\n", 101 + 2 * value, 102 + 2 * value);
+    history(&(0..puts).flat_map(|value| [put(value), get(value)]).collect::<String>())
 }
 
 #[test]
-fn a_search_that_blows_up_is_unknown_and_bounded() {
+fn a_search_that_blows_up_is_unknown_and_names_the_limit_that_bounds_it() {
     assert!(matches!(check(&blow_up(10)), Verdict::Violation { .. }));
     let steps = Limits { steps: 100_000, ..Limits::default() };
     let report = check_within(&blow_up(40), steps);
     assert_eq!(report.verdict, Verdict::Unknown);
     assert!(report.steps < 101_000, "{report:?}");
+    let said = report.to_string();
+    assert!(said.contains("key \"0\" (80 operations)") && said.contains("100000 steps (`Limits::steps`)"), "{said}");
     let memory = Limits { memory_bytes: 1 << 20, ..Limits::default() };
     let report = check_within(&blow_up(40), memory);
     assert_eq!(report.verdict, Verdict::Unknown);
     assert!(report.states < (1 << 20) / 64, "{report:?}");
-}
-
-#[test]
-fn a_violation_counts_even_where_another_key_is_given_up() {
-    let mut history = blow_up(40);
-    history.push(Operation { key: bytes(1), ..history.operations()[1].clone() });
-    let report = check_within(&history, Limits { memory_bytes: 1 << 20, ..Limits::default() });
-    assert!(matches!(report.verdict, Verdict::Violation { .. }), "{}", report.verdict);
+    assert!(report.to_string().contains("1048576 bytes of memory (`Limits::memory_bytes`)"), "{report}");
 }

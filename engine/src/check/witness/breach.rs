@@ -6,94 +6,36 @@ use quorumbench_protocols::commit::Violation;
 
 use super::{Applied, Asked};
 
-/// A violated property, and the first batches that show it.
+/// A violated property, and the first batches that show it. `earlier` and `later` are positions in the order of the
+/// log; clients and replicas are node ids.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(missing_docs)]
 pub enum Breach {
     /// Two replicas applied different batches in the same place.
-    Diverged {
-        /// Node ids of the two replicas.
-        replicas: [u32; 2],
-        /// Batch that each applied there.
-        applied: [Applied; 2],
-    },
+    Diverged { replicas: [u32; 2], applied: [Applied; 2] },
     /// A slot was delivered after a later one, or twice.
-    SlotsOutOfOrder {
-        /// Batch that was applied first.
-        earlier: Applied,
-        /// Batch that was applied next.
-        later: Applied,
-    },
+    SlotsOutOfOrder { earlier: Applied, later: Applied },
     /// A batch was applied that its client never sent, or not with these commands.
     Invented(Applied),
     /// A batch was applied twice.
-    Twice {
-        /// First application.
-        first: Applied,
-        /// Second application.
-        second: Applied,
-    },
+    Twice { first: Applied, second: Applied },
     /// A batch was answered and never applied.
-    Lost {
-        /// The client's node id.
-        client: u32,
-        /// The batch's sequence.
-        sequence: u64,
-        /// The batch as its client saw it.
-        asked: Asked,
-    },
-    /// A batch was answered, but too few replicas ever had it in their logs.
-    StoredByFew {
-        /// The client's node id.
-        client: u32,
-        /// The batch's sequence.
-        sequence: u64,
-        /// The batch as its client saw it.
-        asked: Asked,
-        /// Replicas that had it.
-        replicas: Vec<u32>,
-        /// Number of replicas required.
-        quorum: usize,
-    },
+    Lost { client: u32, sequence: u64, asked: Asked },
+    /// A batch was answered, but only these replicas, fewer than the quorum, ever had it in their logs.
+    StoredByFew { client: u32, sequence: u64, asked: Asked, replicas: Vec<u32>, quorum: usize },
     /// Clients saw more commands answered than the trace has, so the others cannot be checked.
-    Unrecorded {
-        /// Lower bound of the commands that clients saw answered.
-        answered: u64,
-        /// Commands in the trace.
-        recorded: u64,
-    },
+    Unrecorded { answered: u64, recorded: u64 },
     /// A batch comes after one that was first sent when this one was already answered.
-    OutOfTime {
-        /// Batch that comes first, though it was sent too late for that.
-        earlier: (Applied, Asked),
-        /// Batch that was already answered when `earlier` was sent.
-        later: (Applied, Asked),
-    },
+    OutOfTime { earlier: (Applied, Asked), later: (Applied, Asked) },
     /// A batch comes after one that the same client only sent once it had this one's answer: the client's reads went back in
     /// time, or missed its own writes.
-    OutOfProgramOrder {
-        /// Batch that comes first, though its client sent it knowing the answer to `later`.
-        earlier: Applied,
-        /// Batch that was already answered when `earlier` was sent.
-        later: Applied,
-    },
-    /// A client received other results than replaying the order gives.
-    ToldOtherwise {
-        /// The batch.
-        batch: Applied,
-        /// The batch as its client saw it.
-        asked: Asked,
-        /// Digest of the results from the replay.
-        replayed: u64,
-    },
+    OutOfProgramOrder { earlier: Applied, later: Applied },
+    /// A client received other results than replaying the order gives; `replayed` is their digest.
+    ToldOtherwise { batch: Applied, asked: Asked, replayed: u64 },
     /// Transactions over the groups lack a property.
     Transaction(Violation),
     /// A breach in one consensus group of several.
-    InGroup {
-        /// Number of the group.
-        group: u16,
-        /// Breach in that group.
-        breach: Box<Breach>,
-    },
+    InGroup { group: u16, breach: Box<Breach> },
 }
 
 impl Breach {

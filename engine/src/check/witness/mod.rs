@@ -99,7 +99,8 @@ pub struct Served {
 pub struct Trace {
     /// Each client's batches and answers, by group.
     pub clients: Vec<ClientTrace>,
-    /// Replicas by node id. A replica has one trace per life, the last life first; each begins with an empty state machine.
+    /// Replicas by node id. A replica has one trace for each life (from a start to a crash), the last first; each
+    /// begins with an empty state machine.
     pub replicas: Vec<ReplicaTrace>,
 }
 
@@ -173,7 +174,7 @@ impl Trace {
     pub(crate) fn allow_clock_errors(&mut self, error_ns: u64) {
         for asked in self.clients.iter_mut().flat_map(|client| &mut client.asked) {
             asked.sent_ns = asked.sent_ns.saturating_sub(error_ns);
-            // An unanswered batch stays one.
+            // Saturation keeps `Asked::UNANSWERED` as it is.
             asked.answered_ns = asked.answered_ns.saturating_add(error_ns);
         }
     }

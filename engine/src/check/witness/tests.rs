@@ -9,18 +9,16 @@ use quorumbench_protocols::Prng;
 const KV: Mix = Mix::Kv { payload: 8, reads: 0.5, keys: Keys::Uniform { count: 20 } };
 const REPLICAS: usize = 3;
 
+/// Returns the trace of a client that has sent nothing yet.
+fn idle(client: u32, commands: CommandStream) -> ClientTrace {
+    ClientTrace { group: 0, client, commands, asked: Vec::new(), served: Vec::new(), stale: false }
+}
+
 /// Returns the trace of an invented but correct run: clients send, a log orders, a machine answers. Some batches overtake
 /// others of the same client, and some are never answered.
 fn honest<M: Machine>(seed: u64, batches: usize, mix: Mix) -> Trace {
     let mut prng = Prng::new(seed);
-    let client = |client: u32| ClientTrace {
-        group: 0,
-        client,
-        commands: CommandStream::new(mix, seed + u64::from(client)),
-        asked: Vec::new(),
-        served: Vec::new(),
-        stale: false,
-    };
+    let client = |client: u32| idle(client, CommandStream::new(mix, seed + u64::from(client)));
     let mut trace = Trace { clients: vec![client(3), client(4)], replicas: Vec::new() };
     let mut streams = trace.clients.iter().map(|client| client.commands.clone()).collect::<Vec<_>>();
     let (mut now, mut machine, mut log, mut waiting) = (0, M::default(), Vec::new(), Vec::new());
@@ -271,15 +269,16 @@ fn a_batch_of_which_nobody_heard_may_be_anywhere_or_nowhere() {
     assert!(trace.verify(MachineName::Kv).is_ok(), "not applied, and not answered");
 }
 
+/// Lets two batches trade their slots.
+fn swap(order: &mut [Applied], one: usize, other: usize) {
+    order.swap(one, other);
+    (order[one].slot, order[other].slot) = (order[other].slot, order[one].slot);
+}
+
 #[test]
 fn an_order_that_real_time_forbids_is_found() {
     // The two are far enough apart for the first to be answered before the second is sent.
-    let swap = |order: &mut Vec<Applied>| {
-        let slots = [order[30].slot, order[90].slot];
-        order.swap(30, 90);
-        (order[30].slot, order[90].slot) = (slots[0], slots[1]);
-    };
-    let breach = after(|trace| all_agree(trace, swap));
+    let breach = after(|trace| all_agree(trace, |order| swap(order, 30, 90)));
     let Breach::OutOfTime { earlier, later } = breach else { panic!("{breach}") };
     assert!(earlier.0.slot < later.0.slot && later.1.answered_ns < earlier.1.sent_ns, "{breach}");
     // Batches overlap if one is answered in the very nanosecond in which the other is sent.
@@ -288,14 +287,7 @@ fn an_order_that_real_time_forbids_is_found() {
     let applied = |slot, sequence| Applied { slot, sequence, client: 3, commands: 1, content: 0 };
     for (answered_ns, holds) in [(19, false), (20, true), (21, true)] {
         let asked = vec![asked(10, answered_ns), asked(20, 30)];
-        let clients = vec![ClientTrace {
-            group: 0,
-            client: 3,
-            commands: commands.clone(),
-            asked,
-            served: Vec::new(),
-            stale: false,
-        }];
+        let clients = vec![ClientTrace { asked, ..idle(3, commands.clone()) }];
         let trace = Trace { clients, replicas: vec![vec![applied(1, 1), applied(2, 0)].into()] };
         assert_eq!(trace.verify(MachineName::Null).is_ok(), holds, "{answered_ns}");
     }
@@ -320,11 +312,7 @@ fn an_order_that_only_the_results_forbid_is_found() {
     let mut told = 0;
     for at in 0..250 {
         let mut trace = kv();
-        all_agree(&mut trace, |order| {
-            let slots = [order[at].slot, order[at + 1].slot];
-            order.swap(at, at + 1);
-            (order[at].slot, order[at + 1].slot) = (slots[0], slots[1]);
-        });
+        all_agree(&mut trace, |order| swap(order, at, at + 1));
         match trace.verify(MachineName::Kv) {
             Err(Breach::ToldOtherwise { batch, .. }) => {
                 assert!(batch.slot >= trace.replicas[1].applied[at].slot, "not before the swap");
@@ -354,8 +342,7 @@ fn beside(times: [u64; 2], says: u64, is: u64) -> Beside {
 fn written_twice(stale: bool, reads: &[Beside]) -> Trace {
     let client = |client, reads| {
         let mix = Mix::Kv { payload: 8, reads, keys: Keys::Uniform { count: 1 } };
-        let commands = CommandStream::new(mix, 5).with_reads_apart();
-        ClientTrace { group: 0, client, commands, asked: Vec::new(), served: Vec::new(), stale }
+        ClientTrace { stale, ..idle(client, CommandStream::new(mix, 5).with_reads_apart()) }
     };
     let (mut writer, mut reader) = (client(3, 0.0), client(4, 1.0));
     let asked =
@@ -456,12 +443,10 @@ fn a_client_with_stale_reads_sees_what_it_wrote_and_never_goes_back() {
     ] {
         let of = |overlapping| Asked { sent_ns: 7, answered_ns: 7, told: 0, commands: 1, overlapping };
         let client = ClientTrace {
-            group: 0,
-            client: 3,
-            commands: CommandStream::new(Mix::Opaque { payload: 1 }, 1),
             asked: overlapping.map(of).to_vec(),
             served: [1, 2].into_iter().zip(served).map(|(sequence, slot)| Served { sequence, slot }).collect(),
             stale: true,
+            ..idle(3, CommandStream::new(Mix::Opaque { payload: 1 }, 1))
         };
         let applied = |slot, sequence| Applied { slot, sequence, client: 3, commands: 1, content: 0 };
         let trace = Trace { clients: vec![client], replicas: vec![vec![applied(10, 0), applied(20, 3)].into()] };

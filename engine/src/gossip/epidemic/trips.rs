@@ -24,14 +24,8 @@ pub(super) struct Trips {
 }
 
 impl Trips {
-    /// Creates an empty queue.
     pub(super) fn new(trip: u64, mean: u64) -> Self {
         Self { trip, mean, frames: Queue::new(), now: Nanos::ZERO, last: None, updates: 0 }
-    }
-
-    /// Drops all frames.
-    pub(super) fn clear(&mut self) {
-        *self = Self::new(self.trip, self.mean);
     }
 
     /// Sets the departure time of the next frames, which all come from one node.

@@ -1,10 +1,11 @@
 //! Updates of a trial: their origins, and their arrivals.
 
 use quorumbench_protocols::gossip::Gossip as Node;
-use quorumbench_protocols::{NodeId, Prng, Slot};
+use quorumbench_protocols::gossip::message::Message;
+use quorumbench_protocols::{Head, NodeId, Prng, Slot};
 use rustc_hash::FxHashMap;
 
-use crate::gossip::population::{PARTS, Trial};
+use crate::gossip::population::{Members, PARTS, Trial, add_each};
 use crate::spec::{Gossip, Rounds};
 
 /// All updates that spread at the same time.
@@ -18,7 +19,9 @@ pub(crate) struct Updates {
     /// Nodes that are there from the start; newcomers have the ids after theirs.
     founders: usize,
     /// Digests sent, which all updates share.
-    pub(crate) digests: u64,
+    digests: u64,
+    /// Plumtree messages without an update.
+    control: u64,
 }
 
 const ORIGIN: NodeId = NodeId(0);
@@ -36,14 +39,18 @@ impl Updates {
         let indices = (0..origins.len()).map(|index| (number(index), index)).collect();
         let parts = if rules.rounds == Rounds::Asynchronous { PARTS as u64 } else { 1 };
         let seen = vec![Trial { parts, ..Trial::default() }; origins.len()];
-        Self { origins, indices, seen, founders, digests: 0 }
+        Self { origins, indices, seen, founders, digests: 0, control: 0 }
     }
 
-    /// Counts an update that was sent.
-    pub(crate) fn sent(&mut self, number: Slot) {
+    /// Counts a message that is sent. Returns false if it is lost, which happens to a share `loss` of the updates.
+    pub(crate) fn send(&mut self, head: &Head, loss: f64, prng: &mut Prng) -> bool {
+        self.digests += u64::from(Message::is_digest(head));
+        self.control += u64::from(Message::is_control(head));
+        let Some(number) = Message::update(head) else { return true };
         if let Some(&index) = self.indices.get(&number) {
             self.seen[index].sent += 1;
         }
+        loss == 0.0 || prng.unit() >= loss
     }
 
     /// Counts an arrival at `node`, at the time `after` the start of the first cycle, where cycles take `interval`.
@@ -76,6 +83,7 @@ impl Updates {
 
     /// Starts the next broadcast: new updates with the same origins, and all counts at zero.
     pub(crate) fn begin_again(&mut self, nodes: usize) {
+        self.control = 0;
         self.indices = self.indices.drain().map(|(number, index)| (Slot(number.0 + nodes as u64), index)).collect();
         self.seen.iter_mut().for_each(|seen| *seen = Trial { parts: seen.parts, ..Trial::default() });
     }
@@ -85,34 +93,25 @@ impl Updates {
         self.seen.iter().map(Trial::reached).all(|reached| reached == alive || (reached == 0 && !is_under_way))
     }
 
-    /// Returns the counts of all updates, completed with those figures of `all` that they share, such as contacts.
-    pub(crate) fn trial(self, all: &Trial) -> Trial {
-        let of = |seen: Trial| Trial {
-            contacts: all.contacts,
-            is_split: all.is_split,
-            control: all.control,
-            down: all.down,
-            ..seen
-        };
-        let mut trials = self.seen.into_iter().map(of);
-        let first = trials.next().expect("at least one update spreads");
-        Trial { digests: self.digests, others: trials.collect(), ..first }
+    /// Returns the counts of all updates, and the contacts of these nodes.
+    pub(crate) fn trial(&self, nodes: &[Node], members: &Members) -> Trial {
+        let contacts = nodes.iter().map(Node::contacts).sum();
+        let trials = self.seen.iter().map(|seen| Trial { contacts, control: self.control, ..seen.clone() });
+        Trial { digests: self.digests, ..members.finish(trials) }
     }
 }
 
 /// Combines the counts of two hosts, which observed different nodes.
 pub(crate) fn together(one: &Trial, other: &Trial) -> Trial {
-    let (longer, shorter) = if one.arrivals.len() < other.arrivals.len() { (other, one) } else { (one, other) };
-    let mut sum = longer.clone();
-    sum.arrivals.iter_mut().zip(&shorter.arrivals).for_each(|(sum, arrived)| *sum += arrived);
-    let departures = [&one.departures, &other.departures];
-    let round = |round: usize| departures.iter().filter_map(|departed| departed.get(round)).sum();
-    sum.departures = (0..departures.map(Vec::len).into_iter().max().unwrap_or(0)).map(round).collect();
-    sum.sent += shorter.sent;
-    sum.contacts += shorter.contacts;
-    sum.digests += shorter.digests;
-    sum.newcomer_arrivals.extend(&shorter.newcomer_arrivals);
-    sum.control += shorter.control;
+    let (one, other) = if one.arrivals.len() < other.arrivals.len() { (other, one) } else { (one, other) };
+    let mut sum = one.clone();
+    add_each(&mut sum.arrivals, &other.arrivals);
+    add_each(&mut sum.departures, &other.departures);
+    sum.sent += other.sent;
+    sum.contacts += other.contacts;
+    sum.digests += other.digests;
+    sum.newcomer_arrivals.extend(&other.newcomer_arrivals);
+    sum.control += other.control;
     sum.others = one.others.iter().zip(&other.others).map(|(one, other)| together(one, other)).collect();
     sum
 }

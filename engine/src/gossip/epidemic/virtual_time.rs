@@ -33,8 +33,6 @@ pub struct VirtualTime<'a> {
     first: u64,
     /// Members that spread an update.
     spreading: usize,
-    /// Plumtree messages without an update.
-    control: u64,
     updates: Updates,
 }
 
@@ -61,7 +59,6 @@ impl<'a> VirtualTime<'a> {
             cycle: 0,
             first: 1,
             spreading: 0,
-            control: 0,
             updates: Updates::new(nodes, gossip, &mut Prng::new(0)),
         }
     }
@@ -69,9 +66,7 @@ impl<'a> VirtualTime<'a> {
     /// Runs one epidemic to its end. With Plumtree it runs all broadcasts, and returns the last. Returns `None` if `go_on`,
     /// called now and then, returns false.
     pub fn trial(&mut self, prng: Prng, go_on: &dyn Fn() -> bool) -> Option<Trial> {
-        if !self.begin(prng, go_on) {
-            return None;
-        }
+        self.begin(prng, go_on)?;
         let broadcasts = if self.gossip.style == Style::Plumtree { self.gossip.broadcasts } else { 1 };
         let mut events = 0_u64;
         for broadcast in 1..=broadcasts {
@@ -88,20 +83,12 @@ impl<'a> VirtualTime<'a> {
                 self.event();
             }
         }
-        let seen = Trial {
-            contacts: self.members.iter().map(Node::contacts).sum(),
-            control: self.control,
-            down: self.nodes as u64 - self.overlay.alive(),
-            is_split: self.overlay.is_split(),
-            ..Trial::default()
-        };
-        let next = Updates::new(self.nodes, self.gossip, &mut Prng::new(0));
-        Some(std::mem::replace(&mut self.updates, next).trial(&seen))
+        Some(self.updates.trial(&self.members, &self.overlay))
     }
 
-    /// Creates new nodes that know nothing. Returns false if `go_on` stopped it.
-    fn begin(&mut self, mut prng: Prng, go_on: &dyn Fn() -> bool) -> bool {
-        self.trips.clear();
+    /// Creates new nodes that know nothing. Returns `None` if `go_on` stopped it.
+    fn begin(&mut self, mut prng: Prng, go_on: &dyn Fn() -> bool) -> Option<()> {
+        self.trips = Trips::new(TRIP, self.gossip.mean_trip(CYCLE));
         self.turns = Queue::new();
         (self.cycle, self.spreading) = (0, 0);
         self.members.clear();
@@ -109,12 +96,10 @@ impl<'a> VirtualTime<'a> {
         self.members.extend(members.map(|(config, seed)| self.rules.node(config, seed)));
         (0..self.nodes as u32).for_each(|id| self.plan(NodeId(id)));
         self.updates = Updates::new(self.nodes, self.gossip, &mut prng);
-        if !self.overlay.begin(&mut prng, go_on) {
-            return false;
-        }
+        self.overlay.begin(&mut prng, go_on)?;
         self.introduce();
         self.prng = prng;
-        true
+        Some(())
     }
 
     /// Tells every node its view.
@@ -126,7 +111,7 @@ impl<'a> VirtualTime<'a> {
 
     /// Submits the updates at their origins, at the end of a cycle.
     fn submit(&mut self) {
-        (self.first, self.control) = (self.cycle + 1, 0);
+        self.first = self.cycle + 1;
         let update = Payload::from(Bytes::from(vec![0; self.gossip.payload]));
         for origin in self.updates.origins.clone() {
             self.step(Nanos(self.first * CYCLE - 1), origin, Input::Submit(&update));
@@ -234,17 +219,9 @@ impl<'a> VirtualTime<'a> {
         for Transmit { head, body, .. } in self.out.transmits.drain(..) {
             if !self.overlay.is_up(Message::recipient(&head).0) {
                 refusal(&Frame { head, body }).into_iter().for_each(|answer| self.trips.push(answer, &mut self.prng));
-                continue;
+            } else if self.updates.send(&head, self.gossip.loss, &mut self.prng) {
+                self.trips.push(Frame { head, body }, &mut self.prng);
             }
-            self.updates.digests += u64::from(Message::is_digest(&head));
-            self.control += u64::from(Message::is_control(&head));
-            if let Some(number) = Message::update(&head) {
-                self.updates.sent(number);
-                if self.gossip.loss > 0.0 && self.prng.unit() < self.gossip.loss {
-                    continue;
-                }
-            }
-            self.trips.push(Frame { head, body }, &mut self.prng);
         }
     }
 

@@ -15,12 +15,11 @@ use super::greeting::{self, GREETING};
 use super::stage::{LOOK_NS, News, Plan, Record, Stage};
 use crate::gossip::epidemic::{Rules, Updates, refusal};
 use crate::gossip::links::Links;
-use crate::gossip::population::{Members, Trial};
+use crate::gossip::population::Members;
 use crate::measure::histogram;
 use crate::spec::Point;
 use crate::virtual_time::queue::Queue;
 
-/// State of a host.
 pub(super) struct Host {
     id: u32,
     point: Arc<Point>,
@@ -55,8 +54,6 @@ struct Running {
     prng: Prng,
     before: Counters,
     updates: Updates,
-    /// Plumtree messages without an update.
-    control: u64,
     record: Record,
 }
 
@@ -149,8 +146,7 @@ impl Host {
         self.stage.end_by(plan.first_cycle.later(last_cycle.saturating_mul(interval)));
         let (churn, prng) = (prng.fork(CHURN), prng.fork(self.id.into()));
         let (first_cycle, record) = (plan.first_cycle, Record::default());
-        self.trial =
-            Some(Running { first_cycle, members, turns, cycle: 0, churn, prng, before, updates, control: 0, record });
+        self.trial = Some(Running { first_cycle, members, turns, cycle: 0, churn, prng, before, updates, record });
         let update = Payload::from(Bytes::from(vec![0; self.point.gossip.payload]));
         for origin in origins {
             self.step(self.stage.control.clock().now(), origin, Input::Submit(&update));
@@ -168,11 +164,7 @@ impl Host {
         let Some(mut running) = self.trial.take() else { return };
         running.record.passed = self.links.as_mut().map(Links::clear).unwrap_or_default();
         running.record.counters = now.since(running.before);
-        let contacts = running.members.iter().map(Node::contacts).sum();
-        let down = self.point.cluster.nodes as u64 - self.overlay.alive();
-        let (control, is_split) = (running.control, self.overlay.is_split());
-        let seen = Trial { down, contacts, control, is_split, ..Trial::default() };
-        running.record.trial = running.updates.trial(&seen);
+        running.record.trial = running.updates.trial(&running.members, &self.overlay);
         // Unreported changes belong to the trial that is over.
         self.news = News::default();
         self.stage.record(running.record);
@@ -273,9 +265,8 @@ impl Host {
         let until = self.until(now);
         let (half, hosts) = (self.interval() / 2, self.hosts());
         while let Some(running) = &mut self.trial
-            && running.turns.next_at().is_some_and(|at| at <= until)
+            && let Some((at, index)) = running.turns.pop_due(until)
         {
-            let Some((at, index)) = running.turns.pop() else { break };
             // A node that crashed and came back has a new schedule.
             let id = index * hosts + self.id;
             if !self.overlay.is_up(id) || running.members[index as usize].deadline() != at {
@@ -347,14 +338,8 @@ impl Host {
         if !self.overlay.is_up(Message::recipient(&frame.head).0) {
             return self.here.extend(refusal(&frame));
         }
-        running.updates.digests += u64::from(Message::is_digest(&frame.head));
-        running.control += u64::from(Message::is_control(&frame.head));
-        if let Some(number) = Message::update(&frame.head) {
-            running.updates.sent(number);
-            let loss = self.point.gossip.loss;
-            if loss > 0.0 && running.prng.unit() < loss {
-                return;
-            }
+        if !running.updates.send(&frame.head, self.point.gossip.loss, &mut running.prng) {
+            return;
         }
         let Some(links) = &mut self.links else { return self.carry(frame) };
         let tells = tells(&frame.head);

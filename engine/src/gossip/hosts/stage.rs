@@ -1,4 +1,5 @@
-//! State that the hosts share with their conductor: the current trial, its progress, and its end.
+//! State that the hosts share with the conductor, the thread that starts trials: the current trial, its progress, and
+//! its end.
 
 use std::sync::atomic::{AtomicI64, AtomicIsize, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -11,7 +12,7 @@ use crate::gossip::epidemic::together;
 use crate::gossip::links::Passed;
 use crate::gossip::population::Trial;
 use crate::gossip::swim::Observed;
-use crate::spec::Point;
+use crate::spec::{Gossip, Point};
 
 /// State shared by the hosts and the conductor.
 #[derive(Debug)]
@@ -19,17 +20,8 @@ pub(super) struct Stage {
     pub(super) control: Control,
     pub(super) hosts: usize,
     nodes: usize,
-    /// Time that a host takes to create a node with its view.
-    node_ns: u64,
+    gossip: Gossip,
     interval: u64,
-    /// Set if an epidemic ends when every node knows the updates, and not when no node spreads them.
-    lasts: bool,
-    /// Set if it must then also wait until no node spreads them.
-    is_backed_up: bool,
-    /// Nodes that are absent at first.
-    newcomers: usize,
-    /// Set if nodes join, so that some node never knows the updates.
-    grows: bool,
     plan: Mutex<Option<Plan>>,
     /// Number of the plan, readable without the lock.
     number: AtomicU64,
@@ -152,12 +144,8 @@ impl Stage {
             control: control.clone(),
             hosts: point.cluster.replicas,
             nodes: point.cluster.nodes,
-            node_ns: if point.gossip.is_partial() { NODE_NS + VIEW_NS } else { NODE_NS },
+            gossip: point.gossip.clone(),
             interval: point.gossip.interval.as_nanos() as u64,
-            lasts: point.gossip.has_digests(),
-            is_backed_up: point.gossip.anti_entropy_every > 0,
-            newcomers: point.gossip.newcomers,
-            grows: point.gossip.join > 0.0,
             plan: Mutex::new(None),
             number: AtomicU64::new(0),
             ends_at: AtomicU64::new(u64::MAX),
@@ -174,10 +162,11 @@ impl Stage {
 
     /// Plans a trial, which the hosts then begin.
     pub(super) fn begin(&self, number: u64, prng: Prng) {
-        let first_cycle = self.control.clock().now() + (LEAD_NS + self.node_ns * self.nodes as u64);
+        let node_ns = if self.gossip.is_partial() { NODE_NS + VIEW_NS } else { NODE_NS };
+        let first_cycle = self.control.clock().now() + (LEAD_NS + node_ns * self.nodes as u64);
         self.activity.store(0, Ordering::Relaxed);
         self.begun.store(0, Ordering::Relaxed);
-        self.alive.store((self.nodes - self.newcomers).cast_signed(), Ordering::Relaxed);
+        self.alive.store((self.nodes - self.gossip.newcomers).cast_signed(), Ordering::Relaxed);
         self.known.iter().for_each(|known| known.store(0, Ordering::Relaxed));
         self.ends_at.store(u64::MAX, Ordering::Relaxed);
         self.latest.store(u64::MAX, Ordering::Relaxed);
@@ -238,13 +227,15 @@ impl Stage {
     /// Returns whether the epidemic is over: every node knows all updates, or, in styles where nodes stop, no update will be
     /// sent any more.
     fn is_over(&self, now: Nanos) -> bool {
-        let awaits_newcomers = self.newcomers > 0 && self.alive.load(Ordering::Acquire) < self.nodes.cast_signed();
+        let awaits_newcomers =
+            self.gossip.newcomers > 0 && self.alive.load(Ordering::Acquire) < self.nodes.cast_signed();
         if awaits_newcomers || self.begun.load(Ordering::Acquire) < self.known.len() {
             return false;
         }
         let is_quiet = self.is_quiet(now);
-        if self.lasts {
-            !self.grows && (is_quiet || !self.is_backed_up) && self.are_settled(is_quiet)
+        if self.gossip.has_digests() {
+            // While nodes join, some never know the updates. Rumors beside anti-entropy must have died out too.
+            self.gossip.join == 0.0 && (is_quiet || self.gossip.anti_entropy_every == 0) && self.are_settled(is_quiet)
         } else {
             is_quiet
         }

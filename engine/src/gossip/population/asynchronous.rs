@@ -68,7 +68,7 @@ fn rounds<const RUMOR: bool, const PUSH: bool, const PULL: bool>(
         }
         rounds += 1;
     }
-    spread.finished(trials)
+    Some(spread.finished(trials))
 }
 
 /// Ends a node's cycle and begins its next. Returns whether the node chooses partners in it.

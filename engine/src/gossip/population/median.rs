@@ -60,9 +60,7 @@ impl<'a> Median<'a> {
         self.nodes.fill(Node::default());
         self.nodes[ORIGIN as usize].state = 1;
         self.history.clear();
-        if !self.partners.members.begin(&mut self.prng, go_on) {
-            return None;
-        }
+        self.partners.members.begin(&mut self.prng, go_on)?;
         let mut trial = Trial::default();
         let mut cycles = 0;
         let last = self.partners.members.last_cycle();
@@ -75,9 +73,7 @@ impl<'a> Median<'a> {
             trial.arrivals.push(self.end_cycle());
             cycles += 1;
         }
-        trial.down = self.nodes.len() as u64 - self.partners.members.alive();
-        trial.is_split = self.partners.members.is_split();
-        Some(trial)
+        Some(self.partners.members.finish([trial]))
     }
 
     fn apply_churn(&mut self, trial: &mut Trial) {

@@ -2,9 +2,10 @@
 
 use quorumbench_protocols::Prng;
 
+use super::Trial;
 use super::bits::{Bits, for_each_of};
 use super::views::Views;
-use crate::spec::{Gossip, Style, View};
+use crate::spec::Gossip;
 
 /// Nodes that are up, and the view of each.
 #[derive(Clone, Debug)]
@@ -33,7 +34,6 @@ pub(crate) struct Members {
 
 impl Members {
     pub(crate) fn new(nodes: usize, gossip: &Gossip) -> Self {
-        let is_partial = gossip.view == View::Partial || gossip.style == Style::Plumtree;
         Self {
             nodes,
             crash: gossip.crash,
@@ -43,7 +43,7 @@ impl Members {
             cycles: 0,
             up: (gossip.crash > 0.0 || gossip.newcomers > 0).then(|| Bits::all(nodes)),
             alive: nodes as u64,
-            views: is_partial.then(|| Views::new(nodes, gossip.view_size, gossip.passive_size)),
+            views: gossip.is_partial().then(|| Views::new(nodes, gossip.view_size, gossip.passive_size)),
             was_split: false,
             is_held: false,
             gone: Vec::new(),
@@ -51,10 +51,10 @@ impl Members {
         }
     }
 
-    /// Begins a trial with new views, and all nodes up but newcomers. Views of millions of nodes take time: returns false if
-    /// `go_on`, called now and then, does.
+    /// Begins a trial with new views, and all nodes up but newcomers. Views of millions of nodes take time: returns
+    /// `None` if `go_on`, called now and then, returns false.
     #[must_use]
-    pub(crate) fn begin(&mut self, prng: &mut Prng, go_on: &dyn Fn() -> bool) -> bool {
+    pub(crate) fn begin(&mut self, prng: &mut Prng, go_on: &dyn Fn() -> bool) -> Option<()> {
         self.alive = (self.nodes - self.newcomers) as u64;
         self.cycles = 0;
         self.gone.clear();
@@ -64,11 +64,11 @@ impl Members {
         }
         if let Some(views) = &mut self.views {
             if !views.build(prng, go_on) {
-                return false;
+                return None;
             }
             self.was_split = views.is_split(None);
         }
-        true
+        Some(())
     }
 
     /// Suspends crashes and joins, or resumes them.
@@ -164,10 +164,14 @@ impl Members {
         self.views.as_mut()
     }
 
-    /// Returns whether the nodes that are up were in parts that cannot reach each other, at the start or now; `None` if
-    /// every node may talk to every other.
-    pub(crate) fn is_split(&self) -> Option<bool> {
-        self.views.as_ref().map(|views| self.was_split || views.is_split(self.up.as_ref()))
+    /// Ends a trial: adds the final membership to the result of each update, and returns the first with the others in
+    /// it.
+    pub(crate) fn finish(&self, updates: impl IntoIterator<Item = Trial>) -> Trial {
+        let down = self.nodes as u64 - self.alive;
+        let is_split = self.views.as_ref().map(|views| self.was_split || views.is_split(self.up.as_ref()));
+        let mut updates = updates.into_iter().map(|trial| Trial { down, is_split, ..trial });
+        let first = updates.next().expect("at least one update spreads");
+        Trial { others: updates.collect(), ..first }
     }
 
     /// Returns the cycle in which an epidemic ends at the latest. With crashes, or with nodes out of reach, it might go on for

@@ -53,7 +53,7 @@ pub(crate) use median::stages;
 pub(crate) use members::Members;
 pub(crate) use places::places;
 pub use trials::{SoFar, epidemic};
-pub(crate) use trials::{Tally, epidemic_of};
+pub(crate) use trials::{Tally, add_each, epidemic_of};
 
 /// Nodes that run one epidemic after the other.
 #[derive(Clone, Debug)]

@@ -13,7 +13,6 @@ use crate::spec::Gossip;
 #[derive(Clone, Debug)]
 pub(super) struct Tree<'a> {
     gossip: &'a Gossip,
-    nodes: usize,
     members: Members,
     known: Bits,
     /// Updates received in this cycle, with their senders.
@@ -52,7 +51,6 @@ impl<'a> Tree<'a> {
     pub(super) fn new(nodes: usize, gossip: &'a Gossip) -> Self {
         Self {
             gossip,
-            nodes,
             members: Members::new(nodes, gossip),
             known: Bits::new(nodes),
             fresh: Vec::new(),
@@ -68,9 +66,7 @@ impl<'a> Tree<'a> {
     /// Runs all broadcasts over a new overlay, and returns the result of the last; `None` if `go_on` returns false.
     pub(super) fn trial(&mut self, prng: Prng, go_on: &dyn Fn() -> bool) -> Option<Trial> {
         self.prng = prng;
-        if !self.members.begin(&mut self.prng, go_on) {
-            return None;
-        }
+        self.members.begin(&mut self.prng, go_on)?;
         let mut last = None;
         for broadcast in 1..=self.gossip.broadcasts {
             self.members.hold(broadcast < self.gossip.broadcasts);
@@ -100,9 +96,7 @@ impl<'a> Tree<'a> {
             self.receive(sent, cycle);
             trial.arrivals.push(self.fresh.len() as u64);
         }
-        trial.down = self.nodes as u64 - self.members.alive();
-        trial.is_split = self.members.is_split();
-        Some(trial)
+        Some(self.members.finish([trial]))
     }
 
     /// Returns whether nothing is under way or awaited.

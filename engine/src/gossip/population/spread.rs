@@ -24,7 +24,7 @@ pub(super) struct Spread<'a> {
     pub(super) contacts: u64,
     /// Contacts of anti-entropy in which a node had nothing to push, and sent no digest.
     silent: u64,
-    /// Contacts in which all nodes that are up choose partners that are up too, on average, over the cycles so far.
+    /// Expected contacts so far if every node that is up had its turn, counting only partners that are up too.
     possible: f64,
 }
 
@@ -49,8 +49,13 @@ impl<'a> Spread<'a> {
     /// Runs the epidemics of all updates, from their common start to the end of the last. Returns `None` if `go_on` returns
     /// false.
     pub(super) fn trial(&mut self, prng: Prng, go_on: &dyn Fn() -> bool) -> Option<Trial> {
-        if !self.begin(prng, go_on) {
-            return None;
+        (self.prng, self.contacts) = (prng, 0);
+        self.silent = 0;
+        self.possible = 0.0;
+        self.partners.members.begin(&mut self.prng, go_on)?;
+        for (index, update) in self.updates.iter_mut().enumerate() {
+            let origin = if index == 0 { ORIGIN } else { self.prng.below(self.nodes as u64) as u32 };
+            update.begin(origin, self.gossip, &mut self.prng);
         }
         if self.gossip.rounds == Rounds::Asynchronous {
             return super::asynchronous::trial(self, go_on);
@@ -64,22 +69,7 @@ impl<'a> Spread<'a> {
             self.cycle(&mut trials);
             cycles += 1;
         }
-        self.finished(trials)
-    }
-
-    /// Begins a trial in which one node knows each update. Returns false if `go_on` does.
-    fn begin(&mut self, prng: Prng, go_on: &dyn Fn() -> bool) -> bool {
-        (self.prng, self.contacts) = (prng, 0);
-        self.silent = 0;
-        self.possible = 0.0;
-        if !self.partners.members.begin(&mut self.prng, go_on) {
-            return false;
-        }
-        for (index, update) in self.updates.iter_mut().enumerate() {
-            let origin = if index == 0 { ORIGIN } else { self.prng.below(self.nodes as u64) as u32 };
-            update.begin(origin, self.gossip, &mut self.prng);
-        }
-        true
+        Some(self.finished(trials))
     }
 
     /// Returns whether nothing can happen any more, even by updates under way, or the last cycle has passed.
@@ -91,18 +81,9 @@ impl<'a> Spread<'a> {
     }
 
     /// Returns the result of the first update, with those of the others, and completes them with the figures that all share.
-    pub(super) fn finished(&self, trials: Vec<Trial>) -> Option<Trial> {
-        let members = &self.partners.members;
-        let of = |(trial, update): (Trial, &Update)| Trial {
-            sent: update.sent,
-            contacts: self.contacts,
-            down: self.nodes as u64 - members.alive(),
-            is_split: members.is_split(),
-            ..trial
-        };
-        let mut trials = trials.into_iter().zip(&self.updates).map(of);
-        let first = trials.next()?;
-        Some(Trial { digests: self.digests(), others: trials.collect(), ..first })
+    pub(super) fn finished(&self, trials: Vec<Trial>) -> Trial {
+        let of = |(trial, update): (Trial, &Update)| Trial { sent: update.sent, contacts: self.contacts, ..trial };
+        Trial { digests: self.digests(), ..self.partners.members.finish(trials.into_iter().zip(&self.updates).map(of)) }
     }
 
     /// Returns the digests sent in the trial.
@@ -227,9 +208,7 @@ impl<'a> Spread<'a> {
             };
             for_each_of(index, initiators, |node| queue.push(node));
         }
-        for last in (1..queue.len()).rev() {
-            queue.swap(last, self.prng.below(last as u64 + 1) as usize);
-        }
+        self.prng.shuffle(&mut queue);
         // If rumors are only pushed, and nodes act at once, a node may become infective until its turn: it is checked then.
         let all_have_a_say = !RUMOR || PULL || !self.acts_at_once();
         for &node in &queue {

@@ -64,6 +64,12 @@ pub(crate) fn epidemic_of<T: FnMut(Prng, &dyn Fn() -> bool) -> Option<Trial>>(
     trials::run(gossip.trials, threads, interrupted, told, &numbered, take).then(|| tally.epidemic())
 }
 
+/// Adds counts by round to their sums, which grow to as many rounds.
+pub(crate) fn add_each(sums: &mut Vec<u64>, counts: &[u64]) {
+    sums.resize(sums.len().max(counts.len()), 0);
+    sums.iter_mut().zip(counts).for_each(|(sum, count)| *sum += count);
+}
+
 /// Sums over all updates of a trial.
 #[derive(Clone, Copy, Debug, Default)]
 struct Kept {
@@ -150,8 +156,7 @@ impl<'a> Tally<'a> {
             for (sum, arrived) in self.arrivals.iter_mut().zip(each.arrivals.chunks(parts)) {
                 *sum += arrived.iter().sum::<u64>();
             }
-            self.departures.resize(self.departures.len().max(each.departures.len()), 0);
-            self.departures.iter_mut().zip(&each.departures).for_each(|(sum, departed)| *sum += departed);
+            add_each(&mut self.departures, &each.departures);
         }
         self.split += usize::from(trial.is_split == Some(true));
         self.finished += 1;

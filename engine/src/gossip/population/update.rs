@@ -141,22 +141,9 @@ impl Update {
         partner: u32,
     ) {
         if RUMOR {
-            self.gossip_with::<PUSH, PULL, NOTES>(gossip, prng, node, partner);
-        } else {
-            self.resolve_with::<PUSH, PULL, NOTES>(gossip, prng, node, knows, partner);
+            return self.gossip_with::<PUSH, PULL, NOTES>(gossip, prng, node, partner);
         }
-    }
-
-    /// Runs a contact of anti-entropy: the two compare, and only what is missing is sent (Demers et al. 1987, section 1.3).
-    #[inline]
-    fn resolve_with<const PUSH: bool, const PULL: bool, const NOTES: bool>(
-        &mut self,
-        gossip: &Gossip,
-        prng: &mut Prng,
-        node: u32,
-        knows: bool,
-        partner: u32,
-    ) {
+        // In anti-entropy the two compare, and only what is missing is sent (Demers et al. 1987, section 1.3).
         if NOTES && self.at_once {
             let tells = PUSH && self.holds(node) && self.is_missing(partner);
             let answers = PULL && self.holds(partner) && self.is_missing(node);

@@ -27,7 +27,7 @@ pub(in crate::gossip) struct Nodes<'a> {
     share: Share,
     period: u64,
     members: Vec<Member>,
-    /// One timer for each running node, at its deadline or earlier.
+    /// Timers of the running nodes: one each, at its deadline or earlier.
     timers: Queue<NodeId>,
     /// Frames that have reached this host, by the time at which their recipients handle them.
     inbox: Queue<Frame>,

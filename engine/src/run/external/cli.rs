@@ -2,24 +2,23 @@
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 use std::sync::atomic::AtomicBool;
 use std::time::{Instant, SystemTime};
 
 use clap::Args;
 use serde::Deserialize;
-use serde_json::{Map, json};
+use serde_json::json;
 
-use super::{ExternalError, Subject, measure};
+use super::{ExternalError, Subject};
 use crate::analysis::answer::answer;
-use crate::analysis::compare::cli::{FailOn, THRESHOLD, compared, gate, metric, percent};
+use crate::analysis::compare::cli::{FailOn, THRESHOLD, gate, metric, percent};
 use crate::analysis::compare::{INTERLEAVED, Metric, SIDES};
 use crate::analysis::export::{Summary, summaries};
 use crate::host;
 use crate::progress::turn_text;
 use crate::results::{Ending, PointResult, StoredRun, stamped_folder};
-use crate::run::cli::{draw, places_text};
-use crate::text::console::{exit, fail, note, print, say, stop_on_signals, typed};
+use crate::run::output::{draw, places_text};
+use crate::text::console::{Failure, note, print, stop_on_signals, typed};
 use crate::text::terminal::{width, wrap};
 
 /// Measures a program of your own, alone or in turn with an older build of it.
@@ -80,70 +79,51 @@ times, as HdrHistogram compresses it, in base64:
 QUORUMBENCH_SEED has the number of the repetition.";
 
 impl MeasureArgs {
-    pub(crate) fn execute(self) -> ExitCode {
-        let interrupted = match stop_on_signals() {
-            Ok(interrupted) => interrupted,
-            Err(error) => return fail(exit::FAILED, &format!("cannot listen for signals: {error}")),
-        };
+    pub(crate) fn execute(self) -> Result<u8, Failure> {
+        let interrupted = stop_on_signals()?;
         let name = self.name.clone().unwrap_or_else(|| named_after(Path::new(&self.program[0])));
         let ending = if self.base.is_some() { "-interleaved" } else { "" };
-        let out = match stamped_folder(&self.out, &format!("{name}{ending}"), SystemTime::now()) {
-            Ok(out) => out,
-            Err(error) => return fail(exit::FAILED, &error),
-        };
-        if let Err(error) = self.measure(&name, &out, &interrupted) {
-            say(&error);
-            note(&format!("what was finished is in {}", out.display()));
-            return exit::FAILED.into();
-        }
+        let out = stamped_folder(&self.out, &format!("{name}{ending}"), SystemTime::now())?;
+        self.measure(&name, &out, &interrupted)
+            .map_err(|error| Failure::failed(format!("{error}\nwhat was finished is in {}", out.display())))?;
         let code = match &self.base {
-            Some(_) => {
-                let sides = SIDES.map(|side| out.join(side));
-                gate(compared(sides, self.metrics.clone(), self.threshold, self.fail_on))
-            }
-            None => match StoredRun::read(&out) {
-                Ok(run) => print(&text(&run)),
-                Err(error) => return fail(exit::FAILED, &error),
-            },
+            Some(_) => gate(SIDES.map(|side| out.join(side)), self.metrics, self.threshold, self.fail_on),
+            None => print(&text(&StoredRun::read(&out)?)),
         };
         draw(&out);
         print(&places_text(&out));
-        code.into()
+        Ok(code)
     }
 
     /// Stores the run in `out`, or one run for each program in a subfolder of it.
     fn measure(&self, name: &str, out: &Path, interrupted: &AtomicBool) -> Result<(), ExternalError> {
-        let about = |commit: Option<String>| {
-            let mut about = Map::new();
-            about.insert("name".into(), name.into());
-            about.insert("commit".into(), commit.unwrap_or_default().into());
-            about.insert("command_line".into(), json!(typed()));
+        let subject = |program: &Path, commit: Option<String>, folder: PathBuf| {
+            let mut manifest = json!({"name": name, "commit": commit.unwrap_or_default(), "command_line": typed()});
             if self.base.is_some() {
-                about.insert(INTERLEAVED.into(), out.file_name().unwrap_or_default().to_string_lossy().into());
+                manifest[INTERLEAVED] = out.file_name().unwrap_or_default().to_string_lossy().into();
             }
-            about
+            Subject::new(program, folder.clone(), manifest).map_err(|error| ExternalError::File(folder, error))
         };
         let commit = self.commit.clone().or_else(host::measured_commit);
-        let program = PathBuf::from(&self.program[0]);
-        let plan = match &self.base {
+        let program = Path::new(&self.program[0]);
+        let mut subjects = match &self.base {
             Some(base) => vec![
-                (base.clone(), about(self.base_commit.clone()), out.join(SIDES[0])),
-                (program, about(commit), out.join(SIDES[1])),
+                subject(base, self.base_commit.clone(), out.join(SIDES[0]))?,
+                subject(program, commit, out.join(SIDES[1]))?,
             ],
-            None => vec![(program, about(commit), out.to_owned())],
+            None => vec![subject(program, commit, out.to_owned())?],
         };
-        let subjects = plan.into_iter().map(|(program, about, folder)| {
-            Subject::new(&program, folder.clone(), about).map_err(|error| ExternalError::File(folder, error))
-        });
-        let mut subjects = subjects.collect::<Result<Vec<_>, _>>()?;
-        let turns = subjects.len() * usize::from(self.repetitions);
+        let sides = subjects.len();
+        let turns = sides * usize::from(self.repetitions);
         let began = Instant::now();
-        let mut progress = |turn: usize| {
+        let measured = (0..turns).try_for_each(|turn| {
             if !self.quiet {
                 turn_text(turn, turns, "", began).iter().for_each(|line| note(line));
             }
-        };
-        let measured = measure(&mut subjects, &self.program[1..], self.repetitions.into(), interrupted, &mut progress);
+            // The order is base, new, new, base, so that drift affects both alike.
+            let repetition = turn / sides;
+            subjects[(turn + repetition) % sides].measure(&self.program[1..], repetition, interrupted)
+        });
         let ending = match measured {
             Ok(()) => Ending::Complete,
             Err(ExternalError::Interrupted) => Ending::Interrupted,

@@ -20,11 +20,11 @@ use hdrhistogram::Histogram;
 use serde::Deserialize;
 use serde_json::{Map, Value as Json, json};
 
-use crate::analysis::compare::finish;
+use crate::analysis::compare::wait;
 use crate::host::fingerprint::{fingerprint_hash, fingerprint_of};
 use crate::host::{self, CoreTimes, Interference, Root};
 use crate::measure::histogram;
-use crate::results::{Ending, POINT_SCHEMA, Percentiles, decode_histogram, encode_histogram, replace};
+use crate::results::{Ending, POINT_SCHEMA, Percentiles, decode_histogram, encode_histogram, write_manifest};
 
 pub(crate) mod cli;
 
@@ -71,32 +71,20 @@ impl Report {
 }
 
 /// Reason for giving up on a program.
-#[derive(Debug)]
-pub(crate) enum ExternalError {
+#[derive(Debug, thiserror::Error)]
+enum ExternalError {
     /// The program did not start, or its results could not be stored.
+    #[error("{0}: {1}")]
     File(PathBuf, io::Error),
-    /// The program ended with an error.
+    #[error("{0}: {1}")]
     Failed(PathBuf, ExitStatus),
-    /// The program printed an invalid line, or no point.
+    #[error("{0}: {1}. It is to print a line for each point, such as {EXAMPLE}")]
     Output(PathBuf, String),
+    #[error("interrupted")]
     Interrupted,
 }
 
-impl std::fmt::Display for ExternalError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::File(path, error) => write!(f, "{}: {error}", path.display()),
-            Self::Failed(program, status) => write!(f, "{}: {status}", program.display()),
-            Self::Output(program, why) => write!(
-                f,
-                "{}: {why}. It is to print a line for each point, such as \
-                 {{\"window_ns\": 1000000000, \"response_ns\": [211000, 187000]}}",
-                program.display()
-            ),
-            Self::Interrupted => f.write_str("interrupted"),
-        }
-    }
-}
+const EXAMPLE: &str = r#"{"window_ns": 1000000000, "response_ns": [211000, 187000]}"#;
 
 /// Program that is measured repeatedly, with the run's folder for its results.
 struct Subject {
@@ -107,21 +95,17 @@ struct Subject {
 }
 
 impl Subject {
-    /// Creates the folder. `about` has the manifest's keys besides the host.
-    fn new(program: &Path, folder: PathBuf, about: Map<String, Json>) -> io::Result<Self> {
+    /// Creates the folder, and adds program, time and host to the manifest.
+    fn new(program: &Path, folder: PathBuf, mut manifest: Json) -> io::Result<Self> {
         fs::create_dir_all(&folder)?;
         let mut host = host::describe();
         // The build describes quorumbench, not the program.
         host.as_object_mut().map(|host| host.remove("build"));
-        let fingerprint = fingerprint_hash(&fingerprint_of(&json!({ "host": host })));
-        let mut manifest = json!({
-            "schema": "quorumbench.manifest/1",
-            "program": program.display().to_string(),
-            "started": humantime::format_rfc3339_seconds(SystemTime::now()).to_string(),
-            "host": host,
-            "fingerprint": fingerprint,
-        });
-        about.into_iter().for_each(|(key, value)| manifest[key] = value);
+        manifest["schema"] = "quorumbench.manifest/1".into();
+        manifest["program"] = program.display().to_string().into();
+        manifest["started"] = humantime::format_rfc3339_seconds(SystemTime::now()).to_string().into();
+        manifest["host"] = host;
+        manifest["fingerprint"] = fingerprint_hash(&fingerprint_of(&manifest)).into();
         File::create_new(folder.join("points.jsonl"))?;
         let mut subject = Self { program: program.to_owned(), folder, manifest, lines: 0 };
         subject.write_manifest("running")?;
@@ -143,8 +127,8 @@ impl Subject {
         let cores = host::core_ids();
         let (root, round_trip_before) = (Root::default(), host::core_round_trip_ns());
         let (times_before, cpu_before) = (CoreTimes::read(&root, &cores), children_cpu_ns());
-        let status =
-            finish(&mut command, interrupted).map_err(|error| ExternalError::File(self.program.clone(), error))?;
+        let status = command.spawn().and_then(|mut child| wait(&mut child, interrupted));
+        let status = status.map_err(|error| ExternalError::File(self.program.clone(), error))?;
         let cpu_ns = children_cpu_ns() - cpu_before;
         let interference = CoreTimes::read(&root, &cores).since(&times_before, cpu_ns);
         if interrupted.load(Ordering::Relaxed) {
@@ -227,9 +211,7 @@ impl Subject {
     }
 
     fn write_manifest(&mut self, state: &str) -> io::Result<()> {
-        self.manifest["state"] = state.into();
-        self.manifest["finished_points"] = self.lines.into();
-        replace(&self.folder.join("manifest.json"), format!("{:#}\n", self.manifest).as_bytes())
+        write_manifest(&self.folder, &mut self.manifest, state, self.lines)
     }
 }
 
@@ -243,24 +225,6 @@ struct Surroundings {
 
 /// Environment variable with the number of the repetition, which is equal for both programs of a pair.
 const SEED: &str = "QUORUMBENCH_SEED";
-
-/// Measures each program `repetitions` times, in the order base, new, new, base, so that drift affects both alike.
-fn measure(
-    subjects: &mut [Subject],
-    arguments: &[String],
-    repetitions: usize,
-    interrupted: &AtomicBool,
-    progress: &mut dyn FnMut(usize),
-) -> Result<(), ExternalError> {
-    let sides = subjects.len();
-    for turn in 0..repetitions * sides {
-        let (repetition, place) = (turn / sides, turn % sides);
-        progress(turn);
-        let side = if repetition.is_multiple_of(2) { place } else { sides - 1 - place };
-        subjects[side].measure(arguments, repetition, interrupted)?;
-    }
-    Ok(())
-}
 
 /// Returns the CPU time of all children that this process has waited for, to a hundredth of a second.
 fn children_cpu_ns() -> u64 {

@@ -12,7 +12,7 @@ use crate::text::{digits, thousands, time_text};
 
 /// Describes what the search would try.
 pub(super) fn plan(space: &Space, plan: &Plan) -> String {
-    let mut text = format!("{}: {} under {}\n", space.spec().name(), plan.goal, plan.slo);
+    let mut text = format!("{}: {} under {}\n", space.spec.name(), plan.goal, plan.slo);
     for (key, values) in &space.axes {
         let values: Vec<_> = values.iter().map(ToString::to_string).collect();
         let _ = writeln!(text, "  {:20} {}", key.full(), values.join(" "));
@@ -166,7 +166,7 @@ fn sentence(outcome: &Outcome, space: &Space, plan: &Plan) -> String {
 
 /// Returns advice on making the clients faster. In virtual time each has a core of its own, and there is none to pin.
 fn relief_of_clients(space: &Space) -> &'static str {
-    if space.spec().points().iter().any(Point::is_virtual) {
+    if space.spec.points().iter().any(Point::is_virtual) {
         "Share the load among more clients (load.clients)"
     } else {
         "Give clients cores of their own (cluster.pin), or fewer replicas"

@@ -6,17 +6,15 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use serde_json::{Map, Value as Json, json};
+use serde_json::{Value as Json, json};
 
 use super::{INTERLEAVED, Interleaving};
-use crate::results::{Ending, replace};
+use crate::results::{Ending, write_manifest};
 
 /// Merged run, which grows by a run of one point and repetition at a time.
 #[derive(Debug)]
 pub(super) struct Side {
     path: PathBuf,
-    /// Keys of the manifest that describe the whole run, and replace those of its parts.
-    whole: Map<String, Json>,
     /// Manifest of the merged run, once it has a part.
     manifest: Json,
     /// Number of lines in `points.jsonl`.
@@ -26,18 +24,9 @@ pub(super) struct Side {
 }
 
 impl Side {
-    /// Creates an empty run at `path`, one of two that share the name `pairing`. Files are written once a part is added.
-    pub(super) fn new(path: PathBuf, pairing: &str, plan: &Interleaving<'_>) -> Self {
-        let whole = [
-            (INTERLEAVED, json!(pairing)),
-            ("config", json!(plan.config.display().to_string())),
-            ("command_line", json!(plan.command_line)),
-            ("varied", json!(plan.varied)),
-            ("points", json!(plan.points)),
-            ("planned_points", json!(plan.points.len() * plan.repetitions)),
-        ];
-        let whole = whole.map(|(key, value)| (key.to_owned(), value)).into_iter().collect();
-        Self { path, whole, manifest: Json::Null, finished: 0, start: Duration::ZERO }
+    /// Creates an empty run at `path`. Files are written once a part is added.
+    pub(super) fn new(path: PathBuf) -> Self {
+        Self { path, manifest: Json::Null, finished: 0, start: Duration::ZERO }
     }
 
     /// Adds the part that a build has stored at `run`. `began` is its start, since the interleaving began.
@@ -76,7 +65,7 @@ impl Side {
         }
         self.append("points.jsonl", &points)?;
         self.finished += points.lines().count();
-        self.write_manifest("running")
+        write_manifest(&self.path, &mut self.manifest, "running", self.finished)
     }
 
     /// Records in the manifest how the run ended, and `why` if it is not complete.
@@ -87,12 +76,19 @@ impl Side {
         if let Some(why) = why {
             self.manifest["error"] = why.into();
         }
-        self.write_manifest(ending.name())
+        write_manifest(&self.path, &mut self.manifest, ending.name(), self.finished)
     }
 
     /// Turns the manifest of the first part into that of the whole run.
     fn of_all(&self, mut manifest: Json, plan: &Interleaving<'_>) -> Json {
-        self.whole.iter().for_each(|(key, value)| manifest[key] = value.clone());
+        // The folder that holds both sides identifies them as a pair.
+        manifest[INTERLEAVED] =
+            json!(self.path.parent().and_then(Path::file_name).unwrap_or_default().to_string_lossy());
+        manifest["config"] = json!(plan.config.display().to_string());
+        manifest["command_line"] = json!(plan.command_line);
+        manifest["varied"] = json!(plan.varied);
+        manifest["points"] = json!(plan.points);
+        manifest["planned_points"] = json!(plan.points.len() * plan.repetitions);
         if let Some(run) = manifest.pointer_mut("/spec/run").and_then(Json::as_object_mut) {
             run.insert("repetitions".into(), plan.repetitions.into());
             run.insert("seed".into(), plan.seed.into());
@@ -102,12 +98,6 @@ impl Side {
             doctor.remove("deltas");
         }
         manifest
-    }
-
-    fn write_manifest(&mut self, state: &str) -> io::Result<()> {
-        self.manifest["state"] = state.into();
-        self.manifest["finished_points"] = self.finished.into();
-        replace(&self.path.join("manifest.json"), format!("{:#}\n", self.manifest).as_bytes())
     }
 
     /// Returns the intervals of a part, renumbered for the merged run; the first part includes the head.

@@ -1,0 +1,195 @@
+//! Terminal output about a run: its plan, its results, and where they are stored.
+
+use std::env;
+use std::fmt::Write as _;
+use std::path::Path;
+use std::time::Duration;
+
+use serde_json::json;
+
+use super::{Finished, RunError};
+use crate::analysis::answer::{answer, partial};
+use crate::analysis::report::cli::{report_in, write};
+use crate::analysis::summary;
+use crate::remote;
+use crate::results::{PointResult, RUN_SCHEMA};
+use crate::spec::Spec;
+use crate::text::console::{exit, note, print, say};
+use crate::text::terminal::{self, fill, wrap};
+
+/// Prints the results of a run. Returns the exit code of the first failure.
+pub(super) fn show(finished: &Finished, spec: &Spec, as_json: bool) -> u8 {
+    let printed = print(&if as_json { json_text(finished) } else { table_text(finished, spec, terminal::width()) });
+    let concluded = conclude(finished);
+    let places = if as_json { 0 } else { print(&places_text(&finished.dir)) };
+    [concluded, printed, places].into_iter().find(|&code| code != 0).unwrap_or_default()
+}
+
+/// Formats the answer, the tables and the warnings for `width` columns.
+fn table_text(finished: &Finished, spec: &Spec, width: usize) -> String {
+    let mut parts = Vec::new();
+    let answer = answer(&finished.points, &finished.epidemics, &finished.convergences, &finished.detections);
+    let answer = partial(answer, finished.count(), finished.planned);
+    if !answer.is_empty() {
+        parts.push(answer.iter().map(|line| wrap(line, width, "  ")).collect::<Vec<_>>().join("\n"));
+    }
+    // Measured and computed points have separate tables.
+    let (virtual_points, real): (Vec<_>, Vec<_>) = finished.points.iter().cloned().partition(PointResult::is_virtual);
+    for (points, title) in [(real, ""), (virtual_points, "In virtual time; not to be compared with real results:\n")] {
+        let rows = summary::rows(&points, spec);
+        if rows.is_empty() {
+            continue;
+        }
+        parts.push(format!("{title}{}", summary::commands(&rows, spec, width)));
+        parts.extend(summary::transactions(&rows, spec, width));
+        parts.extend(summary::faults(&rows, spec, width));
+    }
+    parts.extend(summary::epidemics(&finished.epidemics, spec, width));
+    parts.extend(summary::CONVERGENCES.text(&finished.convergences, spec, width));
+    parts.extend(summary::DETECTIONS.text(&finished.detections, spec, width));
+    let doubts = finished.doubts.iter().map(|doubt| format!("during the run, {}", doubt.trim_start_matches("during.")));
+    let warnings = summary::epidemic_warnings(&finished.epidemics, spec)
+        + &summary::detection_warnings(&finished.detections, spec);
+    let notes: Vec<String> = warnings.lines().map(str::to_owned).chain(doubts).collect();
+    if !notes.is_empty() {
+        parts.push(notes.iter().map(|note| wrap(&format!(" {note}"), width, "   ")).collect::<Vec<_>>().join("\n"));
+    }
+    parts.iter().flat_map(|part| ["\n", part, "\n"]).collect()
+}
+
+/// Names the folder of the results and, last, the report with a way to open it.
+pub(super) fn places_text(dir: &Path) -> String {
+    let report = report_in(dir);
+    let mut text = format!("\nResults: {}\n", dir.display());
+    if report.exists() {
+        let how = how_to_open(|name| env::var_os(name).is_some());
+        let line = format!("Report: {}", report.display());
+        let is_short = line.chars().count() + how.len() + " ()".len() <= terminal::width();
+        let _ = writeln!(text, "{line}{}({how})", if is_short { " " } else { "\n  " });
+    }
+    text
+}
+
+/// Suggests how to open a page, by the environment variables that are set.
+fn how_to_open(is_set: impl Fn(&str) -> bool) -> &'static str {
+    if is_set("CI") {
+        "keep it as an artifact"
+    } else if is_set("SSH_CONNECTION") {
+        "copy it to a browser"
+    } else if is_set("DISPLAY") || is_set("WAYLAND_DISPLAY") {
+        "xdg-open shows it"
+    } else {
+        "any browser shows it"
+    }
+}
+
+fn json_text(finished: &Finished) -> String {
+    let document = json!({
+        "schema": RUN_SCHEMA,
+        "run": finished.dir.display().to_string(),
+        "points": finished.lines(),
+        "failed": finished.failed,
+        "doubts": finished.doubts,
+    });
+    format!("{document}\n")
+}
+
+/// Draws the report into the run's folder. The results are valid without it, so a failure is only a note.
+pub(super) fn draw(dir: &Path) {
+    if let Err(failure) = write(&[dir.to_owned()], &report_in(dir)) {
+        note(&format!("note: there is no report: {}", failure.message));
+    }
+}
+
+/// Reports failed points, an early end, or an invalid run. Returns the exit code.
+fn conclude(finished: &Finished) -> u8 {
+    if let Some(failure) = &finished.failure {
+        finished.causes().iter().for_each(|cause| say(cause));
+        if finished.ended_early() {
+            say(failure);
+        }
+        let (done, planned, dir) = (finished.count(), finished.planned, finished.dir.display());
+        let is_violated = matches!(failure, RunError::Unsafe { .. });
+        if finished.dir.join("points.jsonl").exists() {
+            note(&format!("{done} of {planned} points are finished and stored in {dir}"));
+            if done > 0 && !is_violated {
+                let hosts = remote::connected().map_or(String::new(), |hosts| format!(" --hosts {}", hosts.typed()));
+                note(&format!("to measure the others:\n  quorumbench run --resume {dir}{hosts}"));
+            }
+        } else {
+            note(&format!("{done} of {planned} points are finished, and {dir} is gone"));
+        }
+        return if is_violated { exit::INVALID } else { exit::FAILED };
+    }
+    let void = finished.points.iter().filter(|point| point.completed_per_s == 0.0).count();
+    if void > 0 {
+        say(&format!("invalid: in {void} of {} points nothing was answered inside the window", finished.planned));
+        return exit::INVALID;
+    }
+    0
+}
+
+/// Returns the list of points, wrapped at commas to `width` columns, and the whole config.
+pub(super) fn plan_text(spec: &Spec, width: usize) -> String {
+    let points = spec.points();
+    let run = spec.run();
+    let total =
+        points.iter().map(|point| super::lasts(point, run)).sum::<Duration>().as_secs_f64() * run.repetitions as f64;
+    let (name, repetitions) = (spec.name(), run.repetitions);
+    let mut text = format!("{name}: {} points x {repetitions} repetitions, about {total:.0} s\n", points.len());
+    for (number, point) in (1..).zip(&points) {
+        let _ = writeln!(text, "{number:3}  {}", object_text(&point.axes(), width));
+    }
+    let _ = writeln!(text, "\n{}", spec.to_toml());
+    text
+}
+
+/// Formats an object as JSON, wrapped to follow a number of three digits.
+fn object_text(object: &serde_json::Map<String, serde_json::Value>, width: usize) -> String {
+    const BEGIN: &str = "  1  {";
+    let end = |index: usize| if index < object.len() { "," } else { "" };
+    let members = (1..).zip(object).map(|(index, (key, value))| format!("\"{key}\":{value}{}", end(index)));
+    let members: Vec<String> = members.collect();
+    let indent = " ".repeat(BEGIN.len() - 1);
+    // The last line needs room for the closing brace.
+    format!("{{{}}}", fill(members.iter().map(String::as_str), "", BEGIN.len(), width - 1, &indent))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::check::witness::{Applied, Breach};
+
+    fn nothing(failure: Option<RunError>) -> Finished {
+        Finished { failure, ..Finished::new(Path::new("x"), 1) }
+    }
+
+    #[test]
+    fn what_happened_to_the_machine_is_said_below_the_table() {
+        let spec = Spec::parse("name = 'x'", "x.toml", &[]).expect("a config");
+        let doubtful = Finished { doubts: vec!["during.steal: much".into()], ..nothing(None) };
+        assert_eq!(table_text(&doubtful, &spec, 80), "\n during the run, steal: much\n");
+        assert!(json_text(&doubtful).contains("\"doubts\":[\"during.steal: much\"]"));
+        assert_eq!(table_text(&nothing(None), &spec, 80), "");
+    }
+
+    #[test]
+    fn a_report_is_opened_as_the_place_allows() {
+        let with = |set: &[&str]| how_to_open(|name| set.contains(&name));
+        assert_eq!(with(&["CI", "DISPLAY"]), "keep it as an artifact");
+        assert_eq!(with(&["SSH_CONNECTION", "DISPLAY"]), "copy it to a browser");
+        assert_eq!([with(&["WAYLAND_DISPLAY"]), with(&[])], ["xdg-open shows it", "any browser shows it"]);
+    }
+
+    #[test]
+    fn a_run_that_was_not_safe_is_invalid() {
+        let batch = Applied { slot: 7, sequence: 3, client: 4, commands: 64, content: 0 };
+        let breach = Breach::Twice { first: batch, second: Applied { slot: 9, ..batch } };
+        let failure = RunError::Unsafe { label: "rate=10".into(), breach: Box::new(breach) };
+        let said = "invalid: rate=10: at most once is violated: batch 3 of client 4 (64 commands, slot 7) was applied again in slot 9";
+        assert_eq!(failure.to_string(), said);
+        let finished = nothing(Some(failure));
+        assert_eq!(conclude(&finished), exit::INVALID);
+        assert_eq!(conclude(&Finished { failure: Some(RunError::Interrupted), ..finished }), exit::FAILED);
+    }
+}
