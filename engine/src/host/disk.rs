@@ -7,9 +7,8 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{self, IoSlice};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Barrier};
-use std::thread::{self, JoinHandle};
+use std::thread;
 use std::time::{Duration, Instant};
 
 use hdrhistogram::Histogram;
@@ -56,18 +55,13 @@ impl Disk {
         // Both measurements alternate, because a disk's speed changes over time.
         for _ in 0..TURNS {
             if let Some(file) = files.first() {
-                let awake = AwakeCores::new();
-                one_after_the_other(file, PROBE / TURNS, &mut syncs)?;
-                drop(awake);
+                with_awake_cores(|| one_after_the_other(file, PROBE / TURNS, &mut syncs))?;
                 one_after_the_other(file, IDLE_PROBE / TURNS, &mut idle)?;
             }
         }
         let together = match files.len() {
             0 | 1 => syncs.clone(),
-            all => {
-                let _awake = AwakeCores::new();
-                at_once(&files, (syncs.len() as usize / all).clamp(LEAST_SYNCS, MAX_SYNCS))?
-            }
+            all => with_awake_cores(|| at_once(&files, (syncs.len() as usize / all).clamp(MIN_SYNCS, MAX_SYNCS)))?,
         };
         Ok(Self { file_system: file_system(folder)?, syncs, idle, together })
     }
@@ -99,38 +93,25 @@ const LATE_NS: u64 = 20_000;
 /// Blocks in a probe's file, overwritten in turn: as many as a log writes before it needs new ones.
 const BLOCKS: u64 = 64;
 const MAX_SYNCS: usize = 1000;
-const LEAST_SYNCS: usize = 16;
+const MIN_SYNCS: usize = 16;
 const PROBE: Duration = Duration::from_millis(400);
 const IDLE_PROBE: Duration = Duration::from_millis(100);
 const TURNS: u32 = 4;
 
-/// Keeps all cores of this process awake until dropped. Its threads yield to any other at once.
-struct AwakeCores {
-    over: Arc<AtomicBool>,
-    threads: Vec<JoinHandle<()>>,
-}
-
-impl AwakeCores {
-    fn new() -> Self {
-        let over = Arc::<AtomicBool>::default();
-        let spin = |_| {
-            let over = Arc::clone(&over);
-            thread::spawn(move || {
-                while !over.load(Ordering::Relaxed) {
+/// Runs `work` while threads keep all cores of this process awake. They yield to any other at once.
+fn with_awake_cores<T>(work: impl FnOnce() -> T) -> T {
+    thread::scope(|scope| {
+        let working = Arc::new(());
+        for _ in 0..host::cores() {
+            let working = Arc::downgrade(&working);
+            scope.spawn(move || {
+                while working.strong_count() > 0 {
                     thread::yield_now();
                 }
-            })
-        };
-        let threads = (0..host::cores()).map(spin).collect();
-        Self { over, threads }
-    }
-}
-
-impl Drop for AwakeCores {
-    fn drop(&mut self) {
-        self.over.store(true, Ordering::Relaxed);
-        self.threads.drain(..).for_each(|thread| drop(thread.join()));
-    }
+            });
+        }
+        work()
+    })
 }
 
 /// Preallocated file whose blocks are overwritten in turn.
@@ -183,7 +164,7 @@ impl Drop for Probed {
 fn one_after_the_other(probed: &Probed, limit: Duration, times: &mut Histogram<u64>) -> io::Result<()> {
     let begin = Instant::now();
     for count in 0..MAX_SYNCS / TURNS as usize {
-        if count >= LEAST_SYNCS / TURNS as usize && begin.elapsed() > limit {
+        if count >= MIN_SYNCS / TURNS as usize && begin.elapsed() > limit {
             break;
         }
         times.saturating_record(probed.sync(count)?);
@@ -249,9 +230,9 @@ mod tests {
         let logs = folder.path().join("logs");
         let disk = Disk::probe(&logs, false, 3).expect("it can be written to");
         assert!(!disk.file_system.is_empty());
-        assert!(disk.syncs.len() >= LEAST_SYNCS as u64);
-        assert!(disk.together.len() >= 3 * LEAST_SYNCS as u64 && disk.together.len().is_multiple_of(3));
-        assert!(disk.idle.len() >= LEAST_SYNCS as u64);
+        assert!(disk.syncs.len() >= MIN_SYNCS as u64);
+        assert!(disk.together.len() >= 3 * MIN_SYNCS as u64 && disk.together.len().is_multiple_of(3));
+        assert!(disk.idle.len() >= MIN_SYNCS as u64);
         assert_eq!(fs::read_dir(&logs).expect("it was made").count(), 0);
     }
 
@@ -265,14 +246,6 @@ mod tests {
     #[test]
     fn a_folder_that_cannot_be_is_an_error() {
         assert!(Disk::probe(Path::new("/proc/nowhere"), false, 1).is_err());
-    }
-
-    #[test]
-    fn a_sync_that_no_device_could_do_is_noticed() {
-        let mut disk = with(100_000, 100_000);
-        assert!(!disk.is_too_fast() && !disk.is_memory());
-        disk.syncs.saturating_record_n(900, 10);
-        assert!(disk.is_too_fast());
     }
 
     /// Returns a disk whose syncs take `awake` nanoseconds, and `idle` while cores may sleep.

@@ -1,6 +1,5 @@
 //! Description of the machine that results are measured on.
 
-use std::fs;
 use std::hint::spin_loop;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{LazyLock, OnceLock};
@@ -45,11 +44,11 @@ pub fn describe() -> Json {
         "cpu_family": processor.family(),
         "cores": cores(),
         "cpu_quota": quota::described(&root),
-        "memory_kib": memory_kib(),
+        "memory_kib": root.kib("/proc/meminfo", "MemTotal"),
         "virtual_machine": processor.is_virtual(&root),
-        "governor": read("/sys/devices/system/cpu/cpu0/cpufreq/scaling_governor"),
-        "clocksource": read("/sys/devices/system/clocksource/clocksource0/current_clocksource"),
-        "tcp_congestion_control": read("/proc/sys/net/ipv4/tcp_congestion_control"),
+        "governor": root.text("/sys/devices/system/cpu/cpu0/cpufreq/scaling_governor"),
+        "clocksource": root.text("/sys/devices/system/clocksource/clocksource0/current_clocksource"),
+        "tcp_congestion_control": root.text("/proc/sys/net/ipv4/tcp_congestion_control"),
         // The default of sockets may differ from the system's: ordinary users may not select every congestion control.
         "tcp_congestion": socket::congestion_of(socket::AUTO).ok(),
         "tuning": Tuning::read(&root),
@@ -168,33 +167,12 @@ fn await_ball(ball: &AtomicU64, value: u64, give_up: Instant) -> bool {
 ///
 /// The value of `getrusage` would be wrong: a new process starts there with its parent's peak.
 pub fn peak_rss_bytes() -> u64 {
-    peak_rss_bytes_in("/proc/self/status")
+    Root::default().kib("/proc/self/status", "VmHWM").map_or(0, |kib| kib * 1024)
 }
 
 /// Returns the peak resident memory of another running process in bytes.
 pub fn peak_rss_bytes_of(process: u32) -> u64 {
-    peak_rss_bytes_in(&format!("/proc/{process}/status"))
-}
-
-fn peak_rss_bytes_in(status: &str) -> u64 {
-    let line = first_line(status, "VmHWM");
-    let kib = line.and_then(|line| line.split_whitespace().next()?.parse::<u64>().ok());
-    kib.map_or(0, |kib| kib * 1024)
-}
-
-fn memory_kib() -> Option<u64> {
-    first_line("/proc/meminfo", "MemTotal")?.split_whitespace().next()?.parse().ok()
-}
-
-/// Returns the text after the colon on the first line of `path` that begins with `key`.
-fn first_line(path: &str, key: &str) -> Option<String> {
-    let text = fs::read_to_string(path).ok()?;
-    let line = text.lines().find(|line| line.starts_with(key))?;
-    Some(line.split_once(':')?.1.trim().to_owned())
-}
-
-fn read(path: &str) -> Option<String> {
-    fs::read_to_string(path).ok().map(|text| text.trim().to_owned())
+    Root::default().kib(&format!("/proc/{process}/status"), "VmHWM").map_or(0, |kib| kib * 1024)
 }
 
 /// Returns the CPU time of this process so far, including threads that have ended.

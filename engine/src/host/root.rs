@@ -69,6 +69,11 @@ impl Root {
         word(line.split_once(':')?.1.trim())
     }
 
+    /// Returns the number of such a field whose unit is KiB.
+    pub(crate) fn kib(&self, path: &str, key: &str) -> Option<u64> {
+        self.field(path, key)?.split_whitespace().next()?.parse().ok()
+    }
+
     /// Returns the sorted names in a folder; none if the folder does not exist.
     pub fn names(&self, path: &str) -> Vec<String> {
         let entries = fs::read_dir(self.path(path)).into_iter().flatten().flatten();

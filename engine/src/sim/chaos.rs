@@ -239,7 +239,7 @@ impl<P: Subject> World<P> {
     /// Handles a node that has entered a term, when some or all of its records of that are durable: it is about to request
     /// votes, or to grant one. Some nodes crash at this moment and return before the election is over, which tests whether
     /// they remember their vote.
-    pub(super) fn on_turning_point(&mut self, id: NodeId) {
+    pub(super) fn on_new_term(&mut self, id: NodeId) {
         let one_in = [0, 8, 4, 2][self.scenario.strengths[Fault::Crash] as usize];
         if self.faults_enabled && one_in > 0 && self.prng.below(one_in) == 0 {
             let at = self.now + self.a_moment();
@@ -249,7 +249,7 @@ impl<P: Subject> World<P> {
 
     /// Handles a node that has just become leader. Some new leaders are silenced at once, and some crash before they have
     /// told everyone, so logs diverge and the next leader finds slots of an old term (Raft paper, figure 8).
-    pub(super) fn on_crowned(&mut self, id: NodeId) {
+    pub(super) fn on_elected(&mut self, id: NodeId) {
         let in_four = u64::from(self.scenario.strengths[Fault::ShortReign]);
         if !self.faults_enabled || in_four == 0 || self.prng.below(4) >= in_four {
             return;
@@ -258,9 +258,7 @@ impl<P: Subject> World<P> {
             self.silence(id);
         } else {
             self.stats.injected[Fault::ShortReign] += 1;
-            let timeout = self.scenario.cluster.election_timeout_ns;
-            let longest = pick(&mut self.prng, &[timeout / 100, timeout / 10, timeout / 2]);
-            let at = self.now + 1 + self.prng.below(longest);
+            let at = self.now + self.part_of_timeout(&[100, 10, 2]);
             self.queue.push(at, Event::Crash(id, self.replicas[id.0 as usize].life));
         }
     }
@@ -286,8 +284,12 @@ impl<P: Subject> World<P> {
 
     /// Returns a random duration, about as long as a message or a sync takes.
     pub(super) fn a_moment(&mut self) -> u64 {
-        let timeout = self.scenario.cluster.election_timeout_ns;
-        let longest = pick(&mut self.prng, &[timeout / 1000, timeout / 100, timeout / 20]);
+        self.part_of_timeout(&[1000, 100, 20])
+    }
+
+    /// Returns a random duration of up to an election timeout, divided by one of `divisors`.
+    fn part_of_timeout(&mut self, divisors: &[u64]) -> u64 {
+        let longest = self.scenario.cluster.election_timeout_ns / pick(&mut self.prng, divisors);
         1 + self.prng.below(longest)
     }
 
@@ -342,8 +344,7 @@ impl<P: Subject> World<P> {
         }
         self.replicas[id.0 as usize].clock.leap(nanos);
         self.stats.injected[Fault::EarlyTimeout] += 1;
-        let what = What::Fault(Fault::EarlyTimeout, id);
-        self.turn(id, what, what)
+        self.turn(id, What::Fault(Fault::EarlyTimeout, id))
     }
 
     /// Asks a node to hand over leadership. A node that does not lead must tolerate the request.
@@ -352,8 +353,7 @@ impl<P: Subject> World<P> {
         let Some(node) = &mut self.replicas[id.0 as usize].node else { return Ok(()) };
         node.transfer(target);
         self.stats.injected[Fault::Transfer] += 1;
-        let what = What::Fault(Fault::Transfer, target);
-        self.turn(id, what, what)
+        self.turn(id, What::Fault(Fault::Transfer, target))
     }
 
     /// Deposes the leader without its knowledge, while clients still send it reads. It either hands over leadership, or is
@@ -370,8 +370,7 @@ impl<P: Subject> World<P> {
         }
         let deaf_at = self.now + if hands_over { self.a_moment() } else { self.prng.below(timeout) };
         self.queue.push(deaf_at, Event::Deafen(id));
-        let what = What::Fault(Fault::Deposed, heir);
-        self.turn(id, what, what)
+        self.turn(id, What::Fault(Fault::Deposed, heir))
     }
 
     /// Isolates a node from the frames of other nodes for a while: they are either dropped or held back.

@@ -84,6 +84,9 @@ Examples:
 
 A failing seed prints the property, the nodes, the last events, and the command that replays it.";
 
+/// A protocol with a config's cluster, or with none if each seed draws its own.
+type Checked = (ProtocolName, Option<Cluster>);
+
 /// Maximum first seed. It leaves room for the seeds after it.
 const MAX_SEED: u64 = u64::MAX / 2;
 /// Maximum length of the first phase in election timeouts. It keeps virtual time from overflowing.
@@ -144,7 +147,7 @@ impl SimArgs {
         let mut progress = Progress { begun, shown: begun, on: io::stderr().is_terminal() && !self.trace };
         let until = self.seconds.and_then(|seconds| begun.checked_add(Duration::from_secs(seconds)));
         let go_on = || until.is_none_or(|until| Instant::now() < until);
-        let run = |seed| self.run(seed, &clusters, self.trace);
+        let run = |seed| run(seed, &clusters, &self.overrides(seed, &clusters), self.trace);
         runner::run_many_while(first, count, jobs, &go_on, run, &mut |outcome| {
             totals.add(&outcome);
             progress.show(&totals, count);
@@ -176,34 +179,29 @@ impl SimArgs {
     }
 
     /// Returns the protocols and clusters through which the seeds rotate.
-    fn clusters(&self) -> Result<Vec<(ProtocolName, Option<Cluster>)>, String> {
+    fn clusters(&self) -> Result<Vec<Checked>, String> {
         let Some(path) = &self.config else {
             return Ok(vec![(self.protocol.unwrap_or(ProtocolName::ALL[0]), None)]);
         };
         let spec = bundled::load(path, &self.overrides).map_err(|error| error.to_string())?;
-        if spec.points().iter().any(Point::has_transactions) {
-            return Err(format!(
-                "{}: the simulator runs no transactions; `quorumbench run --check` checks them",
-                path.display()
-            ));
+        self.clusters_of(&spec.points()).map_err(|why| format!("{}: {why}", path.display()))
+    }
+
+    fn clusters_of(&self, points: &[Point]) -> Result<Vec<Checked>, String> {
+        if points.iter().any(Point::has_transactions) {
+            return Err("the simulator runs no transactions; `quorumbench run --check` checks them".into());
         }
-        if let Some(point) = spec.points().iter().find(|point| point.cluster.groups > 1) {
-            let groups = point.cluster.groups;
-            let what =
-                format!("`cluster.groups` {groups}: groups share nothing that could break, so that one is checked");
-            return Err(format!("{}: {what}; say `--set groups=1`", path.display()));
+        if let Some(groups) = points.iter().map(|point| point.cluster.groups).find(|&groups| groups > 1) {
+            let why = "groups share nothing that could break, so that one is checked";
+            return Err(format!("`cluster.groups` {groups}: {why}; say `--set groups=1`"));
         }
-        let mut clusters: Vec<_> =
-            spec.points().iter().map(|point| (point.cluster.protocol, Some(cluster(point)))).collect();
+        let mut clusters: Vec<_> = points.iter().map(|point| (point.cluster.protocol, Some(cluster(point)))).collect();
         clusters.dedup();
         if let Some(protocol) = self.protocol {
             clusters.retain(|(name, _)| *name == protocol);
         }
         if clusters.iter().all(|&(name, _)| name == ProtocolName::Swim) && self.protocol.is_none() {
-            return Err(format!(
-                "{}: seeds draw their own groups of swim; say `--protocol swim` instead",
-                path.display()
-            ));
+            return Err("seeds draw their own groups of swim; say `--protocol swim` instead".into());
         }
         clusters.retain(|(name, _)| name.has_log());
         if clusters.is_empty() {
@@ -211,13 +209,13 @@ impl SimArgs {
                 || "but floors, which survive no faults, or gossip, which orders nothing".into(),
                 |name| format!("of {name}"),
             );
-            return Err(format!("{}: has no cluster {which}: there is nothing to check", path.display()));
+            return Err(format!("has no cluster {which}: there is nothing to check"));
         }
         Ok(clusters)
     }
 
     /// Returns an error if a protocol lacks the mode of `--reads`, which the simulator would silently replace.
-    fn unreadable(&self, clusters: &[(ProtocolName, Option<Cluster>)]) -> Option<String> {
+    fn unreadable(&self, clusters: &[Checked]) -> Option<String> {
         let mode = self.reads.filter(|mode| mode.beside_the_log().is_some())?;
         clusters.iter().find_map(|&(protocol, _)| {
             let reads = protocols::abilities(protocol)?.reads;
@@ -232,11 +230,7 @@ impl SimArgs {
         fail(exit::FAILED, &format!("{}: {error}", path.display()))
     }
 
-    fn run(&self, seed: u64, clusters: &[(ProtocolName, Option<Cluster>)], trace: bool) -> Outcome {
-        run(seed, clusters, &self.overrides(seed, clusters), trace)
-    }
-
-    fn overrides(&self, seed: u64, clusters: &[(ProtocolName, Option<Cluster>)]) -> ScenarioOverrides {
+    fn overrides(&self, seed: u64, clusters: &[Checked]) -> ScenarioOverrides {
         ScenarioOverrides {
             cluster: pick(seed, clusters).1,
             without: self.without.clone(),
@@ -246,7 +240,7 @@ impl SimArgs {
         }
     }
 
-    fn report(&self, outcome: &Outcome, clusters: &[(ProtocolName, Option<Cluster>)]) {
+    fn report(&self, outcome: &Outcome, clusters: &[Checked]) {
         let Some(failure) = &outcome.failure else { return };
         let seed = outcome.scenario.seed;
         say(&report::failure(outcome, failure, &self.replay(seed, &self.without, self.length, clusters)));
@@ -255,24 +249,14 @@ impl SimArgs {
         }
         let overrides = self.overrides(seed, clusters);
         let (fewer, outcome) = shrink::shrink(&overrides, outcome, &|overrides| run(seed, clusters, overrides, false));
-        let needed: Vec<_> = Fault::ALL
-            .iter()
-            .filter(|fault| outcome.scenario.strengths[**fault] > 0)
-            .map(|fault| fault.name())
-            .collect();
+        let needed = outcome.scenario.fault_names();
         let needed = if needed.is_empty() { "no fault at all".into() } else { needed.join(" ") };
         say(&format!("\nshrunk    it takes {needed}; it fails after {} events\n", outcome.stats.events));
         say(&format!("replay    {}\n", self.replay(seed, &fewer.without, fewer.length, clusters)));
     }
 
     /// Returns the command that runs this seed again.
-    fn replay(
-        &self,
-        seed: u64,
-        without: &[Fault],
-        length: Option<u64>,
-        clusters: &[(ProtocolName, Option<Cluster>)],
-    ) -> String {
+    fn replay(&self, seed: u64, without: &[Fault], length: Option<u64>, clusters: &[Checked]) -> String {
         let mut command = vec!["quorumbench sim".to_owned()];
         command.extend(self.config.iter().map(|config| quoted(&config.display().to_string())));
         if self.config.is_none() || self.protocol.is_some() {
@@ -293,13 +277,13 @@ fn quoted(word: &str) -> String {
     if word.chars().all(plain) { word.to_owned() } else { format!("'{}'", word.replace('\'', r"'\''")) }
 }
 
-fn run(seed: u64, clusters: &[(ProtocolName, Option<Cluster>)], overrides: &ScenarioOverrides, trace: bool) -> Outcome {
+fn run(seed: u64, clusters: &[Checked], overrides: &ScenarioOverrides, trace: bool) -> Outcome {
     let print = trace.then(|| Box::new(|line: &str| say(&format!("{line}\n"))) as Print);
     let (protocol, _) = pick(seed, clusters);
     protocols::run(protocol, seed, overrides, print).expect("floors are refused before")
 }
 
-fn pick(seed: u64, clusters: &[(ProtocolName, Option<Cluster>)]) -> (ProtocolName, Option<Cluster>) {
+fn pick(seed: u64, clusters: &[Checked]) -> Checked {
     clusters[(seed % clusters.len() as u64) as usize]
 }
 

@@ -115,7 +115,7 @@ pub(super) struct Client {
     /// Percentage of turns with a new batch in which it first gives up all batches in flight.
     gives_up: u64,
     /// Random numbers that decide when it gives up, and nothing else.
-    whims: Prng,
+    give_up_prng: Prng,
     /// Number of batches that it gave up.
     pub(super) given_up: u64,
 }
@@ -160,15 +160,15 @@ impl Client {
             budget: u64::MAX,
             strays: options.mode != ReadsMode::Log,
             gives_up: 0,
-            whims: Prng::new(0),
+            give_up_prng: Prng::new(0),
             given_up: 0,
             options,
         }
     }
 
-    /// Makes the client give up in this percentage of its turns, drawn from `whims`.
-    pub(super) fn giving_up(self, gives_up: u64, whims: Prng) -> Self {
-        Self { gives_up, whims, ..self }
+    /// Makes the client give up in this percentage of its turns, drawn from `give_up_prng`.
+    pub(super) fn giving_up(self, gives_up: u64, give_up_prng: Prng) -> Self {
+        Self { gives_up, give_up_prng, ..self }
     }
 
     /// Sets the replica that the client prefers, for protocols without a leader.
@@ -237,7 +237,7 @@ impl Client {
     /// Starts a batch, if the client has found the cluster and not too many are in flight.
     fn begin(&mut self, now: Nanos) {
         self.next_at = now + 1 + self.prng.below(2 * self.options.interval_ns);
-        if self.gives_up > 0 && self.whims.below(100) < self.gives_up {
+        if self.gives_up > 0 && self.give_up_prng.below(100) < self.gives_up {
             self.give_up(now);
         }
         if self.measured.ready() {

@@ -19,7 +19,7 @@ pub(super) struct CrashOnCommit {
 }
 
 impl<P: Subject> World<P> {
-    fn lies_in_wait(&mut self) -> bool {
+    fn draws_overwrite(&mut self) -> bool {
         let in_four = u64::from(self.scenario.strengths[Fault::Overwrite]);
         self.faults_enabled && in_four > 0 && self.prng.below(4) < in_four
     }
@@ -27,7 +27,7 @@ impl<P: Subject> World<P> {
     /// Stalls the disk of a new leader and isolates it, so that its log is not yet durable when the next leader overwrites
     /// it.
     pub(super) fn stall_leader(&mut self, id: NodeId) {
-        if self.lies_in_wait() {
+        if self.draws_overwrite() {
             let nanos = self.a_long_while();
             self.replicas[id.0 as usize].disk.stall(self.now, nanos);
             self.mute(id);
@@ -37,7 +37,7 @@ impl<P: Subject> World<P> {
     /// Handles a node that has removed slots from its log before they were durable. Delays their replacements even longer,
     /// and leaves the leader no other node to complete its majority.
     pub(super) fn on_overwrite(&mut self, id: NodeId) {
-        if !self.lies_in_wait() {
+        if !self.draws_overwrite() {
             return;
         }
         let nanos = self.a_long_while();
@@ -75,18 +75,14 @@ impl<P: Subject> World<P> {
     /// Handles a turn of a leader. If it has committed the slot of the planned crash, the node crashes and the leader is
     /// isolated, so the others must elect a leader that has every committed slot.
     pub(super) fn on_leading(&mut self, leader: NodeId, committed: Slot) {
-        let Some(crash_on_commit) = self
-            .crash_on_commit
-            .take_if(|crash_on_commit| committed >= crash_on_commit.slot && leader != crash_on_commit.node)
-        else {
-            return;
-        };
-        let replica = &self.replicas[crash_on_commit.node.0 as usize];
-        if !self.faults_enabled || !replica.is_up() || replica.life != crash_on_commit.life {
+        let due = self.crash_on_commit.take_if(|crash| committed >= crash.slot && leader != crash.node);
+        let Some(CrashOnCommit { node, life, .. }) = due else { return };
+        let replica = &self.replicas[node.0 as usize];
+        if !self.faults_enabled || !replica.is_up() || replica.life != life {
             return;
         }
         let down_for = self.a_moment();
-        self.crash_for(crash_on_commit.node, down_for, Fault::Overwrite);
+        self.crash_for(node, down_for, Fault::Overwrite);
         self.network.join_all();
         self.mute(leader);
     }

@@ -68,7 +68,7 @@ impl MembershipHistory {
 
 impl<P: Subject> World<P> {
     /// Records the membership that `id` uses after a turn.
-    pub(super) fn chart(&mut self, id: NodeId) {
+    pub(super) fn note_membership(&mut self, id: NodeId) {
         let Some(node) = &self.replicas[id.0 as usize].node else { return };
         let protocol = &node.protocol().protocol;
         if let Some(members) = protocol.members()
@@ -91,8 +91,7 @@ impl<P: Subject> World<P> {
             return Ok(());
         }
         let Some(target) = self.ask(id, fault) else { return Ok(()) };
-        let what = What::Fault(fault, target);
-        self.turn(id, what, what)?;
+        self.turn(id, What::Fault(fault, target))?;
         self.count_change(id, fault);
         Ok(())
     }
@@ -185,27 +184,21 @@ mod tests {
 
     #[test]
     fn every_membership_that_may_count_must_keep_a_majority() {
-        let mut membership_history = MembershipHistory::new(PeerSet::first(3));
-        let suffices =
-            |membership_history: &MembershipHistory, nodes| membership_history.suffices(PeerSet::from_bits(nodes));
-        assert!(suffices(&membership_history, 0b011) && !suffices(&membership_history, 0b1001));
-        membership_history.note(members(5, 0b11100, 0b00111), 2);
+        let mut history = MembershipHistory::new(PeerSet::first(3));
+        let suffices = |history: &MembershipHistory, nodes| history.suffices(PeerSet::from_bits(nodes));
+        assert!(suffices(&history, 0b011) && !suffices(&history, 0b1001));
+        history.note(members(5, 0b11100, 0b00111), 2);
         assert!(
-            suffices(&membership_history, 0b01110)
-                && !suffices(&membership_history, 0b00011)
-                && !suffices(&membership_history, 0b11100),
+            suffices(&history, 0b01110) && !suffices(&history, 0b00011) && !suffices(&history, 0b11100),
             "both halves"
         );
-        membership_history.settle(|_| None);
-        assert!(!suffices(&membership_history, 0b00011), "nothing was chosen yet");
-        membership_history.settle(|_| Some(3));
-        assert!(suffices(&membership_history, 0b00011), "another was chosen in its place");
-        membership_history.note(members(6, 0b11100, 0), 3);
-        membership_history.settle(|_| Some(3));
-        assert!(
-            !suffices(&membership_history, 0b00111) && suffices(&membership_history, 0b11000),
-            "it alone counts from now on"
-        );
-        assert_eq!(membership_history.changes, 1);
+        history.settle(|_| None);
+        assert!(!suffices(&history, 0b00011), "nothing was chosen yet");
+        history.settle(|_| Some(3));
+        assert!(suffices(&history, 0b00011), "another was chosen in its place");
+        history.note(members(6, 0b11100, 0), 3);
+        history.settle(|_| Some(3));
+        assert!(!suffices(&history, 0b00111) && suffices(&history, 0b11000), "it alone counts from now on");
+        assert_eq!(history.changes, 1);
     }
 }

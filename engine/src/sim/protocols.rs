@@ -3,6 +3,7 @@
 
 use std::fmt::Display;
 
+use quorumbench_protocols::log::SlotLog;
 use quorumbench_protocols::multipaxos::{self, MultiPaxos};
 use quorumbench_protocols::paxos::message::{self as paxos, Proposal};
 use quorumbench_protocols::paxos::{Ballot, Paxos};
@@ -20,38 +21,30 @@ use crate::spec::{ProtocolName, ReadsMode};
 /// Runs one seed of the protocol of this name. Returns `None` for a floor, which survives no faults, and for a protocol that
 /// orders nothing.
 pub fn run(protocol: ProtocolName, seed: u64, overrides: &ScenarioOverrides, print: Option<Print>) -> Option<Outcome> {
-    match protocol {
-        ProtocolName::Raft => Some(runner::run::<Raft>(seed, overrides, print)),
-        ProtocolName::Zab => Some(runner::run::<Zab>(seed, overrides, print)),
-        ProtocolName::Paxos => Some(runner::run::<Paxos>(seed, overrides, print)),
-        ProtocolName::MultiPaxos => Some(runner::run::<MultiPaxos>(seed, overrides, print)),
-        ProtocolName::Echo
-        | ProtocolName::Star
-        | ProtocolName::Gossip
-        | ProtocolName::Swim
-        | ProtocolName::Crdt
-        | ProtocolName::CrdtStore
-        | ProtocolName::GossipStore
-        | ProtocolName::Database => None,
-    }
+    by_name(protocol).map(|(_, run)| run(seed, overrides, print))
 }
 
 /// Returns the optional features of a protocol; `None` for a floor, and for a protocol that orders nothing.
 pub fn abilities(protocol: ProtocolName) -> Option<Abilities> {
+    by_name(protocol).map(|(abilities, _)| abilities)
+}
+
+type RunSeed = fn(u64, &ScenarioOverrides, Option<Print>) -> Outcome;
+
+fn by_name(protocol: ProtocolName) -> Option<(Abilities, RunSeed)> {
     match protocol {
-        ProtocolName::Raft => Some(Raft::ABILITIES),
-        ProtocolName::MultiPaxos => Some(MultiPaxos::ABILITIES),
-        ProtocolName::Zab => Some(Zab::ABILITIES),
-        ProtocolName::Paxos => Some(Paxos::ABILITIES),
-        ProtocolName::Echo
-        | ProtocolName::Star
-        | ProtocolName::Gossip
-        | ProtocolName::Swim
-        | ProtocolName::Crdt
-        | ProtocolName::CrdtStore
-        | ProtocolName::GossipStore
-        | ProtocolName::Database => None,
+        ProtocolName::Raft => Some((Raft::ABILITIES, runner::run::<Raft>)),
+        ProtocolName::MultiPaxos => Some((MultiPaxos::ABILITIES, runner::run::<MultiPaxos>)),
+        ProtocolName::Zab => Some((Zab::ABILITIES, runner::run::<Zab>)),
+        ProtocolName::Paxos => Some((Paxos::ABILITIES, runner::run::<Paxos>)),
+        _ if protocol.has_log() => unreachable!("{protocol} has a log, so it must be checked"),
+        _ => None,
     }
+}
+
+/// Returns the view of a node that has committed all of this log.
+fn view_of(log: &SlotLog) -> View {
+    View { committed: log.last(), trimmed: log.trimmed(), last: log.last(), ..View::default() }
 }
 
 /// Implements the getters for the log, which all protocols keep in the same way.
@@ -83,15 +76,13 @@ impl Subject for Raft {
             Role::Candidate => ('C', false),
             Role::Leader => ('L', true),
         };
-        let log = self.log();
         View {
             term: self.term(),
             role,
             leads,
             voted_for: self.voted_for(),
             committed: self.committed(),
-            trimmed: log.trimmed(),
-            last: log.last(),
+            ..view_of(self.log())
         }
     }
 
@@ -113,15 +104,11 @@ impl Subject for Paxos {
         Abilities { members: false, quorums: false, observers: false, reads: &[ReadsMode::Stale] };
 
     fn view(&self) -> View {
-        let log = self.log();
         View {
             term: self.promised().round,
             role: if self.proposes().is_some() { 'P' } else { 'A' },
-            leads: false,
             voted_for: (self.promised() > Ballot::ZERO).then(|| self.promised().node),
-            committed: log.last(),
-            trimmed: log.trimmed(),
-            last: log.last(),
+            ..view_of(self.log())
         }
     }
 
@@ -162,16 +149,7 @@ impl Subject for MultiPaxos {
             multipaxos::Role::Candidate => ('C', false),
             multipaxos::Role::Leader => ('L', true),
         };
-        let log = self.log();
-        View {
-            term: Self::promised(self).word(),
-            role,
-            leads,
-            voted_for: None,
-            committed: log.last(),
-            trimmed: log.trimmed(),
-            last: log.last(),
-        }
+        View { term: Self::promised(self).word(), role, leads, ..view_of(self.log()) }
     }
 
     shows_its_log!();
@@ -211,15 +189,13 @@ impl Subject for Zab {
             Standing::Leading if self.is_established() => 'L',
             Standing::Leading => 'P',
         };
-        let log = self.log();
         View {
             term: self.accepted_epoch(),
             role,
             leads: self.is_established(),
             voted_for: self.accepted_of(),
             committed: self.committed(),
-            trimmed: log.trimmed(),
-            last: log.last(),
+            ..view_of(self.log())
         }
     }
 

@@ -5,6 +5,7 @@ use quorumbench_protocols::{Config, Malformed, Nanos, NodeId, Prng, Protocol, Sl
 use super::clock::Clock;
 use super::machine::Watched;
 use super::subject::{Membership, Subject, Tap, View};
+use super::swarm::Scenario;
 use crate::replica::node::{Node, SnapshotPolicy, Storage};
 use crate::virtual_time::disk::{Disk, Rotten};
 
@@ -57,25 +58,33 @@ pub(super) enum Lost {
 pub(super) const MAX_WAITING: usize = 4096;
 
 impl<P: Subject> Replica<P> {
-    pub(super) fn new(
-        config: Config,
-        snapshots: SnapshotPolicy,
-        forwards: bool,
-        disk: Disk,
-        clock: Clock,
-        prng: Prng,
-    ) -> Self {
+    pub(super) fn new(scenario: &Scenario, id: usize, root: &Prng) -> Self {
+        let cluster = &scenario.cluster;
+        let config = Config {
+            window: cluster.window,
+            election_timeout: Nanos(cluster.election_timeout_ns),
+            heartbeat: Nanos(cluster.heartbeat_ns),
+            chunk: scenario.snapshot_chunk,
+            clock_drift: scenario.drift_ppm().div_ceil(1000) as u32,
+            backoff: Nanos(cluster.election_timeout_ns / 50),
+            quorums: cluster.quorums,
+            follower_reads: scenario.follower_reads,
+            first_leader: scenario.first_leader,
+            mutant: scenario.mutant,
+            observers: (cluster.voters()..cluster.replicas).map(|id| NodeId(id as u32)).collect(),
+            ..Config::new(NodeId(id as u32), cluster.voters())
+        };
+        let mut prng = root.fork(100 + id as u64);
+        let most = scenario.drift_ppm();
+        let ppm = prng.below(2 * most + 1).cast_signed() - most.cast_signed();
+        let clock = Clock::new(1 + prng.below(1 << 40), ppm);
         let protocol = Tap::new(&config, prng.fork(0).next_u64());
-        let node = Node::with_storage(config.id, protocol, Storage::Deferred)
-            .with_snapshots(snapshots)
-            .with_forwarding(forwards)
-            .with_mutant(config.mutant);
-        Self {
+        let mut replica = Self {
             config,
-            snapshots,
-            node: Some(node),
-            disk,
-            forwards,
+            snapshots: SnapshotPolicy { slots: scenario.snapshot_slots, ..SnapshotPolicy::NEVER },
+            node: None,
+            disk: Disk::new(scenario.disk.clone(), root.fork(200 + id as u64)).with_mutant(scenario.mutant),
+            forwards: scenario.forwards,
             clock,
             prng,
             life: 0,
@@ -89,7 +98,9 @@ impl<P: Subject> Replica<P> {
             tail: (Slot::ZERO, None),
             sweeps: 0,
             rotten: false,
-        }
+        };
+        replica.run(protocol);
+        replica
     }
 
     pub(super) fn id(&self) -> NodeId {
@@ -112,11 +123,13 @@ impl<P: Subject> Replica<P> {
     pub(super) fn start(&mut self) -> Result<(), Lost> {
         let records = self.disk.read().map_err(|Rotten| Lost::Rotten)?;
         let seed = self.prng.fork(self.life.into()).next_u64();
-        let protocol = Tap::recover(&self.config, seed, records).map_err(Lost::Malformed)?;
-        let node = Node::with_storage(self.config.id, protocol, Storage::Deferred);
-        let node = node.with_snapshots(self.snapshots).with_forwarding(self.forwards).with_mutant(self.config.mutant);
-        self.node = Some(node);
+        self.run(Tap::recover(&self.config, seed, records).map_err(Lost::Malformed)?);
         Ok(())
+    }
+
+    fn run(&mut self, protocol: Tap<P>) {
+        let node = Node::with_storage(self.config.id, protocol, Storage::Deferred).with_snapshots(self.snapshots);
+        self.node = Some(node.with_forwarding(self.forwards).with_mutant(self.config.mutant));
     }
 
     pub(super) fn view(&self) -> Option<View> {

@@ -75,7 +75,7 @@ fn counts<T: fmt::Display>(of: impl Iterator<Item = (T, u64)>) -> String {
 
 /// Describes a failing seed, with the command that runs it again.
 pub fn failure(outcome: &Outcome, failure: &Failure, replay: &str) -> String {
-    let Scenario { seed, cluster, first_leader, spares, clients, strengths, .. } = &outcome.scenario;
+    let Scenario { seed, cluster, first_leader, spares, clients, .. } = &outcome.scenario;
     let mut text = String::new();
     let mut line = |words: std::fmt::Arguments<'_>| {
         let _ = writeln!(text, "{words}");
@@ -106,7 +106,7 @@ pub fn failure(outcome: &Outcome, failure: &Failure, replay: &str) -> String {
     if quorums != Quorums::majorities(cluster.replicas) {
         line(format_args!("quorums   {} promise, {} accept", quorums.phase1(), quorums.phase2()));
     }
-    let drawn: Vec<_> = Fault::ALL.iter().filter(|fault| strengths[**fault] > 0).map(|fault| fault.name()).collect();
+    let drawn = outcome.scenario.fault_names();
     line(format_args!("drawn     {}", if drawn.is_empty() { "no faults".into() } else { drawn.join(" ") }));
     line(format_args!("injected  {}", faults(&outcome.stats.injected)));
     line(format_args!("\n{LEGEND}\n\nthe nodes after event {}:", outcome.stats.events));

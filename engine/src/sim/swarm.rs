@@ -175,6 +175,11 @@ impl Scenario {
         self.cluster.replicas + self.spares
     }
 
+    /// Returns the names of the faults that were drawn.
+    pub(super) fn fault_names(&self) -> Vec<&'static str> {
+        Fault::ALL.iter().filter(|&&fault| self.strengths[fault] > 0).map(|fault| fault.name()).collect()
+    }
+
     /// Returns the percentage of its turns in which a client gives up its batches.
     pub(super) fn gives_up(&self) -> u64 {
         [0, 1, 5, 20][self.strengths[Fault::ClientGivesUp] as usize]

@@ -5,11 +5,10 @@
 //! clock or the machine's floating-point arithmetic, so a seed gives the same world on every machine.
 
 use quorumbench_protocols::mutant::Mutant;
-use quorumbench_protocols::{Config, Frame, Head, Lsn, Nanos, NodeId, Payload, PeerSet, Prng, Transmit};
+use quorumbench_protocols::{Frame, Head, Lsn, Nanos, NodeId, Payload, PeerSet, Prng, Transmit};
 
 use super::checks::{Checks, Violation, property};
 use super::client::{Client, Command, Operation};
-use super::clock::Clock;
 use super::crash_on_commit::CrashOnCommit;
 use super::fault::{Fault, Injected};
 use super::members::MembershipHistory;
@@ -20,9 +19,7 @@ use super::swarm::Scenario;
 use super::trace::{Line, Trace, What, state};
 use crate::load::batch::BatchHead;
 use crate::load::request::Request;
-use crate::replica::node::SnapshotPolicy;
 use crate::spec::ReadsMode;
-use crate::virtual_time::disk::Disk;
 use crate::virtual_time::network::Network;
 use crate::virtual_time::queue::Queue;
 
@@ -103,7 +100,7 @@ impl<P: Subject> World<P> {
     pub fn new(scenario: Scenario, print: Option<Print>) -> Self {
         let root = Prng::new(scenario.seed).fork(7);
         let (count, clients) = (scenario.nodes(), scenario.clients.count);
-        let replica = |id: usize| replica(&scenario, id, &root);
+        let replica = |id: usize| Replica::new(&scenario, id, &root);
         let mode = scenario.clients.mode;
         let anywhere =
             scenario.follower_reads || mode == ReadsMode::Stale || mode == ReadsMode::Index && P::PAPER == Paper::Zab;
@@ -219,41 +216,21 @@ impl<P: Subject> World<P> {
         self.now = self.now.max(at);
         self.stats.events += 1;
         match event {
-            Event::Arrive(to, frame) => self.on_arrival(to, frame),
-            Event::Wake(id, life) => self.on_wake(id, life),
-            Event::Ready(id, life) => self.on_ready(id, life),
-            Event::Synced(id, life, last) => self.on_synced(id, life, last),
-            Event::SyncFailed(id, life) => {
-                self.on_sync_failed(id, life);
-                Ok(())
-            }
-            Event::Client(client) => {
-                self.on_client(client);
-                Ok(())
-            }
-            Event::Fault(fault) => self.on_fault(fault),
-            Event::Unclog => {
-                self.on_unclog();
-                Ok(())
-            }
-            Event::Join(partition) => {
-                self.on_join(partition);
-                Ok(())
-            }
-            Event::SpeedUp(id, life) => {
-                self.on_speed_up(id, life);
-                Ok(())
-            }
-            Event::Restart(id, life) => self.on_restart(id, life),
-            Event::Crash(id, life) => {
-                self.on_crash(id, life);
-                Ok(())
-            }
-            Event::Deafen(id) => {
-                self.on_deafen(id);
-                Ok(())
-            }
+            Event::Arrive(to, frame) => self.on_arrival(to, frame)?,
+            Event::Wake(id, life) => self.on_wake(id, life)?,
+            Event::Ready(id, life) => self.on_ready(id, life)?,
+            Event::Synced(id, life, last) => self.on_synced(id, life, last)?,
+            Event::SyncFailed(id, life) => self.on_sync_failed(id, life),
+            Event::Client(client) => self.on_client(client),
+            Event::Fault(fault) => self.on_fault(fault)?,
+            Event::Unclog => self.on_unclog(),
+            Event::Join(partition) => self.on_join(partition),
+            Event::SpeedUp(id, life) => self.on_speed_up(id, life),
+            Event::Restart(id, life) => self.on_restart(id, life)?,
+            Event::Crash(id, life) => self.on_crash(id, life),
+            Event::Deafen(id) => self.on_deafen(id),
         }
+        Ok(())
     }
 
     fn on_arrival(&mut self, to: NodeId, frame: Frame) -> Result<(), Violation> {
@@ -275,7 +252,7 @@ impl<P: Subject> World<P> {
         if node.inbox.len() < MAX_WAITING {
             node.inbox.push(frame);
         }
-        self.turn(to, What::Frame(head), What::Waits(head))
+        self.turn(to, What::Frame(head))
     }
 
     fn on_wake(&mut self, id: NodeId, life: u32) -> Result<(), Violation> {
@@ -289,7 +266,7 @@ impl<P: Subject> World<P> {
             self.plan_wake(id);
             return Ok(());
         }
-        self.turn(id, What::Wake, What::Wake)
+        self.turn(id, What::Wake)
     }
 
     fn on_ready(&mut self, id: NodeId, life: u32) -> Result<(), Violation> {
@@ -298,7 +275,7 @@ impl<P: Subject> World<P> {
             return Ok(());
         }
         replica.ready_planned = false;
-        self.turn(id, What::Ready, What::Ready)
+        self.turn(id, What::Ready)
     }
 
     fn on_synced(&mut self, id: NodeId, life: u32, last: Lsn) -> Result<(), Violation> {
@@ -307,11 +284,11 @@ impl<P: Subject> World<P> {
         let Some(lsn) = replica.disk.synced(last) else { return Ok(()) };
         node.durable(lsn);
         self.checks.on_durable(id.0 as usize, lsn)?;
-        self.turn(id, What::Durable(lsn), What::Durable(lsn))?;
+        self.turn(id, What::Durable(lsn))?;
         let replica = &mut self.replicas[id.0 as usize];
         let turns_still = replica.turning && !replica.disk.is_idle();
         if std::mem::replace(&mut replica.turning, turns_still) {
-            self.on_turning_point(id);
+            self.on_new_term(id);
         }
         Ok(())
     }
@@ -351,7 +328,7 @@ impl<P: Subject> World<P> {
     }
 
     /// Lets a node take its turn: now, or as soon as it can.
-    pub(super) fn turn(&mut self, id: NodeId, what: What, else_what: What) -> Result<(), Violation> {
+    pub(super) fn turn(&mut self, id: NodeId, what: What) -> Result<(), Violation> {
         let replica = &mut self.replicas[id.0 as usize];
         if self.scenario.mutant.is(Mutant::R12c) {
             replica.expire_sessions(self.now);
@@ -364,7 +341,7 @@ impl<P: Subject> World<P> {
                 replica.ready_planned = true;
                 self.queue.push(replica.held_until, Event::Ready(id, replica.life));
             }
-            self.note(id, else_what);
+            self.note(id, if let What::Frame(head) = what { What::Waits(head) } else { what });
             return Ok(());
         }
         let asked = self.ask_candidate(id);
@@ -437,9 +414,9 @@ impl<P: Subject> World<P> {
         let became_leader = view.leads && replica.led < view.term;
         replica.led = if became_leader { view.term } else { replica.led };
         checked?;
-        self.chart(id);
+        self.note_membership(id);
         if became_leader {
-            self.on_crowned(id);
+            self.on_elected(id);
             self.stall_leader(id);
         }
         if view.leads {
@@ -490,43 +467,17 @@ impl<P: Subject> World<P> {
                 self.checks.on_restart(at, &node.protocol().protocol, records)?;
                 self.note(id, What::Restart);
                 self.plan_wake(id);
-                Ok(())
             }
-            Err(Lost::Rotten) => {
-                self.note(id, What::Lost);
-                Ok(())
-            }
+            Err(Lost::Rotten) => self.note(id, What::Lost),
             Err(Lost::Malformed(malformed)) => {
-                let detail = format!("{id} refuses its own records: {malformed}");
-                Err(Violation::new(property::WELL_FORMED, detail))
+                return Err(Violation::new(
+                    property::WELL_FORMED,
+                    format!("{id} refuses its own records: {malformed}"),
+                ));
             }
         }
+        Ok(())
     }
-}
-
-fn replica<P: Subject>(scenario: &Scenario, id: usize, root: &Prng) -> Replica<P> {
-    let cluster = &scenario.cluster;
-    let config = Config {
-        window: cluster.window,
-        election_timeout: Nanos(cluster.election_timeout_ns),
-        heartbeat: Nanos(cluster.heartbeat_ns),
-        chunk: scenario.snapshot_chunk,
-        clock_drift: scenario.drift_ppm().div_ceil(1000) as u32,
-        backoff: Nanos(cluster.election_timeout_ns / 50),
-        quorums: cluster.quorums,
-        follower_reads: scenario.follower_reads,
-        first_leader: scenario.first_leader,
-        mutant: scenario.mutant,
-        observers: (cluster.voters()..cluster.replicas).map(|id| NodeId(id as u32)).collect(),
-        ..Config::new(NodeId(id as u32), cluster.voters())
-    };
-    let mut prng = root.fork(100 + id as u64);
-    let most = scenario.drift_ppm();
-    let ppm = prng.below(2 * most + 1).cast_signed() - most.cast_signed();
-    let clock = Clock::new(1 + prng.below(1 << 40), ppm);
-    let snapshots = SnapshotPolicy { slots: scenario.snapshot_slots, ..SnapshotPolicy::NEVER };
-    let disk = Disk::new(scenario.disk.clone(), root.fork(200 + id as u64)).with_mutant(scenario.mutant);
-    Replica::new(config, snapshots, scenario.forwards, disk, clock, prng)
 }
 
 /// Returns the head of a frame for the trace. The sequence of a batch is copied there from the body, so that the trace shows

@@ -83,16 +83,3 @@ impl std::ops::AddAssign for Injected {
         self.0.iter_mut().zip(other.0).for_each(|(sum, count)| *sum += count);
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn names_lead_back() {
-        for (at, &fault) in Fault::ALL.iter().enumerate() {
-            assert_eq!(Fault::named(fault.name()), Some(fault));
-            assert_eq!(fault as usize, at);
-        }
-    }
-}

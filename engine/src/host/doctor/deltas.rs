@@ -147,18 +147,13 @@ impl Deltas {
     fn retransmits(&self) -> Option<Finding> {
         let (sent, again) = (self.tcp_segments?, self.tcp_retransmits?);
         let share = again as f64 / sent.max(1) as f64;
-        let finding = (share >= MANY_AGAIN && again >= SOME).then(|| {
-            Finding::warn(
-                "during.retransmits",
-                format!("TCP sent {again} of {sent} segments again ({:.2} %)", share * 100.0),
-            )
-        })?;
-        Some(
-            finding
+        let what = format!("TCP sent {again} of {sent} segments again ({:.2} %)", share * 100.0);
+        (share >= MANY_AGAIN && again >= SOME).then(|| {
+            Finding::warn("during.retransmits", what)
                 .costs("each is a wait of a round trip or of 200 ms; within a machine nothing should be lost")
                 .todo("nstat -az | grep -i tcp: see what was lost, and who else talks here")
-                .touching(Touches::Tcp),
-        )
+                .touching(Touches::Tcp)
+        })
     }
 
     fn datagrams(&self) -> Option<Finding> {
@@ -172,17 +167,14 @@ impl Deltas {
     }
 
     fn backlog(&self) -> Option<Finding> {
-        let dropped = self.softnet_drops.filter(|&dropped| dropped > 0)?;
-        let finding = Finding::warn(
-            "during.backlog",
-            format!("the kernel dropped {dropped} packets for which its backlog had no room"),
-        );
-        Some(
-            finding
+        let dropped = self.softnet_drops?;
+        let what = format!("the kernel dropped {dropped} packets for which its backlog had no room");
+        (dropped > 0).then(|| {
+            Finding::warn("during.backlog", what)
                 .costs("they had to be sent again, loopback or not")
                 .todo("sysctl -w net.core.netdev_max_backlog=10000")
-                .touching(Touches::Sockets),
-        )
+                .touching(Touches::Sockets)
+        })
     }
 }
 

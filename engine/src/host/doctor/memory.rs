@@ -20,7 +20,7 @@ fn huge_pages(root: &Root) -> Finding {
 
 fn swap(root: &Root) -> Finding {
     let check = "memory.swap";
-    let (Some(total), Some(free)) = (kib(root, "SwapTotal"), kib(root, "SwapFree")) else {
+    let (Some(total), Some(free)) = (root.kib(MEMINFO, "SwapTotal"), root.kib(MEMINFO, "SwapFree")) else {
         return Finding::unknown(check, "the kernel does not say whether it swaps");
     };
     match (total, total.saturating_sub(free)) {
@@ -34,7 +34,8 @@ fn swap(root: &Root) -> Finding {
 
 fn available(root: &Root) -> Finding {
     let check = "memory.available";
-    let (Some(total), Some(free)) = (kib(root, "MemTotal").filter(|&total| total > 0), kib(root, "MemAvailable"))
+    let (Some(total), Some(free)) =
+        (root.kib(MEMINFO, "MemTotal").filter(|&total| total > 0), root.kib(MEMINFO, "MemAvailable"))
     else {
         return Finding::unknown(check, "the kernel does not say how much memory there is");
     };
@@ -84,6 +85,4 @@ fn balancing(root: &Root) -> Finding {
     }
 }
 
-fn kib(root: &Root, key: &str) -> Option<u64> {
-    root.field("/proc/meminfo", key)?.split_whitespace().next()?.parse().ok()
-}
+const MEMINFO: &str = "/proc/meminfo";

@@ -54,11 +54,11 @@ impl Elections {
                 format!("n{node} had voted for {then} in term {term}, and has for {now} in term {}", view.term);
             return Err(Violation::new(property::ELECTION_SAFETY, detail));
         }
-        if self.crown(node, view)? { complete(node, view.term, chosen, logs) } else { Ok(()) }
+        if self.check_leader(node, view)? { complete(node, view.term, chosen, logs) } else { Ok(()) }
     }
 
     /// Checks that at most one node leads a term. Returns whether this node has just become its leader.
-    pub(super) fn crown(&mut self, node: usize, view: &View) -> Result<bool, Violation> {
+    pub(super) fn check_leader(&mut self, node: usize, view: &View) -> Result<bool, Violation> {
         let seen = &mut self.nodes[node];
         if !view.leads || seen.led == view.term {
             return Ok(false);

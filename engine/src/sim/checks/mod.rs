@@ -216,7 +216,7 @@ impl Checks {
                 self.primaries.observe(&view, self.agreement.chosen(), |slot| protocol.stamp(slot))?;
             }
             Paper::Paxos => {
-                self.elections.crown(node, &view)?;
+                self.elections.check_leader(node, &view)?;
                 self.acceptors.observe(node, protocol.promised())?;
             }
         }
@@ -261,14 +261,13 @@ impl Checks {
 
     /// Checks frames that a node sends.
     pub fn on_transmits<P: Subject>(&mut self, node: usize, transmits: &[Transmit]) -> Result<(), Violation> {
-        let from = NodeId(node as u32);
-        let carried = |transmit: &Transmit| {
-            P::carried(&Frame { head: transmit.head, body: transmit.body.clone() })
-                .map(|carried| (transmit.to, carried))
-        };
-        let all = transmits.iter().filter_map(carried);
-        all.flat_map(|(to, carried)| to.iter().map(move |to| (to, carried)))
-            .try_for_each(|(to, carried)| self.streams.on_frame(from, to, carried))
+        for transmit in transmits {
+            let Some(carried) = P::carried(&Frame { head: transmit.head, body: transmit.body.clone() }) else {
+                continue;
+            };
+            transmit.to.iter().try_for_each(|to| self.streams.on_frame(NodeId(node as u32), to, carried))?;
+        }
+        Ok(())
     }
 
     /// Records that a node's journal is durable up to `lsn`.
