@@ -2,17 +2,15 @@
 
 use quorumbench_protocols::commit::{Scheme, Work};
 
-use super::keys::{ANTI_ENTROPY_EVERY, NEWCOMERS, SLOW_NODES};
 use super::keys::{
-    ARRIVAL, CONNECTION_LIMIT, CRASH, DURABILITY, EMULATION, EXCHANGE, GROUPS, INTEREST, JITTER, Key, LOSS, MACHINE,
-    MODE, PARTNERS, PROTOCOL, REORDER, ROUNDS, SCHEME, STOP, STYLE, TRANSPORT, VIEW, WORK,
+    ANTI_ENTROPY_EVERY, ARRIVAL, CONNECTION_LIMIT, CRASH, CRDT_TYPE, CROSS, DELETION, DIGEST, DURABILITY, EMULATION,
+    EXCHANGE, GROUPS, INTEREST, JITTER, Key, LOSS, MACHINE, MODE, NEWCOMERS, PARTITION, PARTNERS, PROTOCOL, REORDER,
+    ROUNDS, SCHEME, SLOW_NODES, STOP, STYLE, SYNC_KIND, TOPOLOGY, TRANSPORT, VIEW, WORK,
 };
-use super::keys::{CRDT_TYPE, DELETION, DIGEST, PARTITION, SYNC_KIND, TOPOLOGY};
 use super::names::{
-    ArrivalName, Durability, Emulation, Exchange, Interest, MachineName, PartnerChoice, ProtocolName, ReadsMode,
-    Rounds, Stop, Style, TransportName, View,
+    ArrivalName, CrdtType, DeletionName, DigestName, Durability, Emulation, Exchange, Interest, MachineName,
+    PartnerChoice, ProtocolName, ReadsMode, Rounds, Stop, Style, SyncName, Topology, TransportName, View,
 };
-use super::names::{CrdtType, DeletionName, DigestName, SyncName, Topology};
 use super::parse;
 use super::tcp;
 use super::value::{Kind, Value};
@@ -180,6 +178,8 @@ pub enum Applies {
     Xa,
     /// With three-phase commit.
     ThreePhase,
+    /// With transfers over several participants.
+    Crossing,
 }
 
 impl Applies {
@@ -189,64 +189,9 @@ impl Applies {
         self.rules().iter().any(decides)
     }
 
-    /// Returns whether only gossip or SWIM can meet the condition.
-    pub(super) fn asks_for_gossip(self) -> bool {
-        matches!(
-            self,
-            Self::Gossip
-                | Self::Hosts
-                | Self::Swim
-                | Self::SlowNodes
-                | Self::SharedHosts
-                | Self::Newcomers
-                | Self::BackedUp
-                | Self::Digests
-                | Self::Lasting
-                | Self::Partners
-                | Self::Epidemic
-                | Self::Cycles
-                | Self::Delayed
-                | Self::Imagined
-                | Self::Spatial
-                | Self::PartialView
-                | Self::Tree
-                | Self::Grown
-                | Self::Crash
-                | Self::Rumor
-                | Self::Feedback
-                | Self::Pulled
-                | Self::Counted
-                | Self::Compared
-                | Self::Blind
-                | Self::Tossed
-                | Self::Refused
-                | Self::Judged
-        )
-    }
-
     /// Returns whether both gossip and protocols that order commands can meet the condition.
     pub(super) fn asks_for_links(self) -> bool {
         matches!(self, Self::Talking | Self::Emulable | Self::Ways | Self::Shaped | Self::Jitter | Self::Reorder)
-    }
-
-    /// Returns whether only replicas that reconcile can meet the condition, or these and gossip.
-    pub(super) fn asks_for_replicas(self) -> bool {
-        matches!(
-            self,
-            Self::Unordered
-                | Self::Replicated
-                | Self::Crdt
-                | Self::Database
-                | Self::Keyed
-                | Self::Removals
-                | Self::Delta
-                | Self::Degree
-                | Self::RecentList
-                | Self::PeelBack
-                | Self::Certificates
-                | Self::DormantCertificates
-                | Self::Partition
-        )
     }
 
     /// A further condition that must hold.
@@ -341,6 +286,7 @@ impl Applies {
             Self::Bank => (&MACHINE, |name| name == MachineName::Bank.name()),
             Self::Locks => (&SCHEME, |name| name != Scheme::None.name()),
             Self::TimedVotes => (&SCHEME, |name| [Scheme::TwoPhase.name(), Scheme::ThreePhase.name()].contains(&name)),
+            Self::Crossing => return vec![Rule { key: &CROSS, allows: Allows::AboveZero }],
             Self::TwoPhase => (&SCHEME, |name| name == Scheme::TwoPhase.name()),
             Self::Xa => (&WORK, |name| name == Work::Before.name()),
             Self::ThreePhase => (&SCHEME, |name| name == Scheme::ThreePhase.name()),
@@ -385,6 +331,8 @@ enum Allows {
     MoreThanNothing,
     /// Any number, but not `unlimited`.
     Numbers,
+    /// Any share but zero.
+    AboveZero,
 }
 
 impl Rule {
@@ -405,6 +353,7 @@ impl Rule {
         match (self.allows, value) {
             (Allows::Names(allows), Value::Choice(name)) => allows(name),
             (Allows::Names(_), _) => false,
+            (Allows::AboveZero, value) => *value != Value::Number(0.0),
             (Allows::Numbers, value) => *value != Value::Unlimited,
             (Allows::MoreThanNothing, value) => Some(value) != parse::default(self.key).as_ref(),
         }
@@ -417,6 +366,7 @@ impl Rule {
                 let choices = choices.iter().map(|choice| Value::Choice(choice.name));
                 listed(&choices.filter(|value| self.allows(value)).collect::<Vec<_>>())
             }
+            _ if matches!(self.allows, Allows::AboveZero) => "more than 0".into(),
             _ if matches!(self.allows, Allows::Numbers) => "a number".into(),
             _ => format!("more than {}", listed(parse::default(self.key).as_slice())),
         }

@@ -3,7 +3,7 @@
 use quorumbench_protocols::{NodeId, PeerSet};
 
 use super::expand::{Conflict, excluded};
-use super::keys;
+use super::keys::{COPIES, ENTRY, FOLLOWERS, GROUPS, LEADER, OBSERVERS, PHASE1, PHASE2, PROTOCOL, REPLICAS};
 use super::point::Point;
 
 impl Point {
@@ -46,31 +46,18 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
     let (copies, replicas, protocol) = (cluster.copies, cluster.replicas, cluster.protocol);
     let places = copies * usize::from(cluster.groups);
     let (key, wrong, help) = if copies > replicas {
-        (
-            &keys::REPLICAS,
-            format!("{replicas}: a replica holds one copy at most"),
-            format!("it can be at most {replicas}"),
-        )
+        (&REPLICAS, format!("{replicas}: a replica holds one copy at most"), format!("it can be at most {replicas}"))
     } else if !point.is_sharded() {
         return None;
     } else if !(protocol.has_log() && protocol.has_leader()) {
-        (
-            &keys::PROTOCOL,
-            format!("\"{protocol}\", which runs on all replicas"),
-            "use a protocol that elects a leader".into(),
-        )
+        (&PROTOCOL, format!("\"{protocol}\", which runs on all replicas"), "use a protocol that elects a leader".into())
     } else if places < replicas {
-        let help = format!("set {} to at most {places}, or raise {}", keys::REPLICAS, keys::GROUPS);
-        (&keys::REPLICAS, format!("{replicas}: some would hold no group"), help)
+        let help = format!("set {REPLICAS} to at most {places}, or raise {GROUPS}");
+        (&REPLICAS, format!("{replicas}: some would hold no group"), help)
     } else {
-        let why = format!("{} {copies}, which gives each group voters of its own", keys::COPIES);
-        let of_all_groups =
-            [&keys::OBSERVERS, &keys::LEADER, &keys::PHASE1, &keys::PHASE2, &keys::ENTRY, &keys::FOLLOWERS];
-        return excluded(point, &of_all_groups, &keys::COPIES, &why);
+        let why = format!("{COPIES} {copies}, which gives each group voters of its own");
+        let of_all_groups = [&OBSERVERS, &LEADER, &PHASE1, &PHASE2, &ENTRY, &FOLLOWERS];
+        return excluded(point, &of_all_groups, &COPIES, &why);
     };
-    Some(Conflict {
-        keys: [&keys::COPIES, key],
-        message: format!("{} {copies} with {key} {wrong}", keys::COPIES),
-        help,
-    })
+    Some(Conflict { keys: [&COPIES, key], message: format!("{COPIES} {copies} with {key} {wrong}"), help })
 }

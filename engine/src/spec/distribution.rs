@@ -58,25 +58,16 @@ impl fmt::Display for Keys {
 }
 
 /// Errors in a distribution of keys.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum BadKeys {
+    #[error("no such distribution")]
     Name,
+    #[error("the number of keys must be a whole number from 1 to {}", whole_text(COUNTS.1))]
     Count,
+    #[error("the exponent must be a number from {} to {}", EXPONENTS.start(), EXPONENTS.end())]
     Exponent,
+    #[error("it has a part too many")]
     Parts,
-}
-
-impl fmt::Display for BadKeys {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Name => write!(f, "no such distribution"),
-            Self::Count => write!(f, "the number of keys must be a whole number from 1 to {}", whole_text(COUNTS.1)),
-            Self::Exponent => {
-                write!(f, "the exponent must be a number from {} to {}", EXPONENTS.start(), EXPONENTS.end())
-            }
-            Self::Parts => write!(f, "it has a part too many"),
-        }
-    }
 }
 
 /// Parses a whole number in range, which may be written `1e6` or `1_000_000`.

@@ -9,7 +9,11 @@ use quorumbench_transports::peers::HELLO_PATIENCE_NS;
 use super::applies::{Rule, listed};
 use super::copies;
 use super::gossip;
-use super::keys::{self, Draft, Key, TABLE};
+use super::keys::{
+    self, ARRIVAL, BASE_PORT, BATCH_BYTES, BIND, BYTES, CLIENT_DELAY, CLIENTS, DELAY, DISK_BANDWIDTH, DURABILITY,
+    Draft, ELECTION_TIMEOUT, EMULATION, GROUPS, HEARTBEAT, KEYS, Key, LOSS, MODE, OBSERVERS, PAYLOAD, PHASE1, PHASE2,
+    PLACEMENT, PROPOSERS, PROTOCOL, REORDER, REPLICAS, SYNC, TABLE, TRANSPORT, TURN,
+};
 use super::leader;
 use super::names::{Durability, Emulation, MachineName, Placement, ProtocolName, ReadsMode, TransportName};
 use super::netem;
@@ -25,24 +29,21 @@ use super::value::Value;
 /// Most points of an experiment. A longer expansion is probably a mistake in a list.
 pub(super) const MAX_POINTS: usize = 10_000;
 
-/// The error for more than [`MAX_POINTS`] points.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct TooMany;
-
 /// Expands the settings (parallel to the table) into all combinations, with later keys varying fastest.
 ///
-/// A key that does not apply to a combination keeps its default there, so no point occurs twice.
-pub(super) fn expand(settings: &[Vec<Value>]) -> Result<Vec<Draft>, TooMany> {
+/// A key that does not apply to a combination keeps its default there, so no point occurs twice. Returns `None` for
+/// more than [`MAX_POINTS`].
+pub(super) fn expand(settings: &[Vec<Value>]) -> Option<Vec<Draft>> {
     let mut drafts = vec![Draft::blank()];
     for (&key, values) in TABLE.iter().zip(tcp::settled(settings).iter()) {
         let default = parse::default(key);
         let branches = drafts.into_iter().flat_map(|draft| branch(draft, key, values, default.as_ref()));
         drafts = branches.take(MAX_POINTS + 1).collect();
         if drafts.len() > MAX_POINTS {
-            return Err(TooMany);
+            return None;
         }
     }
-    Ok(drafts)
+    Some(drafts)
 }
 
 /// Returns the draft once for each value of the key, or once with the default if the key does not apply.
@@ -89,13 +90,11 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
         .or_else(|| payload_fits(point))
         .or_else(|| heartbeat_in_time(point))
         .or_else(|| ports_exist(point))
-        .or_else(|| reads_have_a_log(point))
-        .or_else(|| reads_have_a_leader(point))
+        .or_else(|| reads_exist(point))
         .or_else(|| proposers_exist(point))
         .or_else(|| stores_have_no_log(point))
         .or_else(|| somebody_votes(point))
         .or_else(|| quorums_meet(point))
-        .or_else(|| leases_exist(point))
         .or_else(|| leader::conflict(point))
         .or_else(|| groups_have_keys(point))
         .or_else(|| time_passes(point))
@@ -122,23 +121,22 @@ fn payload_fits(point: &Point) -> Option<Conflict> {
     };
     let before = Batch::PREFIX_BYTES + key;
     let needed = Batch::HEADER_BYTES + before + payload;
-    let most = keys::BATCH_BYTES as usize;
+    let most = BATCH_BYTES as usize;
     let help = if needed <= most {
-        format!("it needs {} of at least \"{}\"", keys::BYTES, size_text(needed as u64))
+        format!("it needs {BYTES} of at least \"{}\"", size_text(needed as u64))
     } else {
         let longest = size_text((most - Batch::HEADER_BYTES - before) as u64);
         let most = size_text(most as u64);
-        format!("{} can be at most \"{longest}\", with {} of \"{most}\"", keys::PAYLOAD, keys::BYTES)
+        format!("{PAYLOAD} can be at most \"{longest}\", with {BYTES} of \"{most}\"")
     };
     (needed > bytes).then(|| Conflict {
-        keys: [&keys::PAYLOAD, &keys::BYTES],
+        keys: [&PAYLOAD, &BYTES],
         message: format!(
-            "{} {} does not fit into {} {}: a batch of one has {} bytes of header and {before} of {what} besides",
-            keys::PAYLOAD,
+            "{PAYLOAD} {} does not fit into {BYTES} {}: a batch of one has {} bytes of header and \
+             {before} of {what} besides",
             size_text(payload as u64),
-            keys::BYTES,
             size_text(bytes as u64),
-            Batch::HEADER_BYTES,
+            Batch::HEADER_BYTES
         ),
         help,
     })
@@ -147,12 +145,10 @@ fn payload_fits(point: &Point) -> Option<Conflict> {
 fn heartbeat_in_time(point: &Point) -> Option<Conflict> {
     let (heartbeat, timeout) = (point.cluster.heartbeat, point.cluster.election_timeout);
     (heartbeat * 2 >= timeout).then(|| Conflict {
-        keys: [&keys::HEARTBEAT, &keys::ELECTION_TIMEOUT],
+        keys: [&HEARTBEAT, &ELECTION_TIMEOUT],
         message: format!(
-            "{} {} is not below half of {} {}",
-            keys::HEARTBEAT,
+            "{HEARTBEAT} {} is not below half of {ELECTION_TIMEOUT} {}",
             duration_text(heartbeat),
-            keys::ELECTION_TIMEOUT,
             duration_text(timeout)
         ),
         help: "else one late heartbeat deposes a healthy leader".into(),
@@ -162,47 +158,41 @@ fn heartbeat_in_time(point: &Point) -> Option<Conflict> {
 fn ports_exist(point: &Point) -> Option<Conflict> {
     let (base, replicas) = (usize::from(point.cluster.base_port), point.cluster.replicas);
     (base > 0 && base + replicas > MAX_PORTS).then(|| Conflict {
-        keys: [&keys::BASE_PORT, &keys::REPLICAS],
+        keys: [&BASE_PORT, &REPLICAS],
         message: format!(
-            "{} {base} and {} {replicas} add up to {}, beyond the last port, {MAX_PORTS}",
-            keys::BASE_PORT,
-            keys::REPLICAS,
-            base + replicas,
+            "{BASE_PORT} {base} and {REPLICAS} {replicas} add up to {}, beyond the last port, {MAX_PORTS}",
+            base + replicas
         ),
-        help: format!("{} can be at most {}", keys::BASE_PORT, MAX_PORTS - replicas),
+        help: format!("{BASE_PORT} can be at most {}", MAX_PORTS - replicas),
     })
 }
 
-/// Refuses reads beside the log for floors. They have no elections, and so no protocol that confirms the leader before a
-/// read.
-fn reads_have_a_log(point: &Point) -> Option<Conflict> {
+/// Refuses a way to read that the protocol lacks. Floors cannot confirm their leader, leaderless protocols find the last
+/// write only by deciding a slot, and a lease needs followers that promise to elect nobody else for a while.
+fn reads_exist(point: &Point) -> Option<Conflict> {
+    use ReadsMode::{Index, Lease, Log, Stale};
     let (mode, protocol) = (point.reads.mode, point.cluster.protocol);
-    (mode != ReadsMode::Log && protocol.is_floor()).then(|| Conflict {
-        keys: [&keys::MODE, &keys::PROTOCOL],
-        message: format!(
-            "{} \"{mode}\" with {} \"{protocol}\", a floor, which reads through its log only",
-            keys::MODE,
-            keys::PROTOCOL
-        ),
-        help: format!("leave {} at \"{}\", or the floors out", keys::MODE, ReadsMode::Log),
-    })
-}
-
-/// Refuses lease reads for protocols without leases, in which followers promise to elect nobody else for a while.
-fn leases_exist(point: &Point) -> Option<Conflict> {
-    let (mode, protocol) = (point.reads.mode, point.cluster.protocol);
-    (mode == ReadsMode::Lease && !protocol.is_floor() && !protocol.has_leases()).then(|| Conflict {
-        keys: [&keys::MODE, &keys::PROTOCOL],
-        message: format!("{} \"{mode}\" with {} \"{protocol}\", which has no leases", keys::MODE, keys::PROTOCOL),
-        help: format!("it can be \"{}\", \"{}\" or \"{}\"", ReadsMode::Log, ReadsMode::Index, ReadsMode::Stale),
-    })
+    let (why, help) = match mode {
+        Index | Lease | Stale if protocol.is_floor() => {
+            ("a floor, which reads through its log only", format!("leave {MODE} at \"{Log}\", or the floors out"))
+        }
+        Index | Lease if protocol.is_leaderless() => {
+            ("which has no leader", format!("it can be \"{Log}\" or \"{Stale}\""))
+        }
+        Lease if !protocol.has_leases() => {
+            ("which has no leases", format!("it can be \"{Log}\", \"{Index}\" or \"{Stale}\""))
+        }
+        _ => return None,
+    };
+    let message = format!("{MODE} \"{mode}\" with {PROTOCOL} \"{protocol}\", {why}");
+    Some(Conflict { keys: [&MODE, &PROTOCOL], message, help })
 }
 
 fn somebody_votes(point: &Point) -> Option<Conflict> {
     let (observers, replicas) = (point.cluster.observers, point.cluster.replicas);
     (observers >= replicas).then(|| Conflict {
-        keys: [&keys::OBSERVERS, &keys::REPLICAS],
-        message: format!("{} {observers} of {} {replicas} leave nobody who votes", keys::OBSERVERS, keys::REPLICAS),
+        keys: [&OBSERVERS, &REPLICAS],
+        message: format!("{OBSERVERS} {observers} of {REPLICAS} {replicas} leave nobody who votes"),
         help: format!("it can be at most {}", replicas - 1),
     })
 }
@@ -211,8 +201,8 @@ fn somebody_votes(point: &Point) -> Option<Conflict> {
 fn groups_have_keys(point: &Point) -> Option<Conflict> {
     let (keys, groups) = (point.load.keys.count(), point.cluster.groups);
     (point.cluster.machine == MachineName::Kv && keys < u64::from(groups)).then(|| Conflict {
-        keys: [&keys::GROUPS, &keys::KEYS],
-        message: format!("{} {groups} with {} of {keys}: some groups have none", keys::GROUPS, keys::KEYS),
+        keys: [&GROUPS, &KEYS],
+        message: format!("{GROUPS} {groups} with {KEYS} of {keys}: some groups have none"),
         help: "there must be as many keys as groups".into(),
     })
 }
@@ -221,17 +211,16 @@ fn groups_have_keys(point: &Point) -> Option<Conflict> {
 /// advance.
 fn time_passes(point: &Point) -> Option<Conflict> {
     let (delay, of_its_own) = (point.network.client_delay, !point.network.links.is_empty());
-    let way = if of_its_own { "such links".into() } else { format!("{} {}", keys::CLIENT_DELAY, duration_text(delay)) };
-    let longer = if of_its_own { "the delay of a link".into() } else { keys::CLIENT_DELAY.to_string() };
+    let way = if of_its_own { "such links".into() } else { format!("{CLIENT_DELAY} {}", duration_text(delay)) };
+    let longer = if of_its_own { "the delay of a link".into() } else { CLIENT_DELAY.to_string() };
     (point.is_virtual() && !point.load.arrival.is_open() && round_is_free(point)).then(|| Conflict {
-        keys: [&keys::CLIENT_DELAY, &keys::ARRIVAL],
+        keys: [&CLIENT_DELAY, &ARRIVAL],
         message: format!(
-            "{} \"{}\" in virtual time, with {way} and a round that takes no time otherwise: it would go round for ever \
-             at one moment",
-            keys::ARRIVAL,
-            point.load.arrival.name(),
+            "{ARRIVAL} \"{}\" in virtual time, with {way} and a round that takes no time otherwise: it would go \
+             round for ever at one moment",
+            point.load.arrival.name()
         ),
-        help: format!("set {longer} or {} to at least \"1us\"", keys::TURN),
+        help: format!("set {longer} or {TURN} to at least \"1us\""),
     })
 }
 
@@ -267,49 +256,34 @@ fn round_is_free(point: &Point) -> bool {
 /// slot.
 fn quorums_meet(point: &Point) -> Option<Conflict> {
     let (quorum, replicas) = (point.quorum, point.voters());
-    let among = if point.cluster.observers > 0 {
-        format!("{replicas} voters")
-    } else {
-        format!("{} {replicas}", keys::REPLICAS)
-    };
+    let among =
+        if point.cluster.observers > 0 { format!("{replicas} voters") } else { format!("{REPLICAS} {replicas}") };
     let text = |phase: Option<usize>| phase.map_or_else(|| "majority".into(), |phase| phase.to_string());
     quorum.of(replicas).is_none().then(|| Conflict {
-        keys: [&keys::PHASE1, &keys::PHASE2],
+        keys: [&PHASE1, &PHASE2],
         message: format!(
-            "{} {} and {} {} of {among}: there must be that many, and any two of them must share a replica",
-            keys::PHASE1,
+            "{PHASE1} {} and {PHASE2} {} of {among}: there must be that many, and any two of them \
+             must share a replica",
             text(quorum.phase1),
-            keys::PHASE2,
-            text(quorum.phase2),
+            text(quorum.phase2)
         ),
         help: format!("each is at most {replicas}, and together they are at least {}", replicas + 1),
-    })
-}
-
-/// Refuses reads through a leader for leaderless protocols, which can only find the last write by deciding a slot.
-fn reads_have_a_leader(point: &Point) -> Option<Conflict> {
-    let (mode, protocol) = (point.reads.mode, point.cluster.protocol);
-    let asks_leader = matches!(mode, ReadsMode::Index | ReadsMode::Lease);
-    (asks_leader && protocol.is_leaderless()).then(|| Conflict {
-        keys: [&keys::MODE, &keys::PROTOCOL],
-        message: format!("{} \"{mode}\" with {} \"{protocol}\", which has no leader", keys::MODE, keys::PROTOCOL),
-        help: format!("it can be \"{}\" or \"{}\"", ReadsMode::Log, ReadsMode::Stale),
     })
 }
 
 /// Refuses settings of a log for replicas that merge.
 fn stores_have_no_log(point: &Point) -> Option<Conflict> {
     let protocol = Some(point.cluster.protocol).filter(|protocol| protocol.merges())?;
-    let why = format!("{} \"{protocol}\", which has no log", keys::PROTOCOL);
-    excluded(point, &[&keys::GROUPS, &keys::SYNC, &keys::DISK_BANDWIDTH], &keys::PROTOCOL, &why)
+    let why = format!("{PROTOCOL} \"{protocol}\", which has no log");
+    excluded(point, &[&GROUPS, &SYNC, &DISK_BANDWIDTH], &PROTOCOL, &why)
 }
 
 fn proposers_exist(point: &Point) -> Option<Conflict> {
     let (proposers, replicas, clients) = (point.cluster.proposers, point.cluster.replicas, point.load.clients);
-    let (key, most) = if proposers > replicas { (&keys::REPLICAS, replicas) } else { (&keys::CLIENTS, clients) };
+    let (key, most) = if proposers > replicas { (&REPLICAS, replicas) } else { (&CLIENTS, clients) };
     (proposers > most).then(|| Conflict {
-        keys: [&keys::PROPOSERS, key],
-        message: format!("{} {proposers} is more than {key} {most}", keys::PROPOSERS),
+        keys: [&PROPOSERS, key],
+        message: format!("{PROPOSERS} {proposers} is more than {key} {most}"),
         help: format!("it can be at most {}", replicas.min(clients)),
     })
 }
@@ -318,16 +292,16 @@ fn proposers_exist(point: &Point) -> Option<Conflict> {
 fn disks_are_real(point: &Point) -> Option<Conflict> {
     let durability = point.storage.durability;
     (durability != Durability::None && point.is_virtual()).then(|| Conflict {
-        keys: [&keys::DURABILITY, &keys::TRANSPORT],
-        message: format!("{} \"{durability}\" in virtual time, which no disk keeps", keys::DURABILITY),
-        help: format!("{} gives virtual disks a time", keys::SYNC),
+        keys: [&DURABILITY, &TRANSPORT],
+        message: format!("{DURABILITY} \"{durability}\" in virtual time, which no disk keeps"),
+        help: format!("{SYNC} gives virtual disks a time"),
     })
 }
 
 /// Refuses loss above a stream transport. TCP and QUIC retransmit only packets that are lost below them; gossip tolerates
 /// lost frames.
 fn shape_keeps_streams(point: &Point) -> Option<Conflict> {
-    lost_from_streams(point, point.network.usual.loss, point.network.usual.reorder, [&keys::LOSS, &keys::REORDER])
+    lost_from_streams(point, point.network.usual.loss, point.network.usual.reorder, [&LOSS, &REORDER])
 }
 
 /// Refuses the same for links with these shares of loss and reordering, which the two keys set.
@@ -335,14 +309,13 @@ pub(super) fn lost_from_streams(point: &Point, loss: f64, reorder: f64, of: [&'s
     let (key, share) = if loss > 0.0 { (of[0], loss) } else { (of[1], reorder) };
     let is_shaped = point.network.emulation == Emulation::Shape;
     (point.cluster.protocol.orders() && is_shaped && share > 0.0).then(|| Conflict {
-        keys: [key, &keys::EMULATION],
+        keys: [key, &EMULATION],
         message: format!(
-            "{key} {share} with {} \"{}\", which cannot touch a TCP segment, nor one of QUIC's packets, beneath the \
-             transport",
-            keys::EMULATION,
-            Emulation::Shape,
+            "{key} {share} with {EMULATION} \"{}\", which cannot touch a TCP segment, nor one of QUIC's packets, \
+             beneath the transport",
+            Emulation::Shape
         ),
-        help: format!("use {} = \"{}\"", keys::EMULATION, Emulation::Packets),
+        help: format!("use {EMULATION} = \"{}\"", Emulation::Packets),
     })
 }
 
@@ -350,11 +323,10 @@ pub(super) fn lost_from_streams(point: &Point, loss: f64, reorder: f64, of: [&'s
 fn packets_have_addresses(point: &Point) -> Option<Conflict> {
     let (emulation, bind) = (point.network.emulation, point.cluster.bind);
     (emulation == Emulation::Packets && bind != Ipv4Addr::LOCALHOST).then(|| Conflict {
-        keys: [&keys::BIND, &keys::EMULATION],
+        keys: [&BIND, &EMULATION],
         message: format!(
-            "{} \"{bind}\" with {} \"{emulation}\", where each node has a network and an address of its own",
-            keys::BIND,
-            keys::EMULATION
+            "{BIND} \"{bind}\" with {EMULATION} \"{emulation}\", where each node has a network and \
+             an address of its own"
         ),
         help: "leave it out".into(),
     })
@@ -364,13 +336,9 @@ fn packets_have_addresses(point: &Point) -> Option<Conflict> {
 fn packets_have_sockets(point: &Point) -> Option<Conflict> {
     let (emulation, transport) = (point.network.emulation, point.cluster.transport);
     (emulation == Emulation::Packets && !transport.has_sockets()).then(|| Conflict {
-        keys: [&keys::EMULATION, &keys::TRANSPORT],
-        message: format!(
-            "{} \"{emulation}\" with {} \"{transport}\", which sends none",
-            keys::EMULATION,
-            keys::TRANSPORT
-        ),
-        help: format!("use {} = \"{}\"", keys::EMULATION, Emulation::Shape),
+        keys: [&EMULATION, &TRANSPORT],
+        message: format!("{EMULATION} \"{emulation}\" with {TRANSPORT} \"{transport}\", which sends none"),
+        help: format!("use {EMULATION} = \"{}\"", Emulation::Shape),
     })
 }
 
@@ -384,15 +352,14 @@ fn packets_connect(point: &Point) -> Option<Conflict> {
     let round_trip = |(from, to)| point.way(from, to).delay + point.way(to, from).delay;
     let longest = point.pairs().map(round_trip).max().filter(|&longest| longest > LONGEST)?;
     Some(Conflict {
-        keys: [&keys::EMULATION, &keys::DELAY],
+        keys: [&EMULATION, &DELAY],
         message: format!(
-            "{} \"{}\" with a round trip of {}, over which no connection is made: {} is the longest",
-            keys::EMULATION,
+            "{EMULATION} \"{}\" with a round trip of {}, over which no connection is made: {} is the longest",
             Emulation::Packets,
             duration_text(longest),
-            duration_text(LONGEST),
+            duration_text(LONGEST)
         ),
-        help: format!("use {} = \"{}\"", keys::EMULATION, Emulation::Shape),
+        help: format!("use {EMULATION} = \"{}\"", Emulation::Shape),
     })
 }
 
@@ -423,18 +390,16 @@ pub(super) fn idle(settings: &[Vec<Value>], is_overridden: impl Fn(&Key) -> bool
 /// Refuses separate processes if every point communicates through memory. An override may not silently turn processes into
 /// threads, because crashes would no longer be those that the config asks for.
 pub(super) fn shared(settings: &[Vec<Value>], drafts: &[Draft]) -> Option<Conflict> {
-    let asked = settings[keys::position(&keys::PLACEMENT)] == [Value::Choice(Placement::Processes.name())];
+    let asked = settings[keys::position(&PLACEMENT)] == [Value::Choice(Placement::Processes.name())];
     (asked && drafts.iter().all(|draft| draft.point.shares_memory())).then(|| {
         let [memory, processes, threads] =
             [TransportName::Mem.name(), Placement::Processes.name(), Placement::Threads.name()];
         Conflict {
-            keys: [&keys::PLACEMENT, &keys::TRANSPORT],
+            keys: [&PLACEMENT, &TRANSPORT],
             message: format!(
-                "{} \"{memory}\" with {} \"{processes}\", which have no memory in common",
-                keys::TRANSPORT,
-                keys::PLACEMENT
+                "{TRANSPORT} \"{memory}\" with {PLACEMENT} \"{processes}\", which have no memory in common"
             ),
-            help: format!("use a transport on sockets, or set {} to \"{threads}\"", keys::PLACEMENT),
+            help: format!("use a transport on sockets, or set {PLACEMENT} to \"{threads}\""),
         }
     })
 }

@@ -156,17 +156,16 @@ impl Setting {
     }
 
     fn name(&self) -> FaultName {
-        self.value(&KIND).expect("it was checked").choice(FaultName::named)
+        self.value(&KIND).expect("it was checked").get()
     }
 
     fn first(&self) -> Fault {
-        let duration = |key: &Key| self.value(key).map(Value::duration);
-        let extra = duration(&EXTRA).unwrap_or_default();
-        let replicas = self.value(&REPLICAS).map(|value| value.count() as u32);
+        let extra = self.0.get(&EXTRA).unwrap_or_default();
+        let replicas = self.0.get(&REPLICAS);
         let count = replicas.unwrap_or(1);
         let joint = self.value(&JOINT) == Some(&Value::Switch(true));
         Fault {
-            at: duration(&AT).expect("it was checked"),
+            at: self.0.get(&AT).expect("it was checked"),
             kind: match self.name() {
                 FaultName::Kill => FaultKind::Kill,
                 FaultName::Restart => FaultKind::Restart,
@@ -174,7 +173,7 @@ impl Setting {
                 FaultName::Partition => FaultKind::Partition,
                 FaultName::SlowDisk => FaultKind::SlowDisk { extra },
                 FaultName::SlowLink => FaultKind::SlowLink { extra },
-                FaultName::Slow => FaultKind::Slow { factor: self.value(&FACTOR).map_or(1, Value::count) as u32 },
+                FaultName::Slow => FaultKind::Slow { factor: self.0.get(&FACTOR).unwrap_or(1) },
                 FaultName::Transfer => FaultKind::Transfer,
                 FaultName::Split => FaultKind::Split { replicas },
                 FaultName::Add => FaultKind::Reconfigure { add: count, remove: 0, joint },
@@ -188,14 +187,14 @@ impl Setting {
                 Some(Value::Choice(name)) if *name == CLIENT => Target::Client,
                 _ => Target::Leader,
             },
-            lasts: duration(&FOR),
+            lasts: self.0.get(&FOR),
         }
     }
 
     /// Returns the interval between occurrences, and their number.
     fn repeats(&self) -> (Duration, u32) {
         let every = self.value(&EVERY).map(Value::duration).unwrap_or_default();
-        (every, self.value(&TIMES).map_or(1, Value::count) as u32)
+        (every, self.0.get(&TIMES).unwrap_or(1))
     }
 }
 

@@ -10,7 +10,10 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::expand::Conflict;
-use super::keys;
+use super::keys::{
+    EXCHANGE, FANOUT, HOSTS, HUNT_LIMIT, INTERVAL, NODES, PARTNERS, PASSIVE_SIZE, PROTOCOL, RUMORS, TRANSPORT, VIEW,
+    VIEW_SIZE,
+};
 use super::names::{
     Acts, Exchange, Interest, Judging, PartnerChoice, ProtocolName, Pulls, Rounds, Stop, Style, Toss, TransportName,
     View,
@@ -104,46 +107,6 @@ pub struct Gossip {
 }
 
 impl Gossip {
-    pub(super) const fn blank() -> Self {
-        Self {
-            style: Style::ALL[0],
-            exchange: Exchange::ALL[0],
-            interest: Interest::ALL[0],
-            stop: Stop::ALL[0],
-            k: 0,
-            fanout: 0,
-            partners: PartnerChoice::ALL[0],
-            exponent: 0.0,
-            view: View::ALL[0],
-            view_size: 0,
-            passive_size: 0,
-            broadcasts: 0,
-            graft_timeout: 0,
-            rounds: Rounds::ALL[0],
-            latency: Duration::ZERO,
-            rumors: 0,
-            crash: 0.0,
-            join: 0.0,
-            newcomers: 0,
-            newcomers_after: 0,
-            anti_entropy_every: 0,
-            redistribute: false,
-            count_digests: false,
-            connection_limit: None,
-            hunt_limit: None,
-            minimize: false,
-            judging: Judging::ALL[0],
-            reset: false,
-            pulls: Pulls::ALL[0],
-            toss: Toss::ALL[0],
-            acts: Acts::ALL[0],
-            interval: Duration::ZERO,
-            trials: 0,
-            payload: 0,
-            loss: 0.0,
-        }
-    }
-
     /// Returns whether nodes run anti-entropy, alone or beside rumors.
     pub fn has_digests(&self) -> bool {
         self.style == Style::AntiEntropy || self.anti_entropy_every > 0
@@ -183,13 +146,9 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
 fn runs_there(point: &Point) -> Option<Conflict> {
     let (protocol, transport) = (point.cluster.protocol, point.cluster.transport);
     (!protocol.is_gossip() && transport == TransportName::Population).then(|| Conflict {
-        keys: [&keys::TRANSPORT, &keys::PROTOCOL],
-        message: format!(
-            "{} \"{transport}\" with {} \"{protocol}\": a population only gossips",
-            keys::TRANSPORT,
-            keys::PROTOCOL
-        ),
-        help: format!("set {} to \"{}\", or use another transport", keys::PROTOCOL, ProtocolName::Gossip),
+        keys: [&TRANSPORT, &PROTOCOL],
+        message: format!("{TRANSPORT} \"{transport}\" with {PROTOCOL} \"{protocol}\": a population only gossips"),
+        help: format!("set {PROTOCOL} to \"{}\", or use another transport", ProtocolName::Gossip),
     })
 }
 
@@ -199,27 +158,23 @@ pub(super) const MAX_MACHINES: usize = 100_000;
 fn machines_fit(point: &Point) -> Option<Conflict> {
     let (nodes, transport) = (point.cluster.nodes, point.cluster.transport);
     (transport != TransportName::Population && nodes > MAX_MACHINES).then(|| Conflict {
-        keys: [&keys::NODES, &keys::TRANSPORT],
-        message: format!(
-            "{} {nodes} with {} \"{transport}\", where each is a state machine of its own",
-            keys::NODES,
-            keys::TRANSPORT
-        ),
-        help: format!("it can be at most {MAX_MACHINES}, or {} \"{}\"", keys::TRANSPORT, TransportName::Population),
+        keys: [&NODES, &TRANSPORT],
+        message: format!("{NODES} {nodes} with {TRANSPORT} \"{transport}\", where each is a state machine of its own"),
+        help: format!("it can be at most {MAX_MACHINES}, or {TRANSPORT} \"{}\"", TransportName::Population),
     })
 }
 
 /// Requires at least two hosts, so that messages cross the transport, and a node for each.
 pub(super) fn hosts_exist(point: &Point) -> Option<Conflict> {
     let (hosts, nodes) = (point.cluster.hosts, point.cluster.nodes);
-    let conflict = |message, help| Some(Conflict { keys: [&keys::HOSTS, &keys::NODES], message, help });
+    let conflict = |message, help| Some(Conflict { keys: [&HOSTS, &NODES], message, help });
     match hosts {
         1 => conflict(
-            format!("{} 1: nothing would go over the transport", keys::HOSTS),
-            format!("set it to at least 2, or {} to \"{}\"", keys::TRANSPORT, TransportName::Sim),
+            format!("{HOSTS} 1: nothing would go over the transport"),
+            format!("set it to at least 2, or {TRANSPORT} to \"{}\"", TransportName::Sim),
         ),
         _ if hosts > nodes => conflict(
-            format!("{} {hosts} for {} {nodes}: some would have none", keys::HOSTS, keys::NODES),
+            format!("{HOSTS} {hosts} for {NODES} {nodes}: some would have none"),
             format!("it can be at most {nodes}"),
         ),
         _ => None,
@@ -231,15 +186,15 @@ fn partners_exist(point: &Point) -> Option<Conflict> {
     let (gossip, nodes) = (&point.gossip, point.cluster.nodes);
     let others = nodes - 1;
     let (key, many, most, why) = if gossip.is_partial() && gossip.view_size > others {
-        (&keys::VIEW_SIZE, gossip.view_size, others, "there are")
+        (&VIEW_SIZE, gossip.view_size, others, "there are")
     } else if gossip.view == View::Partial && gossip.fanout > gossip.view_size {
-        (&keys::FANOUT, gossip.fanout, gossip.view_size, "a view has")
+        (&FANOUT, gossip.fanout, gossip.view_size, "a view has")
     } else if gossip.style.chooses_partners() && gossip.fanout > others {
-        (&keys::FANOUT, gossip.fanout, others, "a node has")
+        (&FANOUT, gossip.fanout, others, "a node has")
     } else {
         return None;
     };
-    let (other, value) = if most == others { (&keys::NODES, nodes) } else { (&keys::VIEW_SIZE, gossip.view_size) };
+    let (other, value) = if most == others { (&NODES, nodes) } else { (&VIEW_SIZE, gossip.view_size) };
     Some(Conflict {
         keys: [key, other],
         message: format!("{key} {many} of {other} {value}: {why} only {most} others to choose from"),
@@ -250,16 +205,13 @@ fn partners_exist(point: &Point) -> Option<Conflict> {
 /// Requires uniform partners for an unlimited hunt, which takes any node that accepts.
 fn hunts_are_uniform(point: &Point) -> Option<Conflict> {
     let gossip = &point.gossip;
-    let key = if gossip.view == View::Partial { &keys::VIEW } else { &keys::PARTNERS };
+    let key = if gossip.view == View::Partial { &VIEW } else { &PARTNERS };
     let value = if gossip.view == View::Partial { gossip.view.name() } else { gossip.partners.name() };
     let is_uniform = gossip.partners == PartnerChoice::Uniform && gossip.view == View::Full;
     (gossip.hunt_limit.is_none() && !is_uniform).then(|| Conflict {
-        keys: [&keys::HUNT_LIMIT, key],
-        message: format!(
-            "{} \"unlimited\" with {key} \"{value}\": such a hunt is for any node that accepts",
-            keys::HUNT_LIMIT
-        ),
-        help: format!("set {} to a number", keys::HUNT_LIMIT),
+        keys: [&HUNT_LIMIT, key],
+        message: format!("{HUNT_LIMIT} \"unlimited\" with {key} \"{value}\": such a hunt is for any node that accepts"),
+        help: format!("set {HUNT_LIMIT} to a number"),
     })
 }
 
@@ -268,13 +220,9 @@ fn hunts_are_uniform(point: &Point) -> Option<Conflict> {
 fn senders_push(point: &Point) -> Option<Conflict> {
     let Gossip { style, exchange, partners, .. } = point.gossip;
     (partners.remembers() && style.has_contacts() && !exchange.pushes()).then(|| Conflict {
-        keys: [&keys::PARTNERS, &keys::EXCHANGE],
-        message: format!(
-            "{} \"{partners}\" with {} \"{exchange}\": nobody sends to whom it chooses",
-            keys::PARTNERS,
-            keys::EXCHANGE
-        ),
-        help: format!("set {} to \"{}\" or \"{}\"", keys::EXCHANGE, Exchange::Push, Exchange::PushPull),
+        keys: [&PARTNERS, &EXCHANGE],
+        message: format!("{PARTNERS} \"{partners}\" with {EXCHANGE} \"{exchange}\": nobody sends to whom it chooses"),
+        help: format!("set {EXCHANGE} to \"{}\" or \"{}\"", Exchange::Push, Exchange::PushPull),
     })
 }
 
@@ -283,13 +231,12 @@ fn senders_push(point: &Point) -> Option<Conflict> {
 fn one_is_remembered(point: &Point) -> Option<Conflict> {
     let Gossip { rumors, partners, .. } = point.gossip;
     (partners.remembers() && rumors > 1).then(|| Conflict {
-        keys: [&keys::PARTNERS, &keys::RUMORS],
+        keys: [&PARTNERS, &RUMORS],
         message: format!(
-            "{} \"{partners}\" with {} {rumors}, which share contacts and have come from different nodes",
-            keys::PARTNERS,
-            keys::RUMORS
+            "{PARTNERS} \"{partners}\" with {RUMORS} {rumors}, which share contacts and have come \
+             from different nodes"
         ),
-        help: format!("set {} to 1", keys::RUMORS),
+        help: format!("set {RUMORS} to 1"),
     })
 }
 
@@ -299,22 +246,14 @@ fn places_exist(point: &Point) -> Option<Conflict> {
     let side = nodes.isqrt();
     if partners.is_spatial() && *view == View::Partial {
         return Some(Conflict {
-            keys: [&keys::PARTNERS, &keys::VIEW],
-            message: format!(
-                "{} \"{partners}\" with {} \"{view}\": views know no distances",
-                keys::PARTNERS,
-                keys::VIEW
-            ),
-            help: format!("set {} to \"{}\"", keys::VIEW, View::Full),
+            keys: [&PARTNERS, &VIEW],
+            message: format!("{PARTNERS} \"{partners}\" with {VIEW} \"{view}\": views know no distances"),
+            help: format!("set {VIEW} to \"{}\"", View::Full),
         });
     }
     (*partners == PartnerChoice::Grid && side * side != nodes).then(|| Conflict {
-        keys: [&keys::PARTNERS, &keys::NODES],
-        message: format!(
-            "{} \"{partners}\" of {} {nodes}, which is not the square of a number",
-            keys::PARTNERS,
-            keys::NODES
-        ),
+        keys: [&PARTNERS, &NODES],
+        message: format!("{PARTNERS} \"{partners}\" of {NODES} {nodes}, which is not the square of a number"),
         help: format!("it can be {} or {}", side * side, (side + 1) * (side + 1)),
     })
 }
@@ -329,16 +268,13 @@ fn views_hold_together(point: &Point) -> Option<Conflict> {
     // Nodes of the active view are never in the passive one.
     let least_passive = active.min(MAX_PASSIVE).min(nodes.saturating_sub(active + 1));
     let (key, size, least) = match () {
-        () if active < least => (&keys::VIEW_SIZE, active, least),
-        () if passive < least_passive => (&keys::PASSIVE_SIZE, passive, least_passive),
+        () if active < least => (&VIEW_SIZE, active, least),
+        () if passive < least_passive => (&PASSIVE_SIZE, passive, least_passive),
         () => return None,
     };
     (gossip.is_partial() && nodes > active + 1).then(|| Conflict {
-        keys: [key, &keys::NODES],
-        message: format!(
-            "{key} {size} of {} {nodes}: the graph of who may talk to whom would not be connected",
-            keys::NODES
-        ),
+        keys: [key, &NODES],
+        message: format!("{key} {size} of {NODES} {nodes}: the graph of who may talk to whom would not be connected"),
         help: format!("it must be at least {least}"),
     })
 }
@@ -353,8 +289,8 @@ fn views_fit(point: &Point) -> Option<Conflict> {
     let (gossip, nodes) = (&point.gossip, point.cluster.nodes);
     let size = gossip.view_size + gossip.passive_size;
     (gossip.is_partial() && nodes > MAX_VIEWED / size).then(|| Conflict {
-        keys: [&keys::NODES, &keys::PASSIVE_SIZE],
-        message: format!("{} {nodes}, each with views of {size} others, take several GiB for each thread", keys::NODES),
+        keys: [&NODES, &PASSIVE_SIZE],
+        message: format!("{NODES} {nodes}, each with views of {size} others, take several GiB for each thread"),
         help: format!("with such views there can be at most {}", MAX_VIEWED / size),
     })
 }
@@ -363,8 +299,8 @@ fn views_fit(point: &Point) -> Option<Conflict> {
 fn rumors_fit(point: &Point) -> Option<Conflict> {
     let (rumors, nodes) = (point.gossip.rumors, point.cluster.nodes);
     (rumors > 1 && nodes > MAX_SPREAD / rumors).then(|| Conflict {
-        keys: [&keys::NODES, &keys::RUMORS],
-        message: format!("{} {nodes} with {} {rumors} take several GiB for each thread", keys::NODES, keys::RUMORS),
+        keys: [&NODES, &RUMORS],
+        message: format!("{NODES} {nodes} with {RUMORS} {rumors} take several GiB for each thread"),
         help: format!("with so many updates there can be at most {}", MAX_SPREAD / rumors),
     })
 }
@@ -377,12 +313,10 @@ fn cycles_hold_trips(point: &Point) -> Option<Conflict> {
     let (interval, transport) = (point.gossip.interval, point.cluster.transport);
     let is_real = !matches!(transport, TransportName::Population | TransportName::Sim);
     (is_real && interval < SHORTEST).then(|| Conflict {
-        keys: [&keys::INTERVAL, &keys::TRANSPORT],
+        keys: [&INTERVAL, &TRANSPORT],
         message: format!(
-            "{} {} over {} \"{transport}\": no contact fits into that",
-            keys::INTERVAL,
-            duration_text(interval),
-            keys::TRANSPORT
+            "{INTERVAL} {} over {TRANSPORT} \"{transport}\": no contact fits into that",
+            duration_text(interval)
         ),
         help: format!("set it to {} at least, better to many times a round trip", duration_text(SHORTEST)),
     })

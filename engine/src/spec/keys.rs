@@ -9,10 +9,10 @@ use std::time::Duration;
 use super::applies::{Applies, Rule};
 use super::names::{
     ArrivalName, Cipher, Durability, Emulation, EntryName, JitterDistribution, MachineName, Mover, Pin, Placement,
-    ProtocolName, QuicCongestion, QuicStreams, ReadsMode, SnapshotBasis, TransportName, Wait,
+    ProtocolName, QuicCongestion, QuicStreams, ReadsMode, SnapshotBasis, Wait,
 };
 use super::parse;
-use super::point::{Arrival, Point, Run};
+use super::point::{Arrival, Point, Run, blank};
 use super::tcp;
 use super::value::{Kind, Value};
 
@@ -52,10 +52,7 @@ impl Key {
 
     /// Conditions under which the key has an effect: each clause needs at least one rule that holds.
     pub(super) fn clauses(&self) -> impl Iterator<Item = Vec<Rule>> {
-        let applies = self.applies;
-        let others = [Applies::asks_for_gossip, Applies::asks_for_replicas, Applies::asks_for_links];
-        let is_others = self.is_shared() || others.iter().any(|asks| asks(applies));
-        let orders = if is_others { Applies::Always } else { Applies::Ordered };
+        let orders = if self.needs_commands() { Applies::Ordered } else { Applies::Always };
         let mut clauses: Vec<Applies> = std::iter::successors(Some(self.applies), |applies| Some(applies.also()))
             .take_while(|&applies| applies != Applies::Always)
             .chain([orders])
@@ -70,13 +67,13 @@ impl Key {
         self.clauses().all(|any| any.iter().any(holds))
     }
 
-    /// Returns whether the key applies to every experiment, whatever the protocol.
-    fn is_shared(&self) -> bool {
+    /// Returns whether the key is only for protocols that order commands, whatever its own condition.
+    fn needs_commands(&self) -> bool {
         match self.section {
-            "" => true,
-            "cluster" => ["protocol", "transport"].contains(&self.name),
-            "run" => ["repetitions", "seed"].contains(&self.name),
-            _ => false,
+            "" | "gossip" | "swim" | "crdt" | "database" | "replication" => false,
+            "cluster" => !["protocol", "transport", "nodes", "hosts"].contains(&self.name),
+            "run" => !["repetitions", "seed"].contains(&self.name),
+            _ => !self.applies.asks_for_links(),
         }
     }
 
@@ -99,16 +96,17 @@ impl Key {
         (self.apply)(draft, value);
     }
 
-    const fn axis(self) -> Self {
-        Self { axis: true, ..self }
-    }
-
     const fn when(self, applies: Applies) -> Self {
         Self { applies, ..self }
     }
 
     const fn known_as(self, coordinate: &'static str) -> Self {
         Self { coordinate, ..self }
+    }
+
+    /// Sets the function that stores a value, where that is not one field of the point.
+    const fn applied_by(self, apply: fn(&mut Draft, &Value)) -> Self {
+        Self { apply, ..self }
     }
 
     const fn required(self) -> Self {
@@ -132,18 +130,12 @@ pub(super) struct Draft {
 
 impl Draft {
     pub(super) fn blank() -> Self {
-        Self { name: String::new(), run: Run::blank(), point: Point::blank() }
+        Self { name: String::new(), run: blank(), point: blank() }
     }
 }
 
-/// Creates a row with the usual properties; `axis`, `when`, `known_as` and `required` change them.
-const fn key(
-    name: &'static str,
-    kind: Kind,
-    default: &'static str,
-    doc: &'static str,
-    apply: fn(&mut Draft, &Value),
-) -> Key {
+/// Creates a key that takes one value.
+const fn key(name: &'static str, kind: Kind, default: &'static str) -> Key {
     Key {
         section: "",
         name,
@@ -152,9 +144,14 @@ const fn key(
         default: Some(default),
         axis: false,
         applies: Applies::Always,
-        doc,
-        apply,
+        doc: "",
+        apply: |_, _| (),
     }
+}
+
+/// Creates a key that may have a list of values.
+const fn axis(name: &'static str, kind: Kind, default: &'static str) -> Key {
+    Key { axis: true, ..key(name, kind, default) }
 }
 
 /// Creates a key for the tables of a [list](super::tables), whose values are read by name instead of applied.
@@ -165,7 +162,7 @@ pub(super) const fn listed(
     example: &'static str,
     doc: &'static str,
 ) -> Key {
-    Key { section: list, ..key(name, kind, example, doc, |_, _| ()) }
+    Key { section: list, doc, ..key(name, kind, example) }
 }
 
 pub(super) const fn count(min: u64, max: u64) -> Kind {
@@ -208,10 +205,15 @@ pub(super) const MINUTE: Duration = Duration::from_secs(60);
 const HOUR: Duration = Duration::from_secs(60 * 60);
 pub(super) const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// Declares the keys and collects them in `ROWS`.
+/// Declares the keys and collects them in `ROWS`. A row has the description for users, the key, and the point's field.
 macro_rules! table {
-    ($($section:literal { $($id:ident = $key:expr;)+ })+) => {
-        $($(pub(in crate::spec) static $id: Key = Key { section: $section, ..$key };)+)+
+    ($($section:literal { $(#[doc = $doc:literal] $id:ident = $key:expr $(=> $($field:ident).+)?;)+ })+) => {
+        $($(pub(in crate::spec) static $id: Key = Key {
+            section: $section,
+            doc: $doc.trim_ascii_start(),
+            $(apply: |to, value| to.point.$($field).+ = value.get(),)?
+            ..$key
+        };)+)+
         /// All keys of this table, section by section.
         pub(super) const ROWS: &[&Key] = &[$($(&$id),+),+];
     };
@@ -219,7 +221,7 @@ macro_rules! table {
 
 /// Axes that a search may change, by full name or coordinate name. Not in the table, because it is no property of a point.
 pub(super) static TUNE: Key =
-    key("tune", Kind::Label { max: 64 }, "", "the axes that `quorumbench tune` may change", |_, _| ());
+    Key { doc: "the axes that `quorumbench tune` may change", ..key("tune", Kind::Label { max: 64 }, "") };
 
 /// All keys of a config, except those of its [lists](super::tables).
 pub(super) fn all() -> impl Iterator<Item = &'static Key> + Clone {
@@ -229,272 +231,218 @@ pub(super) fn all() -> impl Iterator<Item = &'static Key> + Clone {
 // A key must come after the keys that its `when` depends on.
 table! {
     "" {
-        NAME = key("name", Kind::Label { max: 64 }, "",
-            "the experiment's name, part of its results' folder", |to, value| to.name = value.text()).required();
+        /// the experiment's name, part of its results' folder
+        NAME = key("name", Kind::Label { max: 64 }, "").required().applied_by(|to, value| to.name = value.get());
     }
     "cluster" {
-        PROTOCOL = key("protocol", Kind::Choice(ProtocolName::CHOICES), "raft",
-            "the protocol",
-            |to, value| to.point.cluster.protocol = value.choice(ProtocolName::named)).axis();
-        REPLICAS = key("replicas", count(1, 63), "3",
-            "replicas of each batch",
-            |to, value| to.point.cluster.replicas = value.count()).axis();
-        NODES = key("nodes", count(2, 100_000_000), "1000",
-            "nodes that gossip",
-            |to, value| to.point.cluster.nodes = value.count()).axis().when(Applies::Unordered);
-        OBSERVERS = key("observers", count(0, 62), "0",
-            "observers: the last replicas, which receive everything and never vote",
-            |to, value| to.point.cluster.observers = value.count()).axis().when(Applies::Observers);
-        LEADER = key("leader", Kind::Leader, "auto",
-            "the first leader, by its id or region; auto for replica 0, and in turn for several groups",
-            |to, value| to.point.cluster.leader = value.leader()).axis().when(Applies::Led);
-        ENTRY = key("entry", Kind::Choice(EntryName::CHOICES), "leader",
-            "the way of a client's commands to the leader",
-            |to, value| to.point.cluster.entry = value.choice(EntryName::named)).axis().when(Applies::Elected);
-        GROUPS = key("groups", count(1, MAX_GROUPS), "1",
-            "consensus groups over the same nodes and connections",
-            |to, value| to.point.cluster.groups = value.count() as u16).axis();
-        COPIES = key("copies", count(0, 63), "0",
-            "replicas of each group, placed in turn over all replicas; 0 for all",
-            |to, value| to.point.cluster.copies = value.count()).axis().when(Applies::ManyGroups);
-        TRANSPORT = key("transport", Kind::Choice(tcp::CHOICES), "tcp",
-            "the transport between nodes",
-            |to, value| to.point.cluster.transport = value.choice(TransportName::named)).axis();
-        HOSTS = key("hosts", count(0, 63), "0",
-            "threads that nodes share, each with an endpoint of the transport; 0 for as many as cores, and at least 2",
-            |to, value| to.point.cluster.hosts = value.count()).axis().when(Applies::Hosts);
-        MACHINE = key("machine", Kind::Choice(MachineName::CHOICES), "null",
-            "the state machine that commands are applied to",
-            |to, value| to.point.cluster.machine = value.choice(MachineName::named)).axis();
-        WAIT = key("wait", Kind::Choice(Wait::CHOICES), "block",
-            "the way in which nodes wait for input; CPU time a command leaves out what block polls before a sleep",
-            |to, value| to.point.cluster.wait = value.choice(Wait::named)).axis().when(Applies::Threads);
-        PIN = key("pin", Kind::Choice(Pin::CHOICES), "auto",
-            "the cores that nodes run on",
-            |to, value| to.point.cluster.pin = value.choice(Pin::named)).axis().when(Applies::Threads);
-        PLACEMENT = key("placement", Kind::Choice(Placement::CHOICES), "threads",
-            "threads of one process, or a process for each node",
-            |to, value| to.point.cluster.placement = value.choice(Placement::named)).axis().when(Applies::Sockets);
-        BIND = key("bind", Kind::Address, "127.0.0.1",
-            "the address that replicas listen on",
-            |to, value| to.point.cluster.bind = value.address()).when(Applies::Sockets);
-        BASE_PORT = key("base_port", count(0, 65535), "0",
-            "replica i listens on base_port + i; 0 for ports of the system's choice",
-            |to, value| to.point.cluster.base_port = value.count() as u16).when(Applies::Sockets);
-        ELECTION_TIMEOUT = key("election_timeout", duration(Duration::from_millis(1), HOUR), "300ms",
-            "the shortest silence after which a follower stands for election",
-            |to, value| to.point.cluster.election_timeout = value.duration()).axis();
-        HEARTBEAT = key("heartbeat", duration(Duration::from_micros(100), HOUR), "50ms",
-            "the interval of an idle leader's heartbeats; below half of election_timeout",
-            |to, value| to.point.cluster.heartbeat = value.duration()).axis();
-        SNAPSHOT_SLOTS = key("snapshot_slots", count(1, 1 << 40), "1_048_576",
-            "slots after which a replica takes a snapshot and lets go of its log",
-            |to, value| to.point.cluster.snapshot_slots = value.count() as u64).axis();
-        SNAPSHOT_BYTES = key("snapshot_bytes", size(1, 1 << 40), "256MiB",
-            "bytes of batches after which a replica takes a snapshot",
-            |to, value| to.point.cluster.snapshot_bytes = value.size() as u64).axis();
-        SNAPSHOT_BASIS = key("snapshot_basis", Kind::Choice(SnapshotBasis::CHOICES), "auto",
-            "the slots and bytes that count towards the next snapshot",
-            |to, value| to.point.cluster.snapshot_basis = value.choice(SnapshotBasis::named)).axis();
-        PROPOSERS = key("proposers", count(1, 63), "1",
-            "replicas that propose; clients are spread over them",
-            |to, value| to.point.cluster.proposers = value.count()).axis().when(Applies::Leaderless);
-        BACKOFF = key("backoff", duration(Duration::ZERO, MINUTE), "1ms",
-            "the mean pause of a proposer that was overtaken; with 0us proposers may compete for ever",
-            |to, value| to.point.cluster.backoff = value.duration()).axis().when(Applies::Leaderless);
+        /// the protocol
+        PROTOCOL = axis("protocol", Kind::Choice(ProtocolName::CHOICES), "raft") => cluster.protocol;
+        /// replicas of each batch
+        REPLICAS = axis("replicas", count(1, 63), "3") => cluster.replicas;
+        /// nodes that gossip
+        NODES = axis("nodes", count(2, 100_000_000), "1000").when(Applies::Unordered) => cluster.nodes;
+        /// observers: the last replicas, which receive everything and never vote
+        OBSERVERS = axis("observers", count(0, 62), "0").when(Applies::Observers) => cluster.observers;
+        /// the first leader, by its id or region; auto for replica 0, and in turn for several groups
+        LEADER = axis("leader", Kind::Leader, "auto").when(Applies::Led) => cluster.leader;
+        /// the way of a client's commands to the leader
+        ENTRY = axis("entry", Kind::Choice(EntryName::CHOICES), "leader").when(Applies::Elected) => cluster.entry;
+        /// consensus groups over the same nodes and connections
+        GROUPS = axis("groups", count(1, MAX_GROUPS), "1") => cluster.groups;
+        /// replicas of each group, placed in turn over all replicas; 0 for all
+        COPIES = axis("copies", count(0, 63), "0").when(Applies::ManyGroups) => cluster.copies;
+        /// the transport between nodes
+        TRANSPORT = axis("transport", Kind::Choice(tcp::CHOICES), "tcp") => cluster.transport;
+        /// threads that nodes share, each with an endpoint of the transport; 0 for as many as cores, and at least 2
+        HOSTS = axis("hosts", count(0, 63), "0").when(Applies::Hosts) => cluster.hosts;
+        /// the state machine that commands are applied to
+        MACHINE = axis("machine", Kind::Choice(MachineName::CHOICES), "null") => cluster.machine;
+        /// the way in which nodes wait for input; CPU time a command leaves out what block polls before a sleep
+        WAIT = axis("wait", Kind::Choice(Wait::CHOICES), "block").when(Applies::Threads) => cluster.wait;
+        /// the cores that nodes run on
+        PIN = axis("pin", Kind::Choice(Pin::CHOICES), "auto").when(Applies::Threads) => cluster.pin;
+        /// threads of one process, or a process for each node
+        PLACEMENT = axis("placement", Kind::Choice(Placement::CHOICES), "threads")
+            .when(Applies::Sockets) => cluster.placement;
+        /// the address that replicas listen on
+        BIND = key("bind", Kind::Address, "127.0.0.1").when(Applies::Sockets) => cluster.bind;
+        /// replica i listens on base_port + i; 0 for ports of the system's choice
+        BASE_PORT = key("base_port", count(0, 65535), "0").when(Applies::Sockets) => cluster.base_port;
+        /// the shortest silence after which a follower stands for election
+        ELECTION_TIMEOUT = axis("election_timeout", duration(Duration::from_millis(1), HOUR), "300ms")
+            => cluster.election_timeout;
+        /// the interval of an idle leader's heartbeats; below half of election_timeout
+        HEARTBEAT = axis("heartbeat", duration(Duration::from_micros(100), HOUR), "50ms") => cluster.heartbeat;
+        /// slots after which a replica takes a snapshot and lets go of its log
+        SNAPSHOT_SLOTS = axis("snapshot_slots", count(1, 1 << 40), "1_048_576") => cluster.snapshot_slots;
+        /// bytes of batches after which a replica takes a snapshot
+        SNAPSHOT_BYTES = axis("snapshot_bytes", size(1, 1 << 40), "256MiB") => cluster.snapshot_bytes;
+        /// the slots and bytes that count towards the next snapshot
+        SNAPSHOT_BASIS = axis("snapshot_basis", Kind::Choice(SnapshotBasis::CHOICES), "auto") => cluster.snapshot_basis;
+        /// replicas that propose; clients are spread over them
+        PROPOSERS = axis("proposers", count(1, 63), "1").when(Applies::Leaderless) => cluster.proposers;
+        /// the mean pause of a proposer that was overtaken; with 0us proposers may compete for ever
+        BACKOFF = axis("backoff", duration(Duration::ZERO, MINUTE), "1ms").when(Applies::Leaderless) => cluster.backoff;
     }
     "batch" {
-        COMMANDS = key("commands", count(1, 65536), "64",
-            "most commands in a slot",
-            |to, value| to.point.batch.commands = value.count()).axis();
-        BYTES = key("bytes", size(1, BATCH_BYTES), "64KiB",
-            "most bytes in a slot",
-            |to, value| to.point.batch.bytes = value.size()).axis();
-        LINGER = key("linger", duration(Duration::ZERO, Duration::from_secs(1)), "0us",
-            "the longest wait for more commands in a batch",
-            |to, value| to.point.batch.linger = value.duration()).axis();
-        WINDOW = key("window", count(0, 65536), "0",
-            "slots in flight: the pipeline's depth; 0 for as many as hold 2,048 commands over all groups, and at least 32",
-            |to, value| to.point.batch.window = value.count()).axis();
+        /// most commands in a slot
+        COMMANDS = axis("commands", count(1, 65536), "64") => batch.commands;
+        /// most bytes in a slot
+        BYTES = axis("bytes", size(1, BATCH_BYTES), "64KiB") => batch.bytes;
+        /// the longest wait for more commands in a batch
+        LINGER = axis("linger", duration(Duration::ZERO, Duration::from_secs(1)), "0us") => batch.linger;
+        /// slots in flight: the pipeline's depth; 0 for as many as hold 2,048 commands over all groups, and at least 32
+        WINDOW = axis("window", count(0, 65536), "0") => batch.window;
     }
     "load" {
-        ARRIVAL = key("arrival", Kind::Choice(ArrivalName::CHOICES), "poisson",
-            "the schedule of the clients",
-            |to, value| to.point.load.arrival = Arrival::unset(value.choice(ArrivalName::named))).axis();
-        RATE = key("rate", Kind::Number { min: 0.001, max: 1e9 }, "10_000",
-            "commands a second that are offered",
-            |to, value| to.point.load.arrival.set_rate(value.number())).axis().when(Applies::OpenLoop);
-        OUTSTANDING = key("outstanding", count(1, IN_FLIGHT), "1024",
-            "commands in flight, over all clients",
-            |to, value| to.point.load.arrival.set_outstanding(value.count())).axis().when(Applies::ClosedLoop);
-        CLIENTS = key("clients", count(1, 64), "1",
-            "client threads",
-            |to, value| to.point.load.clients = value.count()).axis();
-        PAYLOAD = key("payload", size(0, BATCH_BYTES), "16B",
-            "bytes of a command's value",
-            |to, value| to.point.load.payload = value.size()).axis();
-        READS = key("reads", Kind::Number { min: 0.0, max: 1.0 }, "0.0",
-            "the share of commands that read",
-            |to, value| to.point.load.reads = value.number()).axis().when(Applies::Kv);
-        KEYS = key("keys", Kind::Keys, "uniform:1e6",
-            "the keys that commands touch",
-            |to, value| to.point.load.keys = value.keys()).axis().when(Applies::Kv);
-        RESEND = key("resend", duration(Duration::from_millis(1), HOUR), "1s",
-            "time without an answer after which a client sends a command again",
-            |to, value| to.point.load.resend = value.duration()).axis();
-        CLIENT_TIMEOUT = key("timeout", duration(Duration::ZERO, MINUTE), "0us",
-            "time after which a client gives a command up, and its user sees an error; 0us for never",
-            |to, value| to.point.load.timeout = Some(value.duration()).filter(|limit| !limit.is_zero()))
-            .axis().known_as("client_timeout");
-        IN_FLIGHT_LIMIT = key("in_flight_limit", count(1, IN_FLIGHT), "65536",
-            "most commands in flight; those due beyond it are sent late, and counted",
-            |to, value| to.point.load.in_flight_limit = value.count()).axis().when(Applies::OpenLoop);
+        /// the schedule of the clients
+        ARRIVAL = axis("arrival", Kind::Choice(ArrivalName::CHOICES), "poisson")
+            .applied_by(|to, value| to.point.load.arrival = Arrival::unset(value.get()));
+        /// commands a second that are offered
+        RATE = axis("rate", Kind::Number { min: 0.001, max: 1e9 }, "10_000").when(Applies::OpenLoop)
+            .applied_by(|to, value| to.point.load.arrival.set_rate(value.get()));
+        /// commands in flight, over all clients
+        OUTSTANDING = axis("outstanding", count(1, IN_FLIGHT), "1024").when(Applies::ClosedLoop)
+            .applied_by(|to, value| to.point.load.arrival.set_outstanding(value.count()));
+        /// client threads
+        CLIENTS = axis("clients", count(1, 64), "1") => load.clients;
+        /// bytes of a command's value
+        PAYLOAD = axis("payload", size(0, BATCH_BYTES), "16B") => load.payload;
+        /// the share of commands that read
+        READS = axis("reads", Kind::Number { min: 0.0, max: 1.0 }, "0.0").when(Applies::Kv) => load.reads;
+        /// the keys that commands touch
+        KEYS = axis("keys", Kind::Keys, "uniform:1e6").when(Applies::Kv) => load.keys;
+        /// time without an answer after which a client sends a command again
+        RESEND = axis("resend", duration(Duration::from_millis(1), HOUR), "1s") => load.resend;
+        /// time after which a client gives a command up, and its user sees an error; 0us for never
+        CLIENT_TIMEOUT = axis("timeout", duration(Duration::ZERO, MINUTE), "0us").known_as("client_timeout")
+            .applied_by(|to, value| to.point.load.timeout = Some(value.duration()).filter(|limit| !limit.is_zero()));
+        /// most commands in flight; those due beyond it are sent late, and counted
+        IN_FLIGHT_LIMIT = axis("in_flight_limit", count(1, IN_FLIGHT), "65536")
+            .when(Applies::OpenLoop) => load.in_flight_limit;
     }
     "reads" {
-        MODE = key("mode", Kind::Choice(ReadsMode::CHOICES), "log",
-            "the way in which reads are answered; beside the log, a batch has reads only or writes only",
-            |to, value| to.point.reads.mode = value.choice(ReadsMode::named)).axis().when(Applies::Kv);
-        FOLLOWERS = key("followers", Kind::Switch, "false",
-            "true if followers and observers answer linearizable reads too, after asking the leader, as under zab",
-            |to, value| to.point.reads.followers = value.switch()).axis().when(Applies::LeaderReads);
+        /// the way in which reads are answered; beside the log, a batch has reads only or writes only
+        MODE = axis("mode", Kind::Choice(ReadsMode::CHOICES), "log").when(Applies::Kv) => reads.mode;
+        /// true if followers and observers answer linearizable reads too, after asking the leader, as under zab
+        FOLLOWERS = axis("followers", Kind::Switch, "false").when(Applies::LeaderReads) => reads.followers;
     }
     "quorum" {
-        PHASE1 = key("phase1", Kind::Quorum { max: 63 }, "majority",
-            "replicas that must promise before one may lead; phase1 and phase2 together exceed the number of replicas",
-            |to, value| to.point.quorum.phase1 = value.quorum()).axis().when(Applies::Quorums);
-        PHASE2 = key("phase2", Kind::Quorum { max: 63 }, "majority",
-            "replicas that must accept a slot, the leader included",
-            |to, value| to.point.quorum.phase2 = value.quorum()).axis().when(Applies::Quorums);
+        /// replicas that must promise before one may lead; phase1 and phase2 together exceed the number of replicas
+        PHASE1 = axis("phase1", Kind::Quorum { max: 63 }, "majority").when(Applies::Quorums) => quorum.phase1;
+        /// replicas that must accept a slot, the leader included
+        PHASE2 = axis("phase2", Kind::Quorum { max: 63 }, "majority").when(Applies::Quorums) => quorum.phase2;
     }
     "run" {
-        WARMUP = key("warmup", duration(Duration::ZERO, DAY), "1s",
-            "duration of the load before the measurement", |to, value| to.run.warmup = value.duration());
-        DURATION = key("duration", duration(Duration::from_millis(1), DAY), "5s",
-            "duration of the measurement", |to, value| to.run.duration = value.duration());
-        REPETITIONS = key("repetitions", count(1, 1000), "1",
-            "runs of each point, each on a fresh cluster", |to, value| to.run.repetitions = value.count());
-        SEED = key("seed", count(0, i64::MAX as u64), "1",
-            "the seed of all randomness", |to, value| to.run.seed = value.count() as u64);
+        /// duration of the load before the measurement
+        WARMUP = key("warmup", duration(Duration::ZERO, DAY), "1s")
+            .applied_by(|to, value| to.run.warmup = value.duration());
+        /// duration of the measurement
+        DURATION = key("duration", duration(Duration::from_millis(1), DAY), "5s")
+            .applied_by(|to, value| to.run.duration = value.duration());
+        /// runs of each point, each on a fresh cluster
+        REPETITIONS = key("repetitions", count(1, 1000), "1")
+            .applied_by(|to, value| to.run.repetitions = value.count());
+        /// the seed of all randomness
+        SEED = key("seed", count(0, i64::MAX as u64), "1").applied_by(|to, value| to.run.seed = value.get());
     }
     "storage" {
-        DURABILITY = key("durability", Kind::Choice(Durability::CHOICES), "none",
-            "the storage of an acknowledged command",
-            |to, value| to.point.storage.durability = value.choice(Durability::named)).axis().when(Applies::Log);
-        PATH = key("path", Kind::Folder, "auto",
-            "the folder that logs are written to while a point runs; auto for the run's own",
-            |to, value| to.point.storage.path = value.folder()).axis().when(Applies::Disk);
-        DIRECT = key("direct", Kind::Switch, "false",
-            "true to write logs past the kernel's cache, with O_DIRECT",
-            |to, value| to.point.storage.direct = value.switch()).axis().when(Applies::Synced);
-        STORAGE_LINGER = key("linger", duration(Duration::ZERO, SECOND), "0us",
-            "the longest wait for more records before a write",
-            |to, value| to.point.storage.linger = value.duration())
-            .known_as("storage_linger").axis().when(Applies::Disk);
-        MAX_BATCH = key("max_batch", size(1, BATCH_BYTES), "1MiB",
-            "bytes of records that are written without waiting for more",
-            |to, value| to.point.storage.max_batch = value.size()).axis().when(Applies::Disk);
-        WRITES = key("in_flight", count(1, 64), "4",
-            "most writes of one log under way at once",
-            |to, value| to.point.storage.in_flight = value.count())
-            .known_as("storage_in_flight").axis().when(Applies::Disk);
-        SEGMENT = key("segment", size(64 << 10, 1 << 32), "64MiB",
-            "bytes of one file of a log, laid out in advance",
-            |to, value| to.point.storage.segment = value.size()).axis().when(Applies::Disk);
+        /// the storage of an acknowledged command
+        DURABILITY = axis("durability", Kind::Choice(Durability::CHOICES), "none")
+            .when(Applies::Log) => storage.durability;
+        /// the folder that logs are written to while a point runs; auto for the run's own
+        PATH = axis("path", Kind::Folder, "auto").when(Applies::Disk) => storage.path;
+        /// true to write logs past the kernel's cache, with O_DIRECT
+        DIRECT = axis("direct", Kind::Switch, "false").when(Applies::Synced) => storage.direct;
+        /// the longest wait for more records before a write
+        STORAGE_LINGER = axis("linger", duration(Duration::ZERO, SECOND), "0us").known_as("storage_linger")
+            .when(Applies::Disk) => storage.linger;
+        /// bytes of records that are written without waiting for more
+        MAX_BATCH = axis("max_batch", size(1, BATCH_BYTES), "1MiB").when(Applies::Disk) => storage.max_batch;
+        /// most writes of one log under way at once
+        WRITES = axis("in_flight", count(1, 64), "4").known_as("storage_in_flight")
+            .when(Applies::Disk) => storage.in_flight;
+        /// bytes of one file of a log, laid out in advance
+        SEGMENT = axis("segment", size(64 << 10, 1 << 32), "64MiB").when(Applies::Disk) => storage.segment;
     }
     "transport" {
-        CONGESTION = key("congestion", Kind::Label { max: 15 }, "auto",
-            "the congestion control of TCP sockets; auto for cubic where this user may set it, else the system's own",
-            |to, value| to.point.transport_options.congestion = value.text()).when(Applies::Tcp);
-        ZERO_COPY_THRESHOLD = key("zero_copy_threshold", Kind::SizeOrOff { min: 1, max: BATCH_BYTES }, "off",
-            "frames from this size on are sent with SEND_ZC",
-            |to, value| to.point.transport_options.zero_copy_threshold = value.size_or_off())
-            .axis().when(Applies::Uring);
-        GATHER_THRESHOLD = key("gather_threshold", size(0, BATCH_BYTES), "1KiB",
-            "payloads below this size are copied next to their heads",
-            |to, value| to.point.transport_options.gather_threshold = value.size()).axis().when(Applies::Sockets);
-        CIPHER = key("cipher", Kind::Choice(Cipher::CHOICES), "aes-128-gcm",
-            "the cipher of all packets",
-            |to, value| to.point.transport_options.cipher = value.choice(Cipher::named)).axis().when(Applies::Quic);
-        MTU = key("mtu", size(1200, 65_507), "32700B",
-            "the largest datagram that is tried; 1452 B is what an Ethernet carries",
-            |to, value| to.point.transport_options.mtu = value.size()).axis().when(Applies::Quic);
-        QUIC_WINDOW = key("window", size(64 << 10, 1 << 30), "4MiB",
-            "bytes under way to one peer: no less than the path's rate times its round trip",
-            |to, value| to.point.transport_options.window = value.size())
-            .known_as("quic_window").axis().when(Applies::Quic);
-        QUIC_CONGESTION = key("quic_congestion", Kind::Choice(QuicCongestion::CHOICES), "cubic",
-            "the congestion control of QUIC",
-            |to, value| to.point.transport_options.quic_congestion = value.choice(QuicCongestion::named))
-            .axis().when(Applies::Quic);
-        ACK_EVERY = key("ack_every", count(1, 1000), "10",
-            "packets after which they are acknowledged at once",
-            |to, value| to.point.transport_options.ack_every = value.count()).axis().when(Applies::Quic);
-        STREAMS = key("streams", Kind::Choice(QuicStreams::CHOICES), "peer",
-            "the frames that share a stream of QUIC: a lost one delays the others of its stream",
-            |to, value| to.point.transport_options.streams = value.choice(QuicStreams::named))
-            .axis().when(Applies::Streams);
-        IDLE_TIMEOUT = key("idle_timeout", duration(Duration::from_millis(10), HOUR), "10s",
-            "silence after which a connection is lost; keep-alives are sent after a quarter of it",
-            |to, value| to.point.transport_options.idle_timeout = value.duration()).axis().when(Applies::Quic);
+        /// the congestion control of TCP sockets; auto for cubic where this user may set it, else the system's own
+        CONGESTION = key("congestion", Kind::Label { max: 15 }, "auto")
+            .when(Applies::Tcp) => transport_options.congestion;
+        /// frames from this size on are sent with SEND_ZC
+        ZERO_COPY_THRESHOLD = axis("zero_copy_threshold", Kind::SizeOrOff { min: 1, max: BATCH_BYTES }, "off")
+            .when(Applies::Uring) => transport_options.zero_copy_threshold;
+        /// payloads below this size are copied next to their heads
+        GATHER_THRESHOLD = axis("gather_threshold", size(0, BATCH_BYTES), "1KiB")
+            .when(Applies::Sockets) => transport_options.gather_threshold;
+        /// the cipher of all packets
+        CIPHER = axis("cipher", Kind::Choice(Cipher::CHOICES), "aes-128-gcm")
+            .when(Applies::Quic) => transport_options.cipher;
+        /// the largest datagram that is tried; 1452 B is what an Ethernet carries
+        MTU = axis("mtu", size(1200, 65_507), "32700B").when(Applies::Quic) => transport_options.mtu;
+        /// bytes under way to one peer: no less than the path's rate times its round trip
+        QUIC_WINDOW = axis("window", size(64 << 10, 1 << 30), "4MiB").known_as("quic_window")
+            .when(Applies::Quic) => transport_options.window;
+        /// the congestion control of QUIC
+        QUIC_CONGESTION = axis("quic_congestion", Kind::Choice(QuicCongestion::CHOICES), "cubic")
+            .when(Applies::Quic) => transport_options.quic_congestion;
+        /// packets after which they are acknowledged at once
+        ACK_EVERY = axis("ack_every", count(1, 1000), "10").when(Applies::Quic) => transport_options.ack_every;
+        /// the frames that share a stream of QUIC: a lost one delays the others of its stream
+        STREAMS = axis("streams", Kind::Choice(QuicStreams::CHOICES), "peer")
+            .when(Applies::Streams) => transport_options.streams;
+        /// silence after which a connection is lost; keep-alives are sent after a quarter of it
+        IDLE_TIMEOUT = axis("idle_timeout", duration(Duration::from_millis(10), HOUR), "10s")
+            .when(Applies::Quic) => transport_options.idle_timeout;
     }
     "network" {
-        EMULATION = key("emulation", Kind::Choice(Emulation::CHOICES), "none",
-            "the emulation of slow or lossy links over a real transport",
-            |to, value| to.point.network.emulation = value.choice(Emulation::named)).axis().when(Applies::Emulable);
-        MOVER = key("mover", Kind::Choice(Mover::CHOICES), "tun",
-            "the mover of emulated packets",
-            |to, value| to.point.network.mover = value.choice(Mover::named)).axis().when(Applies::Packets);
-        NETWORK_MTU = key("mtu", size(1280, 65_535), "1500B",
-            "the longest packet, IP header included",
-            |to, value| to.point.network.mtu = value.size()).known_as("network_mtu").axis().when(Applies::Packets);
-        DELAY = key("delay", duration(Duration::ZERO, MINUTE), "50us",
-            "one-way delay between two replicas, or two nodes that gossip, within a region",
-            |to, value| to.point.network.usual.delay = value.duration()).axis().when(Applies::Ways);
-        CLIENT_DELAY = key("client_delay", duration(Duration::ZERO, MINUTE), "50us",
-            "one-way delay between a client and a replica, within a region",
-            |to, value| to.point.network.client_delay = value.duration()).axis().when(Applies::Links);
-        JITTER = key("jitter", duration(Duration::ZERO, MINUTE), "0us",
-            "mean of an additional random delay, which keeps the order",
-            |to, value| to.point.network.usual.jitter = value.duration()).axis().when(Applies::Ways);
-        JITTER_DISTRIBUTION = key("jitter_distribution", Kind::Choice(JitterDistribution::CHOICES), "exponential",
-            "the distribution of the jitter",
-            |to, value| to.point.network.usual.jitter_distribution = value.choice(JitterDistribution::named))
-            .axis().when(Applies::Jitter);
-        LOSS = key("loss", Kind::Number { min: 0.0, max: 0.9 }, "0.0",
-            "share of lost packets; of frames on links without packets",
-            |to, value| to.point.network.usual.loss = value.number()).axis().when(Applies::Ways);
-        LOSS_BURST = key("loss_burst", Kind::Number { min: 1.0, max: 1e6 }, "1.0",
-            "length of runs of losses, in multiples of that of independent losses, by Gilbert's model",
-            |to, value| to.point.network.usual.loss_burst = value.number()).axis().when(Applies::Loss);
-        REORDER = key("reorder", Kind::Number { min: 0.0, max: 0.9 }, "0.0",
-            "share of packets that later ones overtake; of frames on links without packets",
-            |to, value| to.point.network.usual.reorder = value.number()).axis().when(Applies::Ways);
-        REORDER_DELAY = key("reorder_delay", duration(Duration::from_micros(1), MINUTE), "1ms",
-            "additional delay of packets that are overtaken",
-            |to, value| to.point.network.usual.reorder_delay = value.duration()).axis().when(Applies::Reorder);
-        BANDWIDTH = key("bandwidth", Kind::SizeOrOff { min: 1, max: 1 << 50 }, "off",
-            "bytes a second over each link",
-            |to, value| to.point.network.usual.bandwidth = value.size_or_off()).axis().when(Applies::Ways);
-        ROUND_TRIPS = key("round_trips", Kind::Regions, "off",
-            "regions, and the round-trip times between them; replicas, or nodes, are placed in turn, clients in the first",
-            |to, value| to.point.network.round_trips = value.regions()).axis().when(Applies::Ways);
+        /// the emulation of slow or lossy links over a real transport
+        EMULATION = axis("emulation", Kind::Choice(Emulation::CHOICES), "none")
+            .when(Applies::Emulable) => network.emulation;
+        /// the mover of emulated packets
+        MOVER = axis("mover", Kind::Choice(Mover::CHOICES), "tun").when(Applies::Packets) => network.mover;
+        /// the longest packet, IP header included
+        NETWORK_MTU = axis("mtu", size(1280, 65_535), "1500B").known_as("network_mtu")
+            .when(Applies::Packets) => network.mtu;
+        /// one-way delay between two replicas, or two nodes that gossip, within a region
+        DELAY = axis("delay", duration(Duration::ZERO, MINUTE), "50us").when(Applies::Ways) => network.usual.delay;
+        /// one-way delay between a client and a replica, within a region
+        CLIENT_DELAY = axis("client_delay", duration(Duration::ZERO, MINUTE), "50us")
+            .when(Applies::Links) => network.client_delay;
+        /// mean of an additional random delay, which keeps the order
+        JITTER = axis("jitter", duration(Duration::ZERO, MINUTE), "0us").when(Applies::Ways) => network.usual.jitter;
+        /// the distribution of the jitter
+        JITTER_DISTRIBUTION = axis("jitter_distribution", Kind::Choice(JitterDistribution::CHOICES), "exponential")
+            .when(Applies::Jitter) => network.usual.jitter_distribution;
+        /// share of lost packets; of frames on links without packets
+        LOSS = axis("loss", Kind::Number { min: 0.0, max: 0.9 }, "0.0").when(Applies::Ways) => network.usual.loss;
+        /// length of runs of losses, in multiples of that of independent losses, by Gilbert's model
+        LOSS_BURST = axis("loss_burst", Kind::Number { min: 1.0, max: 1e6 }, "1.0")
+            .when(Applies::Loss) => network.usual.loss_burst;
+        /// share of packets that later ones overtake; of frames on links without packets
+        REORDER = axis("reorder", Kind::Number { min: 0.0, max: 0.9 }, "0.0")
+            .when(Applies::Ways) => network.usual.reorder;
+        /// additional delay of packets that are overtaken
+        REORDER_DELAY = axis("reorder_delay", duration(Duration::from_micros(1), MINUTE), "1ms")
+            .when(Applies::Reorder) => network.usual.reorder_delay;
+        /// bytes a second over each link
+        BANDWIDTH = axis("bandwidth", Kind::SizeOrOff { min: 1, max: 1 << 50 }, "off")
+            .when(Applies::Ways) => network.usual.bandwidth;
+        /// regions, and the round-trip times between them; replicas, or nodes, are placed in turn, clients in the first
+        ROUND_TRIPS = axis("round_trips", Kind::Regions, "off").when(Applies::Ways) => network.round_trips;
     }
     "cost" {
-        TURN = key("turn", duration(Duration::ZERO, SECOND), "5us",
-            "virtual CPU time of a turn: waking up and the system calls of a batch of inputs",
-            |to, value| to.point.cost.turn = value.duration()).axis().when(Applies::Sim);
-        FRAME = key("frame", duration(Duration::ZERO, SECOND), "150ns",
-            "virtual CPU time of a frame, received or sent",
-            |to, value| to.point.cost.frame = value.duration()).axis().when(Applies::Sim);
-        KIB = key("kib", duration(Duration::ZERO, SECOND), "200ns",
-            "virtual CPU time of 1024 bytes, received or sent",
-            |to, value| to.point.cost.kib = value.duration()).axis().when(Applies::Sim);
-        SYNC = key("sync", duration(Duration::ZERO, MINUTE), "0us",
-            "virtual time of a disk's sync; one at a time, and what is written meanwhile shares the next; 0us for none",
-            |to, value| to.point.cost.sync = value.duration()).axis().when(Applies::Sim);
-        DISK_BANDWIDTH = key("disk_bandwidth", Kind::SizeOrOff { min: 1, max: 1 << 50 }, "off",
-            "bytes a second that a disk takes: a sync's bytes add to its time",
-            |to, value| to.point.cost.disk_bandwidth = value.size_or_off()).axis().when(Applies::Sim);
+        /// virtual CPU time of a turn: waking up and the system calls of a batch of inputs
+        TURN = axis("turn", duration(Duration::ZERO, SECOND), "5us").when(Applies::Sim) => cost.turn;
+        /// virtual CPU time of a frame, received or sent
+        FRAME = axis("frame", duration(Duration::ZERO, SECOND), "150ns").when(Applies::Sim) => cost.frame;
+        /// virtual CPU time of 1024 bytes, received or sent
+        KIB = axis("kib", duration(Duration::ZERO, SECOND), "200ns").when(Applies::Sim) => cost.kib;
+        /// virtual time of a disk's sync; one at a time, and what is written meanwhile shares the next; 0us for none
+        SYNC = axis("sync", duration(Duration::ZERO, MINUTE), "0us").when(Applies::Sim) => cost.sync;
+        /// bytes a second that a disk takes: a sync's bytes add to its time
+        DISK_BANDWIDTH = axis("disk_bandwidth", Kind::SizeOrOff { min: 1, max: 1 << 50 }, "off")
+            .when(Applies::Sim) => cost.disk_bandwidth;
     }
 }
 
@@ -555,27 +503,7 @@ mod tests {
             assert_eq!(position(key), index, "coordinates and overrides go by {}", key.coordinate);
             assert!(!key.doc.is_empty() && !key.doc.ends_with('.'), "{key}");
         }
-        assert_eq!(
-            sections(),
-            [
-                "cluster",
-                "batch",
-                "load",
-                "reads",
-                "quorum",
-                "run",
-                "storage",
-                "transport",
-                "network",
-                "cost",
-                "transactions",
-                "gossip",
-                "crdt",
-                "database",
-                "replication",
-                "swim"
-            ],
-            "each in one piece"
-        );
+        let distinct: std::collections::BTreeSet<_> = sections().into_iter().collect();
+        assert_eq!(sections().len(), distinct.len(), "each section is in one piece");
     }
 }

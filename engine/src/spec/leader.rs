@@ -6,10 +6,11 @@ use quorumbench_protocols::quorum::Quorums;
 use serde::{Deserialize, Serialize};
 
 use super::expand::Conflict;
-use super::keys;
+use super::keys::{DELAY, ELECTION_TIMEOUT, LEADER, REPLICAS, RESEND, ROUND_TRIPS};
 use super::names::ProtocolName;
 use super::point::Point;
 use super::units::duration_text;
+use super::value::{FromValue, Value};
 
 /// `cluster.leader`: the first leader.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -20,6 +21,16 @@ pub enum FirstLeader {
     Replica(usize),
     /// The first replica in this region, for every group.
     Region(String),
+}
+
+impl FromValue for FirstLeader {
+    fn from_value(value: &Value) -> Option<Self> {
+        match value {
+            Value::Auto => Some(Self::Auto),
+            Value::Label(region) => Some(Self::Region(region.clone())),
+            _ => usize::from_value(value).map(Self::Replica),
+        }
+    }
 }
 
 impl Point {
@@ -92,22 +103,22 @@ fn leader_votes(point: &Point) -> Option<Conflict> {
     let (voters, regions) = (point.voters(), point.network.round_trips.as_ref());
     let (key, message, help) = match (&point.cluster.leader, regions) {
         (FirstLeader::Region(name), None) => (
-            &keys::ROUND_TRIPS,
-            format!("{} \"{name}\" without regions", keys::LEADER),
-            format!("{} names them; a replica's id is from 0 to {}", keys::ROUND_TRIPS, voters - 1),
+            &ROUND_TRIPS,
+            format!("{LEADER} \"{name}\" without regions"),
+            format!("{ROUND_TRIPS} names them; a replica's id is from 0 to {}", voters - 1),
         ),
         (FirstLeader::Region(name), Some(regions)) => (
-            &keys::ROUND_TRIPS,
-            format!("{} \"{name}\", where no replica votes", keys::LEADER),
+            &ROUND_TRIPS,
+            format!("{LEADER} \"{name}\", where no replica votes"),
             format!("they do in {}", regions.names()[..regions.count().min(voters)].join(", ")),
         ),
         (FirstLeader::Auto | FirstLeader::Replica(_), _) => (
-            &keys::REPLICAS,
-            format!("{} is none of {voters} replicas that vote", keys::LEADER),
+            &REPLICAS,
+            format!("{LEADER} is none of {voters} replicas that vote"),
             format!("ids are from 0 to {}", voters - 1),
         ),
     };
-    Some(Conflict { keys: [&keys::LEADER, key], message, help })
+    Some(Conflict { keys: [&LEADER, key], message, help })
 }
 
 /// Requires an election timeout above the leader's round-trip time. A voter hears from a new leader one round trip after
@@ -116,14 +127,13 @@ fn links_allow_a_leader(point: &Point) -> Option<Conflict> {
     let timeout = point.cluster.election_timeout;
     let leader = elects(point).then(|| point.first_leaders().max_by_key(|&id| point.quorum_round_trip(id, 1)))??;
     let round_trip = point.quorum_round_trip(leader, 1);
-    let far = if point.network.round_trips.is_some() { &keys::ROUND_TRIPS } else { &keys::DELAY };
+    let far = if point.network.round_trips.is_some() { &ROUND_TRIPS } else { &DELAY };
     (round_trip >= timeout).then(|| Conflict {
-        keys: [&keys::ELECTION_TIMEOUT, far],
+        keys: [&ELECTION_TIMEOUT, far],
         message: format!(
-            "{} {} allows no leader: from replica {leader} to a majority and back it takes {}",
-            keys::ELECTION_TIMEOUT,
+            "{ELECTION_TIMEOUT} {} allows no leader: from replica {leader} to a majority and back it takes {}",
             duration_text(timeout),
-            duration_text(round_trip),
+            duration_text(round_trip)
         ),
         help: format!("set it to at least \"{}\"", duration_text(comfortable_timeout(point, leader))),
     })
@@ -157,12 +167,11 @@ fn close_timeout(point: &Point) -> Option<String> {
     let enough = comfortable(&leader);
     (timeout < enough).then(|| {
         format!(
-            "{} {} is close to the {} that it takes from replica {leader} to a majority and back, jitter aside: leaders \
-             may be deposed for nothing; set it to at least \"{}\"",
-            keys::ELECTION_TIMEOUT,
+            "{ELECTION_TIMEOUT} {} is close to the {} that it takes from replica {leader} to a majority and back, \
+             jitter aside: leaders may be deposed for nothing; set it to at least \"{}\"",
             duration_text(timeout),
             duration_text(point.quorum_round_trip(leader, 0)),
-            duration_text(enough),
+            duration_text(enough)
         )
     })
 }
@@ -184,12 +193,11 @@ fn early_resend(point: &Point) -> Option<String> {
     let soonest = point.first_leaders().map(answer).max()?;
     (resend <= soonest).then(|| {
         format!(
-            "{} {} is over before an answer can come, after {}: everything is sent more than once; set it to at least \
-             \"{}\"",
-            keys::RESEND,
+            "{RESEND} {} is over before an answer can come, after {}: everything is sent more than once; set \
+             it to at least \"{}\"",
             duration_text(resend),
             duration_text(soonest),
-            duration_text(whole(2 * soonest)),
+            duration_text(whole(2 * soonest))
         )
     })
 }

@@ -122,22 +122,6 @@ impl Point {
     }
 }
 
-impl Way {
-    /// Placeholder values, which the defaults of the keys overwrite.
-    pub(super) fn blank() -> Self {
-        Self {
-            delay: Duration::ZERO,
-            jitter: Duration::ZERO,
-            jitter_distribution: JitterDistribution::ALL[0],
-            loss: 0.0,
-            loss_burst: 0.0,
-            reorder: 0.0,
-            reorder_delay: Duration::ZERO,
-            bandwidth: None,
-        }
-    }
-}
-
 impl Link {
     fn of(row: &Row) -> Self {
         let end = |key: &Key| match row.value(key) {
@@ -149,14 +133,14 @@ impl Link {
         Self {
             from: end(&FROM),
             to: end(&TO),
-            delay: row.value(&DELAY).map(Value::duration),
-            jitter: row.value(&JITTER).map(Value::duration),
-            jitter_distribution: row.value(&JITTER_DISTRIBUTION).map(|value| value.choice(JitterDistribution::named)),
-            loss: row.value(&LOSS).map(Value::number),
-            loss_burst: row.value(&LOSS_BURST).map(Value::number),
-            reorder: row.value(&REORDER).map(Value::number),
-            reorder_delay: row.value(&REORDER_DELAY).map(Value::duration),
-            bandwidth: row.value(&BANDWIDTH).map(Value::size_or_off),
+            delay: row.get(&DELAY),
+            jitter: row.get(&JITTER),
+            jitter_distribution: row.get(&JITTER_DISTRIBUTION),
+            loss: row.get(&LOSS),
+            loss_burst: row.get(&LOSS_BURST),
+            reorder: row.get(&REORDER),
+            reorder_delay: row.get(&REORDER_DELAY),
+            bandwidth: row.get(&BANDWIDTH),
         }
     }
 

@@ -78,7 +78,7 @@ use std::path::Path;
 use serde_json::{Map, Value as Json};
 
 use error::{Complaint, Source};
-use keys::{Draft, TABLE};
+use keys::TABLE;
 use tables::{List, Row};
 
 pub use applies::Applies;
@@ -136,13 +136,13 @@ impl Spec {
     pub fn parse(text: &str, file: &str, overrides: &[String]) -> Result<Self, SpecError> {
         let document = Source { file: file.to_owned(), text };
         let overrides: Vec<_> = overrides.iter().map(|each| overrides::source(each)).collect();
-        parse::parse(&document, &overrides)
+        parse::read(&document, &overrides, false)
     }
 
     /// Reads back the output of [`resolved`](Self::resolved), from this version or an earlier one. Errors call it `file`.
     pub fn from_resolved(resolved: &Json, file: &str) -> Result<Self, SpecError> {
         let text = resolved::to_toml(resolved);
-        parse::parse_resolved(&Source { file: file.to_owned(), text: &text })
+        parse::read(&Source { file: file.to_owned(), text: &text }, &[], true)
     }
 
     /// All keys, in the order of a written-out config.
@@ -309,31 +309,6 @@ impl Spec {
             (&links::LIST, self.links.iter().collect()),
             (&fault::LIST, self.faults.iter().map(|fault| &fault.0).collect()),
         ]
-    }
-
-    /// Builds a spec from validated settings and the points that they expand to.
-    fn new(
-        settings: Vec<Vec<Value>>,
-        links: Vec<Row>,
-        faults: Vec<fault::Setting>,
-        tuned: Vec<&'static str>,
-        drafts: Vec<Draft>,
-    ) -> Self {
-        let Draft { name, run, .. } = drafts.first().cloned().expect("no setting is empty");
-        // Overrides may have left no point with links; the tables are dropped then.
-        let has_links = drafts.iter().any(|draft| !draft.point.network.links.is_empty());
-        let links = if has_links { links } else { Vec::new() };
-        Self {
-            name,
-            run,
-            points: drafts.into_iter().map(|draft| draft.point).collect(),
-            chosen: None,
-            links,
-            faults,
-            tuned,
-            settings,
-            lists: Vec::new(),
-        }
     }
 }
 

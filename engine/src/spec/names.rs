@@ -1,15 +1,30 @@
 //! Names that a config chooses between, each with one line on its purpose.
 
 use quorumbench_protocols::ReadMode;
+use quorumbench_protocols::commit::{Decider, Scheme, Termination, Work};
 use quorumbench_protocols::deltas::Propagation;
+use quorumbench_protocols::swim::Targets;
+use serde::{Deserialize, Serialize};
+
+use super::value::{Value, from_value};
+
 pub use quorumbench_protocols::gossip::{Acts, Exchange, Interest, Judging, Pulls, Stop, Toss};
 pub use quorumbench_protocols::names::Choice;
 pub use quorumbench_transports::Wait;
 pub use quorumbench_transports::quic::{Cipher, Congestion as QuicCongestion, Streams as QuicStreams};
 pub use quorumbench_transports::shape::Distribution as JitterDistribution;
-use serde::{Deserialize, Serialize};
 
-/// Declares an enum of names that can also be stored in results.
+/// Lets keys choose the variants of these enums by name.
+macro_rules! choices {
+    ($($type:ty),+) => {
+        from_value! { $($type: Value::Choice(name) => Self::named(name)?;)+ }
+    };
+}
+
+choices!(Acts, Exchange, Interest, Judging, Pulls, Stop, Toss, Targets, Decider, Scheme, Termination, Work);
+choices!(Wait, Cipher, QuicCongestion, QuicStreams, JitterDistribution);
+
+/// Declares an enum of names that keys choose between, and that can be stored in results.
 macro_rules! names {
     ($(#[$about:meta])* $type:ident { $($variants:tt)+ }) => {
         quorumbench_protocols::names! {
@@ -17,6 +32,7 @@ macro_rules! names {
             #[derive(Serialize, Deserialize)]
             $type { $($variants)+ }
         }
+        choices!($type);
     };
 }
 

@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use super::expand::Conflict;
-use super::keys::{self, Key};
+use super::keys::{
+    BANDWIDTH, CLIENT_DELAY, DELAY, JITTER, JITTER_DISTRIBUTION, Key, LOSS, LOSS_BURST, MOVER, REORDER, ROUND_TRIPS,
+};
 use super::links::Way;
 use super::names::{Emulation, JitterDistribution, Mover};
 use super::point::{Network, Point};
@@ -26,7 +28,7 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
 /// Returns the first property of a single link that `netem` would apply differently. `own` maps a key of `[network]` to the
 /// one that sets it for this link.
 pub(super) fn conflict_of_link(point: &Point, way: &Way, own: Own<'_>) -> Option<Conflict> {
-    let times = [(own(&keys::DELAY), way.delay), (own(&keys::JITTER), way.jitter)];
+    let times = [(own(&DELAY), way.delay), (own(&JITTER), way.jitter)];
     let refused = || parts_of_a_microsecond(times).or_else(|| refused(way, own));
     is_mover(&point.network).then(refused).flatten()
 }
@@ -43,61 +45,46 @@ fn refused(way: &Way, own: Own<'_>) -> Option<Conflict> {
     if has_jitter && jitter_distribution != JitterDistribution::Uniform {
         let (value, others) = (format!("\"{jitter_distribution}\""), "whose tables for all but \"uniform\" are others");
         let help = format!("set it to \"{}\"", JitterDistribution::Uniform);
-        return Some(refusal(own(&keys::JITTER_DISTRIBUTION), &value, others, &help));
+        return Some(refusal(own(&JITTER_DISTRIBUTION), &value, others, &help));
     }
     if jitter > MAX_JITTER {
         let help = format!("it can be at most \"{}\"", duration_text(MAX_JITTER));
         let why = "which draws it evenly only while it is short";
-        return Some(refusal(own(&keys::JITTER), &duration_text(jitter), why, &help));
+        return Some(refusal(own(&JITTER), &duration_text(jitter), why, &help));
     }
     if reorder > 0.0 {
         let why = "which holds back none, but sends some at once";
-        return Some(refusal(own(&keys::REORDER), &reorder.to_string(), why, "leave it out"));
+        return Some(refusal(own(&REORDER), &reorder.to_string(), why, "leave it out"));
     }
     if loss > 0.0 && loss / loss_burst < RAREST_LOSS {
-        let help = format!("at least {RAREST_LOSS} times {}", own(&keys::LOSS_BURST));
-        return Some(refusal(own(&keys::LOSS), &loss.to_string(), "which has 32 bits for a chance", &help));
+        let help = format!("at least {RAREST_LOSS} times {}", own(&LOSS_BURST));
+        return Some(refusal(own(&LOSS), &loss.to_string(), "which has 32 bits for a chance", &help));
     }
     let value = size_text(bandwidth? as u64);
     if has_jitter {
-        let value = format!("{value} and {}", own(&keys::JITTER));
-        return Some(refusal(
-            own(&keys::BANDWIDTH),
-            &value,
-            "where jitter holds up the line, too",
-            "leave one of them out",
-        ));
+        let value = format!("{value} and {}", own(&JITTER));
+        return Some(refusal(own(&BANDWIDTH), &value, "where jitter holds up the line, too", "leave one of them out"));
     }
     let why = "in which what is lost takes no time of its line, and is not told from what found its queue full";
-    (loss > 0.0).then(|| {
-        refusal(
-            own(&keys::BANDWIDTH),
-            &format!("{value} and {} {loss}", own(&keys::LOSS)),
-            why,
-            "leave one of them out",
-        )
-    })
+    (loss > 0.0)
+        .then(|| refusal(own(&BANDWIDTH), &format!("{value} and {} {loss}", own(&LOSS)), why, "leave one of them out"))
 }
 
 fn refusal(key: &'static Key, value: &str, why: &str, help: &str) -> Conflict {
     Conflict {
-        keys: [key, &keys::MOVER],
-        message: format!("{key} {value} with {} \"{}\", {why}", keys::MOVER, Mover::Netem),
-        help: format!("{help}, or use {} = \"{}\"", keys::MOVER, Mover::Tun),
+        keys: [key, &MOVER],
+        message: format!("{key} {value} with {MOVER} \"{}\", {why}", Mover::Netem),
+        help: format!("{help}, or use {MOVER} = \"{}\"", Mover::Tun),
     }
 }
 
 fn in_parts_of_a_microsecond(network: &Network) -> Option<Conflict> {
-    let times = [
-        (&keys::DELAY, network.usual.delay),
-        (&keys::CLIENT_DELAY, network.client_delay),
-        (&keys::JITTER, network.usual.jitter),
-    ];
+    let times = [(&DELAY, network.usual.delay), (&CLIENT_DELAY, network.client_delay), (&JITTER, network.usual.jitter)];
     let of_pair = || {
         let regions = network.round_trips.as_ref()?;
         let pairs = (0..regions.count()).flat_map(|a| (0..a).map(move |b| regions.round_trip(a, b)));
         let wrong = pairs.into_iter().find(|round_trip| !is_whole(*round_trip / 2))?;
-        Some(shorter(&keys::ROUND_TRIPS, wrong))
+        Some(shorter(&ROUND_TRIPS, wrong))
     };
     parts_of_a_microsecond(times).or_else(of_pair)
 }

@@ -40,6 +40,13 @@ impl<'a> Written<'a> {
     }
 }
 
+impl Source<'_> {
+    /// Creates the error for a complaint that continues a sentence which begins with `key`.
+    pub(super) fn error_of(&self, key: &Key, at: &Range<usize>, complaint: Complaint) -> SpecError {
+        self.error(at, Some(key.full()), Complaint { message: format!("{key} {}", complaint.message), ..complaint })
+    }
+}
+
 /// Valid values of a key, with the place of each.
 #[derive(Debug)]
 struct Given<'a> {
@@ -50,17 +57,8 @@ struct Given<'a> {
     places: Vec<Range<usize>>,
 }
 
-/// Parses a config and its overrides into a spec.
-pub(super) fn parse(document: &Source<'_>, overrides: &[Source<'_>]) -> Result<Spec, SpecError> {
-    read(document, overrides, false)
-}
-
-/// Parses a resolved spec, in which overrides are already merged into the document.
-pub(super) fn parse_resolved(document: &Source<'_>) -> Result<Spec, SpecError> {
-    read(document, &[], true)
-}
-
-fn read(document: &Source<'_>, overrides: &[Source<'_>], is_resolved: bool) -> Result<Spec, SpecError> {
+/// Parses a config and its overrides. In a resolved one, overrides are already merged into the document.
+pub(super) fn read(document: &Source<'_>, overrides: &[Source<'_>], is_resolved: bool) -> Result<Spec, SpecError> {
     let mut given: Vec<Option<Given<'_>>> = TABLE.iter().map(|_| None).collect();
     let overridden = overrides.iter().map(overrides::read);
     let Document { written, links, faults } = read_document(document)?;
@@ -86,8 +84,12 @@ fn read(document: &Source<'_>, overrides: &[Source<'_>], is_resolved: bool) -> R
     let faults = fault::check(&faults, &mut drafts)?;
     let lists = TABLE.iter().zip(&given).filter(|(_, given)| given.as_ref().is_some_and(|given| given.list));
     let lists = lists.map(|(key, _)| key.coordinate).collect();
-    let links = links.into_iter().map(|link| link.row).collect();
-    Ok(Spec { lists, ..Spec::new(settings, links, faults, tuned, drafts) })
+    // Overrides may have left no point with links; the tables are dropped then.
+    let has_links = drafts.iter().any(|draft| !draft.point.network.links.is_empty());
+    let links = links.into_iter().filter(|_| has_links).map(|link| link.row).collect();
+    let Draft { name, run, .. } = drafts[0].clone();
+    let points = drafts.into_iter().map(|draft| draft.point).collect();
+    Ok(Spec { name, run, points, chosen: None, faults, links, tuned, settings, lists })
 }
 
 /// Resets keys without effect to their defaults, because an override had disabled them.
@@ -224,10 +226,7 @@ fn missing(key: &Key, document: &Source<'_>) -> SpecError {
 /// Validates the values of one key, none of which may occur twice.
 fn check(written: Written<'_>) -> Result<Given<'_>, SpecError> {
     let Written { key, source, at, list, items } = written;
-    let error = |at: &Range<usize>, complaint: Complaint| {
-        let message = format!("{key} {}", complaint.message);
-        source.error(at, Some(key.full()), Complaint { message, ..complaint })
-    };
+    let error = |at: &Range<usize>, complaint| source.error_of(key, at, complaint);
     if list && !key.axis {
         return Err(error(&at, Complaint::new("takes one value, not a list")));
     }
@@ -255,16 +254,13 @@ fn validate(
     document: &Source<'_>,
     is_resolved: bool,
 ) -> Result<Vec<Draft>, SpecError> {
-    let mut drafts = expand::expand(settings).map_err(|_| too_many(settings, given))?;
+    let mut drafts = expand::expand(settings).ok_or_else(|| too_many(settings, given))?;
     links::lay(links, &mut drafts);
     let is_overridden = |key: &Key| {
         let given = given[keys::position(key)].as_ref();
         is_resolved || given.is_some_and(|given| !std::ptr::eq(given.source, document))
     };
-    if let Some(conflict) = expand::idle(settings, is_overridden) {
-        return Err(conflicting(conflict, None, given, document));
-    }
-    if let Some(conflict) = expand::shared(settings, &drafts) {
+    if let Some(conflict) = expand::idle(settings, is_overridden).or_else(|| expand::shared(settings, &drafts)) {
         return Err(conflicting(conflict, None, given, document));
     }
     for draft in &drafts {

@@ -1,10 +1,11 @@
 //! A point of an experiment: every setting of one run, typed.
 
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use quorumbench_protocols::quorum::{self, Quorums};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 
@@ -51,7 +52,7 @@ pub struct Point {
     /// Rules by which an update spreads.
     pub gossip: Gossip,
     /// Rules and trials of failure detection.
-    #[serde(default = "Swim::blank")]
+    #[serde(default = "blank")]
     pub swim: Swim,
     /// The replicated data type, and how replicas synchronise it.
     pub crdt: Crdt,
@@ -158,87 +159,6 @@ impl Point {
 
     pub(super) fn add_coordinate(&mut self, axis: &Key, value: Value) {
         self.coordinates.push((axis.coordinate, value));
-    }
-
-    /// A point before any key is applied. Every key overwrites its field, so none of these values is ever visible.
-    pub(super) fn blank() -> Self {
-        Self {
-            cluster: Cluster {
-                protocol: ProtocolName::ALL[0],
-                replicas: 0,
-                nodes: 0,
-                hosts: 0,
-                observers: 0,
-                spares: 0,
-                groups: 0,
-                copies: 0,
-                leader: FirstLeader::Auto,
-                entry: EntryName::ALL[0],
-                transport: TransportName::ALL[0],
-                machine: MachineName::ALL[0],
-                wait: Wait::ALL[0],
-                pin: Pin::ALL[0],
-                placement: Placement::ALL[0],
-                bind: Ipv4Addr::UNSPECIFIED.into(),
-                base_port: 0,
-                election_timeout: Duration::ZERO,
-                heartbeat: Duration::ZERO,
-                snapshot_slots: 0,
-                snapshot_bytes: 0,
-                snapshot_basis: SnapshotBasis::ALL[0],
-                proposers: 0,
-                backoff: Duration::ZERO,
-            },
-            batch: Batch { commands: 0, bytes: 0, linger: Duration::ZERO, window: 0 },
-            load: Load {
-                arrival: Arrival::Closed { outstanding: 0 },
-                clients: 0,
-                payload: 0,
-                reads: 0.0,
-                keys: Keys::Uniform { count: 0 },
-                resend: Duration::ZERO,
-                timeout: None,
-                in_flight_limit: 0,
-            },
-            reads: Reads { mode: ReadsMode::ALL[0], followers: false },
-            quorum: Quorum { phase1: None, phase2: None },
-            storage: Storage::blank(),
-            transport_options: TransportOptions {
-                congestion: String::new(),
-                zero_copy_threshold: None,
-                gather_threshold: 0,
-                cipher: Cipher::ALL[0],
-                mtu: 0,
-                window: 0,
-                quic_congestion: QuicCongestion::ALL[0],
-                ack_every: 0,
-                streams: QuicStreams::ALL[0],
-                idle_timeout: Duration::ZERO,
-            },
-            network: Network {
-                emulation: Emulation::ALL[0],
-                mover: Mover::ALL[0],
-                mtu: 0,
-                usual: Way::blank(),
-                client_delay: Duration::ZERO,
-                round_trips: None,
-                links: Vec::new(),
-            },
-            cost: Cost {
-                turn: Duration::ZERO,
-                frame: Duration::ZERO,
-                kib: Duration::ZERO,
-                sync: Duration::ZERO,
-                disk_bandwidth: None,
-            },
-            transactions: Transactions::blank(),
-            gossip: Gossip::blank(),
-            swim: Swim::blank(),
-            crdt: Crdt::blank(),
-            database: Database::blank(),
-            replication: Replication::blank(),
-            coordinates: Vec::new(),
-        }
     }
 }
 
@@ -453,20 +373,6 @@ pub struct Storage {
     pub segment: usize,
 }
 
-impl Storage {
-    const fn blank() -> Self {
-        Self {
-            durability: Durability::ALL[0],
-            path: None,
-            direct: false,
-            linger: Duration::ZERO,
-            max_batch: 0,
-            in_flight: 0,
-            segment: 0,
-        }
-    }
-}
-
 /// `[transport]`: tuning of the transport.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct TransportOptions {
@@ -529,7 +435,7 @@ pub struct Cost {
 }
 
 /// `[run]`: duration, repetitions and seed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 pub struct Run {
     /// Time before the measurement starts.
     pub warmup: Duration,
@@ -541,10 +447,10 @@ pub struct Run {
     pub seed: u64,
 }
 
-impl Run {
-    pub(super) const fn blank() -> Self {
-        Self { warmup: Duration::ZERO, duration: Duration::ZERO, repetitions: 0, seed: 0 }
-    }
+/// Returns settings before any key is applied. To postcard, zero bytes are zeros, empty lists and first variants.
+/// Every key overwrites its field; the settings have no `Default`, because these values make no valid point.
+pub(super) fn blank<T: DeserializeOwned>() -> T {
+    postcard::from_bytes(&[0; size_of::<Point>()]).expect("zeros encode settings")
 }
 
 #[cfg(test)]

@@ -66,10 +66,7 @@ impl Regions {
             }
             regions.round_trips.push((a, b, time));
         }
-        match regions.missing() {
-            Some(missing) => Err(missing),
-            None => Ok(regions),
-        }
+        regions.missing().map_or(Ok(regions), Err)
     }
 
     fn named(&mut self, name: &str) -> Result<usize, BadRegions> {
@@ -150,25 +147,16 @@ impl Point {
 }
 
 /// Errors in a list of regions.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum BadRegions {
+    #[error("`{0:.60}` is no `from-to TIME`")]
     Pair(String),
+    #[error("`{0}` is no name of letters, digits and `_`")]
     Name(String),
+    #[error("`{0:.80}` is there twice, or goes nowhere")]
     Twice(String),
+    #[error("the time of `{0}` is missing")]
     Missing(String),
-}
-
-impl fmt::Display for BadRegions {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Pair(pair) => write!(f, "`{}` is no `from-to TIME`", pair.chars().take(60).collect::<String>()),
-            Self::Name(name) => write!(f, "`{name}` is no name of letters, digits and `_`"),
-            Self::Twice(ends) => {
-                write!(f, "`{}` is there twice, or goes nowhere", ends.chars().take(80).collect::<String>())
-            }
-            Self::Missing(ends) => write!(f, "the time of `{ends}` is missing"),
-        }
-    }
 }
 
 /// Longest round-trip time between two regions.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::expand::Conflict;
-use super::keys;
+use super::keys::{DEGREE, ELEMENTS, NODES, PROTOCOL, REPLICATION_TRIALS, SITES, TOPOLOGY, TRANSPORT, UPDATES};
 use super::names::{CrdtType, DeletionName, DigestName, ProtocolName, SyncName, Topology, TransportName};
 use super::point::Point;
 use super::units::duration_text;
@@ -80,18 +80,6 @@ pub struct Replication {
 }
 
 impl Crdt {
-    pub(super) const fn blank() -> Self {
-        Self {
-            data: CrdtType::ALL[0],
-            sync: SyncName::ALL[0],
-            avoid_back_propagation: false,
-            remove_redundant: false,
-            buffer: None,
-            topology: Topology::ALL[0],
-            degree: 0,
-        }
-    }
-
     /// Mean number of neighbours in a cluster of this size.
     fn neighbours(&self, nodes: usize) -> usize {
         match self.topology {
@@ -102,39 +90,7 @@ impl Crdt {
     }
 }
 
-impl Database {
-    pub(super) const fn blank() -> Self {
-        Self {
-            digest: DigestName::ALL[0],
-            window: 0,
-            peel: 0,
-            deletion: DeletionName::ALL[0],
-            deletions: 0,
-            retention: 0,
-            dormant: 0,
-            sites: 0,
-        }
-    }
-}
-
 impl Replication {
-    pub(super) const fn blank() -> Self {
-        Self {
-            updates: 0,
-            update_rate: 0.0,
-            elements: 0,
-            payload: 0,
-            removals: 0.0,
-            loss: 0.0,
-            duplication: 0.0,
-            reorder: 0.0,
-            partition: 0,
-            cut_off: 0.0,
-            newcomer: false,
-            trials: 0,
-        }
-    }
-
     /// Number of replicas that the partition cuts off, in a cluster of this size.
     pub fn cut_off_of(&self, nodes: usize) -> usize {
         ((nodes as f64 * self.cut_off) as usize).clamp(1, nodes - 1)
@@ -177,13 +133,11 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
 fn runs_there(point: &Point) -> Option<Conflict> {
     let (protocol, transport) = (point.cluster.protocol, point.cluster.transport);
     (transport != TransportName::Sim).then(|| Conflict {
-        keys: [&keys::TRANSPORT, &keys::PROTOCOL],
+        keys: [&TRANSPORT, &PROTOCOL],
         message: format!(
-            "{} \"{transport}\" with {} \"{protocol}\", whose replicas meet in virtual rounds only",
-            keys::TRANSPORT,
-            keys::PROTOCOL
+            "{TRANSPORT} \"{transport}\" with {PROTOCOL} \"{protocol}\", whose replicas meet in virtual rounds only"
         ),
-        help: format!("set {} to \"{}\"", keys::TRANSPORT, TransportName::Sim),
+        help: format!("set {TRANSPORT} to \"{}\"", TransportName::Sim),
     })
 }
 
@@ -195,23 +149,21 @@ const MAX_ELEMENTS: usize = 1 << 21;
 
 fn replicas_fit(point: &Point) -> Option<Conflict> {
     let (nodes, elements) = (point.cluster.nodes, point.replication.elements + point.database.deletions);
-    let is_keyed = point.coordinate(&keys::ELEMENTS).is_some();
+    let is_keyed = point.coordinate(&ELEMENTS).is_some();
     if nodes > MAX_REPLICAS {
         return Some(Conflict {
-            keys: [&keys::NODES, &keys::PROTOCOL],
+            keys: [&NODES, &PROTOCOL],
             message: format!(
-                "{} {nodes} with {} \"{}\", each a state machine of its own",
-                keys::NODES,
-                keys::PROTOCOL,
+                "{NODES} {nodes} with {PROTOCOL} \"{}\", each a state machine of its own",
                 point.cluster.protocol
             ),
             help: format!("it can be at most {MAX_REPLICAS}"),
         });
     }
     (is_keyed && nodes * elements > MAX_ELEMENTS).then(|| Conflict {
-        keys: [&keys::ELEMENTS, &keys::NODES],
-        message: format!("{elements} elements at each of {} {nodes}: they would hardly fit into memory", keys::NODES),
-        help: format!("{} can be about {}", keys::ELEMENTS, MAX_ELEMENTS / nodes),
+        keys: [&ELEMENTS, &NODES],
+        message: format!("{elements} elements at each of {NODES} {nodes}: they would hardly fit into memory"),
+        help: format!("{ELEMENTS} can be about {}", MAX_ELEMENTS / nodes),
     })
 }
 
@@ -220,18 +172,18 @@ fn neighbours_exist(point: &Point) -> Option<Conflict> {
     let wrong = if !crdt.topology.has_degree() {
         return None;
     } else if crdt.degree >= nodes {
-        format!("{} {} of {} {nodes}: a replica has only {} others", keys::DEGREE, crdt.degree, keys::NODES, nodes - 1)
+        format!("{DEGREE} {} of {NODES} {nodes}: a replica has only {} others", crdt.degree, nodes - 1)
     } else if !crdt.degree.is_multiple_of(2) {
-        format!("{} {}: half of them are to each side, or chosen by a replica itself", keys::DEGREE, crdt.degree)
+        format!("{DEGREE} {}: half of them are to each side, or chosen by a replica itself", crdt.degree)
     } else {
         return None;
     };
     Some(Conflict {
-        keys: [&keys::DEGREE, &keys::NODES],
+        keys: [&DEGREE, &NODES],
         message: wrong,
         help: match (nodes - 1) / 2 * 2 {
-            0 => format!("set {} to \"{}\"", keys::TOPOLOGY, Topology::Full),
-            most => format!("it can be an even number up to {most}, or {} \"{}\"", keys::TOPOLOGY, Topology::Full),
+            0 => format!("set {TOPOLOGY} to \"{}\"", Topology::Full),
+            most => format!("it can be an even number up to {most}, or {TOPOLOGY} \"{}\"", Topology::Full),
         },
     })
 }
@@ -239,8 +191,8 @@ fn neighbours_exist(point: &Point) -> Option<Conflict> {
 fn sites_exist(point: &Point) -> Option<Conflict> {
     let (database, nodes) = (&point.database, point.cluster.nodes);
     (database.deletion == DeletionName::Dormant && database.sites > nodes).then(|| Conflict {
-        keys: [&keys::SITES, &keys::NODES],
-        message: format!("{} {} of {} {nodes}", keys::SITES, database.sites, keys::NODES),
+        keys: [&SITES, &NODES],
+        message: format!("{SITES} {} of {NODES} {nodes}", database.sites),
         help: format!("it can be at most {nodes}"),
     })
 }
@@ -251,20 +203,16 @@ const LONGEST: Duration = Duration::from_secs(60 * 60);
 fn ends_in_time(point: &Point) -> Option<Conflict> {
     let (takes, trials) = (estimate(point), point.replication.trials);
     (takes > LONGEST).then(|| Conflict {
-        keys: [&keys::UPDATES, &keys::NODES],
+        keys: [&UPDATES, &NODES],
         message: format!(
-            "{} {} over {} {}, {trials} times, would take a core about {:.0} hours",
-            keys::UPDATES,
+            "{UPDATES} {} over {NODES} {}, {trials} times, would take a core about {:.0} hours",
             point.replication.updates,
-            keys::NODES,
             point.cluster.nodes,
             takes.as_secs_f64() / 3600.0
         ),
         help: format!(
-            "a point may take {}: lower one of these, {}, or {}",
-            duration_text(LONGEST),
-            keys::ELEMENTS,
-            keys::REPLICATION_TRIALS
+            "a point may take {}: lower one of these, {ELEMENTS}, or {REPLICATION_TRIALS}",
+            duration_text(LONGEST)
         ),
     })
 }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::expand::Conflict;
 use super::gossip::{MAX_MACHINES, between_nodes, hosts_exist, too_long};
-use super::keys;
+use super::keys::{CRASHES, NODES, PERIODS_AFTER, PROTOCOL, SLOW_NODES, SUSPICION, SWIM_TRIALS};
 use super::names::{ProtocolName, Rounds};
 use super::point::Point;
 
@@ -43,24 +43,6 @@ pub struct Swim {
 }
 
 impl Swim {
-    pub(super) const fn blank() -> Self {
-        Self {
-            period: Duration::ZERO,
-            clocks: Rounds::ALL[0],
-            targets: Targets::ALL[0],
-            indirect: 0,
-            suspicion: 0,
-            piggyback: 0,
-            retransmit: 0,
-            crashes: 0,
-            slow_nodes: 0,
-            slow_by: Duration::ZERO,
-            periods_before: 0,
-            periods_after: 0,
-            trials: 0,
-        }
-    }
-
     /// Periods of a trial.
     pub const fn periods(&self) -> usize {
         self.periods_before + self.periods_after
@@ -112,14 +94,14 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
     }
     let checks = [nodes_fit, hosts_exist, between_nodes, nodes_suffice, suspicions_end, lists_fit];
     let conflict = checks.into_iter().find_map(|check| check(point));
-    conflict.or_else(|| too_long(point, estimate(point), &keys::SWIM_TRIALS, point.swim.trials))
+    conflict.or_else(|| too_long(point, estimate(point), &SWIM_TRIALS, point.swim.trials))
 }
 
 fn nodes_fit(point: &Point) -> Option<Conflict> {
     let nodes = point.cluster.nodes;
     (nodes > MAX_MACHINES).then(|| Conflict {
-        keys: [&keys::NODES, &keys::PROTOCOL],
-        message: format!("{} {nodes} with {} \"swim\", where each is a state machine", keys::NODES, keys::PROTOCOL),
+        keys: [&NODES, &PROTOCOL],
+        message: format!("{NODES} {nodes} with {PROTOCOL} \"swim\", where each is a state machine"),
         help: format!("it can be at most {MAX_MACHINES}"),
     })
 }
@@ -129,13 +111,13 @@ fn nodes_suffice(point: &Point) -> Option<Conflict> {
     let Swim { crashes, slow_nodes, .. } = point.swim;
     let nodes = point.cluster.nodes;
     let (key, count, most, why) = if crashes >= nodes {
-        (&keys::CRASHES, crashes, nodes - 1, "no node is left to notice")
+        (&CRASHES, crashes, nodes - 1, "no node is left to notice")
     } else {
-        (&keys::SLOW_NODES, slow_nodes, nodes - crashes, "more than survive the crash")
+        (&SLOW_NODES, slow_nodes, nodes - crashes, "more than survive the crash")
     };
     (count > most).then(|| Conflict {
-        keys: [key, &keys::NODES],
-        message: format!("{key} {count} of {} {nodes}: {why}", keys::NODES),
+        keys: [key, &NODES],
+        message: format!("{key} {count} of {NODES} {nodes}: {why}"),
         help: format!("it can be at most {most}"),
     })
 }
@@ -143,13 +125,12 @@ fn nodes_suffice(point: &Point) -> Option<Conflict> {
 fn suspicions_end(point: &Point) -> Option<Conflict> {
     let Swim { suspicion, periods_after, .. } = point.swim;
     (periods_after <= suspicion + 1).then(|| Conflict {
-        keys: [&keys::SUSPICION, &keys::PERIODS_AFTER],
+        keys: [&SUSPICION, &PERIODS_AFTER],
         message: format!(
-            "{} {suspicion} with {} {periods_after}: a trial ends before a crashed node can be declared dead",
-            keys::SUSPICION,
-            keys::PERIODS_AFTER
+            "{SUSPICION} {suspicion} with {PERIODS_AFTER} {periods_after}: a trial ends before a crashed node \
+             can be declared dead"
         ),
-        help: format!("set {} to about {}", keys::PERIODS_AFTER, suspicion + 30),
+        help: format!("set {PERIODS_AFTER} to about {}", suspicion + 30),
     })
 }
 
@@ -160,10 +141,10 @@ fn lists_fit(point: &Point) -> Option<Conflict> {
     let waiting = (swim.slow_by.div_duration_f64(swim.period) / swim.periods() as f64).min(1.0) * messages(point);
     let suspects = suspects(point);
     (nodes as f64 * suspects + 4.0 * swim.slow_nodes as f64 * waiting > MAX_ENTRIES).then(|| Conflict {
-        keys: [&keys::NODES, &keys::PERIODS_AFTER],
+        keys: [&NODES, &PERIODS_AFTER],
         message: format!(
-            "{} {nodes}, each with about {suspects:.0} suspects in its list, take more than a GiB for each thread",
-            keys::NODES
+            "{NODES} {nodes}, each with about {suspects:.0} suspects in its list, take more than a \
+             GiB for each thread"
         ),
         help: "use fewer nodes, periods, crashes or slow nodes, or better links".into(),
     })

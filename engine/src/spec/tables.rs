@@ -7,7 +7,7 @@ use toml::de::{DeTable, DeValue};
 use super::error::{Complaint, Source, SpecError, brief, nearest};
 use super::keys::Key;
 use super::parse::default;
-use super::value::{Value, described};
+use super::value::{FromValue, Value, described};
 
 /// A kind of list that a config may have.
 #[derive(Debug)]
@@ -42,6 +42,10 @@ impl Row {
     /// Keys that are set, in the order in which they are written out.
     pub(super) fn entries(&self) -> impl Iterator<Item = (&'static Key, &Value)> {
         self.list.keys.iter().zip(&self.values).filter_map(|(key, value)| Some((*key, value.as_ref()?)))
+    }
+
+    pub(super) fn get<T: FromValue>(&self, key: &Key) -> Option<T> {
+        self.value(key).map(Value::get)
     }
 
     pub(super) fn value(&self, key: &Key) -> Option<&Value> {
@@ -118,10 +122,7 @@ impl List {
             let index = self.keys.iter().position(|key| key.name == &**name.get_ref()).ok_or_else(unknown)?;
             let key = self.keys[index];
             let at = value.span();
-            let value = Value::read(value.get_ref(), key).map_err(|complaint| {
-                let message = format!("{key} {}", complaint.message);
-                source.error(&at, Some(key.full()), Complaint { message, ..complaint })
-            })?;
+            let value = Value::read(value.get_ref(), key).map_err(|complaint| source.error_of(key, &at, complaint))?;
             places.push((key, at));
             values[index] = Some(value);
         }

@@ -38,20 +38,6 @@ impl Transactions {
     /// The most bytes of a command to a participant.
     pub(crate) const MAX_COMMAND_BYTES: usize = 72;
 
-    pub(super) fn blank() -> Self {
-        Self {
-            rules: Rules::of(Scheme::None),
-            cross: 0.0,
-            participants: 0,
-            accounts: 0,
-            audits: 0.0,
-            rollback: 0.0,
-            vote_timeout: Duration::ZERO,
-            recheck: Duration::ZERO,
-            retry: Duration::ZERO,
-        }
-    }
-
     /// The number of customers. Each has two accounts in every group.
     pub(crate) fn customers(&self, groups: u16) -> u32 {
         self.accounts / 2 / u32::from(groups)

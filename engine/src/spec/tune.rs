@@ -10,10 +10,7 @@ pub(super) fn read(written: Written<'_>) -> Result<Vec<&'static str>, SpecError>
     let Written { key: tune, source, items, .. } = written;
     let mut axes: Vec<&'static str> = Vec::new();
     for (item, at) in items {
-        let error = |complaint: Complaint| {
-            let message = format!("{tune} {}", complaint.message);
-            source.error(&at, Some(tune.full()), Complaint { message, ..complaint })
-        };
+        let error = |complaint| source.error_of(tune, &at, complaint);
         let name = Value::read(&item, tune).map_err(error)?.to_string();
         let key = axis(&name).map_err(error)?;
         if axes.contains(&key.coordinate) {

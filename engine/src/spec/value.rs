@@ -1,19 +1,19 @@
 //! Values of keys: their kinds, and how they are parsed and written back.
 
+use std::any::type_name;
 use std::fmt;
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use quorumbench_protocols::names::Choice;
 use serde_json::Value as Json;
 use toml::de::DeValue;
 
 use super::distribution::Keys;
 use super::error::{Complaint, brief, nearest};
 use super::keys::Key;
-use super::leader::FirstLeader;
-use super::names::Choice;
 use super::regions::Regions;
 use super::units::{self, BadAmount, Unit, duration_text, limit_text, size_text};
 
@@ -256,96 +256,60 @@ impl Value {
     fn duration_of_ns(ns: u64) -> Self {
         Self::Duration(Duration::from_nanos(ns))
     }
-}
 
-/// Accessors for the table of keys. They panic on a value of another kind, which is a bug in the table, not a mistake of the
-/// user.
-impl Value {
-    pub(super) fn text(&self) -> String {
-        let Self::Label(text) = self else { unreachable!("{self:?} is no label") };
-        text.clone()
-    }
-
-    pub(super) fn choice<T>(&self, named: impl Fn(&str) -> Option<T>) -> T {
-        let Self::Choice(name) = self else { unreachable!("{self:?} is no choice") };
-        named(name).expect("a key's choices are its enum's")
+    /// Converts to the type of a field. Panics on a value of another kind, which is a bug in the table of keys.
+    pub(super) fn get<T: FromValue>(&self) -> T {
+        T::from_value(self).unwrap_or_else(|| unreachable!("{self:?} is no {}", type_name::<T>()))
     }
 
     pub(super) fn count(&self) -> usize {
-        let Self::Count(count) = self else { unreachable!("{self:?} is no count") };
-        *count as usize
-    }
-
-    /// Replicas in the quorum; `None` for a majority.
-    pub(super) fn quorum(&self) -> Option<usize> {
-        (*self != Self::Majority).then(|| self.count())
-    }
-
-    /// The limit; `None` for `unlimited`.
-    pub(super) fn limit(&self) -> Option<usize> {
-        (*self != Self::Unlimited).then(|| self.count())
-    }
-
-    pub(super) fn number(&self) -> f64 {
-        let Self::Number(number) = self else { unreachable!("{self:?} is no number") };
-        *number
+        self.get()
     }
 
     pub(super) fn duration(&self) -> Duration {
-        let Self::Duration(duration) = self else { unreachable!("{self:?} is no duration") };
-        *duration
+        self.get()
     }
+}
 
-    pub(super) fn size(&self) -> usize {
-        self.size_or_off().expect("a size is never off")
-    }
+/// The type of a field that a key sets.
+pub(super) trait FromValue: Sized {
+    /// Returns `None` for a value of another kind.
+    fn from_value(value: &Value) -> Option<Self>;
+}
 
-    pub(super) fn size_or_off(&self) -> Option<usize> {
-        match self {
-            Self::Size(bytes) => Some(*bytes as usize),
-            Self::Off => None,
-            _ => unreachable!("{self:?} is no size"),
+/// Implements [`FromValue`] for each type, from the values that match its pattern.
+macro_rules! from_value {
+    ($($type:ty: $pattern:pat => $field:expr;)+) => {$(
+        impl $crate::spec::value::FromValue for $type {
+            fn from_value(value: &Value) -> Option<Self> {
+                if let $pattern = value { Some($field) } else { None }
+            }
         }
-    }
+    )+};
+}
+pub(super) use from_value;
 
-    pub(super) fn address(&self) -> IpAddr {
-        let Self::Address(address) = self else { unreachable!("{self:?} is no address") };
-        *address
-    }
+from_value! {
+    bool: Value::Switch(on) => *on;
+    u16: Value::Count(count) => *count as Self;
+    u32: Value::Count(count) => *count as Self;
+    u64: Value::Count(number) | Value::Size(number) => *number;
+    usize: Value::Count(number) | Value::Size(number) => *number as Self;
+    f64: Value::Number(number) => *number;
+    Duration: Value::Duration(duration) => *duration;
+    String: Value::Label(text) => text.clone();
+    PathBuf: Value::Folder(path) => path.into();
+    IpAddr: Value::Address(address) => *address;
+    Keys: Value::Keys(keys) => *keys;
+    Regions: Value::Regions(regions) => regions.clone();
+}
 
-    pub(super) fn regions(&self) -> Option<Regions> {
-        match self {
-            Self::Regions(regions) => Some(regions.clone()),
-            Self::Off => None,
-            _ => unreachable!("{self:?} is no map of regions"),
+impl<T: FromValue> FromValue for Option<T> {
+    fn from_value(value: &Value) -> Option<Self> {
+        match value {
+            Value::Off | Value::Auto | Value::Majority | Value::Unlimited => Some(None),
+            _ => T::from_value(value).map(Some),
         }
-    }
-
-    pub(super) fn switch(&self) -> bool {
-        let Self::Switch(on) = self else { unreachable!("{self:?} is no switch") };
-        *on
-    }
-
-    /// The folder; `None` for `auto`.
-    pub(super) fn folder(&self) -> Option<PathBuf> {
-        match self {
-            Self::Folder(path) => Some(path.into()),
-            Self::Auto => None,
-            _ => unreachable!("{self:?} is no folder"),
-        }
-    }
-
-    pub(super) fn leader(&self) -> FirstLeader {
-        match self {
-            Self::Auto => FirstLeader::Auto,
-            Self::Label(region) => FirstLeader::Region(region.clone()),
-            _ => FirstLeader::Replica(self.count()),
-        }
-    }
-
-    pub(super) fn keys(&self) -> Keys {
-        let Self::Keys(keys) = self else { unreachable!("{self:?} is no distribution of keys") };
-        *keys
     }
 }
 

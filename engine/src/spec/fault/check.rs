@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use super::members;
+use super::shards;
 use super::{
     AT, EVERY, EXTRA, FACTOR, FOR, Fault, JOINT, KIND, LEADER, REPLICAS, Setting, TARGET, TIMES, Target, Wrong,
-    members, shards,
 };
 use crate::spec::error::{Complaint, SpecError};
-use crate::spec::keys::{self, Draft, Key};
+use crate::spec::keys::{self, CRASHES, DURABILITY, DURATION, Draft, Key, PLACEMENT, PROTOCOL, SLOW_NODES, SYNC};
 use crate::spec::names::{Durability, FaultName, Placement, ProtocolName};
 use crate::spec::parse::default;
 use crate::spec::point::{Point, Run};
@@ -16,7 +17,7 @@ use crate::spec::units::duration_text;
 
 /// Validates the faults of a config against all of its points, and gives each point the spare replicas that they add.
 pub(in crate::spec) fn check(given: &[Given<'_>], drafts: &mut [Draft]) -> Result<Vec<Setting>, SpecError> {
-    let run = drafts.first().map_or_else(Run::blank, |draft| draft.run);
+    let run = drafts[0].run;
     let settings: Vec<Setting> = given.iter().map(|fault| Setting(fault.row.clone())).collect();
     let all: Vec<Fault> = settings.iter().flat_map(Setting::faults).collect();
     let spares = members::spares(&all);
@@ -39,9 +40,9 @@ pub(in crate::spec) fn check(given: &[Given<'_>], drafts: &mut [Draft]) -> Resul
 
 fn by_itself(setting: &Setting) -> Option<Wrong> {
     let (kind, has) = (setting.name(), |key: &Key| setting.value(key).is_some());
-    let with = |key: &'static Key, why: &str| Complaint::new(format!("{key} with {} \"{kind}\", which {why}", &KIND));
+    let with = |key: &'static Key, why: &str| Complaint::new(format!("{key} with {KIND} \"{kind}\", which {why}"));
     let without = |key: &'static Key| {
-        let complaint = Complaint::new(format!("{} \"{kind}\" without {key}: {}", &KIND, key.doc));
+        let complaint = Complaint::new(format!("{KIND} \"{kind}\" without {key}: {}", key.doc));
         let example = default(key).expect("it is in range").to_toml();
         complaint.help(format!("for example `{} = {example}`", key.name))
     };
@@ -82,19 +83,19 @@ fn by_itself(setting: &Setting) -> Option<Wrong> {
             Some((there, complaint.help("set both, or neither")))
         }
         () if has(&EVERY) && !at_once && !has(&FOR) => {
-            let complaint = Complaint::new(format!("{} without {}: what is never undone happens once", &EVERY, &FOR));
-            Some((&EVERY, complaint.help(format!("set {} to less than {}", &FOR, &EVERY))))
+            let complaint = Complaint::new(format!("{EVERY} without {FOR}: what is never undone happens once"));
+            Some((&EVERY, complaint.help(format!("set {FOR} to less than {EVERY}"))))
         }
         () if has(&EVERY) && every <= lasts => {
             let [every, lasts] = [every, lasts].map(duration_text);
-            let complaint = Complaint::new(format!("{} {every} is not above {} {lasts}", &EVERY, &FOR));
+            let complaint = Complaint::new(format!("{EVERY} {every} is not above {FOR} {lasts}"));
             Some((&EVERY, complaint.help("a fault must be over before it comes again")))
         }
         () if kind == FaultName::Transfer && setting.first().target != Target::Leader => {
-            let complaint = Complaint::new(format!("{} \"{kind}\" of another than the leader", &KIND));
+            let complaint = Complaint::new(format!("{KIND} \"{kind}\" of another than the leader"));
             Some((
                 &TARGET,
-                complaint.help(format!("only a leader has something to hand over: set {} to \"{LEADER}\"", &TARGET)),
+                complaint.help(format!("only a leader has something to hand over: set {TARGET} to \"{LEADER}\"")),
             ))
         }
         () => None,
@@ -110,26 +111,26 @@ fn in_window(setting: &Setting, run: Run) -> Option<Wrong> {
     let (every, times) = setting.repeats();
     let (duration, text) = (run.duration, duration_text(run.duration));
     if duration > LONGEST {
-        let complaint = Complaint::new(format!("a fault in a window of {} {text}", &keys::DURATION));
+        let complaint = Complaint::new(format!("a fault in a window of {DURATION} {text}"));
         return Some((&AT, complaint.help(format!("with faults it is at most {}", duration_text(LONGEST)))));
     }
     let last = fault.at + every * (times - 1);
     if last >= duration {
         let key = if fault.at >= duration { &AT } else { &TIMES };
         let complaint = Complaint::new(format!("a fault at {}, past the window's end", duration_text(last)));
-        return Some((key, complaint.help(format!("{} is {text}", &keys::DURATION))));
+        return Some((key, complaint.help(format!("{DURATION} is {text}"))));
     }
     let end = last + fault.lasts.unwrap_or_default();
     (end > duration).then(|| {
         let complaint = Complaint::new(format!("a fault until {}, past the window's end", duration_text(end)));
-        (&FOR, complaint.help(format!("{} is {text}; leave {} out for what is not undone", &keys::DURATION, &FOR)))
+        (&FOR, complaint.help(format!("{DURATION} is {text}; leave {FOR} out for what is not undone")))
     })
 }
 
 fn at_point(setting: &Setting, point: &Point, spares: usize) -> Option<Wrong> {
     let (kind, target, cluster) = (setting.name(), setting.first().target, &point.cluster);
     let (protocol, replicas) = (cluster.protocol, cluster.replicas);
-    let of_protocol = |key: &Key, value: &str| format!("{key} \"{value}\" with {} \"{protocol}\"", &keys::PROTOCOL);
+    let of_protocol = |key: &Key, value: &str| format!("{key} \"{value}\" with {PROTOCOL} \"{protocol}\"");
     let loses = matches!(
         kind,
         FaultName::Kill | FaultName::Restart | FaultName::Partition | FaultName::Split | FaultName::Transfer
@@ -142,31 +143,27 @@ fn at_point(setting: &Setting, point: &Point, spares: usize) -> Option<Wrong> {
     };
     let followers = replicas - cluster.observers.min(replicas - 1) - 1;
     match (target, named) {
-        _ if protocol.reconciles() => {
-            let complaint = Complaint::new(format!("a fault with {} \"{protocol}\"", &keys::PROTOCOL));
-            Some((&KIND, complaint.help("what may go wrong there is in the section [replication]")))
-        }
-        _ if protocol == ProtocolName::Swim => {
-            let complaint = Complaint::new(format!("a fault with {} \"{protocol}\"", &keys::PROTOCOL));
-            Some((&KIND, complaint.help(format!("its faults are {} and {}", keys::CRASHES, keys::SLOW_NODES))))
-        }
-        _ if protocol.is_gossip() => {
-            let complaint = Complaint::new(format!("a fault with {} \"{protocol}\"", &keys::PROTOCOL));
-            Some((&KIND, complaint.help("nodes that gossip are no replicas that could fail")))
+        _ if !protocol.orders() => {
+            let help = match protocol {
+                ProtocolName::Swim => format!("its faults are {CRASHES} and {SLOW_NODES}"),
+                ProtocolName::Gossip => "nodes that gossip are no replicas that could fail".into(),
+                _ => "what may go wrong there is in the section [replication]".into(),
+            };
+            Some((&KIND, Complaint::new(format!("a fault with {PROTOCOL} \"{protocol}\"")).help(help)))
         }
         (Target::Id(id), _) if id as usize >= replicas + spares => {
-            let complaint = Complaint::new(format!("{} {id} with {} {replicas}", &TARGET, &keys::REPLICAS));
+            let complaint = Complaint::new(format!("{TARGET} {id} with {} {replicas}", &keys::REPLICAS));
             Some((&TARGET, complaint.help(format!("ids are from 0 to {}", replicas + spares - 1))))
         }
         (Target::Id(id), _)
             if setting.first().kind.needs_voter() && (point.voters()..replicas).contains(&(id as usize)) =>
         {
-            let complaint = Complaint::new(format!("{} {id} of \"{kind}\" is an observer", &TARGET));
+            let complaint = Complaint::new(format!("{TARGET} {id} of \"{kind}\" is an observer"));
             Some((&TARGET, complaint.help(format!("voters are from 0 to {}", point.voters() - 1))))
         }
         (_, Some(name)) if protocol.is_leaderless() => {
             let complaint = Complaint::new(format!("{}, which has no leader", of_protocol(&TARGET, name)));
-            Some((&TARGET, complaint.help(format!("set {} to \"any\" or a replica's id", &TARGET))))
+            Some((&TARGET, complaint.help(format!("set {TARGET} to \"any\" or a replica's id"))))
         }
         _ if protocol.is_floor() && loses => {
             let complaint =
@@ -181,31 +178,30 @@ fn at_point(setting: &Setting, point: &Point, spares: usize) -> Option<Wrong> {
             Some((&KIND, complaint.help(format!("leave it out, or use {}", able.join(" or ")))))
         }
         (Target::Follower, _) if followers == 0 => {
-            let complaint = Complaint::new(format!("{} \"{}\" of a cluster without one", &TARGET, super::FOLLOWER));
+            let complaint = Complaint::new(format!("{TARGET} \"{}\" of a cluster without one", super::FOLLOWER));
             Some((&TARGET, complaint.help(format!("set {} to at least 2 voters", &keys::REPLICAS))))
         }
         _ if kind == FaultName::Transfer && followers == 0 => {
-            let complaint = Complaint::new(format!("{} \"{kind}\" in a cluster of one", &KIND));
+            let complaint = Complaint::new(format!("{KIND} \"{kind}\" in a cluster of one"));
             Some((&KIND, complaint.help(format!("set {} to at least 2 voters", &keys::REPLICAS))))
         }
         _ if setting.first().returns() && !point.remembers() && protocol.merges() => {
             let what = of_protocol(&KIND, kind.name());
             let complaint = Complaint::new(format!("{what}, which keeps no log: a process would come back blank"));
-            Some((&KIND, complaint.help(format!("use threads, or \"kill\" without {}", &FOR))))
+            Some((&KIND, complaint.help(format!("use threads, or \"kill\" without {FOR}"))))
         }
         _ if setting.first().returns() && !point.remembers() => {
-            let what =
-                if kind == FaultName::Kill { format!("\"{kind}\" with {}", &FOR) } else { format!("\"{kind}\"") };
-            let with = format!("{} {what} and {} \"{}\"", &KIND, &keys::PLACEMENT, Placement::Processes);
+            let what = if kind == FaultName::Kill { format!("\"{kind}\" with {FOR}") } else { format!("\"{kind}\"") };
+            let with = format!("{KIND} {what} and {PLACEMENT} \"{}\"", Placement::Processes);
             let complaint = Complaint::new(format!("{with}: it comes back blank without a log, and could vote twice"));
-            Some((&KIND, complaint.help(format!("set {} to \"{}\"", &keys::DURABILITY, Durability::Fsync))))
+            Some((&KIND, complaint.help(format!("set {DURABILITY} to \"{}\"", Durability::Fsync))))
         }
         _ if kind == FaultName::SlowDisk && !has_disk(point) => {
-            let complaint = Complaint::new(format!("{} \"{kind}\" of a replica without a disk", &KIND));
+            let complaint = Complaint::new(format!("{KIND} \"{kind}\" of a replica without a disk"));
             let help = if point.is_virtual() {
-                format!("set {} above 0us", &keys::SYNC)
+                format!("set {SYNC} above 0us")
             } else {
-                format!("set {} to \"{}\"", &keys::DURABILITY, Durability::Fsync)
+                format!("set {DURABILITY} to \"{}\"", Durability::Fsync)
             };
             Some((&KIND, complaint.help(help)))
         }

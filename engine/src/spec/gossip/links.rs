@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use quorumbench_protocols::Head;
 
-use super::super::expand::Conflict;
-use super::super::keys;
-use super::super::names::{Emulation, Style};
-use super::super::point::Point;
-use super::super::units::duration_text;
+use crate::spec::expand::Conflict;
+use crate::spec::keys::{CONNECTION_LIMIT, EMULATION, GOSSIP_LOSS, INTERVAL, LOSS, PROTOCOL, REORDER, STYLE};
+use crate::spec::names::{Emulation, Style};
+use crate::spec::point::Point;
+use crate::spec::units::duration_text;
 
 /// Trips of an exchange, each one-way: a digest, a request for the missing updates, and the updates.
 const TRIPS: u32 = 3;
@@ -46,13 +46,12 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
 pub(in crate::spec) fn between_nodes(point: &Point) -> Option<Conflict> {
     let (emulation, protocol) = (point.network.emulation, point.cluster.protocol);
     (emulation == Emulation::Packets).then(|| Conflict {
-        keys: [&keys::EMULATION, &keys::PROTOCOL],
+        keys: [&EMULATION, &PROTOCOL],
         message: format!(
-            "{} \"{emulation}\" with {} \"{protocol}\", whose nodes are many to a host: packets go between hosts only",
-            keys::EMULATION,
-            keys::PROTOCOL
+            "{EMULATION} \"{emulation}\" with {PROTOCOL} \"{protocol}\", whose nodes are many to a host: packets \
+             go between hosts only"
         ),
-        help: format!("use {} = \"{}\"", keys::EMULATION, Emulation::Shape),
+        help: format!("use {EMULATION} = \"{}\"", Emulation::Shape),
     })
 }
 
@@ -60,14 +59,14 @@ pub(in crate::spec) fn between_nodes(point: &Point) -> Option<Conflict> {
 /// was pruned: in the Plumtree paper the links are TCP connections.
 fn trees_keep_connections(point: &Point) -> Option<Conflict> {
     let (usual, style) = (&point.network.usual, point.gossip.style);
-    let (key, share) = if usual.loss > 0.0 { (&keys::LOSS, usual.loss) } else { (&keys::REORDER, usual.reorder) };
+    let (key, share) = if usual.loss > 0.0 { (&LOSS, usual.loss) } else { (&REORDER, usual.reorder) };
     (style == Style::Plumtree && share > 0.0).then(|| Conflict {
-        keys: [key, &keys::STYLE],
+        keys: [key, &STYLE],
         message: format!(
-            "{key} {share} with {} \"{style}\", whose links are connections: nothing is lost on them, and all is in order",
-            keys::STYLE
+            "{key} {share} with {STYLE} \"{style}\", whose links are connections: nothing is lost on them, \
+             and all is in order"
         ),
-        help: format!("leave it out; {} loses updates, and nothing else", keys::GOSSIP_LOSS),
+        help: format!("leave it out; {GOSSIP_LOSS} loses updates, and nothing else"),
     })
 }
 
@@ -77,15 +76,13 @@ fn answers_come_in_time(point: &Point) -> Option<Conflict> {
     let (interval, limit) = (point.gossip.interval, point.gossip.connection_limit?);
     let least = 4 * trip(point);
     (interval < least).then(|| Conflict {
-        keys: [&keys::CONNECTION_LIMIT, &keys::INTERVAL],
+        keys: [&CONNECTION_LIMIT, &INTERVAL],
         message: format!(
-            "{} {limit} with {} {} over links of about {} one way: who asks for a connection in its turn has no answer \
-             before its cycle is over",
-            keys::CONNECTION_LIMIT,
-            keys::INTERVAL,
+            "{CONNECTION_LIMIT} {limit} with {INTERVAL} {} over links of about {} one way: who asks for a \
+             connection in its turn has no answer before its cycle is over",
             duration_text(interval),
-            duration_text(trip(point)),
+            duration_text(trip(point))
         ),
-        help: format!("set {} to at least {}, or leave the limit out", keys::INTERVAL, duration_text(least)),
+        help: format!("set {INTERVAL} to at least {}, or leave the limit out", duration_text(least)),
     })
 }

@@ -1,11 +1,11 @@
 //! Delayed messages: how many are in flight, and which settings exclude them.
 
-use super::super::expand::Conflict;
-use super::super::keys::{self, Key};
-use super::super::names::{Exchange, Interest, Style, TransportName};
-use super::super::point::Point;
-use super::super::units::duration_text;
 use super::Gossip;
+use crate::spec::expand::Conflict;
+use crate::spec::keys::{FANOUT, INTERVAL, LATENCY, MINIMIZE, NODES, RUMORS};
+use crate::spec::names::{Exchange, Interest, Style, TransportName};
+use crate::spec::point::Point;
+use crate::spec::units::duration_text;
 
 impl Gossip {
     /// Mean delay of a message in ticks, for a cycle of this many ticks.
@@ -38,54 +38,48 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
     if gossip.latency.is_zero() {
         return None;
     }
-    let with = |key: &'static Key, value: String, why: &str, help: String| Conflict {
-        keys: [&keys::LATENCY, key],
-        message: format!("{} {} with {key} {value}: {why}", keys::LATENCY, duration_text(gossip.latency)),
-        help,
-    };
     let interval = duration_text(gossip.interval);
     let shortest = gossip.interval / SHORTEST_TRIP;
     let each = gossip.trips() * gossip.messages() * gossip.fanout as f64;
     let most = if point.cluster.transport == TransportName::Sim { MAX_FRAMES } else { MAX_UNDER_WAY };
-    match () {
-        () if gossip.latency < shortest => Some(with(
-            &keys::INTERVAL,
+    let (key, value, why, help) = match () {
+        () if gossip.latency < shortest => (
+            &INTERVAL,
             interval,
             "too short to matter",
             format!("set it to 0s, or at least {}", duration_text(shortest)),
-        )),
-        () if gossip.latency > gossip.interval * LONGEST_TRIP => Some(with(
-            &keys::INTERVAL,
+        ),
+        () if gossip.latency > gossip.interval * LONGEST_TRIP => (
+            &INTERVAL,
             interval,
             "many cycles long",
             format!("it can be at most {}", duration_text(gossip.interval * LONGEST_TRIP)),
-        )),
-        () if each * nodes as f64 > most => Some(with(
-            &keys::NODES,
+        ),
+        () if each * nodes as f64 > most => (
+            &NODES,
             nodes.to_string(),
             "all that is under way takes several GiB for each thread",
             format!("with such trips there can be at most {:.0}", (most / each).floor()),
-        )),
-        () if gossip.rumors > 1 => Some(with(
-            &keys::RUMORS,
-            gossip.rumors.to_string(),
-            "each would need messages of its own",
-            format!("set {} to 1", keys::RUMORS),
-        )),
-        () if gossip.minimize => Some(with(
-            &keys::MINIMIZE,
+        ),
+        () if gossip.rumors > 1 => {
+            (&RUMORS, gossip.rumors.to_string(), "each would need messages of its own", format!("set {RUMORS} to 1"))
+        }
+        () if gossip.minimize => (
+            &MINIMIZE,
             "true".into(),
             "counters that are compared would be those of different times",
-            format!("set {} to false", keys::MINIMIZE),
-        )),
-        () if gossip.style == Style::AntiEntropy && gossip.fanout > 1 => Some(with(
-            &keys::FANOUT,
+            format!("set {MINIMIZE} to false"),
+        ),
+        () if gossip.style == Style::AntiEntropy && gossip.fanout > 1 => (
+            &FANOUT,
             gossip.fanout.to_string(),
             "anti-entropy begins a contact when the one before it is over",
-            format!("set {} to 1", keys::FANOUT),
-        )),
-        () => None,
-    }
+            format!("set {FANOUT} to 1"),
+        ),
+        () => return None,
+    };
+    let message = format!("{LATENCY} {} with {key} {value}: {why}", duration_text(gossip.latency));
+    Some(Conflict { keys: [&LATENCY, key], message, help })
 }
 
 /// Bounds of the latency: at least 1/250 of a cycle, unless it is zero, and at most 16 cycles.
