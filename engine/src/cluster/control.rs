@@ -1,17 +1,17 @@
 //! State that the nodes of a point share with its conductor: phases, events, and how many clients are ready or finished.
 
+use super::event::{Event, EventKind};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
-use quorumbench_protocols::{Nanos, NodeId, PeerSet};
+use quorumbench_protocols::{Nanos, NodeId};
 use quorumbench_transports::Clock;
 use serde::{Deserialize, Serialize};
 
 use crate::client::Client;
 use crate::measure::live::{Live, Slot};
 use crate::measure::{Past, Window};
-use crate::spec::FaultKind;
 
 /// Phase of a point.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -214,102 +214,6 @@ impl Control {
         // Events from other processes may arrive out of order.
         events.sort_by_key(|&(at, ..)| at);
         events.into_iter().map(|(at, kind, node)| Event { at_ns: at.0.cast_signed() - from, kind, node }).collect()
-    }
-}
-
-/// An event while a point was measured.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Event {
-    /// Time from the start of the measured window in nanoseconds; negative before it.
-    pub at_ns: i64,
-    /// Kind of event.
-    pub kind: EventKind,
-    /// The replica concerned.
-    pub node: NodeId,
-}
-
-/// Kind of event in a cluster.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum EventKind {
-    /// A replica became leader; with several consensus groups, of the first one.
-    Leader,
-    /// A replica died.
-    Killed,
-    /// A killed replica is back.
-    Restarted,
-    /// A leader was asked to hand over.
-    Transfer,
-    /// A replica was paused.
-    Paused,
-    /// A paused replica continues.
-    Resumed,
-    /// A replica was cut off from the others.
-    Isolated,
-    /// A partition ended.
-    Healed,
-    /// A replica, its disk or its link was slowed down.
-    Slowed,
-    /// A slowdown ended.
-    Recovered,
-    /// A replica has been delivered all slots that the others had when its fault ended.
-    CaughtUp {
-        /// The last of these slots.
-        slot: u64,
-        /// Bytes received since the fault ended, frame heads included, for whatever purpose.
-        bytes: u64,
-    },
-    /// The cluster was split.
-    Split {
-        /// The replicas on this one's side.
-        side: PeerSet,
-    },
-    /// A split ended.
-    Joined,
-    /// A change of membership began, which adds or removes this replica.
-    Reconfiguring,
-    /// A change of membership is committed.
-    Reconfigured {
-        /// The new voters.
-        voters: PeerSet,
-    },
-}
-
-impl EventKind {
-    /// Returns the event that marks the start of a fault (`on`), or its end. Its sets of replicas are empty.
-    pub(super) fn of_fault(kind: FaultKind, on: bool) -> Self {
-        let [begins, ends] = match kind {
-            FaultKind::Kill | FaultKind::Restart => [Self::Killed, Self::Restarted],
-            FaultKind::Pause => [Self::Paused, Self::Resumed],
-            FaultKind::Partition => [Self::Isolated, Self::Healed],
-            FaultKind::SlowDisk { .. } | FaultKind::SlowLink { .. } | FaultKind::Slow { .. } => {
-                [Self::Slowed, Self::Recovered]
-            }
-            FaultKind::Transfer => [Self::Transfer; 2],
-            FaultKind::Split { .. } => [Self::Split { side: PeerSet::EMPTY }, Self::Joined],
-            FaultKind::Reconfigure { .. } => [Self::Reconfiguring, Self::Reconfigured { voters: PeerSet::EMPTY }],
-        };
-        if on { begins } else { ends }
-    }
-
-    /// Returns the name used in results.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Leader => "leader",
-            Self::Killed => "killed",
-            Self::Restarted => "restarted",
-            Self::Transfer => "transfer",
-            Self::Paused => "paused",
-            Self::Resumed => "resumed",
-            Self::Isolated => "isolated",
-            Self::Healed => "healed",
-            Self::Slowed => "slowed",
-            Self::Recovered => "recovered",
-            Self::CaughtUp { .. } => "caught-up",
-            Self::Split { .. } => "split",
-            Self::Joined => "joined",
-            Self::Reconfiguring => "reconfiguring",
-            Self::Reconfigured { .. } => "reconfigured",
-        }
     }
 }
 

@@ -9,8 +9,9 @@ use quorumbench_transports::{Counters, Transport};
 use rustix::thread::{CpuSet, sched_setaffinity, set_current_timer_slack};
 
 use super::build::ReplicaWithLog;
-use super::control::{Control, EventKind, LOOK_NS};
+use super::control::{Control, LOOK_NS};
 use super::endpoint::{self, Endpoint, Shaped, Shaping};
+use super::event::EventKind;
 use super::faults::FaultInjector;
 use super::log::Log;
 use super::meter::Meter;

@@ -5,7 +5,8 @@ use std::time::SystemTime;
 use hdrhistogram::Histogram;
 use quorumbench_protocols::NodeId;
 
-use super::control::{Control, Event};
+use super::control::Control;
+use super::event::Event;
 use super::faults::{self, FaultPlan, FaultReport};
 use super::node_report::{Memory, NodeReport, Timings, Usage};
 use crate::check::witness::Trace;

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 
 use super::build::{Lives, ReplicaWithLog};
-use super::control::{Begun, Control, EventKind};
+use super::control::{Begun, Control};
 use super::endpoint::{self, Endpoint, EndpointConfig};
+use super::event::EventKind;
 use super::faults::FaultTarget;
 use super::log::LogFolder;
 use super::loops::{self, ClientEnd, ReplicaEnd};

@@ -9,7 +9,8 @@
 use quorumbench_protocols::{Frame, Head, Lsn, Nanos, NodeId, Prng, Transmit};
 
 use super::build;
-use super::control::{Begun, Control, EventKind, Notice};
+use super::control::{Begun, Control, Notice};
+use super::event::EventKind;
 use super::faults::{ActiveFaults, FaultTarget};
 use super::meter::Reading;
 use super::orders::{Order, ReplicaStatus};

@@ -6,9 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use super::error::Complaint;
 use super::keys::{self, DAY, Key, MINUTE};
-use super::names::FaultName;
+use super::names::names;
 use super::tables::{List, Row, keys_of_list};
-use super::value::{Kind, Value};
+use super::value::{Kind, Value, from_value};
 
 mod check;
 mod members;
@@ -28,6 +28,24 @@ pub struct Fault {
     pub target: Target,
     /// Duration, after which the fault is undone; `None` if it is permanent or instantaneous.
     pub lasts: Option<Duration>,
+}
+
+names! {
+    /// Kind of a fault.
+    FaultName {
+        Kill = "kill": "it dies and loses its connections; with `for` it comes back after that long, else never",
+        Restart = "restart": "it dies, and comes back at once",
+        Pause = "pause": "it stands still, with its connections open, and then goes on",
+        Partition = "partition": "it is cut off from everybody, replicas and clients: what is sent meanwhile is lost",
+        SlowDisk = "slow-disk": "each sync of its log takes `extra` longer",
+        SlowLink = "slow-link": "everything that it sends arrives `extra` later",
+        Slow = "slow": "it works at 1/`factor` of its speed",
+        Transfer = "transfer": "the leader hands over to the next replica",
+        Split = "split": "it and the next ones, `replicas` in all, are cut off from the others; both sides keep clients",
+        Add = "add": "`replicas` new ones catch up, and then vote",
+        Remove = "remove": "it and the next ones, `replicas` in all, cease to be members",
+        Replace = "replace": "as many new replicas are added as are removed",
+    }
 }
 
 /// Kinds of faults.

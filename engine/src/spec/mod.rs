@@ -86,13 +86,13 @@ pub use distribution::Keys;
 pub use error::SpecError;
 pub(crate) use error::nearest;
 pub(crate) use fault::fewest_voters;
-pub use fault::{Fault, FaultKind, Target};
+pub use fault::{Fault, FaultKind, FaultName, Target};
 pub use gossip::Gossip;
 pub use keys::Key;
 pub use leader::FirstLeader;
 pub use links::{Link, LinkEnd, Way};
 pub use names::{
-    Acts, ArrivalName, Choice, Cipher, Durability, Emulation, EntryName, Exchange, ExperimentKind, FaultName, Interest,
+    Acts, ArrivalName, Choice, Cipher, Durability, Emulation, EntryName, Exchange, ExperimentKind, Interest,
     JitterDistribution, Judging, MachineName, Mover, PartnerChoice, Pin, Placement, ProtocolName, Pulls,
     QuicCongestion, QuicStreams, ReadsMode, Rounds, SnapshotBasis, Stop, Style, Toss, TransportName, View, Wait,
 };

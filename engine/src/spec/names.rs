@@ -3,16 +3,15 @@
 use quorumbench_protocols::ReadMode;
 use quorumbench_protocols::commit::{Decider, Scheme, Termination, Work};
 use quorumbench_protocols::deltas::Propagation;
-use quorumbench_protocols::swim::Targets;
-use serde::{Deserialize, Serialize};
-
-use super::value::{Value, from_value};
-
 pub use quorumbench_protocols::gossip::{Acts, Exchange, Interest, Judging, Pulls, Stop, Toss};
 pub use quorumbench_protocols::names::Choice;
+use quorumbench_protocols::swim::Targets;
 pub use quorumbench_transports::Wait;
 pub use quorumbench_transports::quic::{Cipher, Congestion as QuicCongestion, Streams as QuicStreams};
 pub use quorumbench_transports::shape::Distribution as JitterDistribution;
+use serde::{Deserialize, Serialize};
+
+use super::value::{Value, from_value};
 
 /// Lets keys choose the variants of these enums by name.
 macro_rules! choices {
@@ -32,9 +31,10 @@ macro_rules! names {
             #[derive(Serialize, Deserialize)]
             $type { $($variants)+ }
         }
-        choices!($type);
+        from_value! { $type: Value::Choice(name) => Self::named(name)?; }
     };
 }
+pub(super) use names;
 
 names! {
     /// Protocol under test.
@@ -241,24 +241,6 @@ names! {
         None = "none": "memory only: what is measured is ordering, and a crash would lose it",
         PageCache = "page-cache": "a log, written to the kernel: survives a killed process, not a power cut",
         Fsync = "fsync": "a log, synced before anything is acknowledged: survives both",
-    }
-}
-
-names! {
-    /// Kind of a fault.
-    FaultName {
-        Kill = "kill": "it dies and loses its connections; with `for` it comes back after that long, else never",
-        Restart = "restart": "it dies, and comes back at once",
-        Pause = "pause": "it stands still, with its connections open, and then goes on",
-        Partition = "partition": "it is cut off from everybody, replicas and clients: what is sent meanwhile is lost",
-        SlowDisk = "slow-disk": "each sync of its log takes `extra` longer",
-        SlowLink = "slow-link": "everything that it sends arrives `extra` later",
-        Slow = "slow": "it works at 1/`factor` of its speed",
-        Transfer = "transfer": "the leader hands over to the next replica",
-        Split = "split": "it and the next ones, `replicas` in all, are cut off from the others; both sides keep clients",
-        Add = "add": "`replicas` new ones catch up, and then vote",
-        Remove = "remove": "it and the next ones, `replicas` in all, cease to be members",
-        Replace = "replace": "as many new replicas are added as are removed",
     }
 }
 

@@ -185,6 +185,7 @@ fn settings_that_cannot_work_are_refused_with_their_cause() {
     let fault = |rest: &str| format!("[[faults]]\nat = '1ms'\n{rest}");
     for (faults, set, cause) in [
         (String::new(), "participants=4", "too few for `transactions.participants` 4"),
+        (String::new(), "cross=0 participants=3", "does nothing with `transactions.cross` 0"),
         (String::new(), "accounts=5", "each group needs two"),
         (String::new(), "payload=1KiB", "write and time their own commands"),
         (String::new(), "protocol=echo", "keeps no log"),

@@ -8,7 +8,8 @@ use quorumbench_protocols::{Nanos, NodeId};
 use quorumbench_transports::Transport;
 use quorumbench_transports::shape::Faulty;
 
-use crate::cluster::control::{EventKind, LOOK_NS};
+use crate::cluster::control::LOOK_NS;
+use crate::cluster::event::EventKind;
 use crate::cluster::log::Log;
 use crate::cluster::orders::{Order, Shared, Sides};
 use crate::cluster::replica::Replica;

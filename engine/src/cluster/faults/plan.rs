@@ -5,7 +5,8 @@ use std::mem::discriminant;
 
 use quorumbench_protocols::{Nanos, NodeId, PeerSet, Prng};
 
-use crate::cluster::control::{Control, EventKind};
+use crate::cluster::control::Control;
+use crate::cluster::event::EventKind;
 use crate::cluster::orders::{Order, ReplicaStatus, Sides, WantedVoters};
 use crate::measure::Window;
 use crate::process::error::DriveError;

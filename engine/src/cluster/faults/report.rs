@@ -3,12 +3,16 @@
 //! The effects of a fault are sought in its *scope*: from its real start to that of the next fault, or to the end of the
 //! window. The baseline is the window up to the first fault.
 
+use std::ops::Range;
+
 use quorumbench_protocols::{Nanos, NodeId};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 
 use super::plan::{Done, FaultPlan, Sample};
-use super::split::{SplitReport, VotersUp, voters_up};
-use crate::cluster::control::{Event, EventKind};
-use crate::measure::{BIN_NS, SLICE_NS, Timeline, Window};
+use crate::cluster::event::{Event, EventKind, VotersUp, voters_up};
+use crate::cluster::orders::Sides;
+use crate::measure::{BIN_NS, Fate, SLICE_NS, Timeline, Window};
 use crate::spec::{Fault, FaultKind, Point};
 
 /// Effects of one fault. Fields that do not apply, or that did not happen within the window, are `None`.
@@ -146,7 +150,7 @@ struct Scope {
 
 impl Scope {
     /// The milliseconds at which a trailing span may end.
-    fn bins(self) -> std::ops::Range<usize> {
+    fn bins(self) -> Range<usize> {
         (self.at / BIN_NS) as usize + 1..(self.end / BIN_NS) as usize + 1
     }
 
@@ -233,7 +237,7 @@ impl FaultReport {
 
     /// Finds the new leader and the end of catching up.
     fn see_events(&mut self, scope: Scope, times: &Times, done: &Done, events: &[Event]) {
-        let first = |during: std::ops::Range<i64>, is: &dyn Fn(&Event) -> bool| {
+        let first = |during: Range<i64>, is: &dyn Fn(&Event) -> bool| {
             let inside = events.iter().filter(|event| during.contains(&event.at_ns) && is(event));
             inside.min_by_key(|event| event.at_ns).copied()
         };
@@ -259,8 +263,7 @@ impl FaultReport {
         self.lag_slots = inside.iter().map(|sample| sample.lag).max();
         self.kept_bytes = inside.iter().map(|sample| sample.kept_bytes).max();
         self.others_kept_bytes = inside.iter().map(|sample| sample.others_kept_bytes).max();
-        let works_on =
-            matches!(self.kind, FaultKind::Slow { .. } | FaultKind::SlowLink { .. } | FaultKind::SlowDisk { .. });
+        let works_on = EventKind::of_fault(self.kind, true) == EventKind::Slowed;
         let during: Vec<u64> =
             inside.iter().filter(|sample| sample.at < window.from + scope.undone).map(|sample| sample.lag).collect();
         self.lag_grows = grows(&during, slack).filter(|_| works_on);
@@ -327,12 +330,78 @@ fn p99_back_ns(timeline: &Timeline, scope: Scope, baseline: &Baseline) -> Option
 
 /// Returns the first moment of recovery after one, up to `answerable`, that is not recovered. Zero if there is no such
 /// moment; `None` without recovery.
-fn back(mut moments: std::ops::Range<usize>, answerable: usize, is_back: impl Fn(usize) -> bool) -> Option<usize> {
+fn back(mut moments: Range<usize>, answerable: usize, is_back: impl Fn(usize) -> bool) -> Option<usize> {
     let left = moments.find(|&moment| moment > answerable || !is_back(moment));
     if left.is_none_or(|moment| moment > answerable) {
         return Some(0);
     }
     moments.find(|&moment| is_back(moment))
+}
+
+/// Effects of a split.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct SplitReport {
+    /// The side with fewer voters; of equal ones, the target's.
+    pub small: Side,
+    /// The other side.
+    pub large: Side,
+}
+
+/// One side of a split. Commands count if they were first sent while it lasted.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Side {
+    /// Voters on this side.
+    pub replicas: usize,
+    /// Clients on this side.
+    pub clients: usize,
+    /// Commands that these clients sent.
+    pub sent: u64,
+    /// Commands that were answered before the split ended.
+    pub answered: u64,
+    /// Other commands that a replica turned away at least once.
+    pub refused: u64,
+    /// Commands that were given up, refused or not.
+    pub errors: u64,
+    /// Age of the stalest answer: the time since the other side had acknowledged a write. Null without an answer.
+    pub stale_ns: Option<u64>,
+    /// Most commands that a replica had logged and not committed when the split ended; null if it never did.
+    pub uncommitted: Option<u64>,
+    /// Most of these commands whose slots a replica then overwrote. Their clients may have sent them again.
+    pub rolled_back: Option<u64>,
+}
+
+impl SplitReport {
+    /// Returns the effects of a split that lasted for `during`, in nanoseconds from the start of the window.
+    pub(super) fn of(sides: &Sides, done: &Done, during: Range<u64>, fates: &[Fate], point: &Point) -> Self {
+        // Milliseconds at the edges are partly outside.
+        let during = (during.start / BIN_NS + 1) as u32..(during.end / BIN_NS) as u32;
+        let is_answered = |fate: &&Fate| fate.ending.answered && during.contains(&fate.ended_ms);
+        let sent = fates.iter().filter(|fate| during.contains(&fate.sent_ms));
+        let [near, far] = [true, false].map(|with_target| {
+            let is_here = |node: u32| sides.is_with_target(NodeId(node)) == with_target;
+            let (own, other): (Vec<Fate>, Vec<Fate>) = sent.clone().partition(|fate| is_here(fate.client.into()));
+            let writes = other.iter().filter(is_answered).filter(|fate| fate.ending.writes);
+            let missed_ms = writes.map(|fate| fate.ended_ms).min().unwrap_or(u32::MAX);
+            let last_ms = own.iter().filter(is_answered).map(|fate| fate.ended_ms).max();
+            let rollbacks = done.rollbacks.iter().filter(|(id, _)| is_here(id.0)).map(|(_, counts)| counts);
+            Side {
+                replicas: done.voters.iter().filter(|id| is_here(id.0)).count(),
+                clients: (point.cluster.replicas..point.nodes()).filter(|&id| is_here(id as u32)).count(),
+                sent: commands(own.iter()),
+                answered: commands(own.iter().filter(is_answered)),
+                refused: commands(own.iter().filter(|fate| fate.ending.refused && !is_answered(fate))),
+                errors: commands(own.iter().filter(|fate| !fate.ending.answered)),
+                stale_ns: last_ms.map(|last_ms| u64::from(last_ms.saturating_sub(missed_ms)) * BIN_NS),
+                uncommitted: rollbacks.clone().map(|counts| counts.uncommitted).max(),
+                rolled_back: rollbacks.map(|counts| counts.rolled_back).max(),
+            }
+        });
+        if near.replicas <= far.replicas { Self { small: near, large: far } } else { Self { small: far, large: near } }
+    }
+}
+
+fn commands<'a>(fates: impl Iterator<Item = &'a Fate>) -> u64 {
+    fates.map(|fate| u64::from(fate.commands)).sum()
 }
 
 #[cfg(test)]

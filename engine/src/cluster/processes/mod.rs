@@ -21,8 +21,9 @@ use quorumbench_protocols::NodeId;
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::build::Lives;
-use super::control::{Begun, Control, EventKind};
+use super::control::{Begun, Control};
 use super::endpoint::{self, EndpointConfig};
+use super::event::EventKind;
 use super::faults::FaultTarget;
 use super::log::LogFolder;
 use super::node_report::NodeReport;

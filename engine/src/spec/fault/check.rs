@@ -5,11 +5,12 @@ use std::time::Duration;
 use super::members;
 use super::shards;
 use super::{
-    AT, EVERY, EXTRA, FACTOR, FOR, Fault, JOINT, KIND, LEADER, REPLICAS, Setting, TARGET, TIMES, Target, Wrong,
+    AT, EVERY, EXTRA, FACTOR, FOR, Fault, FaultName, JOINT, KIND, LEADER, REPLICAS, Setting, TARGET, TIMES, Target,
+    Wrong,
 };
 use crate::spec::error::{Complaint, SpecError};
 use crate::spec::keys::{self, CRASHES, DURABILITY, DURATION, Draft, Key, PLACEMENT, PROTOCOL, SLOW_NODES, SYNC};
-use crate::spec::names::{Durability, FaultName, Placement, ProtocolName};
+use crate::spec::names::{Durability, Placement, ProtocolName};
 use crate::spec::parse::default;
 use crate::spec::point::{Point, Run};
 use crate::spec::tables::Given;

@@ -1,0 +1,147 @@
+//! Events while a point is measured, and the voters that they leave.
+
+use crate::spec::{FaultKind, Point};
+use quorumbench_protocols::quorum::majority;
+use quorumbench_protocols::{NodeId, PeerSet};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+/// An event while a point was measured.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Event {
+    /// Time from the start of the measured window in nanoseconds; negative before it.
+    pub at_ns: i64,
+    /// Kind of event.
+    pub kind: EventKind,
+    /// The replica concerned.
+    pub node: NodeId,
+}
+
+/// Kind of event in a cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum EventKind {
+    /// A replica became leader; with several consensus groups, of the first one.
+    Leader,
+    /// A replica died.
+    Killed,
+    /// A killed replica is back.
+    Restarted,
+    /// A leader was asked to hand over.
+    Transfer,
+    /// A replica was paused.
+    Paused,
+    /// A paused replica continues.
+    Resumed,
+    /// A replica was cut off from the others.
+    Isolated,
+    /// A partition ended.
+    Healed,
+    /// A replica, its disk or its link was slowed down.
+    Slowed,
+    /// A slowdown ended.
+    Recovered,
+    /// A replica has been delivered all slots that the others had when its fault ended.
+    CaughtUp {
+        /// The last of these slots.
+        slot: u64,
+        /// Bytes received since the fault ended, frame heads included, for whatever purpose.
+        bytes: u64,
+    },
+    /// The cluster was split.
+    Split {
+        /// The replicas on this one's side.
+        side: PeerSet,
+    },
+    /// A split ended.
+    Joined,
+    /// A change of membership began, which adds or removes this replica.
+    Reconfiguring,
+    /// A change of membership is committed.
+    Reconfigured {
+        /// The new voters.
+        voters: PeerSet,
+    },
+}
+
+impl EventKind {
+    /// Returns the event that marks the start of a fault (`on`), or its end. Its sets of replicas are empty.
+    pub(super) fn of_fault(kind: FaultKind, on: bool) -> Self {
+        let [begins, ends] = match kind {
+            FaultKind::Kill | FaultKind::Restart => [Self::Killed, Self::Restarted],
+            FaultKind::Pause => [Self::Paused, Self::Resumed],
+            FaultKind::Partition => [Self::Isolated, Self::Healed],
+            FaultKind::SlowDisk { .. } | FaultKind::SlowLink { .. } | FaultKind::Slow { .. } => {
+                [Self::Slowed, Self::Recovered]
+            }
+            FaultKind::Transfer => [Self::Transfer; 2],
+            FaultKind::Split { .. } => [Self::Split { side: PeerSet::EMPTY }, Self::Joined],
+            FaultKind::Reconfigure { .. } => [Self::Reconfiguring, Self::Reconfigured { voters: PeerSet::EMPTY }],
+        };
+        if on { begins } else { ends }
+    }
+
+    /// Returns the name used in results.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Leader => "leader",
+            Self::Killed => "killed",
+            Self::Restarted => "restarted",
+            Self::Transfer => "transfer",
+            Self::Paused => "paused",
+            Self::Resumed => "resumed",
+            Self::Isolated => "isolated",
+            Self::Healed => "healed",
+            Self::Slowed => "slowed",
+            Self::Recovered => "recovered",
+            Self::CaughtUp { .. } => "caught-up",
+            Self::Split { .. } => "split",
+            Self::Joined => "joined",
+            Self::Reconfiguring => "reconfiguring",
+            Self::Reconfigured { .. } => "reconfigured",
+        }
+    }
+}
+
+/// The voters that were up.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct VotersUp {
+    /// Most voters that ran and could reach each other.
+    pub up: usize,
+    /// All voters.
+    pub of: usize,
+}
+
+impl VotersUp {
+    /// Returns whether more than half of the voters were up.
+    pub fn is_majority(self) -> bool {
+        self.up >= majority(self.of)
+    }
+}
+
+/// Returns the time of each event, with the voters that were up from then on; nothing for a protocol without votes, or
+/// if each group has voters of its own.
+pub(crate) fn voters_up(point: &Point, events: &[Event]) -> Vec<(i64, VotersUp)> {
+    if !point.cluster.protocol.has_log() || point.is_sharded() {
+        return Vec::new();
+    }
+    let mut voters = PeerSet::first(point.voters());
+    let [mut dead, mut paused, mut isolated, mut split_off] = [PeerSet::EMPTY; 4];
+    let after = |&Event { at_ns, kind, node }: &Event| {
+        match kind {
+            EventKind::Killed => dead = dead.with(node),
+            // A fault that outlasts a restart is reported again after it.
+            EventKind::Restarted => [dead, paused, isolated] = [dead, paused, isolated].map(|set| set.without(node)),
+            EventKind::Paused => paused = paused.with(node),
+            EventKind::Resumed => paused = paused.without(node),
+            EventKind::Isolated => isolated = isolated.with(node),
+            EventKind::Healed => isolated = isolated.without(node),
+            EventKind::Split { side } => split_off = side,
+            EventKind::Joined => split_off = PeerSet::EMPTY,
+            EventKind::Reconfigured { voters: new } => voters = new,
+            _ => {}
+        }
+        let running = voters.minus(dead | paused | isolated);
+        let beyond = running.minus(split_off).len();
+        (at_ns, VotersUp { up: beyond.max(running.len() - beyond), of: voters.len() })
+    };
+    events.iter().filter(|event| (event.node.0 as usize) < point.cluster.replicas).map(after).collect()
+}
