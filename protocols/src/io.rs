@@ -45,6 +45,31 @@ pub trait Protocol: Sized {
     /// Emits the combined result of all steps since the last flush: appends, one acknowledgement, one commit, deliveries.
     fn flush(&mut self, now: Nanos, out: &mut Outbox);
 
+    /// Steps an [`Input::Frame`] that the protocol may keep.
+    ///
+    /// This method and the next three only save clones of payloads, which are atomic operations on memory that cores
+    /// share. A protocol need not implement them, and a driver need not call them.
+    fn step_frame(&mut self, now: Nanos, frame: Frame, out: &mut Outbox) -> Result<(), Malformed> {
+        self.step(now, Input::Frame(&frame), out)
+    }
+
+    /// Steps an [`Input::Submit`] that the protocol may keep.
+    fn step_batch(&mut self, now: Nanos, batch: Payload, out: &mut Outbox) -> Result<(), Malformed> {
+        self.step(now, Input::Submit(&batch), out)
+    }
+
+    /// Does the first half of [`flush`](Self::flush). The driver must call [`end_flush`](Self::end_flush) next.
+    fn begin_flush(&mut self, now: Nanos, out: &mut Outbox) {
+        self.flush(now, out);
+    }
+
+    /// Does the second half of [`flush`](Self::flush): passes the deliveries to `machine` instead of the outbox.
+    fn end_flush(&mut self, out: &mut Outbox, machine: &mut impl Deliver) {
+        for Delivery { slot, kind, body } in out.deliveries.drain(..) {
+            machine.deliver(slot, kind, &body);
+        }
+    }
+
     /// The time to step [`Input::Timeout`] if nothing else comes. It is read anew after each turn, so there is no timer
     /// to cancel. A new node's deadline has always passed. [`Nanos::NEVER`] for none.
     fn deadline(&self) -> Nanos;
@@ -83,6 +108,26 @@ pub trait Protocol: Sized {
     fn committed_members(&self) -> Option<(PeerSet, PeerSet)> {
         None
     }
+}
+
+/// A receiver of slots whose content is final.
+pub trait Deliver {
+    /// Takes the parts of a [`Delivery`].
+    fn deliver(&mut self, slot: Slot, kind: DeliveryKind, body: &Payload);
+}
+
+impl Deliver for Vec<Delivery> {
+    fn deliver(&mut self, slot: Slot, kind: DeliveryKind, body: &Payload) {
+        self.push(Delivery { slot, kind, body: body.clone() });
+    }
+}
+
+/// Implements [`Protocol::flush`] for a protocol that implements both its halves.
+pub(crate) fn flush_halves(protocol: &mut impl Protocol, now: Nanos, out: &mut Outbox) {
+    protocol.begin_flush(now, out);
+    let mut deliveries = std::mem::take(&mut out.deliveries);
+    protocol.end_flush(out, &mut deliveries);
+    out.deliveries = deliveries;
 }
 
 /// The settings of a node, given when it is created.
@@ -272,6 +317,7 @@ pub struct Outbox {
 
 impl Outbox {
     /// Queues one frame of `head` and `body` for all recipients in `to`.
+    #[inline]
     pub fn transmit(&mut self, to: Recipients, head: Head, body: Payload) {
         self.transmits.push(Transmit { to, head: Head { body_len: body.len() as u32, ..head }, body });
     }

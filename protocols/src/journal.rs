@@ -49,6 +49,7 @@ impl Journal {
     }
 
     /// Counts the log as durable up to `slot` once the record `lsn` is. A later slot must not be waiting already.
+    #[inline]
     pub(crate) fn await_slot(&mut self, slot: Slot, lsn: Lsn) {
         self.unsynced.push_back((lsn, slot));
     }
@@ -106,6 +107,10 @@ impl Journal {
     /// Notes that everything up to and with `lsn` is durable.
     pub(crate) fn on_durable(&mut self, lsn: Lsn) {
         self.durable = self.durable.max(lsn.min(self.last));
+        if self.durable == self.last {
+            self.slot = self.unsynced.back().map_or(self.slot, |&(_, slot)| slot);
+            self.unsynced.clear();
+        }
         while let Some(&(lsn, slot)) = self.unsynced.front()
             && lsn <= self.durable
         {

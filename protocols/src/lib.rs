@@ -94,8 +94,8 @@ pub mod wire;
 pub mod zab;
 
 pub use io::{
-    Change, Config, Delivery, DeliveryKind, Input, Outbox, Protocol, ReadAnswer, ReadMode, ReadOutcome, Record,
-    Refusal, Snapshot, Transmit,
+    Change, Config, Deliver, Delivery, DeliveryKind, Input, Outbox, Protocol, ReadAnswer, ReadMode, ReadOutcome,
+    Record, Refusal, Snapshot, Transmit,
 };
 pub use log::LogSize;
 pub use prng::Prng;

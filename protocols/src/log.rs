@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use crate::io::{Delivery, DeliveryKind, Outbox};
+use crate::io::{Deliver, DeliveryKind};
 use crate::wire::{Payload, Slot};
 
 /// A log without gaps. Everything up to [`trimmed`](Self::trimmed) was discarded because nobody will ask for it again.
@@ -46,6 +46,7 @@ impl Default for SlotLog {
 
 impl SlotLog {
     /// Appends an entry and returns its slot.
+    #[inline]
     pub fn append(&mut self, entry: Entry) -> Slot {
         self.bytes += entry.body.len();
         self.entries.push_back(entry);
@@ -66,13 +67,14 @@ impl SlotLog {
 
     /// Trims everything up to and with `slot`, or the whole log if it ends earlier.
     pub fn trim_to(&mut self, slot: Slot) {
-        while self.trimmed < slot
-            && let Some(entry) = self.entries.pop_front()
-        {
-            self.trimmed += 1;
-            self.trimmed_stamp = entry.stamp;
-            self.bytes -= entry.body.len();
+        let count = self.entries.len().min(slot.saturating_since(self.trimmed) as usize);
+        if count == 0 {
+            return;
         }
+        self.trimmed += count as u64;
+        self.trimmed_stamp = self.entries[count - 1].stamp;
+        self.bytes -= self.entries.range(..count).map(|entry| entry.body.len()).sum::<usize>();
+        self.entries.drain(..count);
     }
 
     /// Empties the log, which now begins after `slot`: a snapshot covers everything up to there.
@@ -81,11 +83,10 @@ impl SlotLog {
     }
 
     /// Delivers the slots after `delivered`, up to and with `upto` or as far as the log is kept.
-    pub(crate) fn deliver(&self, delivered: &mut Slot, upto: Slot, out: &mut Outbox) {
-        while *delivered < upto {
-            let slot = *delivered + 1;
+    pub(crate) fn deliver(&self, delivered: &mut Slot, upto: Slot, machine: &mut impl Deliver) {
+        for slot in (delivered.0 + 1..upto.0 + 1).map(Slot) {
             let Some(entry) = self.get(slot) else { return };
-            out.deliveries.push(Delivery { slot, kind: entry.kind, body: entry.body.clone() });
+            machine.deliver(slot, entry.kind, &entry.body);
             *delivered = slot;
         }
     }
@@ -101,12 +102,14 @@ impl SlotLog {
     }
 
     /// The entry in `slot`, if it is kept.
+    #[inline]
     pub fn get(&self, slot: Slot) -> Option<&Entry> {
         let index = slot.0.checked_sub(self.trimmed.0 + 1)?;
         self.entries.get(usize::try_from(index).ok()?)
     }
 
     /// The stamp of `slot`, if that is kept or was trimmed last.
+    #[inline]
     pub fn stamp(&self, slot: Slot) -> Option<u64> {
         if slot == self.trimmed { Some(self.trimmed_stamp) } else { self.get(slot).map(|entry| entry.stamp) }
     }
@@ -119,11 +122,13 @@ impl SlotLog {
     }
 
     /// The last slot written.
+    #[inline]
     pub fn last(&self) -> Slot {
         self.trimmed + self.entries.len() as u64
     }
 
     /// The stamp of the last slot written.
+    #[inline]
     pub fn last_stamp(&self) -> u64 {
         self.entries.back().map_or(self.trimmed_stamp, |entry| entry.stamp)
     }

@@ -1,6 +1,6 @@
 //! A node's last snapshot, and the points up to which it trims its journal and its log.
 
-use crate::io::{Config, Delivery, DeliveryKind, Outbox, Snapshot};
+use crate::io::{Config, Deliver, DeliveryKind, Outbox, Snapshot};
 use crate::journal::Journal;
 use crate::log::SlotLog;
 use crate::mutant::Mutant;
@@ -118,23 +118,24 @@ impl Snapshots {
         journal: &Journal,
         delivered: &mut Slot,
         upto: Slot,
-        out: &mut Outbox,
+        release: &mut Option<Lsn>,
+        machine: &mut impl Deliver,
     ) {
-        if *delivered >= log.trimmed() || self.deliver(journal, delivered, out) {
-            log.deliver(delivered, upto, out);
+        if *delivered >= log.trimmed() || self.deliver(journal, delivered, machine) {
+            log.deliver(delivered, upto, machine);
         }
-        log.trim_to(self.release(journal, *delivered, out));
+        log.trim_to(self.release(journal, *delivered, release));
     }
 
     /// Delivers the last snapshot once it is durable. Returns whether it did, so that the state machine is where the log
     /// begins.
     #[cold]
-    fn deliver(&self, journal: &Journal, delivered: &mut Slot, out: &mut Outbox) -> bool {
+    fn deliver(&self, journal: &Journal, delivered: &mut Slot, machine: &mut impl Deliver) -> bool {
         let Some(Snapshot { slot, body, .. }) = self.last.as_ref().filter(|last| journal.slot() >= last.slot) else {
             return false;
         };
         let body = body.slice(self.prefix, body.len() - self.prefix);
-        out.deliveries.push(Delivery { slot: *slot, kind: DeliveryKind::Snapshot, body });
+        machine.deliver(*slot, DeliveryKind::Snapshot, &body);
         *delivered = *slot;
         true
     }
@@ -149,9 +150,9 @@ impl Snapshots {
     /// counted. Both need snapshots. The driver is asked for one if its policy brought none
     /// ([`Protocol::wants_snapshot`](crate::Protocol::wants_snapshot)). Neither way helps a node that comes back blank
     /// under its old id: it may have voted, so it must join as a new node.
-    fn release(&mut self, journal: &Journal, delivered: Slot, out: &mut Outbox) -> Slot {
+    fn release(&mut self, journal: &Journal, delivered: Slot, release: &mut Option<Lsn>) -> Slot {
         if let Some(cut) = self.cut.take_if(|cut| journal.holds(cut.until) || journal.mutant.is(Mutant::Q6)) {
-            out.release = Some(cut.from);
+            *release = Some(cut.from);
             self.covered = self.last.as_ref().map_or(Slot::ZERO, |last| last.slot);
         }
         let covered = Slot(self.covered.saturating_since(Slot(self.window as u64)));

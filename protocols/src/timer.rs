@@ -59,8 +59,10 @@ impl ElectionTimer {
     }
 
     /// Notes the time of a step.
+    #[inline]
     pub(crate) fn on_step(&mut self, now: Nanos) {
-        if std::mem::take(&mut self.recovered) {
+        if self.recovered {
+            self.recovered = false;
             self.be_quiet(now);
         }
     }
@@ -76,6 +78,7 @@ impl ElectionTimer {
     }
 
     /// Starts another timeout at `now`.
+    #[inline]
     pub(crate) fn rearm(&mut self, now: Nanos) {
         self.at = now.later(self.shortest.saturating_add(self.prng.below(self.shortest)));
     }

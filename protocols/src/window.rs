@@ -39,6 +39,12 @@ impl Window {
         })
     }
 
+    /// Counts the next `slots` as sent. There must be room for them.
+    pub(crate) fn send_many(&mut self, slots: u64) {
+        debug_assert!(slots <= self.room() as u64);
+        self.next += slots;
+    }
+
     /// Notes that everything up to `slot` is acknowledged. An older acknowledgement changes nothing, and one of a slot
     /// that was never sent moves the window there.
     pub fn acknowledge(&mut self, slot: Slot) {

@@ -56,8 +56,9 @@ impl Head {
 pub(crate) const LIMIT: u64 = 1 << 62;
 
 /// Checks that none of a head's numbers reaches [`LIMIT`].
+#[inline]
 pub(crate) fn within_reach(numbers: &[u64]) -> Result<(), &'static str> {
-    reject(numbers.iter().any(|&number| number >= LIMIT), "a number beyond reach")
+    reject(numbers.iter().fold(0, |bits, number| bits | number) >= LIMIT, "a number beyond reach")
 }
 
 /// Returns the error `what` if `wrong` is true.
@@ -68,10 +69,23 @@ pub(crate) const fn reject(wrong: bool, what: &'static str) -> Result<(), &'stat
 impl Frame {
     /// Checks the rules common to all kinds: no flags above `flags`, a body as long as the head says, and an empty one
     /// unless the kind `has_body`.
+    #[inline]
     pub(crate) fn check(&self, flags: u8, has_body: bool) -> Result<(), &'static str> {
         reject(self.head.flags > flags, "unknown flags")?;
         reject(self.head.body_len as usize != self.body.len(), "the body is not as long as the head says")?;
         reject(!has_body && self.head.body_len > 0, "a body where none belongs")
+    }
+
+    /// Returns whether this is a well-formed frame of `kind` without flags, sent by `leader` in `group`.
+    ///
+    /// Nearly every frame that a follower gets continues its log. The protocols test for that case first, as TCP does with
+    /// its header prediction (Jacobson, *4BSD Header Prediction*, 1990).
+    #[inline]
+    pub(crate) fn is_plain(&self, kind: u8, group: u16, leader: Option<NodeId>) -> bool {
+        let head = &self.head;
+        (head.kind, head.group, Some(head.from)) == (kind, group, leader)
+            && self.check(0, true).is_ok()
+            && within_reach(&head.words).is_ok()
     }
 
     /// Checks that the frame is of the consensus group `group`, and from one of the nodes in `others`.
@@ -111,14 +125,16 @@ impl Payload {
     pub const EMPTY: Self = Self::Whole(Bytes::new());
 
     /// Number of bytes in all pieces.
+    #[inline]
     pub fn len(&self) -> usize {
         match self {
             Self::Whole(bytes) => bytes.len(),
-            Self::Pieces(pieces) => pieces.iter().map(Bytes::len).sum(),
+            Self::Pieces(pieces) => total_len(pieces),
         }
     }
 
     /// Returns whether there are no bytes.
+    #[inline]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
@@ -147,6 +163,12 @@ impl Payload {
             Self::Pieces(pieces) => pieces,
         }
     }
+}
+
+#[cold]
+#[inline(never)]
+fn total_len(pieces: &[Bytes]) -> usize {
+    pieces.iter().map(Bytes::len).sum()
 }
 
 impl From<Bytes> for Payload {

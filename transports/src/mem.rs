@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use crossbeam::queue::ArrayQueue;
 use crossbeam::sync::{Parker, Unparker};
-use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Transmit};
+use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, Recipients, Transmit};
 
 use crate::halt_polling::HaltPolling;
 use crate::storage::{FileWrite, FileWritten, Writer};
@@ -167,9 +167,10 @@ impl Mem {
         self.doorbells[self.id.0 as usize].asleep.store(false, Ordering::Relaxed);
     }
 
-    fn stage(&mut self, peer: NodeId, frame: Frame) {
+    #[inline]
+    fn stage(&mut self, peer: NodeId, head: &Head, body: Payload) {
         match self.staged.get_mut(peer.0 as usize).filter(|_| peer != self.id) {
-            Some(staged) => staged.push(frame),
+            Some(staged) => staged.push(Frame { head: *head, body }),
             None => self.counters.dropped_frames += 1,
         }
     }
@@ -178,10 +179,18 @@ impl Mem {
 impl Transport for Mem {
     fn send(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
         for Transmit { to, head, body } in transmits.drain(..) {
-            let mut peers = to.iter();
-            let Some(first) = peers.next() else { continue };
-            peers.for_each(|peer| self.stage(peer, Frame { head, body: body.clone() }));
-            self.stage(first, Frame { head, body });
+            let first = match to {
+                Recipients::One(peer) => peer,
+                Recipients::Peers(peers) => {
+                    let mut peers = peers.iter();
+                    let Some(first) = peers.next() else { continue };
+                    for peer in peers {
+                        self.stage(peer, &head, body.clone());
+                    }
+                    first
+                }
+            };
+            self.stage(first, &head, body);
         }
         for (peer, staged) in self.staged.iter_mut().enumerate().filter(|(_, staged)| !staged.is_empty()) {
             self.outgoing[peer].push(staged, &mut self.counters);

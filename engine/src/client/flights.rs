@@ -86,11 +86,20 @@ impl Flight {
 }
 
 impl Flights {
-    /// Adds the next batch. `intended` has the intended times of an open loop's commands in it.
-    pub(super) fn push(&mut self, flight: Flight, intended: impl Iterator<Item = Nanos>) {
+    #[inline]
+    pub(super) fn push(&mut self, flight: Flight) {
         let first_command = self.intended_from + self.intended.len() as u64;
-        self.intended.extend(intended);
         self.batches.push_back(Flight { first_command, ..flight });
+    }
+
+    /// Adds the intended times of an open loop's commands in the last batch.
+    pub(super) fn add_intended(&mut self, intended: impl Iterator<Item = Nanos>) {
+        self.intended.extend(intended);
+    }
+
+    /// Returns whether commands have intended times of their own, as in an open loop.
+    pub(super) fn has_intended(&self) -> bool {
+        !self.intended.is_empty()
     }
 
     pub(super) fn len(&self) -> usize {
@@ -123,10 +132,12 @@ impl Flights {
 
     /// Drops answered batches, up to the first unanswered one.
     pub(super) fn forget_settled(&mut self) {
-        while self.batches.front().is_some_and(|flight| flight.answered) {
-            self.batches.pop_front();
-            self.settled += 1;
+        let answered = self.batches.iter().take_while(|flight| flight.answered).count();
+        if answered == 0 {
+            return;
         }
+        self.batches.drain(..answered);
+        self.settled += answered as u64;
         let first = self.batches.front().map_or(u64::MAX, |flight| flight.first_command);
         while self.intended_from < first && self.intended.pop_front().is_some() {
             self.intended_from += 1;

@@ -1,6 +1,7 @@
 //! The part of a client that talks to one consensus group: the presumed leader, and the batches in flight.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 
 use bytes::BytesMut;
 use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, PeerSet, ReadMode, Recipients, Slot, Transmit};
@@ -14,6 +15,7 @@ use crate::check::witness::{Asked, ClientTrace, Served, digest};
 use crate::load::CommandStream;
 use crate::load::batch::{BatchHead, Writer};
 use crate::load::request::{Request, WindowLoad};
+use crate::measure::Recorder;
 
 /// A client's session with one consensus group. Batches are numbered from 0.
 #[derive(Debug)]
@@ -60,6 +62,22 @@ pub(super) struct Lane {
     seen_at: NodeId,
     /// A record of batches and answers, if the run is checked.
     trace: Option<Box<ClientTrace>>,
+}
+
+/// Commands of a closed loop that were sent together and answered together, to be recorded at once.
+#[derive(Default)]
+struct Answered {
+    sent: Nanos,
+    commands: u64,
+}
+
+impl Answered {
+    fn record(self, now: Nanos, recorder: &mut Recorder) {
+        if self.commands > 0 {
+            recorder.answered(now, self.sent, self.commands);
+            recorder.took(now, self.sent, self.sent, self.commands);
+        }
+    }
 }
 
 impl Lane {
@@ -180,6 +198,7 @@ impl Lane {
 
     /// Builds a batch of at most `most` commands. Returns it with the number of its commands, and whether it consists of
     /// reads to be answered without the log.
+    #[inline]
     pub(super) fn build(&mut self, chunk: &mut BytesMut, most: usize, options: &ClientOptions) -> (Payload, u32, bool) {
         let reads = most > 0 && self.commands.begin_batch();
         let mut writer = self.begin_batch(chunk, reads, options);
@@ -189,6 +208,7 @@ impl Lane {
     }
 
     /// Begins the next batch, which must be sent before another is begun.
+    #[inline]
     pub(super) fn begin_batch<'a>(
         &mut self,
         chunk: &'a mut BytesMut,
@@ -217,6 +237,7 @@ impl Lane {
     }
 
     /// Sends a batch. Its first commands are those that are due, if any.
+    #[inline]
     pub(super) fn send(&mut self, now: Nanos, (body, commands, reads): (Payload, u32, bool), shared: &mut Shared) {
         // A full batch leaves at once. For any other, only the distance counts as held back; further delay is the client's
         // own.
@@ -237,30 +258,36 @@ impl Lane {
             trace.asked.push(Asked { sent_ns: now.0, answered_ns, told, commands, overlapping });
         }
         // The search goes to the presumed leader, so that the entry is not given up while the cluster starts.
-        match self.entry.as_mut().filter(|_| !reads && commands > 0) {
-            Some(entry) => {
-                let to = entry.recipient(now, shared.patience_ns(), shared.options.replicas);
-                self.transmit_to(to, body.clone(), reads, shared);
-            }
-            None => self.transmit(body.clone(), reads, shared),
-        }
+        let to = match self.entry.as_mut().filter(|_| !reads && commands > 0) {
+            Some(entry) => entry.recipient(now, shared.patience_ns(), shared.options.replicas),
+            None => self.recipient(reads, &shared.options),
+        };
+        self.transmit_to(to, body.clone(), reads, shared);
         let mut flight = Flight::new(body, commands, reads, now, retry_at);
         flight.held_ns = held_ns;
-        self.flights.push(flight, self.due.drain(..open));
+        self.flights.push(flight);
+        if open > 0 {
+            self.flights.add_intended(self.due.drain(..open));
+        }
         (self.left_at, self.due_since) = (now, now);
     }
 
-    /// Sends a batch to the leader. Reads that any replica may answer go to each replica in turn.
-    fn transmit(&mut self, body: Payload, reads: bool, shared: &mut Shared) {
-        let to = if reads && shared.options.anywhere {
+    /// Chooses the leader, or each replica in turn for reads that any replica may answer.
+    fn recipient(&mut self, reads: bool, options: &ClientOptions) -> NodeId {
+        if reads && options.anywhere {
             self.asked_last = self.next_replica(self.asked_last);
             self.asked_last
         } else {
             self.target
-        };
+        }
+    }
+
+    fn transmit(&mut self, body: Payload, reads: bool, shared: &mut Shared) {
+        let to = self.recipient(reads, &shared.options);
         self.transmit_to(to, body, reads, shared);
     }
 
+    #[inline]
     fn transmit_to(&mut self, to: NodeId, body: Payload, reads: bool, shared: &mut Shared) {
         let mode = shared.options.reads.filter(|_| reads);
         // For other reads, the protocol determines the slot that they must see.
@@ -291,14 +318,12 @@ impl Lane {
                     self.window_load = load;
                 }
                 let to = first.saturating_add(batches).min(self.flights.next_sequence());
-                (first.max(self.flights.settled())..to).for_each(|sequence| {
-                    self.on_answer(now, sequence, told, None, shared);
-                });
+                self.on_answers(now, first.max(self.flights.settled())..to, told, None, shared);
             }
             Some(Request::Served { sequence, slot }) => {
                 let told = self.told(frame);
                 self.on_slot(frame.head.from, slot);
-                self.on_answer(now, sequence, told, Some(slot), shared);
+                self.on_answers(now, sequence..sequence.saturating_add(1), told, Some(slot), shared);
             }
             Some(Request::Redirect { sequence, leader }) => {
                 if let Some(entry) = self.entry.as_mut().filter(|_| leader.is_some()) {
@@ -323,41 +348,55 @@ impl Lane {
         if self.trace.is_some() { digest(&frame.body) } else { 0 }
     }
 
-    /// Handles the answer to a batch. `slot` is the last slot delivered by a replica that answered without the log. An
+    /// Handles the answer to some batches. `slot` is the last slot delivered by a replica that answered without the log. An
     /// answer of the wrong kind is ignored.
-    fn on_answer(&mut self, now: Nanos, sequence: u64, told: u64, slot: Option<Slot>, shared: &mut Shared) {
+    fn on_answers(&mut self, now: Nanos, sequences: Range<u64>, told: u64, slot: Option<Slot>, shared: &mut Shared) {
         let next = self.flights.next_sequence();
-        let Some(flight) = self.flights.get_mut(sequence) else { return };
-        if flight.reads != slot.is_some() || std::mem::replace(&mut flight.answered, true) {
-            return;
-        }
-        if slot.is_none() {
-            if self.entry.is_none() {
-                self.trusted_at = now;
+        let is_open = self.flights.has_intended();
+        let mut run = Answered::default();
+        for sequence in sequences {
+            let Some(flight) = self.flights.get_mut(sequence) else { continue };
+            if flight.reads != slot.is_some() || std::mem::replace(&mut flight.answered, true) {
+                continue;
             }
-            let last = self.progress.map_or(0, |(last, _)| last);
-            self.progress = Some((last.max(sequence), now));
-        }
-        shared.in_flight -= flight.commands as usize;
-        if let Some(trace) = &mut self.trace {
-            let asked = &mut trace.asked[sequence as usize];
-            (asked.answered_ns, asked.told, asked.overlapping) = (now.0, told, (next - sequence) as u32);
-            trace.served.extend(slot.map(|slot| Served { sequence, slot: slot.0 }));
-        }
-        match &mut shared.stage {
-            Stage::Searching => self.answered = true,
-            // The empty batches of the search were sent before the recorder existed; transactions record their own.
-            Stage::Loading { .. } if flight.commands == 0 => {}
-            Stage::Loading { recorder, .. } => {
-                recorder.answered(now, flight.sent, flight.commands.into());
-                if shared.keeps_fates {
-                    recorder.ended(now, shared.options.id, flight.sent, flight.commands, flight.ending());
+            if slot.is_none() {
+                if self.entry.is_none() {
+                    self.trusted_at = now;
                 }
-                let (sent, held_ns) = (flight.sent, flight.held_ns);
-                self.flights.each_intended(sequence, |intended, commands| {
-                    recorder.took_held(now, intended, sent, held_ns, commands);
-                });
+                let last = self.progress.map_or(0, |(last, _)| last);
+                self.progress = Some((last.max(sequence), now));
             }
+            shared.in_flight -= flight.commands as usize;
+            if let Some(trace) = &mut self.trace {
+                let asked = &mut trace.asked[sequence as usize];
+                (asked.answered_ns, asked.told, asked.overlapping) = (now.0, told, (next - sequence) as u32);
+                trace.served.extend(slot.map(|slot| Served { sequence, slot: slot.0 }));
+            }
+            match &mut shared.stage {
+                Stage::Searching => self.answered = true,
+                // The empty batches of the search were sent before the recorder existed; transactions record their own.
+                Stage::Loading { .. } if flight.commands == 0 => {}
+                Stage::Loading { recorder, .. } => {
+                    let Flight { sent, held_ns, commands, .. } = *flight;
+                    if shared.keeps_fates {
+                        recorder.ended(now, shared.options.id, sent, commands, flight.ending());
+                    }
+                    if is_open {
+                        recorder.answered(now, sent, commands.into());
+                        self.flights.each_intended(sequence, |intended, commands| {
+                            recorder.took_held(now, intended, sent, held_ns, commands);
+                        });
+                    } else if run.sent == sent {
+                        run.commands += u64::from(commands);
+                    } else {
+                        run.record(now, recorder);
+                        run = Answered { sent, commands: commands.into() };
+                    }
+                }
+            }
+        }
+        if let Stage::Loading { recorder, .. } = &mut shared.stage {
+            run.record(now, recorder);
         }
     }
 

@@ -485,7 +485,7 @@ impl Client {
     /// Sends a batch of at most `commands` commands to the next group in turn.
     pub(crate) fn send_next(&mut self, now: Nanos, commands: usize) -> bool {
         let sent = !self.is_far_ahead(self.next) && self.send_batch(now, self.next, commands);
-        if sent {
+        if sent && self.lanes.len() > 1 {
             self.next = (self.next + 1) % self.lanes.len();
         }
         sent
@@ -494,14 +494,15 @@ impl Client {
     /// Builds and sends a batch of at most `commands` commands. Without a free chunk, nothing is sent and the commands stay
     /// due.
     fn send_batch(&mut self, now: Nanos, lane: usize, commands: usize) -> bool {
-        let Some(mut chunk) = self.chunk.take().or_else(|| self.pool.take()) else { return false };
-        let Self { lanes, shared, .. } = self;
+        let Self { lanes, shared, pool, .. } = self;
+        if self.chunk.is_none() {
+            self.chunk = pool.take();
+        }
+        let Some(chunk) = &mut self.chunk else { return false };
         let lane = &mut lanes[lane];
-        let (body, commands, reads) = lane.build(&mut chunk, commands, &shared.options);
-        if chunk.capacity() < self.reserve {
-            self.pool.give(chunk);
-        } else {
-            self.chunk = Some(chunk);
+        let (body, commands, reads) = lane.build(chunk, commands, &shared.options);
+        if let Some(full) = self.chunk.take_if(|chunk| chunk.capacity() < self.reserve) {
+            pool.give(full);
         }
         lane.send(now, (body, commands, reads), shared);
         if let Stage::Loading { recorder, .. } = &mut shared.stage {

@@ -2,7 +2,7 @@
 //!
 //! Protocols never look inside. Clients write batches and state machines read them, without any conversion in between.
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{Bytes, BytesMut};
 use quorumbench_protocols::Payload;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
@@ -41,6 +41,7 @@ impl BatchHead {
     ///
     /// # Panics
     /// If the batch is [`MAX_AHEAD`](Self::MAX_AHEAD) or more ahead of `settled`.
+    #[inline]
     pub fn next(client: u32, sequence: u64, settled: u64, previous: Option<u64>) -> Self {
         assert!(sequence - settled < Self::MAX_AHEAD, "batch {sequence} is too far ahead of {settled}");
         let back = |to: u64| (sequence - to) as u32;
@@ -89,34 +90,28 @@ pub struct Writer<'a> {
 
 impl<'a> Writer<'a> {
     /// Begins a batch at the end of the empty `chunk`.
+    #[inline]
     pub fn new(chunk: &'a mut BytesMut, head: BatchHead) -> Self {
         debug_assert!(chunk.is_empty(), "a chunk's earlier batches were split off");
-        chunk.put_bytes(0, BatchHead::BYTES);
+        chunk.extend_from_slice(&[0; BatchHead::BYTES]);
         Self { chunk, head: BatchHead { commands: 0, ..head } }
     }
 
     /// Adds a command: `write` appends its bytes.
     pub fn command(&mut self, write: impl FnOnce(&mut BytesMut)) {
         let at = self.chunk.len();
-        self.chunk.put_u32_le(0);
+        self.chunk.extend_from_slice(&[0; BatchHead::PREFIX]);
         write(self.chunk);
         let len = (self.chunk.len() - at - BatchHead::PREFIX) as u32;
         self.chunk[at..at + BatchHead::PREFIX].copy_from_slice(&len.to_le_bytes());
         self.head.commands += 1;
     }
 
-    /// Repeats the only command so far, until there are `commands`. Each copy doubles them.
-    pub(super) fn repeat(&mut self, commands: usize) {
-        debug_assert_eq!(self.head.commands, 1);
-        let mut filled = self.chunk.len() - BatchHead::BYTES;
-        self.chunk.resize(BatchHead::BYTES + commands * filled, 0);
-        let all = &mut self.chunk[BatchHead::BYTES..];
-        while filled < all.len() {
-            let more = filled.min(all.len() - filled);
-            all.copy_within(..more, filled);
-            filled += more;
-        }
-        self.head.commands = commands as u32;
+    /// Adds commands that have their prefixes already.
+    #[inline]
+    pub(super) fn extend(&mut self, commands: usize, encoded: &[u8]) {
+        self.chunk.extend_from_slice(encoded);
+        self.head.commands += commands as u32;
     }
 
     /// Number of commands so far.
@@ -130,6 +125,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Completes the batch; the chunk keeps its spare capacity.
+    #[inline]
     pub fn finish(self) -> Bytes {
         self.chunk[..BatchHead::BYTES].copy_from_slice(self.head.as_bytes());
         self.chunk.split().freeze()
@@ -150,7 +146,11 @@ impl<'a> Commands<'a> {
     #[inline]
     pub fn new(head: &BatchHead, body: &'a Payload) -> Self {
         let mut reader = Reader::new(body);
-        reader.read(BatchHead::BYTES, |_, _| ());
+        if let Payload::Whole(bytes) = body {
+            reader = Reader { piece: bytes.get(BatchHead::BYTES..).unwrap_or_default(), rest: &[] };
+        } else {
+            reader.read(BatchHead::BYTES, |_, _| ());
+        }
         Self { reader, left: head.commands, scratch: Vec::new() }
     }
 

@@ -1,6 +1,6 @@
 //! Random commands of the clients.
 
-use bytes::{BufMut, BytesMut};
+use bytes::{BufMut, Bytes, BytesMut};
 use quorumbench_protocols::Prng;
 
 use super::batch::{BatchHead, Writer};
@@ -40,6 +40,8 @@ pub struct CommandStream {
     /// Makes each batch either all reads or all writes; `reading` is the kind of the current one.
     apart: bool,
     reading: bool,
+    /// Small opaque commands with their prefixes, to be copied into batches; otherwise empty.
+    template: Bytes,
 }
 
 const _: () = assert!(CommandStream::KV_OVERHEAD == Batch::KEY_BYTES, "a config is checked against it");
@@ -61,6 +63,7 @@ impl CommandStream {
             prng: Prng::new(seed),
             apart: false,
             reading: false,
+            template: template(mix),
         }
     }
 
@@ -118,13 +121,21 @@ impl CommandStream {
     }
 
     /// Fills an empty batch with the next commands: at most `commands`, while the largest one would fit in `bytes`.
+    #[inline]
     pub(crate) fn fill(&mut self, writer: &mut Writer<'_>, commands: usize, bytes: usize) {
         let each = BatchHead::PREFIX + self.max_bytes();
-        while (writer.commands() as usize) < commands && writer.bytes() + each <= bytes {
-            writer.command(|chunk| self.write(chunk));
-            if commands > 1 && matches!(self.mix, Mix::Opaque { .. }) {
-                writer.repeat(commands.min((bytes - BatchHead::BYTES) / each));
+        if self.template.is_empty() {
+            while (writer.commands() as usize) < commands && writer.bytes() + each <= bytes {
+                writer.command(|chunk| self.write(chunk));
             }
+            return;
+        }
+        let room = bytes.saturating_sub(writer.bytes());
+        let mut left = if commands * each <= room { commands } else { room / each };
+        while left > 0 {
+            let part = left.min(TEMPLATE_COMMANDS);
+            writer.extend(part, &self.template[..part * each]);
+            left -= part;
         }
     }
 
@@ -161,6 +172,17 @@ impl CommandStream {
         };
         drawn * groups + group
     }
+}
+
+const TEMPLATE_COMMANDS: usize = 64;
+/// The largest command in a template, which must stay in the first-level cache.
+const MAX_TEMPLATE_PAYLOAD: usize = 256;
+
+fn template(mix: Mix) -> Bytes {
+    let Mix::Opaque { payload: payload @ ..=MAX_TEMPLATE_PAYLOAD } = mix else { return Bytes::new() };
+    let mut command = (payload as u32).to_le_bytes().to_vec();
+    command.put_bytes(0x5a, payload);
+    command.repeat(TEMPLATE_COMMANDS).into()
 }
 
 /// Number of keys, of `count` in total, that belong to a group.
@@ -253,7 +275,7 @@ mod tests {
 
     #[test]
     fn a_filled_batch_is_like_one_written_command_by_command() {
-        for (payload, asked, fit) in [(16, 0, 0), (16, 1, 1), (16, 7, 7), (16, 64, 48), (0, 64, 64), (972, 9, 1)] {
+        for (payload, asked, fit) in [(16, 0, 0), (16, 1, 1), (16, 7, 7), (16, 64, 48), (0, 130, 130), (972, 9, 1)] {
             let mut stream = CommandStream::new(Mix::Opaque { payload }, 1);
             let mut chunks = [BytesMut::new(), BytesMut::new()];
             let [mut filled, mut written] = chunks.each_mut().map(|chunk| Writer::new(chunk, BatchHead::default()));

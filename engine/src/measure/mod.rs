@@ -329,6 +329,9 @@ impl Recorder {
     }
 
     fn account_in_flight(&mut self, now: Nanos) {
+        if now == self.in_flight_since {
+            return;
+        }
         let inside = self.window.overlap_ns(self.in_flight_since, now);
         self.tally.in_flight_ns += u128::from(inside) * u128::from(self.in_flight);
         self.in_flight_since = now;

@@ -3,19 +3,16 @@
 //! [`Node::turn`] is the same in the real driver and in the simulator: time and frames are passed in, frames are handed out,
 //! and there are no sockets, threads or clocks here.
 
-use std::collections::VecDeque;
-
-use bytes::{Bytes, BytesMut};
-use quorumbench_protocols::mutant::{Mutant, Switch};
+use quorumbench_protocols::mutant::Switch;
 use quorumbench_protocols::{
-    Change, Delivery, DeliveryKind, Frame, Head, Input, LogSize, Lsn, Nanos, NodeId, Outbox, Payload, Protocol,
-    Recipients, Record, Refusal, Slot, Transmit,
+    Change, Frame, Head, Input, Lsn, Nanos, NodeId, Outbox, Payload, Protocol, Recipients, Record, Refusal, Slot,
+    Transmit,
 };
 use quorumbench_transports::combine;
 use serde::{Deserialize, Serialize};
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
-use crate::load::batch::{BatchHead, Commands};
+use crate::load::batch::BatchHead;
 use crate::load::request::{Request, WindowLoad};
 use crate::replica::machine::Machine;
 use crate::replica::rollback::UncommittedTail;
@@ -24,14 +21,15 @@ use crate::replica::session::{Seen, Sessions};
 mod admission;
 mod forwarding;
 mod reads;
+mod service;
 mod snapshots;
 mod trace;
 
 use admission::Admission;
 use forwarding::Forwarding;
 use reads::ReadQueue;
+use service::{Answer, Applier, Service};
 pub use snapshots::SnapshotPolicy;
-use trace::Tracer;
 
 /// A replica. Fill [`inbox`](Self::inbox), call [`turn`](Self::turn), send
 /// [`transmits`](Self::transmits); come back at [`deadline`](Self::deadline) at the latest.
@@ -43,20 +41,11 @@ pub struct Node<P, M> {
     /// The consensus group. Frames of other groups are refused; each frame sent carries its number.
     group: u16,
     protocol: P,
-    machine: M,
-    sessions: Sessions,
-    /// Client batches that the leader queues or has in flight. `None` on other nodes: batches in flight may be lost with the
-    /// leadership.
-    admission: Option<Admission>,
+    service: Service<M>,
     outbox: Outbox,
-    /// Client batches waiting for room in the window.
-    waiting: VecDeque<Frame>,
     reads: ReadQueue,
     /// `None` if followers redirect clients.
     forwarding: Option<Forwarding>,
-    /// Scratch space for this turn's answers; consecutive ones are merged.
-    answers: Vec<Answer>,
-    results: BytesMut,
     /// The node that an operator wants as the leader.
     transfer_to: Option<NodeId>,
     /// The membership change that an operator wants.
@@ -67,16 +56,8 @@ pub struct Node<P, M> {
     snapshots: SnapshotPolicy,
     /// Set when a snapshot was requested.
     wants_snapshot: bool,
-    /// Slots and bytes delivered since the last snapshot.
-    since: LogSize,
-    delivered: Slot,
-    /// The last slot delivered before a restart. Slots up to it are replayed from the log and not counted again.
-    counted: Slot,
     stats: NodeStats,
-    tracer: Tracer,
     pub(crate) tail: UncommittedTail,
-    /// The planted bug, if any.
-    mutant: Switch,
 }
 
 /// When a node's records are durable.
@@ -88,15 +69,6 @@ pub enum Storage {
     /// Once the driver says so: after each turn it takes the records from [`Node::records`], and calls [`Node::durable`]
     /// when they are written.
     Deferred,
-}
-
-/// An "applied" answer to one client, extended while consecutive batches follow.
-#[derive(Debug)]
-struct Answer {
-    client: NodeId,
-    first: u64,
-    batches: u64,
-    results: Bytes,
 }
 
 /// Counters of a node since its creation.
@@ -138,7 +110,7 @@ impl NodeStats {
     #[inline]
     pub(super) fn count_messages(&mut self, transmits: &[Transmit]) {
         for Transmit { to, body, .. } in transmits.iter().filter(|sent| sent.head.kind < Head::FIRST_FOREIGN_KIND) {
-            let messages = to.iter().count() as u64;
+            let messages = if let Recipients::Peers(peers) = to { peers.len() as u64 } else { 1 };
             self.messages += messages;
             self.message_bytes += messages * (Head::BYTES + body.len()) as u64;
         }
@@ -174,28 +146,18 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             id,
             group: 0,
             protocol,
-            machine: M::default(),
-            sessions: Sessions::default(),
-            admission: None,
+            service: Service::default(),
             outbox: Outbox::default(),
-            waiting: VecDeque::new(),
             reads: ReadQueue::default(),
             forwarding: None,
-            answers: Vec::new(),
-            results: BytesMut::new(),
             transfer_to: None,
             change: None,
             storage,
             durable: None,
             snapshots: SnapshotPolicy::NEVER,
             wants_snapshot: false,
-            since: LogSize::default(),
-            delivered: Slot::ZERO,
-            counted: Slot::ZERO,
             stats: NodeStats::default(),
-            tracer: Tracer::default(),
             tail: UncommittedTail::default(),
-            mutant: Switch::default(),
         }
     }
 
@@ -220,23 +182,24 @@ impl<P: Protocol, M: Machine> Node<P, M> {
 
     /// Plants a bug.
     #[must_use]
-    pub(crate) fn with_mutant(self, mutant: Switch) -> Self {
-        Self { mutant, ..self }
+    pub(crate) fn with_mutant(mut self, mutant: Switch) -> Self {
+        self.service.mutant = mutant;
+        self
     }
 
     /// Leaves slots up to `slot` out of the counters: they were counted before a restart.
     pub(crate) fn count_from(&mut self, slot: Slot) {
-        self.counted = slot;
+        self.service.counted = slot;
     }
 
     /// Processes all input, flushes the protocol, applies what it delivers, and answers clients.
     pub fn turn(&mut self, now: Nanos) {
         let led_by = self.protocol.leader();
         self.stats.turns += 1;
-        self.outbox.merges_records = self.storage == Storage::Immediate && !self.tracer.is_on();
+        self.outbox.merges_records = self.storage == Storage::Immediate && !self.service.tracer.is_on();
         self.step_inbox(now);
         if let Some(lsn) = self.durable.take() {
-            self.tracer.on_durable(lsn);
+            self.service.tracer.on_durable(lsn);
             self.step(now, Input::Durable(lsn));
         }
         if let Some(target) = self.transfer_to.take() {
@@ -255,10 +218,10 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         loop {
             self.admit(now);
             self.make_durable(now);
-            self.protocol.flush(now, &mut self.outbox);
+            self.protocol.begin_flush(now, &mut self.outbox);
             self.deliver(now);
             self.snapshot(now);
-            let admissible = !self.waiting.is_empty() && self.protocol.room() > 0;
+            let admissible = !self.service.waiting.is_empty() && self.protocol.room() > 0;
             let settled = self.outbox.records.is_empty() || self.storage == Storage::Deferred;
             if settled && !admissible {
                 break;
@@ -321,7 +284,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
     /// Requests a snapshot in the next turn, whatever the policy says. Does nothing if no slot was delivered since the last
     /// one.
     pub fn want_snapshot(&mut self) {
-        self.wants_snapshot = self.since.slots > 0;
+        self.wants_snapshot = self.service.since.slots > 0;
     }
 
     /// Returns whether this node believes that it is the leader.
@@ -336,7 +299,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
 
     /// The last slot delivered.
     pub fn delivered(&self) -> Slot {
-        self.delivered
+        self.service.delivered
     }
 
     /// The protocol, for inspection.
@@ -346,7 +309,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
 
     /// The state machine, for inspection.
     pub fn machine(&self) -> &M {
-        &self.machine
+        &self.service.machine
     }
 
     /// The protocol, for a wrapper that records its input and output.
@@ -356,12 +319,12 @@ impl<P: Protocol, M: Machine> Node<P, M> {
 
     /// The state machine, for a wrapper that records its input.
     pub(crate) fn machine_mut(&mut self) -> &mut M {
-        &mut self.machine
+        &mut self.service.machine
     }
 
     /// Drops all client sessions: a planted bug, triggered where a clock is available.
     pub(crate) fn forget_sessions(&mut self) {
-        self.sessions = Sessions::default();
+        self.service.sessions = Sessions::default();
     }
 
     fn step(&mut self, now: Nanos, input: Input<'_>) {
@@ -376,7 +339,9 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             if frame.head.group != self.group {
                 self.stats.malformed += 1;
             } else if frame.head.kind < Head::FIRST_FOREIGN_KIND {
-                self.step(now, Input::Frame(&frame));
+                if self.protocol.step_frame(now, frame, &mut self.outbox).is_err() {
+                    self.stats.malformed += 1;
+                }
             } else if let Some(forwarding) = &mut self.forwarding {
                 if let Some(frame) = forwarding.receive(frame, self.protocol.leader(), &mut self.outbox) {
                     self.on_request(frame);
@@ -412,9 +377,9 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             self.say(client, Request::Redirect { sequence, leader: self.protocol.leader() });
             return;
         }
-        let admission = self.admission.get_or_insert_default();
-        match self.sessions.seen(&head) {
-            Seen::New if self.waiting.len() + admission.early() >= MAX_WAITING => {
+        let admission = self.service.admission.get_or_insert_default();
+        match self.service.sessions.seen(&head) {
+            Seen::New if self.service.waiting.len() + admission.early() >= MAX_WAITING => {
                 self.stats.busy += 1;
                 self.say(client, Request::Busy { sequence });
             }
@@ -422,22 +387,26 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             // slow window with copies faster than it drains.
             Seen::New if admission.has(&head) => {}
             Seen::New => {
-                if let Some(missing) = admission.take(head, frame, &self.sessions, &mut self.waiting) {
+                if let Some(missing) =
+                    admission.take(&head, frame.body, &self.service.sessions, &mut self.service.waiting)
+                {
                     self.say(client, Request::Redirect { sequence: missing, leader: Some(self.id) });
                 }
             }
-            Seen::Applied(results) => self.push_answer(client, sequence, results),
+            Seen::Applied(results) => self.service.push_answer(&head, Some(results)),
             Seen::Settled => {}
         }
     }
 
     fn admit(&mut self, now: Nanos) {
-        while !self.waiting.is_empty() && self.protocol.room() > 0 {
-            let Some(frame) = self.waiting.pop_front() else { return };
-            if let Some(admission) = &mut self.admission {
-                admission.on_submitted(now, &frame.body);
+        while !self.service.waiting.is_empty() && self.protocol.room() > 0 {
+            let Some(batch) = self.service.waiting.pop_front() else { return };
+            if let Some(admission) = &mut self.service.admission {
+                admission.on_submitted(now, &batch);
             }
-            self.step(now, Input::Submit(&frame.body));
+            if self.protocol.step_batch(now, batch, &mut self.outbox).is_err() {
+                self.stats.malformed += 1;
+            }
         }
     }
 
@@ -450,7 +419,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         while let Some(last) = self.outbox.records.last() {
             let lsn = last.lsn;
             self.trace_records();
-            self.tracer.on_durable(lsn);
+            self.service.tracer.on_durable(lsn);
             self.outbox.records.clear();
             self.step(now, Input::Durable(lsn));
         }
@@ -458,83 +427,16 @@ impl<P: Protocol, M: Machine> Node<P, M> {
 
     fn deliver(&mut self, now: Nanos) {
         let leads = self.leads();
-        let mut deliveries = std::mem::take(&mut self.outbox.deliveries);
-        for delivery in deliveries.drain(..) {
-            let before = std::mem::replace(&mut self.delivered, delivery.slot);
-            self.since.slots += 1;
-            self.tail.on_delivery(&delivery);
-            match delivery.kind {
-                DeliveryKind::Batch => self.deliver_batch(now, &delivery, leads),
-                DeliveryKind::Noop | DeliveryKind::Config => {}
-                DeliveryKind::Snapshot => self.restore(before, &delivery.body),
-            }
-        }
-        self.outbox.deliveries = deliveries;
-    }
-
-    fn deliver_batch(&mut self, now: Nanos, delivery: &Delivery, leads: bool) {
-        let Some(head) = BatchHead::read(&delivery.body) else { return };
-        self.since.bytes += delivery.body.len() as u64;
-        if delivery.slot > self.counted {
-            self.stats.slots += 1;
-            self.stats.commands += u64::from(head.commands);
-        }
-        let results = self.apply(delivery.slot, &head, &delivery.body);
-        if let Some(admission) = &mut self.admission {
-            admission.on_applied(now, &head, &mut self.waiting);
-        }
-        if let (true, Some(results)) = (leads && self.answers_for(&head), results) {
-            self.push_answer(NodeId(head.client), head.sequence, results);
-        }
-    }
-
-    /// A leader answers all batches it delivers. Without a leader, the replica that received the batch does.
-    fn answers_for(&self, head: &BatchHead) -> bool {
-        !P::LEADERLESS || self.admission.as_ref().is_some_and(|admission| admission.has(head))
-    }
-
-    /// Applies a batch at most once. Returns `None` if its client no longer waits for an answer.
-    fn apply(&mut self, slot: Slot, head: &BatchHead, body: &Payload) -> Option<Bytes> {
-        let spoiled = (self.mutant.is(Mutant::Q7) && !self.leads()).then(|| spoiled(body));
-        let body = spoiled.as_ref().unwrap_or(body);
-        let seen = if self.mutant.is(Mutant::R12a) { Seen::New } else { self.sessions.seen(head) };
-        match seen {
-            Seen::New => {
-                self.stats.applied += u64::from(head.commands);
-                self.tracer.on_applied(slot, head, body);
-                self.machine.apply(head, Commands::new(head, body), &mut self.results);
-                // A handle on no bytes would still count references.
-                let results = if self.results.is_empty() { Bytes::new() } else { self.results.split().freeze() };
-                self.sessions.apply(head, results.clone());
-                Some(results)
-            }
-            Seen::Applied(results) => {
-                self.stats.duplicates += 1;
-                Some(results)
-            }
-            Seen::Settled => {
-                self.stats.duplicates += 1;
-                None
-            }
-        }
-    }
-
-    /// Adds an answer, merged with the previous one if it follows directly.
-    fn push_answer(&mut self, client: NodeId, sequence: u64, results: Bytes) {
-        let joins = |answer: &&mut Answer| {
-            answer.client == client && answer.first + answer.batches == sequence && answer.results.is_empty()
-        };
-        match self.answers.last_mut().filter(joins) {
-            Some(answer) if results.is_empty() => answer.batches += 1,
-            _ => self.answers.push(Answer { client, first: sequence, batches: 1, results }),
-        }
+        let Self { service, stats, tail, .. } = self;
+        let mut applier = Applier { service, stats, tail, id: self.id, now, leads, is_leaderless: P::LEADERLESS };
+        self.protocol.end_flush(&mut self.outbox, &mut applier);
     }
 
     fn answer(&mut self) {
-        let commit_ns = self.admission.as_ref().map_or(0, Admission::commit_ns);
-        let load = WindowLoad { commit_ns, waiting: self.waiting.len() as u64 };
-        for Answer { client, first, batches, results } in self.answers.drain(..) {
-            let head = Request::Applied { first, batches, slot: self.delivered }.head(self.id);
+        let commit_ns = self.service.admission.as_ref().map_or(0, Admission::commit_ns);
+        let load = WindowLoad { commit_ns, waiting: self.service.waiting.len() as u64 };
+        for Answer { client, first, batches, results } in self.service.answers.drain(..) {
+            let head = Request::Applied { first, batches, slot: self.service.delivered }.head(self.id);
             let head = load.put_in(Head { group: self.group, ..head });
             self.outbox.transmit(Recipients::One(client), head, results.into());
         }
@@ -542,32 +444,25 @@ impl<P: Protocol, M: Machine> Node<P, M> {
 
     /// Redirects the clients of all waiting batches if this node does not lead.
     fn redirect_waiting(&mut self) {
-        if self.leads() {
+        if self.service.admission.is_none() || self.leads() {
             return;
         }
-        let early = self.admission.take().into_iter().flat_map(Admission::into_early);
-        for frame in std::mem::take(&mut self.waiting).into_iter().chain(early) {
-            self.redirect(&frame);
+        let early = self.service.admission.take().into_iter().flat_map(Admission::into_early);
+        for batch in std::mem::take(&mut self.service.waiting).into_iter().chain(early) {
+            self.redirect(&batch);
         }
     }
 
     /// Redirects a batch's client to the leader.
-    fn redirect(&mut self, frame: &Frame) {
-        let Some(head) = BatchHead::read(&frame.body) else { return };
-        self.say(frame.head.from, Request::Redirect { sequence: head.sequence, leader: self.protocol.leader() });
+    fn redirect(&mut self, batch: &Payload) {
+        let Some(head) = BatchHead::read(batch) else { return };
+        self.say(NodeId(head.client), Request::Redirect { sequence: head.sequence, leader: self.protocol.leader() });
     }
 
     fn say(&mut self, client: NodeId, request: Request) {
         let head = Head { group: self.group, ..request.head(self.id) };
         self.outbox.transmit(Recipients::One(client), head, Payload::EMPTY);
     }
-}
-
-/// Returns a copy with the last bit flipped.
-fn spoiled(body: &Payload) -> Payload {
-    let mut bytes = body.pieces().concat();
-    bytes.last_mut().into_iter().for_each(|last| *last ^= 1);
-    Bytes::from(bytes).into()
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use quorumbench_protocols::{Delivery, DeliveryKind, Payload, Slot};
+use quorumbench_protocols::{DeliveryKind, Payload, Slot};
 use serde::{Deserialize, Serialize};
 
 use crate::load::batch::BatchHead;
@@ -31,10 +31,10 @@ impl UncommittedTail {
     }
 
     #[inline]
-    pub(super) fn on_delivery(&mut self, delivery: &Delivery) {
-        while let Some(&(_, head)) = self.batches.front().filter(|(slot, _)| *slot <= delivery.slot) {
+    pub(super) fn on_delivery(&mut self, delivered: Slot, kind: DeliveryKind, body: &Payload) {
+        while let Some(&(_, head)) = self.batches.front().filter(|(slot, _)| *slot <= delivered) {
             self.batches.pop_front();
-            if delivery.kind != DeliveryKind::Batch || BatchHead::read(&delivery.body) != Some(head) {
+            if kind != DeliveryKind::Batch || BatchHead::read(body) != Some(head) {
                 self.counts.rolled_back += u64::from(head.commands);
             }
         }

@@ -12,12 +12,14 @@ use crate::load::batch::BatchHead;
 /// The sessions of all clients.
 #[derive(Debug, Default)]
 pub struct Sessions {
-    clients: BTreeMap<u32, Session>,
+    /// Sessions in the order of their clients.
+    clients: Vec<Session>,
 }
 
 /// The batches of one client, from the first one it may still ask about.
 #[derive(Debug, Default)]
 struct Session {
+    client: u32,
     /// Batches below this sequence are settled: the client has their answers.
     settled: u64,
     /// A bitmap of applied batches, 64 in a word. The first word contains `settled`, so it may begin below it.
@@ -39,18 +41,70 @@ pub enum Seen {
 
 impl Sessions {
     /// Looks up a batch by its head.
+    #[inline]
     pub fn seen(&self, head: &BatchHead) -> Seen {
         self.seen_of(head.client, head.sequence)
     }
 
     /// Looks up a batch by client and sequence.
+    #[inline]
     pub fn seen_of(&self, client: u32, sequence: u64) -> Seen {
-        self.clients.get(&client).map_or(Seen::New, |session| session.seen(sequence))
+        match self.find(client).map(|at| &self.clients[at]) {
+            Ok(session) if !session.is_new(sequence) => session.seen_before(sequence),
+            _ => Seen::New,
+        }
+    }
+
+    /// Returns whether a batch is neither applied nor settled.
+    #[inline]
+    pub(super) fn is_new(&self, client: u32, sequence: u64) -> bool {
+        self.find(client).map_or(true, |at| self.clients[at].is_new(sequence))
+    }
+
+    /// Marks a new batch as applied. Returns `false`, and changes nothing, if it is not new.
+    #[inline]
+    pub(super) fn mark_new(&mut self, head: &BatchHead) -> bool {
+        let session = self.open(head.client);
+        let is_new = session.is_new(head.sequence);
+        if is_new {
+            session.settle(head.settled());
+            session.mark(head.sequence);
+        }
+        is_new
+    }
+
+    /// Returns the index of a client's session, or else the index to insert it at. Clients mostly have consecutive ids.
+    #[inline]
+    fn find(&self, client: u32) -> Result<usize, usize> {
+        let guess = client.wrapping_sub(self.clients.first().map_or(0, |first| first.client)) as usize;
+        if self.clients.get(guess).is_some_and(|session| session.client == client) {
+            Ok(guess)
+        } else {
+            self.search(client)
+        }
+    }
+
+    #[cold]
+    fn search(&self, client: u32) -> Result<usize, usize> {
+        self.clients.binary_search_by_key(&client, |session| session.client)
+    }
+
+    /// Returns a client's session, which begins now if there was none.
+    #[inline]
+    fn open(&mut self, client: u32) -> &mut Session {
+        let at = self.find(client).unwrap_or_else(|at| self.insert(at, client));
+        &mut self.clients[at]
+    }
+
+    #[cold]
+    fn insert(&mut self, at: usize, client: u32) -> usize {
+        self.clients.insert(at, Session { client, ..Session::default() });
+        at
     }
 
     /// Marks a batch as applied, and keeps `results` in case it is sent again.
     pub fn apply(&mut self, head: &BatchHead, results: Bytes) {
-        let session = self.clients.entry(head.client).or_default();
+        let session = self.open(head.client);
         session.settle(head.settled());
         session.mark(head.sequence);
         if !results.is_empty() {
@@ -60,14 +114,14 @@ impl Sessions {
 
     /// Forgets the batches that this one's client no longer awaits.
     pub(super) fn settle(&mut self, head: &BatchHead) {
-        self.clients.entry(head.client).or_default().settle(head.settled());
+        self.open(head.client).settle(head.settled());
     }
 
     /// Appends all sessions. Every snapshot contains them: otherwise a batch resent after one would be applied again.
     pub fn encode(&self, out: &mut BytesMut) {
         out.put_u32_le(self.clients.len() as u32);
-        for (&client, session) in &self.clients {
-            out.put_u32_le(client);
+        for session in &self.clients {
+            out.put_u32_le(session.client);
             out.put_u64_le(session.settled);
             out.put_u32_le(session.applied.len() as u32);
             session.applied.iter().for_each(|&word| out.put_u64_le(word));
@@ -85,7 +139,7 @@ impl Sessions {
         let mut sessions = Self::default();
         for _ in 0..take_u32(bytes)? {
             let client = take_u32(bytes)?;
-            let mut session = Session { settled: take_u64(bytes)?, ..Session::default() };
+            let mut session = Session { client, settled: take_u64(bytes)?, ..Session::default() };
             for _ in 0..take_u32(bytes)? {
                 session.applied.push_back(take_u64(bytes)?);
             }
@@ -94,7 +148,7 @@ impl Sessions {
                 let results = bytes.split_off(..len)?;
                 session.results.insert(sequence, results.to_vec().into());
             }
-            sessions.clients.insert(client, session);
+            *sessions.open(client) = session;
         }
         Some(sessions)
     }
@@ -109,33 +163,46 @@ fn take_u64(bytes: &mut &[u8]) -> Option<u64> {
 }
 
 impl Session {
-    fn seen(&self, sequence: u64) -> Seen {
+    #[inline]
+    fn is_new(&self, sequence: u64) -> bool {
         if sequence < self.settled {
-            return Seen::Settled;
+            return false;
         }
         let (word, bit) = self.place(sequence);
-        match self.applied.get(word) {
-            Some(bits) if bits & bit != 0 => Seen::Applied(self.results.get(&sequence).cloned().unwrap_or_default()),
-            _ => Seen::New,
+        self.applied.get(word).is_none_or(|bits| bits & bit == 0)
+    }
+
+    #[cold]
+    fn seen_before(&self, sequence: u64) -> Seen {
+        if sequence < self.settled {
+            Seen::Settled
+        } else {
+            Seen::Applied(self.results.get(&sequence).cloned().unwrap_or_default())
         }
     }
 
+    #[inline]
     fn mark(&mut self, sequence: u64) {
         if sequence < self.settled {
             return;
         }
         let (word, bit) = self.place(sequence);
-        if word >= self.applied.len() {
-            self.applied.resize(word + 1, 0);
+        while word >= self.applied.len() {
+            self.applied.push_back(0);
         }
         self.applied[word] |= bit;
     }
 
     /// Drops everything below `settled`.
+    #[inline]
     fn settle(&mut self, settled: u64) {
-        if settled <= self.settled {
-            return;
+        if settled > self.settled {
+            self.advance(settled);
         }
+    }
+
+    #[inline(never)]
+    fn advance(&mut self, settled: u64) {
         let words = (settled / 64 - self.settled / 64) as usize;
         self.applied.drain(..words.min(self.applied.len()));
         while self.results.first_key_value().is_some_and(|(&sequence, _)| sequence < settled) {

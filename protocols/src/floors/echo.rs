@@ -2,7 +2,7 @@
 
 use crate::io::{Config, Delivery, DeliveryKind, Input, Outbox, Protocol, Record};
 use crate::reads;
-use crate::wire::{Malformed, Nanos, NodeId, Slot};
+use crate::wire::{Malformed, Nanos, NodeId, Payload, Slot};
 
 /// Node 0, or the configured first leader, delivers whatever is submitted to it; the other nodes idle. **A floor,
 /// not a protocol.**
@@ -27,25 +27,28 @@ impl Protocol for Echo {
         Ok(Self::new(config, seed))
     }
 
-    fn step(&mut self, _now: Nanos, input: Input<'_>, out: &mut Outbox) -> Result<(), Malformed> {
+    fn step(&mut self, now: Nanos, input: Input<'_>, out: &mut Outbox) -> Result<(), Malformed> {
         match input {
-            Input::Submit(body) if self.id == self.server => {
-                self.delivered += 1;
-                out.deliveries.push(Delivery { slot: self.delivered, kind: DeliveryKind::Batch, body: body.clone() });
-                Ok(())
-            }
+            Input::Submit(batch) => self.step_batch(now, batch.clone(), out),
             Input::Read { id, .. } => {
                 reads::refuse(id, out);
                 Ok(())
             }
             Input::Frame(frame) => Err(Malformed { kind: frame.head.kind, what: "echo nodes do not talk" }),
-            Input::Submit(_)
-            | Input::Durable(_)
+            Input::Durable(_)
             | Input::Timeout
             | Input::Transfer(_)
             | Input::Snapshot { .. }
             | Input::Reconfigure(_) => Ok(()),
         }
+    }
+
+    fn step_batch(&mut self, _now: Nanos, batch: Payload, out: &mut Outbox) -> Result<(), Malformed> {
+        if self.id == self.server {
+            self.delivered += 1;
+            out.deliveries.push(Delivery { slot: self.delivered, kind: DeliveryKind::Batch, body: batch });
+        }
+        Ok(())
     }
 
     fn flush(&mut self, _now: Nanos, _out: &mut Outbox) {}

@@ -2,7 +2,7 @@
 //!
 //! There are no terms, elections or retransmissions: a lost frame or node stops it for ever.
 
-use crate::io::{Config, DeliveryKind, Input, Outbox, Protocol, Record};
+use crate::io::{Config, Deliver, DeliveryKind, Input, Outbox, Protocol, Record, flush_halves};
 use crate::log::{Entry, LogSize, SlotLog};
 use crate::quorum;
 use crate::reads;
@@ -75,23 +75,26 @@ impl Star {
     }
 
     /// Appends the batch and records it.
-    fn write(&mut self, head: Head, body: &Payload, out: &mut Outbox) {
-        let slot = self.log.append(Entry { stamp: 0, kind: DeliveryKind::Batch, body: body.clone() });
-        out.record_slot(Lsn(slot.0), head, body);
+    #[inline]
+    fn write(&mut self, head: Head, body: Payload, out: &mut Outbox) {
+        out.record_slot(Lsn(self.log.last().0 + 1), head, &body);
+        self.log.append(Entry { stamp: 0, kind: DeliveryKind::Batch, body });
     }
 
-    fn on_submit(&mut self, body: &Payload, out: &mut Outbox) {
+    #[inline]
+    fn on_submit(&mut self, body: Payload, out: &mut Outbox) {
         if !self.leads() {
             return;
         }
         let Some(slot) = (self.room() > 0).then(|| self.window.send()).flatten() else { return };
         let head = Head { body_len: body.len() as u32, ..self.head(Self::PROPOSE, slot) };
         self.announced = self.committed;
-        self.write(head, body, out);
         out.transmit(Recipients::Peers(self.voters.without(self.id)), head, body.clone());
+        self.write(head, body, out);
     }
 
-    fn on_frame(&mut self, frame: &Frame, out: &mut Outbox) -> Result<(), Malformed> {
+    #[inline]
+    fn on_frame(&mut self, frame: Frame, out: &mut Outbox) -> Result<(), Malformed> {
         let malformed = |what| Err(Malformed { kind: frame.head.kind, what });
         let [slot, commit, ..] = frame.head.words;
         match (frame.head.kind, self.leads()) {
@@ -106,7 +109,7 @@ impl Star {
             (Self::PROPOSE | Self::COMMIT, false) if frame.head.from != self.leader => malformed("not from the leader"),
             (Self::PROPOSE | Self::COMMIT, false) => {
                 if frame.head.kind == Self::PROPOSE && slot == self.log.last().0 + 1 {
-                    self.write(frame.head, &frame.body, out);
+                    self.write(frame.head, frame.body, out);
                     self.greet_at = Nanos::NEVER;
                 }
                 self.committed = self.committed.max(Slot(commit)).min(self.log.last());
@@ -126,11 +129,6 @@ impl Star {
             self.window.acknowledge(committed);
             self.announce_at = now + self.heartbeat.0;
         }
-    }
-
-    fn deliver(&mut self, out: &mut Outbox) {
-        self.log.deliver(&mut self.delivered, self.committed, out);
-        self.log.trim_to(self.delivered);
     }
 }
 
@@ -167,8 +165,8 @@ impl Protocol for Star {
 
     fn step(&mut self, now: Nanos, input: Input<'_>, out: &mut Outbox) -> Result<(), Malformed> {
         match input {
-            Input::Submit(body) => self.on_submit(body, out),
-            Input::Frame(frame) => return self.on_frame(frame, out),
+            Input::Submit(body) => self.on_submit(body.clone(), out),
+            Input::Frame(frame) => return self.on_frame(frame.clone(), out),
             Input::Durable(lsn) => self.durable = self.durable.max(Slot(lsn.0)),
             Input::Timeout if self.leads() && now >= self.announce_at && self.announced < self.committed => {
                 self.announced = self.committed;
@@ -186,14 +184,33 @@ impl Protocol for Star {
         Ok(())
     }
 
+    #[inline]
+    fn step_frame(&mut self, _now: Nanos, frame: Frame, out: &mut Outbox) -> Result<(), Malformed> {
+        self.on_frame(frame, out)
+    }
+
+    #[inline]
+    fn step_batch(&mut self, _now: Nanos, batch: Payload, out: &mut Outbox) -> Result<(), Malformed> {
+        self.on_submit(batch, out);
+        Ok(())
+    }
+
     fn flush(&mut self, now: Nanos, out: &mut Outbox) {
+        flush_halves(self, now, out);
+    }
+
+    fn begin_flush(&mut self, now: Nanos, out: &mut Outbox) {
         if self.leads() {
             self.advance_commit(now);
         } else if self.told < self.durable {
             self.told = self.durable;
             out.transmit(Recipients::One(self.leader), self.head(Self::ACKNOWLEDGE, self.durable), Payload::EMPTY);
         }
-        self.deliver(out);
+    }
+
+    fn end_flush(&mut self, _out: &mut Outbox, machine: &mut impl Deliver) {
+        self.log.deliver(&mut self.delivered, self.committed, machine);
+        self.log.trim_to(self.delivered);
     }
 
     fn deadline(&self) -> Nanos {

@@ -33,6 +33,11 @@ impl Acceptor {
         self.slots.get(usize::try_from(at).ok()?)?.as_ref().map(|held| &held.accepted)
     }
 
+    /// The slot after the last one with an accepted or decided value.
+    pub(super) fn next(&self) -> Slot {
+        self.before + self.slots.len() as u64 + 1
+    }
+
     /// All slots with an accepted value.
     pub(super) fn iter(&self) -> impl Iterator<Item = (Slot, &Accepted)> {
         let slots = (self.before.0 + 1..).map(Slot).zip(&self.slots);
@@ -40,6 +45,7 @@ impl Acceptor {
     }
 
     /// Removes the first slot, because it was decided, and returns the value accepted in it.
+    #[inline]
     pub(super) fn pop(&mut self) -> Option<Accepted> {
         self.before += 1;
         self.slots.pop_front().flatten().map(|held| held.accepted)
@@ -55,16 +61,22 @@ impl Acceptor {
 
     /// # Panics
     /// If the slot was decided before.
+    #[inline]
     pub(super) fn put(&mut self, slot: Slot, accepted: Accepted, lsn: Lsn) {
         let at = (slot.0 - self.before.0 - 1) as usize;
         if at == self.slots.len() {
             self.slots.push_back(Some(Held { accepted, lsn }));
-            return;
+        } else {
+            self.put_out_of_order(at, Held { accepted, lsn });
         }
+    }
+
+    #[cold]
+    fn put_out_of_order(&mut self, at: usize, held: Held) {
         if at > self.slots.len() {
             self.slots.resize_with(at + 1, || None);
         }
-        self.slots[at] = Some(Held { accepted, lsn });
+        self.slots[at] = Some(held);
     }
 
     fn lsn(&self, slot: Slot) -> Option<Lsn> {
@@ -104,6 +116,7 @@ impl Replica {
 
     /// Accepts a value under its ballot. The record also says up to which slot this node knew everything to be decided,
     /// so a crash loses little of that knowledge, and it needs no record of its own.
+    #[inline]
     pub(super) fn accept(&mut self, slot: Slot, accepted: Accepted, out: &mut Outbox) {
         let head = self.record_head(slot, &accepted);
         self.journal.record_slot(self.log.last(), head, &accepted.body, out);
@@ -113,10 +126,11 @@ impl Replica {
     }
 
     /// The head under which an accepted value is recorded: that of the accept which brings the value.
+    #[inline]
     pub(super) fn record_head(&self, slot: Slot, accepted: &Accepted) -> Head {
         let Accepted { ballot, kind, .. } = *accepted;
         let accept = Accept { ballot, slot, decided: self.log.last(), trim: Slot::ZERO, kind };
-        Head { from: ballot.node, ..self.head(Message::Accept(accept)) }
+        accept.head(self.group, ballot.node)
     }
 
     /// Calls `range` for each run of slots that may be acknowledged now. An acceptance must wait until its record, and

@@ -42,7 +42,7 @@ impl Commanders {
         let end = (last.saturating_since(self.before) as usize).min(self.slots.len());
         for commander in self.slots.range_mut(start.min(end)..end) {
             commander.accepted = commander.accepted.with(from);
-            commander.decided |= commander.accepted.len() >= quorum;
+            commander.decided = commander.decided || commander.accepted.len() >= quorum;
         }
     }
 

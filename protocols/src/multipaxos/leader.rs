@@ -98,14 +98,16 @@ impl Leader {
 
     /// Proposes a value in the next slot. The leader accepts it like any other acceptor, and counts itself once that is
     /// durable. The accept for the others goes out in the same turn's flush, so all disks work at the same time.
+    #[inline]
     fn propose(&mut self, replica: &mut Replica, kind: DeliveryKind, body: Payload, out: &mut Outbox) {
         let slot = self.commanders.propose();
         replica.accept(slot, Accepted { ballot: self.ballot, kind, body }, out);
     }
 
-    pub(super) fn on_submit(&mut self, replica: &mut Replica, body: &Payload, out: &mut Outbox) {
+    #[inline]
+    pub(super) fn on_submit(&mut self, replica: &mut Replica, body: Payload, out: &mut Outbox) {
         if self.room(replica) > 0 {
-            self.propose(replica, DeliveryKind::Batch, body.clone(), out);
+            self.propose(replica, DeliveryKind::Batch, body, out);
         }
     }
 
@@ -268,6 +270,7 @@ impl Leader {
     }
 
     /// Phase 2a. The slot may be decided already, if this node's own disk was enough.
+    #[inline]
     fn send(&self, replica: &Replica, slot: Slot, to: PeerSet, out: &mut Outbox) {
         let (kind, body) = match replica.acceptor.get(slot) {
             Some(accepted) => (accepted.kind, &accepted.body),
@@ -281,7 +284,7 @@ impl Leader {
         }
         let decided = replica.log.last().min(slot - 1);
         let accept = Accept { ballot: self.ballot, slot, decided, trim: replica.snapshots.agreed().min(decided), kind };
-        out.transmit(Recipients::Peers(to), replica.head(Message::Accept(accept)), body.clone());
+        out.transmit(Recipients::Peers(to), accept.head(replica.group, replica.id), body.clone());
     }
 
     /// Sends a heartbeat if one is due. Also announces decided slots, if no accept in flight will do so.

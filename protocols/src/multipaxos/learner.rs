@@ -27,6 +27,7 @@ pub(super) struct Learner {
 impl Replica {
     /// Notes that everything up to `decided` is decided, and up to `trim` durable on all nodes. The leader of the
     /// promised ballot says so.
+    #[inline]
     pub(super) fn hear(&mut self, decided: Slot, trim: Slot) {
         let learner = &mut self.learner;
         learner.heard = learner.heard.max(decided);

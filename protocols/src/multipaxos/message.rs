@@ -188,7 +188,7 @@ pub const SNAPSHOT: u8 = 14;
 const PREPARE: u8 = 1;
 const REPORT: u8 = 2;
 const PROMISE: u8 = 3;
-const ACCEPT: u8 = 4;
+pub(super) const ACCEPT: u8 = 4;
 const ACCEPTED: u8 = 5;
 const DECIDED: u8 = 6;
 const PREEMPTED: u8 = 7;
@@ -210,6 +210,15 @@ const FLAG: u8 = 1;
 impl Chunk {
     pub(super) fn part(&self) -> Part {
         Part { slot: self.slot, stamp: self.stamp.word(), offset: self.offset, total: self.total }
+    }
+}
+
+impl Accept {
+    #[inline]
+    pub(super) fn head(&self, group: u16, from: NodeId) -> Head {
+        let flags = u8::from(self.kind == DeliveryKind::Noop) * FLAG;
+        let words = [self.ballot.word(), self.slot.0, self.decided.0, self.trim.0, 0, 0];
+        Head { kind: ACCEPT, flags, group, from, words, ..Head::default() }
     }
 }
 
@@ -310,7 +319,7 @@ impl Message {
         let noop = |kind| u8::from(kind == DeliveryKind::Noop) * FLAG;
         let flag = |flag| u8::from(flag) * FLAG;
         let (kind, flags, words) = match *self {
-            Self::Accept(a) => (ACCEPT, noop(a.kind), [a.ballot.word(), a.slot.0, a.decided.0, a.trim.0, 0, 0]),
+            Self::Accept(a) => return a.head(0, NodeId(0)),
             Self::Accepted(v) => {
                 (ACCEPTED, 0, [v.ballot.word(), v.first.0, v.last.0, v.round, v.decided.0, v.durable.0])
             }

@@ -32,11 +32,11 @@ mod scout;
 mod teacher;
 
 use self::leader::Leader;
-use self::message::{Accept, Decided, Message};
+use self::message::{ACCEPT, Accept, Decided, Message};
 use self::replica::Replica;
 use self::scout::Scout;
 use crate::follower_reads::{FollowerReads, IndexRequest};
-use crate::io::{Config, Input, Outbox, Protocol, Record, Refusal, Snapshot};
+use crate::io::{Config, Deliver, DeliveryKind, Input, Outbox, Protocol, Record, Refusal, Snapshot, flush_halves};
 use crate::log::{LogSize, SlotLog};
 use crate::paxos::{Accepted, Ballot};
 use crate::reads::Reads;
@@ -78,6 +78,27 @@ struct Follower {
 impl Follower {
     fn new(leader: Option<NodeId>, now: Nanos) -> Self {
         Self { leader, heard_at: now, round: 0, answer_due: false }
+    }
+
+    /// Returns whether the frame is this leader's accept of a batch, in the slot after the last one accepted.
+    #[inline]
+    fn is_next(&self, replica: &Replica, frame: &Frame) -> bool {
+        let [ballot, slot, decided, trim, ..] = frame.head.words;
+        frame.is_plain(ACCEPT, replica.group, self.leader)
+            && (ballot, frame.head.from) == (replica.promised.word(), replica.promised.node)
+            && Slot(slot) == replica.acceptor.next()
+            && (1..=replica.most_ahead()).contains(&Slot(slot).saturating_since(replica.log.last()))
+            && (trim..slot).contains(&decided)
+    }
+
+    /// Handles an accept for which [`is_next`](Self::is_next) holds.
+    #[inline]
+    fn on_next(&mut self, replica: &mut Replica, now: Nanos, frame: Frame, out: &mut Outbox) {
+        let [_, slot, decided, trim, ..] = frame.head.words.map(Slot);
+        replica.timer.rearm(now);
+        self.heard_at = now;
+        replica.accept(slot, Accepted { ballot: replica.promised, kind: DeliveryKind::Batch, body: frame.body }, out);
+        replica.hear(decided, trim);
     }
 
     /// Returns whether an election would disturb a live leader: it was heard within the shortest election timeout.
@@ -154,6 +175,7 @@ impl MultiPaxos {
         self.replica.snapshots.last()
     }
 
+    #[inline(never)]
     fn on_frame(&mut self, now: Nanos, frame: &Frame, out: &mut Outbox) -> Result<(), Malformed> {
         let from = frame.head.from;
         let malformed = |what| Malformed { kind: frame.head.kind, what };
@@ -317,8 +339,8 @@ impl Protocol for MultiPaxos {
     fn step(&mut self, now: Nanos, input: Input<'_>, out: &mut Outbox) -> Result<(), Malformed> {
         self.replica.timer.on_step(now);
         match (input, &mut self.state) {
-            (Input::Frame(frame), _) => return self.on_frame(now, frame, out),
-            (Input::Submit(body), State::Leader(leader)) => leader.on_submit(&mut self.replica, body, out),
+            (Input::Frame(frame), _) => return self.step_frame(now, frame.clone(), out),
+            (Input::Submit(batch), _) => return self.step_batch(now, batch.clone(), out),
             (Input::Durable(lsn), _) => self.replica.journal.on_durable(lsn),
             (Input::Timeout, _) => self.on_timeout(now, out),
             (Input::Read { id, mode }, state) => {
@@ -333,12 +355,37 @@ impl Protocol for MultiPaxos {
                 out.refused.push(Refusal { change, why: "the members of Multi-Paxos are fixed" });
             }
             (Input::Transfer(target), State::Leader(leader)) => leader.on_transfer(&self.replica, now, target),
-            (Input::Submit(_) | Input::Transfer(_), _) => {}
+            (Input::Transfer(_), _) => {}
+        }
+        Ok(())
+    }
+
+    #[inline]
+    fn step_frame(&mut self, now: Nanos, frame: Frame, out: &mut Outbox) -> Result<(), Malformed> {
+        self.replica.timer.on_step(now);
+        match &mut self.state {
+            State::Follower(follower) if follower.is_next(&self.replica, &frame) => {
+                follower.on_next(&mut self.replica, now, frame, out);
+                Ok(())
+            }
+            _ => self.on_frame(now, &frame, out),
+        }
+    }
+
+    #[inline]
+    fn step_batch(&mut self, now: Nanos, batch: Payload, out: &mut Outbox) -> Result<(), Malformed> {
+        self.replica.timer.on_step(now);
+        if let State::Leader(leader) = &mut self.state {
+            leader.on_submit(&mut self.replica, batch, out);
         }
         Ok(())
     }
 
     fn flush(&mut self, now: Nanos, out: &mut Outbox) {
+        flush_halves(self, now, out);
+    }
+
+    fn begin_flush(&mut self, now: Nanos, out: &mut Outbox) {
         self.flush_scout(now, out);
         if let State::Leader(leader) = &mut self.state {
             leader.flush(&mut self.replica, &mut self.reads, now, out);
@@ -354,6 +401,13 @@ impl Protocol for MultiPaxos {
         self.replica.answer_chunks(out);
         let led = !self.replica.preempt_due.is_empty() && self.is_led(now);
         self.replica.flush(now, led, out);
+    }
+
+    fn end_flush(&mut self, out: &mut Outbox, machine: &mut impl Deliver) {
+        let replica = &mut self.replica;
+        let upto = replica.log.last();
+        let Replica { snapshots, log, journal, delivered, .. } = replica;
+        snapshots.flush(log, journal, delivered, upto, &mut out.release, machine);
     }
 
     fn deadline(&self) -> Nanos {

@@ -101,6 +101,7 @@ impl Replica {
     }
 
     /// Decides the next slot with the value accepted in it. Returns whether there is one.
+    #[inline]
     pub(super) fn decide(&mut self) -> bool {
         let Some(Accepted { ballot, kind, body }) = self.acceptor.pop() else { return false };
         self.log.append(Entry { stamp: ballot.word(), kind, body });
@@ -115,7 +116,7 @@ impl Replica {
         out.transmit(to, self.head(message), Payload::EMPTY);
     }
 
-    /// Ends a flush, in every role.
+    /// Sends the answers that are due in every role.
     pub(super) fn flush(&mut self, now: Nanos, led: bool, out: &mut Outbox) {
         if self.promise_due.is_some() {
             self.answer_prepare(out);
@@ -125,8 +126,6 @@ impl Replica {
             self.send(to, Message::Preempted { ballot: self.promised, led }, out);
         }
         self.teach(now, out);
-        let decided = self.log.last();
-        self.snapshots.flush(&mut self.log, &self.journal, &mut self.delivered, decided, out);
     }
 }
 

@@ -183,7 +183,7 @@ impl Learner {
         let durable = site.peers.iter().map(|id| self.others[id.0 as usize].durable).min();
         let last = self.log.last();
         self.snapshots.agree(durable.unwrap_or(last));
-        self.snapshots.flush(&mut self.log, journal, &mut self.delivered, last, out);
+        self.snapshots.flush(&mut self.log, journal, &mut self.delivered, last, &mut out.release, &mut out.deliveries);
     }
 
     fn ask(&mut self, site: &Site, now: Nanos, out: &mut Outbox) {

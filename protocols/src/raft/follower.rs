@@ -1,7 +1,7 @@
 //! The follower: writes the slots that its leader sends, and answers once in each flush.
 
 use super::membership::Members;
-use super::message::{Accept, Append, Chunk, Message, Probe, Received, Reject};
+use super::message::{APPEND, Accept, Append, Chunk, Message, Probe, Received, Reject};
 use super::replica::Replica;
 use crate::io::Outbox;
 use crate::log::Entry;
@@ -62,6 +62,25 @@ impl Follower {
     /// The last slot known to match the leader's log.
     pub(super) fn matched(&self) -> Slot {
         self.matched
+    }
+
+    /// Returns whether the frame is this leader's append of a batch that continues the log within this term.
+    #[inline]
+    pub(super) fn is_next(&self, replica: &Replica, frame: &Frame) -> bool {
+        let [term, slot, entry_term, prev_term, ..] = frame.head.words;
+        frame.is_plain(APPEND, replica.group, self.leader)
+            && Slot(slot) == replica.log.last() + 1
+            && [term, entry_term, prev_term, replica.log.last_stamp()].iter().all(|&term| term == replica.term)
+    }
+
+    /// Handles an append for which [`is_next`](Self::is_next) holds.
+    #[inline]
+    pub(super) fn on_next(&mut self, replica: &mut Replica, now: Nanos, frame: Frame, out: &mut Outbox) {
+        let [.., commit, trim] = frame.head.words;
+        replica.timer.rearm(now);
+        self.heard_at = now;
+        self.matched = replica.write_batch(frame.head, frame.body, out);
+        self.learn(replica, Slot(commit), Slot(trim));
     }
 
     /// Handles an append: paper, section 5.3 and figure 2, steps 2 to 5 of `AppendEntries`. The caller has checked
@@ -136,6 +155,7 @@ impl Follower {
         }
     }
 
+    #[inline]
     pub(super) fn learn(&self, replica: &mut Replica, commit: Slot, trim: Slot) {
         replica.committed = replica.committed.max(commit.min(if replica.mutant.is(Mutant::R7) {
             replica.log.last()

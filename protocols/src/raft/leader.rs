@@ -1,7 +1,7 @@
 //! The leader: takes batches, sends them to its followers, and commits those that a majority holds.
 
 use super::membership::Members;
-use super::message::{Accept, Append, Chunk, Message, Probe, Received, Reject};
+use super::message::{Accept, Chunk, Message, Probe, Received, Reject};
 use super::progress::{AfterReject, Progress};
 use super::replica::Replica;
 use crate::handover::Handover;
@@ -11,7 +11,7 @@ use crate::mutant::Mutant;
 use crate::quorum::{self, Recount};
 use crate::reads::{Granted, Lease, Reads};
 use crate::transfer::Part;
-use crate::wire::{Nanos, NodeId, Payload, PeerSet, Recipients, Slot};
+use crate::wire::{Head, Nanos, NodeId, Payload, PeerSet, Recipients, Slot};
 
 #[derive(Clone, Debug)]
 pub(super) struct Leader {
@@ -57,9 +57,10 @@ impl Leader {
         leader
     }
 
-    pub(super) fn on_submit(&self, replica: &mut Replica, body: &Payload, out: &mut Outbox) {
+    #[inline]
+    pub(super) fn on_submit(&self, replica: &mut Replica, body: Payload, out: &mut Outbox) {
         if self.room(replica) > 0 {
-            write(replica, DeliveryKind::Batch, body, out);
+            replica.write_batch(next_head(replica, DeliveryKind::Batch), body, out);
         }
     }
 
@@ -302,20 +303,30 @@ impl Leader {
     /// Sends the followers their next slots. Followers that need the same slot share one transmit.
     fn replicate(&mut self, replica: &Replica, out: &mut Outbox) {
         let last = replica.log.last();
-        while let Some(slot) = replica.peers.iter().filter_map(|id| self.progress[id.0 as usize].next(last)).min() {
-            let Some((head, body)) = replica.append_of(slot) else {
-                self.fall_behind(replica, slot);
+        while let Some(first) = replica.peers.iter().filter_map(|id| self.progress[id.0 as usize].next(last)).min() {
+            if first <= replica.log.trimmed() {
+                self.fall_behind(replica, first);
                 continue;
-            };
+            }
+            // The run of slots from `first` on that go to the same followers.
             let mut to = PeerSet::EMPTY;
+            let mut end = last + 1;
             for id in replica.peers.iter() {
-                let progress = &mut self.progress[id.0 as usize];
-                if progress.next(last) == Some(slot) {
-                    progress.sent();
-                    to = to.with(id);
+                let progress = &self.progress[id.0 as usize];
+                match progress.next(last) {
+                    Some(next) if next == first => {
+                        to = to.with(id);
+                        end = end.min(first + progress.room());
+                    }
+                    Some(next) => end = end.min(next),
+                    None => {}
                 }
             }
-            out.transmit(Recipients::Peers(to), head, body);
+            for slot in (first.0..end.0).map(Slot) {
+                let (head, body) = replica.append_of(slot).expect("the slot is in the log");
+                out.transmit(Recipients::Peers(to), head, body);
+            }
+            to.iter().for_each(|id| self.progress[id.0 as usize].sent(end.0 - first.0));
         }
     }
 
@@ -392,15 +403,10 @@ impl Leader {
 /// Writes a slot. Its record is emitted now, and the append in the same turn's flush, so the disks of leader and
 /// followers work at the same time (thesis, section 10.2.1).
 pub(super) fn write(replica: &mut Replica, kind: DeliveryKind, body: &Payload, out: &mut Outbox) {
-    let append = Append {
-        term: replica.term,
-        slot: replica.log.last() + 1,
-        entry_term: replica.term,
-        prev_term: replica.log.last_stamp(),
-        commit: replica.committed,
-        trim: replica.snapshots.agreed(),
-        kind,
-    };
-    let head = replica.head(Message::Append(append));
-    replica.write(Entry { stamp: replica.term, kind, body: body.clone() }, head, out);
+    replica.write(Entry { stamp: replica.term, kind, body: body.clone() }, next_head(replica, kind), out);
+}
+
+#[inline]
+fn next_head(replica: &Replica, kind: DeliveryKind) -> Head {
+    replica.append_head(replica.log.last() + 1, replica.term, replica.log.last_stamp(), kind)
 }

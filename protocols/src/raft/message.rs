@@ -179,7 +179,7 @@ pub const SNAPSHOT: u8 = 12;
 /// The vote in a record of term and vote if none was given in that term.
 pub const NO_VOTE: u64 = u64::MAX;
 
-const APPEND: u8 = 1;
+pub(super) const APPEND: u8 = 1;
 const PROBE: u8 = 2;
 const ACCEPT: u8 = 3;
 const REJECT: u8 = 4;
@@ -219,6 +219,12 @@ impl Chunk {
 }
 
 impl Append {
+    #[inline]
+    pub(super) fn head(&self) -> Head {
+        let words = [self.term, self.slot.0, self.entry_term, self.prev_term, self.commit.0, self.trim.0];
+        Head { kind: APPEND, flags: self.flags(), words, ..Head::default() }
+    }
+
     fn flags(&self) -> u8 {
         match self.kind {
             DeliveryKind::Noop => NOOP,
@@ -327,7 +333,7 @@ impl Message {
     /// Encodes the message. The caller fills in the group, the sender and the body's length.
     pub fn head(&self) -> Head {
         let (kind, flags, words) = match *self {
-            Self::Append(a) => (APPEND, a.flags(), [a.term, a.slot.0, a.entry_term, a.prev_term, a.commit.0, a.trim.0]),
+            Self::Append(a) => return a.head(),
             Self::Probe(p) => (PROBE, 0, [p.term, p.prev.0, p.prev_term, p.commit.0, p.trim.0, p.round]),
             Self::Accept(a) => (ACCEPT, 0, [a.term, a.durable.0, a.received.0, a.round, 0, 0]),
             Self::Reject(r) => (REJECT, 0, [r.term, r.prev.0, r.hint.0, r.hint_term, r.hint_first.0, r.round]),

@@ -31,7 +31,7 @@ use self::membership::Members;
 use self::message::{Append, Chunk, Message, Probe};
 use self::replica::Replica;
 use crate::follower_reads::{FollowerReads, IndexRequest};
-use crate::io::{Config, Input, Outbox, Protocol, Record, Refusal, Snapshot};
+use crate::io::{Config, Deliver, Input, Outbox, Protocol, Record, Refusal, Snapshot, flush_halves};
 use crate::log::{LogSize, SlotLog};
 use crate::mutant::Mutant;
 use crate::reads::Reads;
@@ -121,6 +121,7 @@ impl Raft {
         self.replica.snapshots.last()
     }
 
+    #[inline(never)]
     fn on_frame(&mut self, now: Nanos, frame: &Frame, out: &mut Outbox) -> Result<(), Malformed> {
         let from = frame.head.from;
         let malformed = |what| Malformed { kind: frame.head.kind, what };
@@ -336,8 +337,8 @@ impl Protocol for Raft {
     fn step(&mut self, now: Nanos, input: Input<'_>, out: &mut Outbox) -> Result<(), Malformed> {
         self.replica.timer.on_step(now);
         match (input, &mut self.state) {
-            (Input::Frame(frame), _) => return self.on_frame(now, frame, out),
-            (Input::Submit(body), State::Leader(leader)) => leader.on_submit(&mut self.replica, body, out),
+            (Input::Frame(frame), _) => return self.step_frame(now, frame.clone(), out),
+            (Input::Submit(batch), _) => return self.step_batch(now, batch.clone(), out),
             (Input::Durable(lsn), _) => self.replica.on_durable(lsn, out),
             (Input::Timeout, _) => self.on_timeout(now),
             (Input::Read { id, mode }, state) => {
@@ -356,12 +357,37 @@ impl Protocol for Raft {
                 out.refused.extend(done.err().map(|why| Refusal { change, why }));
             }
             (Input::Transfer(target), State::Leader(leader)) => leader.on_transfer(&self.replica, now, target),
-            (Input::Submit(_) | Input::Transfer(_), _) => {}
+            (Input::Transfer(_), _) => {}
+        }
+        Ok(())
+    }
+
+    #[inline]
+    fn step_frame(&mut self, now: Nanos, frame: Frame, out: &mut Outbox) -> Result<(), Malformed> {
+        self.replica.timer.on_step(now);
+        match &mut self.state {
+            State::Follower(follower) if follower.is_next(&self.replica, &frame) => {
+                follower.on_next(&mut self.replica, now, frame, out);
+                Ok(())
+            }
+            _ => self.on_frame(now, &frame, out),
+        }
+    }
+
+    #[inline]
+    fn step_batch(&mut self, now: Nanos, batch: Payload, out: &mut Outbox) -> Result<(), Malformed> {
+        self.replica.timer.on_step(now);
+        if let State::Leader(leader) = &self.state {
+            leader.on_submit(&mut self.replica, batch, out);
         }
         Ok(())
     }
 
     fn flush(&mut self, now: Nanos, out: &mut Outbox) {
+        flush_halves(self, now, out);
+    }
+
+    fn begin_flush(&mut self, now: Nanos, out: &mut Outbox) {
         self.flush_campaign(now, out);
         let leads = match &mut self.state {
             State::Leader(leader) => leader.flush(&mut self.replica, &mut self.reads, now, out),
@@ -380,7 +406,15 @@ impl Protocol for Raft {
         if self.follower_reads.is_some() {
             self.ask_read_index(now, out);
         }
-        self.replica.flush(out);
+        self.replica.answer_vote(out);
+    }
+
+    fn end_flush(&mut self, out: &mut Outbox, machine: &mut impl Deliver) {
+        let replica = &mut self.replica;
+        let upto = if replica.mutant.is(Mutant::Q3) { replica.journal.slot() } else { replica.committed };
+        let Replica { snapshots, log, journal, delivered, .. } = replica;
+        snapshots.flush(log, journal, delivered, upto, &mut out.release, machine);
+        replica.memberships.trim_to(log.trimmed());
     }
 
     fn deadline(&self) -> Nanos {

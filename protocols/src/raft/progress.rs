@@ -63,8 +63,13 @@ impl Progress {
     }
 
     /// Notes that the next slot was sent.
-    pub(super) fn sent(&mut self) {
-        self.window.send();
+    pub(super) fn sent(&mut self, slots: u64) {
+        self.window.send_many(slots);
+    }
+
+    /// Number of further slots that may be in flight to the follower.
+    pub(super) fn room(&self) -> u64 {
+        self.window.room() as u64
     }
 
     /// Starts probing, because the next slot to send was trimmed. The follower may have enough of the log to do without a

@@ -204,30 +204,28 @@ impl Replica {
     }
 
     /// The message that brings a slot to a follower; `None` if the slot was trimmed.
+    #[inline]
     pub(super) fn append_of(&self, slot: Slot) -> Option<(Head, Payload)> {
-        let (entry, prev_term) = (self.log.get(slot)?, self.log.stamp(slot - 1)?);
-        let append = Append {
-            term: self.term,
-            slot,
-            entry_term: entry.stamp,
-            prev_term,
-            commit: self.committed,
-            trim: self.snapshots.agreed(),
-            kind: entry.kind,
-        };
-        Some((self.head(Message::Append(append)), entry.body.clone()))
+        let entry = self.log.get(slot)?;
+        Some((self.append_head(slot, entry.stamp, self.log.stamp(slot - 1)?, entry.kind), entry.body.clone()))
     }
 
-    /// Ends a flush, in every role.
-    pub(super) fn flush(&mut self, out: &mut Outbox) {
-        self.answer_vote(out);
-        let upto = if self.mutant.is(Mutant::Q3) { self.journal.slot() } else { self.committed };
-        self.snapshots.flush(&mut self.log, &self.journal, &mut self.delivered, upto, out);
-        self.memberships.trim_to(self.log.trimmed());
+    #[inline]
+    pub(super) fn append_head(&self, slot: Slot, entry_term: u64, prev_term: u64, kind: DeliveryKind) -> Head {
+        let trim = self.snapshots.agreed();
+        let append = Append { term: self.term, slot, entry_term, prev_term, commit: self.committed, trim, kind };
+        Head { group: self.group, from: self.id, ..append.head() }
+    }
+
+    /// Writes a client's batch as the next slot of this term.
+    #[inline]
+    pub(super) fn write_batch(&mut self, head: Head, body: Payload, out: &mut Outbox) -> Slot {
+        self.journal.record_slot(self.log.last() + 1, head, &body, out);
+        self.log.append(Entry { stamp: self.term, kind: DeliveryKind::Batch, body })
     }
 
     /// Sends the vote once it is durable: it is a promise that must survive a crash (paper, section 5.2).
-    fn answer_vote(&mut self, out: &mut Outbox) {
+    pub(super) fn answer_vote(&mut self, out: &mut Outbox) {
         if self.vote_due
             && (self.journal.holds_hard_state() || self.mutant.is(Mutant::R3b))
             && let Some(candidate) = self.voted_for

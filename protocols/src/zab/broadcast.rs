@@ -7,7 +7,7 @@
 
 use super::follower::{Follower, Stage};
 use super::leader::{Channel, Leader};
-use super::message::{Ack, Message, Ping, Propose};
+use super::message::{Ack, Message, PROPOSE, Ping, Propose};
 use super::replica::Replica;
 use super::zxid::Zxid;
 use crate::io::Outbox;
@@ -28,14 +28,15 @@ impl Leader {
 
     /// Turns a client's batch into a transaction. Its record is written now, and the proposal is sent in the same
     /// turn's flush, so the leader's disk works at the same time as its followers'.
-    pub(super) fn on_submit(&self, replica: &mut Replica, body: &Payload, out: &mut Outbox) {
+    #[inline]
+    pub(super) fn on_submit(&self, replica: &mut Replica, body: Payload, out: &mut Outbox) {
         let (slot, prev) = (replica.log.last() + 1, replica.last_zxid());
         if self.room(replica) == 0 {
             return;
         }
         let Some(zxid) = prev.next(self.epoch) else { return };
         let propose = Propose { epoch: self.epoch, slot, zxid, prev };
-        replica.write(zxid, replica.head(Message::Propose(propose)), body, out);
+        replica.write(zxid, replica.journal.head(PROPOSE, propose.words()), body, out);
     }
 
     pub(super) fn on_ack(
@@ -123,17 +124,16 @@ impl Leader {
         let last = replica.log.last();
         while let Some(first) = replica.others.iter().filter_map(|id| self.next(id, last)).min() {
             let (to, upto) = self.alike(replica, first, last);
-            for slot in (first.0..=upto.0).map(Slot) {
-                let Some((head, body)) = replica.proposal(slot) else {
-                    // The transaction was trimmed, so these followers need a snapshot.
-                    to.iter().for_each(|id| self.close(id));
-                    break;
-                };
-                to.iter().for_each(|id| {
-                    self.channel(id).window.send();
-                });
+            if first <= replica.log.trimmed() {
+                // These followers need a snapshot.
+                to.iter().for_each(|id| self.close(id));
+                continue;
+            }
+            for slot in (first.0..upto.0 + 1).map(Slot) {
+                let (head, body) = replica.proposal(slot).expect("the slot is in the log");
                 out.transmit(Recipients::Peers(to), head, body);
             }
+            to.iter().for_each(|id| self.channel(id).window.send_many(upto.0 + 1 - first.0));
         }
     }
 
@@ -225,6 +225,25 @@ impl Leader {
 }
 
 impl Follower {
+    /// Returns whether the frame is this leader's proposal of the transaction that continues the history within this epoch.
+    #[inline]
+    pub(super) fn is_next(&self, replica: &Replica, frame: &Frame) -> bool {
+        let [epoch, slot, zxid, prev, ..] = frame.head.words;
+        let last = replica.last_zxid();
+        frame.is_plain(PROPOSE, replica.group, Some(self.leader))
+            && self.stage == Stage::Streaming
+            && (epoch, last.epoch()) == (replica.accepted, replica.accepted)
+            && (Slot(slot), Zxid(prev), Some(Zxid(zxid))) == (replica.log.last() + 1, last, last.next(epoch))
+    }
+
+    /// Handles a proposal for which [`is_next`](Self::is_next) holds.
+    #[inline]
+    pub(super) fn on_next(&mut self, replica: &mut Replica, now: Nanos, frame: Frame, out: &mut Outbox) {
+        let [_, _, zxid, ..] = frame.head.words;
+        self.heard_at = now;
+        replica.write(Zxid(zxid), frame.head, frame.body, out);
+    }
+
     /// Handles a transaction: the next one, or a duplicate.
     pub(super) fn on_propose(
         &mut self,
@@ -242,11 +261,11 @@ impl Follower {
         }
         match replica.log.last() + 1 {
             next if slot > next && replica.mutant.is(Mutant::Z4) && !self.up_to_date => {
-                replica.write(zxid, frame.head, &frame.body, out);
+                replica.write(zxid, frame.head, frame.body.clone(), out);
             }
             next if slot > next => self.leaves = true,
             next if slot == next => {
-                replica.write(zxid, frame.head, &frame.body, out);
+                replica.write(zxid, frame.head, frame.body.clone(), out);
             }
             _ if replica.mutant.is(Mutant::Z8b) => return Err("came before"),
             _ => self.ack_due = true,

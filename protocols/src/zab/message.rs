@@ -261,7 +261,7 @@ const RECEIVED: u8 = 7;
 const NEW_LEADER: u8 = 8;
 const ACK_NEW_LEADER: u8 = 9;
 const UP_TO_DATE: u8 = 10;
-const PROPOSE: u8 = 11;
+pub(super) const PROPOSE: u8 = 11;
 const ACK: u8 = 12;
 const COMMIT: u8 = 13;
 const PING: u8 = 14;
@@ -279,6 +279,12 @@ impl Chunk {
 
 impl Standing {
     const ALL: [Self; 4] = [Self::Looking, Self::Following, Self::Leading, Self::Observing];
+}
+
+impl Propose {
+    pub(super) const fn words(&self) -> [u64; 6] {
+        [self.epoch, self.slot.0, self.zxid.0, self.prev.0, 0, 0]
+    }
 }
 
 impl Message {
@@ -456,7 +462,7 @@ impl Message {
             Self::NewLeader(p) => (NEW_LEADER, 0, point(p)),
             Self::AckNewLeader(p) => (ACK_NEW_LEADER, 0, point(p)),
             Self::UpToDate(p) => (UP_TO_DATE, 0, point(p)),
-            Self::Propose(p) => (PROPOSE, 0, [p.epoch, p.slot.0, p.zxid.0, p.prev.0, 0, 0]),
+            Self::Propose(p) => (PROPOSE, 0, p.words()),
             Self::Ack(a) => (ACK, 0, [a.epoch, a.durable.0, a.zxid.0, a.received.0, a.round, a.session]),
             Self::Commit { epoch, slot, zxid, trim } => (COMMIT, 0, [epoch, slot.0, zxid.0, trim.0, 0, 0]),
             Self::Ping(p) => {

@@ -37,7 +37,10 @@ use self::message::Message;
 pub use self::message::Standing;
 use self::replica::Replica;
 pub use self::zxid::Zxid;
-use crate::io::{Config, Input, Outbox, Protocol, ReadAnswer, ReadMode, ReadOutcome, Record, Refusal, Snapshot};
+use crate::io::{
+    Config, Deliver, Input, Outbox, Protocol, ReadAnswer, ReadMode, ReadOutcome, Record, Refusal, Snapshot,
+    flush_halves,
+};
 use crate::log::{LogSize, SlotLog};
 use crate::mutant::Mutant;
 use crate::reads::Reads;
@@ -114,6 +117,7 @@ impl Zab {
         self.replica.snapshots.last()
     }
 
+    #[inline(never)]
     fn on_frame(&mut self, now: Nanos, frame: &Frame, out: &mut Outbox) -> Result<(), Malformed> {
         let from = frame.head.from;
         frame.check_sender(self.replica.group, self.replica.others)?;
@@ -268,20 +272,43 @@ impl Protocol for Zab {
 
     fn step(&mut self, now: Nanos, input: Input<'_>, out: &mut Outbox) -> Result<(), Malformed> {
         match (input, &mut self.state) {
-            (Input::Frame(frame), _) => return self.on_frame(now, frame, out),
-            (Input::Submit(body), State::Leading(leader)) => leader.on_submit(&mut self.replica, body, out),
+            (Input::Frame(frame), _) => return self.step_frame(now, frame.clone(), out),
+            (Input::Submit(batch), _) => return self.step_batch(now, batch.clone(), out),
             (Input::Durable(lsn), _) => self.replica.journal.on_durable(lsn),
             (Input::Timeout, _) => self.on_timeout(now, out),
             (Input::Read { id, mode }, _) => self.on_read(id, mode, out),
             (Input::Snapshot { slot, body }, _) => self.replica.take_snapshot(slot, body, out),
             (Input::Reconfigure(change), _) => out.refused.push(Refusal { change, why: "ZAB's members are fixed" }),
             // ZAB cannot transfer leadership: the best placed voter wins the next election.
-            (Input::Submit(_) | Input::Transfer(_), _) => {}
+            (Input::Transfer(_), _) => {}
+        }
+        Ok(())
+    }
+
+    #[inline]
+    fn step_frame(&mut self, now: Nanos, frame: Frame, out: &mut Outbox) -> Result<(), Malformed> {
+        match &mut self.state {
+            State::Following(follower) if follower.is_next(&self.replica, &frame) => {
+                follower.on_next(&mut self.replica, now, frame, out);
+                Ok(())
+            }
+            _ => self.on_frame(now, &frame, out),
+        }
+    }
+
+    #[inline]
+    fn step_batch(&mut self, _now: Nanos, batch: Payload, out: &mut Outbox) -> Result<(), Malformed> {
+        if let State::Leading(leader) = &self.state {
+            leader.on_submit(&mut self.replica, batch, out);
         }
         Ok(())
     }
 
     fn flush(&mut self, now: Nanos, out: &mut Outbox) {
+        flush_halves(self, now, out);
+    }
+
+    fn begin_flush(&mut self, now: Nanos, out: &mut Outbox) {
         self.leave(now);
         match &mut self.state {
             State::Looking(_) => {}
@@ -293,7 +320,13 @@ impl Protocol for Zab {
             self.reads.refuse_all(out);
         }
         self.replica.send_notifications(self.standing(), now, out);
-        self.replica.flush(out);
+    }
+
+    fn end_flush(&mut self, out: &mut Outbox, machine: &mut impl Deliver) {
+        let replica = &mut self.replica;
+        let upto = replica.committed;
+        let Replica { snapshots, log, journal, delivered, .. } = replica;
+        snapshots.flush(log, journal, delivered, upto, &mut out.release, machine);
     }
 
     fn deadline(&self) -> Nanos {

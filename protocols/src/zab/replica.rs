@@ -1,6 +1,6 @@
 //! State that a node has in every role: its history, its epochs and its vote.
 
-use super::message::{EPOCHS, Message, NOBODY, Notification, Propose, Standing, Vote};
+use super::message::{EPOCHS, Message, NOBODY, Notification, PROPOSE, Propose, Standing, Vote};
 use super::zxid::Zxid;
 use crate::io::{Config, DeliveryKind, Outbox};
 use crate::journal::Journal;
@@ -137,17 +137,18 @@ impl Replica {
     }
 
     /// Appends a transaction, and records it under the head that it has on the wire.
-    pub(super) fn write(&mut self, zxid: Zxid, head: Head, body: &Payload, out: &mut Outbox) -> Slot {
-        let slot = self.log.append(Entry { stamp: zxid.0, kind: DeliveryKind::Batch, body: body.clone() });
-        self.journal.record_slot(slot, head, body, out);
-        slot
+    #[inline]
+    pub(super) fn write(&mut self, zxid: Zxid, head: Head, body: Payload, out: &mut Outbox) {
+        self.journal.record_slot(self.log.last() + 1, head, &body, out);
+        self.log.append(Entry { stamp: zxid.0, kind: DeliveryKind::Batch, body });
     }
 
     /// The message that proposes a slot's transaction to a follower; `None` if the slot was trimmed.
+    #[inline]
     pub(super) fn proposal(&self, slot: Slot) -> Option<(Head, Payload)> {
         let (entry, prev) = (self.log.get(slot)?, self.zxid(slot - 1)?);
         let propose = Propose { epoch: self.accepted, slot, zxid: Zxid(entry.stamp), prev };
-        Some((self.head(Message::Propose(propose)), entry.body.clone()))
+        Some((self.journal.head(PROPOSE, propose.words()), entry.body.clone()))
     }
 
     pub(super) fn head(&self, message: Message) -> Head {
@@ -196,10 +197,5 @@ impl Replica {
         let connected = hears.iter().filter(|&id| self.heard_by.contains(id)).collect();
         let notification = Notification { round: self.round, standing, vote: self.vote, hears, connected };
         self.send(Recipients::Peers(to), Message::Notification(notification), out);
-    }
-
-    /// Ends every flush, whatever the node's role.
-    pub(super) fn flush(&mut self, out: &mut Outbox) {
-        self.snapshots.flush(&mut self.log, &self.journal, &mut self.delivered, self.committed, out);
     }
 }

@@ -11,11 +11,10 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use bytes::Bytes;
-use quorumbench_protocols::{Frame, Nanos, Payload};
+use quorumbench_protocols::{Nanos, Payload};
 
 use crate::load::batch::BatchHead;
-use crate::replica::session::{Seen, Sessions};
+use crate::replica::session::Sessions;
 
 /// Batches that the leader has accepted from clients, and those that arrived early.
 #[derive(Debug, Default)]
@@ -23,7 +22,7 @@ pub(super) struct Admission {
     /// Batches waiting for the window or in flight.
     taken: Sessions,
     /// Batches that arrived before their predecessor, by client and the predecessor's sequence.
-    early: BTreeMap<(u32, u64), (BatchHead, Frame)>,
+    early: BTreeMap<(u32, u64), (BatchHead, Payload)>,
     /// The batch whose time in the window is being measured: client, sequence and time of submission. One batch is timed at
     /// a time, as TCP traditionally times one segment (RFC 6298, section 3).
     timed: Option<(u32, u64, Nanos)>,
@@ -33,8 +32,9 @@ pub(super) struct Admission {
 
 impl Admission {
     /// Returns whether the batch was accepted, or needs no answer any more.
+    #[inline]
     pub(super) fn has(&self, head: &BatchHead) -> bool {
-        self.taken.seen(head) != Seen::New
+        !self.taken.is_new(head.client, head.sequence)
     }
 
     /// The number of batches that arrived early.
@@ -45,33 +45,46 @@ impl Admission {
     /// Appends a batch to `line`, followed by the early batches that continue it. If its predecessor was neither accepted
     /// nor applied, the batch is kept instead, and the predecessor's sequence returned for the client to resend, unless the
     /// predecessor is kept as well.
+    #[inline]
     pub(super) fn take(
         &mut self,
-        head: BatchHead,
-        frame: Frame,
+        head: &BatchHead,
+        batch: Payload,
         applied: &Sessions,
-        line: &mut VecDeque<Frame>,
+        line: &mut VecDeque<Payload>,
     ) -> Option<u64> {
-        let missing = head.predecessor().filter(|&before| {
-            [&self.taken, applied].iter().all(|known| known.seen_of(head.client, before) == Seen::New)
-        });
-        if let Some(before) = missing {
-            self.early.insert((head.client, before), (head, frame));
-            self.skip_settled(&head, line);
-            return Some(before).filter(|&before| !self.has(&head) && !self.is_early(head.client, before));
+        match head.predecessor() {
+            Some(before) if self.taken.is_new(head.client, before) && applied.is_new(head.client, before) => {
+                self.keep_early(head, batch, before, line)
+            }
+            _ => {
+                self.enter(head, batch, line);
+                None
+            }
         }
-        self.enter(head, frame, line);
-        None
+    }
+
+    #[cold]
+    fn keep_early(
+        &mut self,
+        head: &BatchHead,
+        batch: Payload,
+        before: u64,
+        line: &mut VecDeque<Payload>,
+    ) -> Option<u64> {
+        self.early.insert((head.client, before), (*head, batch));
+        self.skip_settled(head, line);
+        Some(before).filter(|&before| !self.has(head) && !self.is_early(head.client, before))
     }
 
     /// Stops waiting for the batches that the client of `latest` no longer awaits. One that it gave up may never arrive, and
     /// would hold back all later ones.
-    fn skip_settled(&mut self, latest: &BatchHead, line: &mut VecDeque<Frame>) {
+    fn skip_settled(&mut self, latest: &BatchHead, line: &mut VecDeque<Payload>) {
         self.taken.settle(latest);
         let settled = (latest.client, 0)..(latest.client, latest.settled());
         while let Some(&key) = self.early.range(settled.clone()).map(|(key, _)| key).next() {
-            if let Some((head, frame)) = self.early.remove(&key).filter(|(head, _)| !self.has(head)) {
-                self.enter(head, frame, line);
+            if let Some((head, batch)) = self.early.remove(&key).filter(|(head, _)| !self.has(head)) {
+                self.enter(&head, batch, line);
             }
         }
     }
@@ -84,14 +97,16 @@ impl Admission {
     }
 
     /// Appends the early batch that waited for this one to be applied.
-    pub(super) fn on_applied(&mut self, now: Nanos, head: &BatchHead, line: &mut VecDeque<Frame>) {
+    #[inline]
+    pub(super) fn on_applied(&mut self, now: Nanos, head: &BatchHead, line: &mut VecDeque<Payload>) {
         self.take_time(now, head);
-        if let Some((next, frame)) = self.early.remove(&(head.client, head.sequence)) {
-            self.enter(next, frame, line);
+        if !self.early.is_empty() {
+            self.enter_early(*head, line);
         }
     }
 
     /// Starts timing the submitted batch, if no other is being timed.
+    #[inline]
     pub(super) fn on_submitted(&mut self, now: Nanos, body: &Payload) {
         if self.timed.is_none()
             && let Some(head) = BatchHead::read(body)
@@ -106,6 +121,7 @@ impl Admission {
     }
 
     /// Stops the timer if this batch is the timed one. A single long time, as after a stall, changes the average little.
+    #[inline]
     fn take_time(&mut self, now: Nanos, head: &BatchHead) {
         if let Some((client, sequence, submitted)) = self.timed
             && (client, sequence) == (head.client, head.sequence)
@@ -117,34 +133,43 @@ impl Admission {
         }
     }
 
-    fn enter(&mut self, head: BatchHead, frame: Frame, line: &mut VecDeque<Frame>) {
-        let mut next = Some((head, frame));
-        while let Some((head, frame)) = next {
-            self.taken.apply(&head, Bytes::new());
-            line.push_back(frame);
-            next = self.early.remove(&(head.client, head.sequence));
+    #[inline]
+    fn enter(&mut self, head: &BatchHead, batch: Payload, line: &mut VecDeque<Payload>) {
+        self.taken.mark_new(head);
+        line.push_back(batch);
+        if !self.early.is_empty() {
+            self.enter_early(*head, line);
+        }
+    }
+
+    /// Appends the early batches that continue `last`.
+    #[cold]
+    fn enter_early(&mut self, mut last: BatchHead, line: &mut VecDeque<Payload>) {
+        while let Some((head, batch)) = self.early.remove(&(last.client, last.sequence)) {
+            self.taken.mark_new(&head);
+            line.push_back(batch);
+            last = head;
         }
     }
 
     /// Returns the early batches, to redirect them when leadership is lost.
-    pub(super) fn into_early(self) -> impl Iterator<Item = Frame> {
-        self.early.into_values().map(|(_, frame)| frame)
+    pub(super) fn into_early(self) -> impl Iterator<Item = Payload> {
+        self.early.into_values().map(|(_, batch)| batch)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use quorumbench_protocols::Head;
+    use bytes::Bytes;
 
-    fn take(admission: &mut Admission, applied: &Sessions, line: &mut VecDeque<Frame>, sequence: u64) -> Option<u64> {
+    fn take(admission: &mut Admission, applied: &Sessions, line: &mut VecDeque<Payload>, sequence: u64) -> Option<u64> {
         let head = BatchHead::next(7, sequence, 0, sequence.checked_sub(1));
-        let frame = Frame { head: Head { words: [sequence, 0, 0, 0, 0, 0], ..Head::default() }, body: Payload::EMPTY };
-        admission.take(head, frame, applied, line)
+        admission.take(&head, Bytes::from(vec![sequence as u8]).into(), applied, line)
     }
 
-    fn sequences(line: &VecDeque<Frame>) -> Vec<u64> {
-        line.iter().map(|frame| frame.head.words[0]).collect()
+    fn sequences(line: &VecDeque<Payload>) -> Vec<u64> {
+        line.iter().map(|batch| u64::from(batch.pieces()[0][0])).collect()
     }
 
     #[test]
@@ -156,7 +181,7 @@ mod tests {
         assert_eq!((sequences(&line), admission.early()), (vec![0], 3));
         take(&mut admission, &applied, &mut line, 1);
         assert_eq!((sequences(&line), admission.early()), (vec![0, 1, 2, 3], 1));
-        assert_eq!(admission.into_early().map(|frame| frame.head.words[0]).collect::<Vec<_>>(), [5]);
+        assert_eq!(sequences(&admission.into_early().collect()), [5]);
     }
 
     #[test]
@@ -165,8 +190,8 @@ mod tests {
         for sequence in 1..4 {
             take(&mut admission, &applied, &mut line, sequence);
         }
-        let frame = Frame { head: Head { words: [4; 6], ..Head::default() }, body: Payload::EMPTY };
-        assert_eq!(admission.take(BatchHead::next(7, 4, 2, Some(3)), frame, &applied, &mut line), None);
+        let batch = Bytes::from(vec![4]).into();
+        assert_eq!(admission.take(&BatchHead::next(7, 4, 2, Some(3)), batch, &applied, &mut line), None);
         assert_eq!((sequences(&line), admission.early()), (vec![2, 3, 4], 0));
     }
 

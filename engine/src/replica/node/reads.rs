@@ -113,7 +113,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         for answer in self.outbox.reads.drain(..) {
             self.reads.answer(answer);
         }
-        while let Some((outcome, mut frames)) = self.reads.take_settled(self.delivered) {
+        while let Some((outcome, mut frames)) = self.reads.take_settled(self.service.delivered) {
             for frame in frames.drain(..) {
                 self.answer_read(outcome, &frame);
             }
@@ -122,19 +122,19 @@ impl<P: Protocol, M: Machine> Node<P, M> {
     }
 
     fn answer_read(&mut self, outcome: ReadOutcome, frame: &Frame) {
-        let seen_less = |request| matches!(request, Request::Read { least, .. } if least <= self.delivered);
+        let seen_less = |request| matches!(request, Request::Read { least, .. } if least <= self.service.delivered);
         match outcome {
             ReadOutcome::At(_) if Request::read(&frame.head).is_some_and(seen_less) => self.serve(frame),
-            ReadOutcome::At(_) | ReadOutcome::Refused => self.redirect(frame),
+            ReadOutcome::At(_) | ReadOutcome::Refused => self.redirect(&frame.body),
         }
     }
 
     fn serve(&mut self, frame: &Frame) {
         let Some(head) = BatchHead::read(&frame.body) else { return };
-        self.machine.read(&head, Commands::new(&head, &frame.body), &mut self.results);
-        let served = Request::Served { sequence: head.sequence, slot: self.delivered }.head(self.id);
+        self.service.machine.read(&head, Commands::new(&head, &frame.body), &mut self.service.results);
+        let served = Request::Served { sequence: head.sequence, slot: self.service.delivered }.head(self.id);
         let served = Head { group: self.group, ..served };
-        self.outbox.transmit(Recipients::One(frame.head.from), served, self.results.split().freeze().into());
+        self.outbox.transmit(Recipients::One(frame.head.from), served, self.service.results.split().freeze().into());
         self.stats.reads += u64::from(head.commands);
     }
 }

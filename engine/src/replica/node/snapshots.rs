@@ -2,7 +2,7 @@
 
 use bytes::BytesMut;
 use quorumbench_protocols::mutant::Mutant;
-use quorumbench_protocols::{Input, LogSize, Nanos, Payload, Protocol, Slot};
+use quorumbench_protocols::{Input, LogSize, Nanos, Payload, Protocol};
 
 use super::Node;
 use crate::replica::machine::Machine;
@@ -34,33 +34,18 @@ impl<P: Protocol, M: Machine> Node<P, M> {
     /// Takes a snapshot of the sessions and the state machine, if the policy or the protocol wants one.
     pub(super) fn snapshot(&mut self, now: Nanos) {
         let asked = std::mem::take(&mut self.wants_snapshot) || self.protocol.wants_snapshot();
-        if !asked && !self.snapshots.is_due(self.since, self.protocol.kept()) {
+        if !asked && !self.snapshots.is_due(self.service.since, self.protocol.kept()) {
             return;
         }
         // This buffer belongs to the driver, not to a pool; it grows to about the last snapshot's size.
         let mut bytes = BytesMut::new();
         let lost = Sessions::default();
-        let sessions = if self.mutant.is(Mutant::R12b) { &lost } else { &self.sessions };
+        let sessions = if self.service.mutant.is(Mutant::R12b) { &lost } else { &self.service.sessions };
         sessions.encode(&mut bytes);
-        self.machine.snapshot(&mut bytes);
-        self.since = LogSize::default();
+        self.service.machine.snapshot(&mut bytes);
+        self.service.since = LogSize::default();
         self.stats.snapshots += 1;
         let body = Payload::from(bytes.freeze());
-        self.step(now, Input::Snapshot { slot: self.delivered, body: &body });
-    }
-
-    /// Replaces the state by a snapshot of the slot now delivered; `before` is the last slot delivered before it.
-    ///
-    /// # Panics
-    /// Panics if the snapshot cannot be read. A replica that went on would answer from a state that no other replica has.
-    pub(super) fn restore(&mut self, before: Slot, body: &Payload) {
-        let bytes = body.pieces().concat();
-        let mut rest = &bytes[..];
-        let sessions = Sessions::decode(&mut rest);
-        assert!(sessions.is_some() && self.machine.restore(rest), "{}: a snapshot that cannot be read", self.id);
-        self.sessions = sessions.unwrap_or_default();
-        self.since = LogSize::default();
-        self.stats.restored += 1;
-        self.tracer.on_restored(before, self.delivered);
+        self.step(now, Input::Snapshot { slot: self.service.delivered, body: &body });
     }
 }

@@ -5,6 +5,7 @@ use crate::check::witness::{Breach, Trace};
 use crate::load::batch::Writer;
 use crate::replica::machine::Null;
 use crate::spec::{MachineName, SnapshotBasis};
+use bytes::{Bytes, BytesMut};
 use quorumbench_protocols::Config;
 use quorumbench_protocols::floors::{Echo, Star};
 use quorumbench_protocols::raft::Raft;

@@ -22,6 +22,7 @@ impl Tracer {
         self.trace.is_some()
     }
 
+    #[inline]
     pub(super) fn on_applied(&mut self, slot: Slot, head: &BatchHead, body: &Payload) {
         if let Some(trace) = &mut self.trace {
             let &BatchHead { client, sequence, commands, .. } = head;
@@ -47,21 +48,22 @@ impl Tracer {
 impl<P: Protocol, M: Machine> Node<P, M> {
     /// Starts a trace of every batch stored or applied from now on.
     pub fn keep_trace(&mut self) {
-        self.tracer.trace = Some(ReplicaTrace { replica: self.id.0, group: self.group, ..ReplicaTrace::default() });
+        self.service.tracer.trace =
+            Some(ReplicaTrace { replica: self.id.0, group: self.group, ..ReplicaTrace::default() });
     }
 
     /// Takes the trace, if one was kept.
     pub fn take_trace(&mut self) -> Option<ReplicaTrace> {
-        self.tracer.trace.take()
+        self.service.tracer.trace.take()
     }
 
     /// Adds the batches in newly written records.
     pub(super) fn trace_records(&mut self) {
-        if !self.tracer.is_on() {
+        if !self.service.tracer.is_on() {
             return;
         }
         let batches = self.outbox.records.iter().filter(|record| Some(record.head.kind) != P::SNAPSHOT_RECORD);
-        self.tracer.unsynced.extend(batches.filter_map(|record| {
+        self.service.tracer.unsynced.extend(batches.filter_map(|record| {
             let BatchHead { client, sequence, .. } = BatchHead::read(&record.body)?;
             Some((record.lsn, Stored { sequence, client }))
         }));
