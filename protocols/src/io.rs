@@ -317,13 +317,13 @@ pub struct Outbox {
 
 impl Outbox {
     /// Queues one frame of `head` and `body` for all recipients in `to`.
-    #[inline]
+    #[inline(always)]
     pub fn transmit(&mut self, to: Recipients, head: Head, body: Payload) {
         self.transmits.push(Transmit { to, head: Head { body_len: body.len() as u32, ..head }, body });
     }
 
     /// Queues the record of a slot.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn record_slot(&mut self, lsn: Lsn, head: Head, body: &Payload) {
         match self.records.last_mut().filter(|_| self.merges_records) {
             Some(last) => last.lsn = lsn,

@@ -41,7 +41,7 @@ impl Journal {
 
     /// Records a slot, with `head` and `body` as sent on the wire. The body's length in the head is filled in, as in all
     /// records.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn record_slot(&mut self, slot: Slot, head: Head, body: &Payload, out: &mut Outbox) {
         self.last += 1;
         out.record_slot(self.last, head, body);

@@ -46,7 +46,7 @@ impl Default for SlotLog {
 
 impl SlotLog {
     /// Appends an entry and returns its slot.
-    #[inline]
+    #[inline(always)]
     pub fn append(&mut self, entry: Entry) -> Slot {
         self.bytes += entry.body.len();
         self.entries.push_back(entry);

@@ -80,7 +80,7 @@ impl Frame {
     ///
     /// Nearly every frame that a follower gets continues its log. The protocols test for that case first, as TCP does with
     /// its header prediction (Jacobson, *4BSD Header Prediction*, 1990).
-    #[inline]
+    #[inline(always)]
     pub(crate) fn is_plain(&self, kind: u8, group: u16, leader: Option<NodeId>) -> bool {
         let head = &self.head;
         (head.kind, head.group, Some(head.from)) == (kind, group, leader)

@@ -72,7 +72,10 @@ impl Ring {
         counters.sent_frames += staged.len() as u64;
         counters.sent_bytes += bytes(staged);
         self.frames.fetch_add(staged.len(), Ordering::Relaxed);
-        let bundle = std::mem::replace(staged, self.spare.pop().unwrap_or_default());
+        // The peer's core read this memory last. One copy fetches its cache lines side by side, where each clone of a
+        // payload would wait for the line before.
+        let mut bundle = self.spare.pop().unwrap_or_default();
+        bundle.append(staged);
         self.bundles.push(bundle).expect("there are no more bundles than frames");
     }
 

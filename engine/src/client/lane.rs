@@ -198,7 +198,7 @@ impl Lane {
 
     /// Builds a batch of at most `most` commands. Returns it with the number of its commands, and whether it consists of
     /// reads to be answered without the log.
-    #[inline]
+    #[inline(always)]
     pub(super) fn build(&mut self, chunk: &mut BytesMut, most: usize, options: &ClientOptions) -> (Payload, u32, bool) {
         let reads = most > 0 && self.commands.begin_batch();
         let mut writer = self.begin_batch(chunk, reads, options);
@@ -237,7 +237,7 @@ impl Lane {
     }
 
     /// Sends a batch. Its first commands are those that are due, if any.
-    #[inline]
+    #[inline(always)]
     pub(super) fn send(&mut self, now: Nanos, (body, commands, reads): (Payload, u32, bool), shared: &mut Shared) {
         // A full batch leaves at once. For any other, only the distance counts as held back; further delay is the client's
         // own.
@@ -287,7 +287,7 @@ impl Lane {
         self.transmit_to(to, body, reads, shared);
     }
 
-    #[inline]
+    #[inline(always)]
     fn transmit_to(&mut self, to: NodeId, body: Payload, reads: bool, shared: &mut Shared) {
         let mode = shared.options.reads.filter(|_| reads);
         // For other reads, the protocol determines the slot that they must see.

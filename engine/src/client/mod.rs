@@ -483,6 +483,7 @@ impl Client {
     }
 
     /// Sends a batch of at most `commands` commands to the next group in turn.
+    #[inline(always)]
     pub(crate) fn send_next(&mut self, now: Nanos, commands: usize) -> bool {
         let sent = !self.is_far_ahead(self.next) && self.send_batch(now, self.next, commands);
         if sent && self.lanes.len() > 1 {
@@ -493,6 +494,7 @@ impl Client {
 
     /// Builds and sends a batch of at most `commands` commands. Without a free chunk, nothing is sent and the commands stay
     /// due.
+    #[inline(always)]
     fn send_batch(&mut self, now: Nanos, lane: usize, commands: usize) -> bool {
         let Self { lanes, shared, pool, .. } = self;
         if self.chunk.is_none() {

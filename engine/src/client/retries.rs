@@ -31,9 +31,8 @@ impl Retries {
 
     /// Drops entries at the front with a sequence below `settled`.
     pub(super) fn forget_below(&mut self, settled: u64) {
-        while self.0.front().is_some_and(|&(_, sequence)| sequence < settled) {
-            self.0.pop_front();
-        }
+        let count = self.0.iter().take_while(|&&(_, sequence)| sequence < settled).count();
+        self.0.drain(..count);
     }
 }
 

@@ -125,7 +125,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Completes the batch; the chunk keeps its spare capacity.
-    #[inline]
+    #[inline(always)]
     pub fn finish(self) -> Bytes {
         self.chunk[..BatchHead::BYTES].copy_from_slice(self.head.as_bytes());
         self.chunk.split().freeze()

@@ -333,6 +333,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         }
     }
 
+    #[inline(never)]
     fn step_inbox(&mut self, now: Nanos) {
         let mut inbox = std::mem::take(&mut self.inbox);
         for frame in inbox.drain(..) {
@@ -342,10 +343,8 @@ impl<P: Protocol, M: Machine> Node<P, M> {
                 if self.protocol.step_frame(now, frame, &mut self.outbox).is_err() {
                     self.stats.malformed += 1;
                 }
-            } else if let Some(forwarding) = &mut self.forwarding {
-                if let Some(frame) = forwarding.receive(frame, self.protocol.leader(), &mut self.outbox) {
-                    self.on_request(frame);
-                }
+            } else if self.forwarding.is_some() {
+                self.forward(frame);
             } else {
                 self.on_request(frame);
             }
@@ -353,7 +352,17 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         self.inbox = inbox;
     }
 
+    /// Passes a frame on to the leader or a client, or handles it here.
+    #[inline(never)]
+    fn forward(&mut self, frame: Frame) {
+        let Some(forwarding) = &mut self.forwarding else { return };
+        if let Some(frame) = forwarding.receive(frame, self.protocol.leader(), &mut self.outbox) {
+            self.on_request(frame);
+        }
+    }
+
     /// Handles a client's batch: answers it if it was applied before, otherwise queues it for the window.
+    #[inline(always)]
     fn on_request(&mut self, frame: Frame) {
         let request = Request::read(&frame.head);
         let batch = match request {
@@ -398,6 +407,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         }
     }
 
+    #[inline(never)]
     fn admit(&mut self, now: Nanos) {
         while !self.service.waiting.is_empty() && self.protocol.room() > 0 {
             let Some(batch) = self.service.waiting.pop_front() else { return };

@@ -32,6 +32,13 @@ impl UncommittedTail {
 
     #[inline]
     pub(super) fn on_delivery(&mut self, delivered: Slot, kind: DeliveryKind, body: &Payload) {
+        if !self.batches.is_empty() {
+            self.settle(delivered, kind, body);
+        }
+    }
+
+    #[cold]
+    fn settle(&mut self, delivered: Slot, kind: DeliveryKind, body: &Payload) {
         while let Some(&(_, head)) = self.batches.front().filter(|(slot, _)| *slot <= delivered) {
             self.batches.pop_front();
             if kind != DeliveryKind::Batch || BatchHead::read(body) != Some(head) {

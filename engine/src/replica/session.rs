@@ -56,13 +56,14 @@ impl Sessions {
     }
 
     /// Returns whether a batch is neither applied nor settled.
-    #[inline]
+    #[inline(always)]
     pub(super) fn is_new(&self, client: u32, sequence: u64) -> bool {
-        self.find(client).map_or(true, |at| self.clients[at].is_new(sequence))
+        let Ok(at) = self.find(client) else { return true };
+        self.clients[at].is_new(sequence)
     }
 
     /// Marks a new batch as applied. Returns `false`, and changes nothing, if it is not new.
-    #[inline]
+    #[inline(always)]
     pub(super) fn mark_new(&mut self, head: &BatchHead) -> bool {
         let session = self.open(head.client);
         let is_new = session.is_new(head.sequence);
@@ -74,7 +75,7 @@ impl Sessions {
     }
 
     /// Returns the index of a client's session, or else the index to insert it at. Clients mostly have consecutive ids.
-    #[inline]
+    #[inline(always)]
     fn find(&self, client: u32) -> Result<usize, usize> {
         let guess = client.wrapping_sub(self.clients.first().map_or(0, |first| first.client)) as usize;
         if self.clients.get(guess).is_some_and(|session| session.client == client) {
@@ -90,7 +91,7 @@ impl Sessions {
     }
 
     /// Returns a client's session, which begins now if there was none.
-    #[inline]
+    #[inline(always)]
     fn open(&mut self, client: u32) -> &mut Session {
         let at = self.find(client).unwrap_or_else(|at| self.insert(at, client));
         &mut self.clients[at]
@@ -163,7 +164,7 @@ fn take_u64(bytes: &mut &[u8]) -> Option<u64> {
 }
 
 impl Session {
-    #[inline]
+    #[inline(always)]
     fn is_new(&self, sequence: u64) -> bool {
         if sequence < self.settled {
             return false;
@@ -181,7 +182,7 @@ impl Session {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn mark(&mut self, sequence: u64) {
         if sequence < self.settled {
             return;

@@ -75,13 +75,13 @@ impl Star {
     }
 
     /// Appends the batch and records it.
-    #[inline]
+    #[inline(always)]
     fn write(&mut self, head: Head, body: Payload, out: &mut Outbox) {
         out.record_slot(Lsn(self.log.last().0 + 1), head, &body);
         self.log.append(Entry { stamp: 0, kind: DeliveryKind::Batch, body });
     }
 
-    #[inline]
+    #[inline(always)]
     fn on_submit(&mut self, body: Payload, out: &mut Outbox) {
         if !self.leads() {
             return;
@@ -93,7 +93,7 @@ impl Star {
         self.write(head, body, out);
     }
 
-    #[inline]
+    #[inline(always)]
     fn on_frame(&mut self, frame: Frame, out: &mut Outbox) -> Result<(), Malformed> {
         let malformed = |what| Err(Malformed { kind: frame.head.kind, what });
         let [slot, commit, ..] = frame.head.words;
@@ -184,12 +184,12 @@ impl Protocol for Star {
         Ok(())
     }
 
-    #[inline]
+    #[inline(always)]
     fn step_frame(&mut self, _now: Nanos, frame: Frame, out: &mut Outbox) -> Result<(), Malformed> {
         self.on_frame(frame, out)
     }
 
-    #[inline]
+    #[inline(always)]
     fn step_batch(&mut self, _now: Nanos, batch: Payload, out: &mut Outbox) -> Result<(), Malformed> {
         self.on_submit(batch, out);
         Ok(())

@@ -61,7 +61,7 @@ impl Acceptor {
 
     /// # Panics
     /// If the slot was decided before.
-    #[inline]
+    #[inline(always)]
     pub(super) fn put(&mut self, slot: Slot, accepted: Accepted, lsn: Lsn) {
         let at = (slot.0 - self.before.0 - 1) as usize;
         if at == self.slots.len() {
@@ -116,7 +116,7 @@ impl Replica {
 
     /// Accepts a value under its ballot. The record also says up to which slot this node knew everything to be decided,
     /// so a crash loses little of that knowledge, and it needs no record of its own.
-    #[inline]
+    #[inline(always)]
     pub(super) fn accept(&mut self, slot: Slot, accepted: Accepted, out: &mut Outbox) {
         let head = self.record_head(slot, &accepted);
         self.journal.record_slot(self.log.last(), head, &accepted.body, out);

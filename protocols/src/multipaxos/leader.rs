@@ -98,13 +98,13 @@ impl Leader {
 
     /// Proposes a value in the next slot. The leader accepts it like any other acceptor, and counts itself once that is
     /// durable. The accept for the others goes out in the same turn's flush, so all disks work at the same time.
-    #[inline]
+    #[inline(always)]
     fn propose(&mut self, replica: &mut Replica, kind: DeliveryKind, body: Payload, out: &mut Outbox) {
         let slot = self.commanders.propose();
         replica.accept(slot, Accepted { ballot: self.ballot, kind, body }, out);
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn on_submit(&mut self, replica: &mut Replica, body: Payload, out: &mut Outbox) {
         if self.room(replica) > 0 {
             self.propose(replica, DeliveryKind::Batch, body, out);
@@ -270,7 +270,7 @@ impl Leader {
     }
 
     /// Phase 2a. The slot may be decided already, if this node's own disk was enough.
-    #[inline]
+    #[inline(always)]
     fn send(&self, replica: &Replica, slot: Slot, to: PeerSet, out: &mut Outbox) {
         let (kind, body) = match replica.acceptor.get(slot) {
             Some(accepted) => (accepted.kind, &accepted.body),

@@ -81,7 +81,7 @@ impl Follower {
     }
 
     /// Returns whether the frame is this leader's accept of a batch, in the slot after the last one accepted.
-    #[inline]
+    #[inline(always)]
     fn is_next(&self, replica: &Replica, frame: &Frame) -> bool {
         let [ballot, slot, decided, trim, ..] = frame.head.words;
         frame.is_plain(ACCEPT, replica.group, self.leader)
@@ -92,7 +92,7 @@ impl Follower {
     }
 
     /// Handles an accept for which [`is_next`](Self::is_next) holds.
-    #[inline]
+    #[inline(always)]
     fn on_next(&mut self, replica: &mut Replica, now: Nanos, frame: Frame, out: &mut Outbox) {
         let [_, slot, decided, trim, ..] = frame.head.words.map(Slot);
         replica.timer.rearm(now);
@@ -360,7 +360,7 @@ impl Protocol for MultiPaxos {
         Ok(())
     }
 
-    #[inline]
+    #[inline(always)]
     fn step_frame(&mut self, now: Nanos, frame: Frame, out: &mut Outbox) -> Result<(), Malformed> {
         self.replica.timer.on_step(now);
         match &mut self.state {
@@ -372,7 +372,7 @@ impl Protocol for MultiPaxos {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn step_batch(&mut self, now: Nanos, batch: Payload, out: &mut Outbox) -> Result<(), Malformed> {
         self.replica.timer.on_step(now);
         if let State::Leader(leader) = &mut self.state {

@@ -101,7 +101,7 @@ impl Replica {
     }
 
     /// Decides the next slot with the value accepted in it. Returns whether there is one.
-    #[inline]
+    #[inline(always)]
     pub(super) fn decide(&mut self) -> bool {
         let Some(Accepted { ballot, kind, body }) = self.acceptor.pop() else { return false };
         self.log.append(Entry { stamp: ballot.word(), kind, body });

@@ -65,7 +65,7 @@ impl Follower {
     }
 
     /// Returns whether the frame is this leader's append of a batch that continues the log within this term.
-    #[inline]
+    #[inline(always)]
     pub(super) fn is_next(&self, replica: &Replica, frame: &Frame) -> bool {
         let [term, slot, entry_term, prev_term, ..] = frame.head.words;
         frame.is_plain(APPEND, replica.group, self.leader)
@@ -74,7 +74,7 @@ impl Follower {
     }
 
     /// Handles an append for which [`is_next`](Self::is_next) holds.
-    #[inline]
+    #[inline(always)]
     pub(super) fn on_next(&mut self, replica: &mut Replica, now: Nanos, frame: Frame, out: &mut Outbox) {
         let [.., commit, trim] = frame.head.words;
         replica.timer.rearm(now);

@@ -57,7 +57,7 @@ impl Leader {
         leader
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn on_submit(&self, replica: &mut Replica, body: Payload, out: &mut Outbox) {
         if self.room(replica) > 0 {
             replica.write_batch(next_head(replica, DeliveryKind::Batch), body, out);

@@ -362,7 +362,7 @@ impl Protocol for Raft {
         Ok(())
     }
 
-    #[inline]
+    #[inline(always)]
     fn step_frame(&mut self, now: Nanos, frame: Frame, out: &mut Outbox) -> Result<(), Malformed> {
         self.replica.timer.on_step(now);
         match &mut self.state {
@@ -374,7 +374,7 @@ impl Protocol for Raft {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn step_batch(&mut self, now: Nanos, batch: Payload, out: &mut Outbox) -> Result<(), Malformed> {
         self.replica.timer.on_step(now);
         if let State::Leader(leader) = &self.state {

@@ -204,7 +204,7 @@ impl Replica {
     }
 
     /// The message that brings a slot to a follower; `None` if the slot was trimmed.
-    #[inline]
+    #[inline(always)]
     pub(super) fn append_of(&self, slot: Slot) -> Option<(Head, Payload)> {
         let entry = self.log.get(slot)?;
         Some((self.append_head(slot, entry.stamp, self.log.stamp(slot - 1)?, entry.kind), entry.body.clone()))
@@ -218,7 +218,7 @@ impl Replica {
     }
 
     /// Writes a client's batch as the next slot of this term.
-    #[inline]
+    #[inline(always)]
     pub(super) fn write_batch(&mut self, head: Head, body: Payload, out: &mut Outbox) -> Slot {
         self.journal.record_slot(self.log.last() + 1, head, &body, out);
         self.log.append(Entry { stamp: self.term, kind: DeliveryKind::Batch, body })

@@ -28,7 +28,7 @@ impl Leader {
 
     /// Turns a client's batch into a transaction. Its record is written now, and the proposal is sent in the same
     /// turn's flush, so the leader's disk works at the same time as its followers'.
-    #[inline]
+    #[inline(always)]
     pub(super) fn on_submit(&self, replica: &mut Replica, body: Payload, out: &mut Outbox) {
         let (slot, prev) = (replica.log.last() + 1, replica.last_zxid());
         if self.room(replica) == 0 {
@@ -226,7 +226,7 @@ impl Leader {
 
 impl Follower {
     /// Returns whether the frame is this leader's proposal of the transaction that continues the history within this epoch.
-    #[inline]
+    #[inline(always)]
     pub(super) fn is_next(&self, replica: &Replica, frame: &Frame) -> bool {
         let [epoch, slot, zxid, prev, ..] = frame.head.words;
         let last = replica.last_zxid();
@@ -237,7 +237,7 @@ impl Follower {
     }
 
     /// Handles a proposal for which [`is_next`](Self::is_next) holds.
-    #[inline]
+    #[inline(always)]
     pub(super) fn on_next(&mut self, replica: &mut Replica, now: Nanos, frame: Frame, out: &mut Outbox) {
         let [_, _, zxid, ..] = frame.head.words;
         self.heard_at = now;

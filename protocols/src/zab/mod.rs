@@ -285,7 +285,7 @@ impl Protocol for Zab {
         Ok(())
     }
 
-    #[inline]
+    #[inline(always)]
     fn step_frame(&mut self, now: Nanos, frame: Frame, out: &mut Outbox) -> Result<(), Malformed> {
         match &mut self.state {
             State::Following(follower) if follower.is_next(&self.replica, &frame) => {
@@ -296,7 +296,7 @@ impl Protocol for Zab {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn step_batch(&mut self, _now: Nanos, batch: Payload, out: &mut Outbox) -> Result<(), Malformed> {
         if let State::Leading(leader) = &self.state {
             leader.on_submit(&mut self.replica, batch, out);

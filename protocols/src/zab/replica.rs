@@ -137,14 +137,14 @@ impl Replica {
     }
 
     /// Appends a transaction, and records it under the head that it has on the wire.
-    #[inline]
+    #[inline(always)]
     pub(super) fn write(&mut self, zxid: Zxid, head: Head, body: Payload, out: &mut Outbox) {
         self.journal.record_slot(self.log.last() + 1, head, &body, out);
         self.log.append(Entry { stamp: zxid.0, kind: DeliveryKind::Batch, body });
     }
 
     /// The message that proposes a slot's transaction to a follower; `None` if the slot was trimmed.
-    #[inline]
+    #[inline(always)]
     pub(super) fn proposal(&self, slot: Slot) -> Option<(Head, Payload)> {
         let (entry, prev) = (self.log.get(slot)?, self.zxid(slot - 1)?);
         let propose = Propose { epoch: self.accepted, slot, zxid: Zxid(entry.stamp), prev };

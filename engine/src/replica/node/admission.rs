@@ -45,7 +45,7 @@ impl Admission {
     /// Appends a batch to `line`, followed by the early batches that continue it. If its predecessor was neither accepted
     /// nor applied, the batch is kept instead, and the predecessor's sequence returned for the client to resend, unless the
     /// predecessor is kept as well.
-    #[inline]
+    #[inline(always)]
     pub(super) fn take(
         &mut self,
         head: &BatchHead,
@@ -133,7 +133,7 @@ impl Admission {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn enter(&mut self, head: &BatchHead, batch: Payload, line: &mut VecDeque<Payload>) {
         self.taken.mark_new(head);
         line.push_back(batch);

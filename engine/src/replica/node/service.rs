@@ -48,7 +48,7 @@ pub(super) struct Answer {
 
 impl<M> Service<M> {
     /// Adds an answer, merged with the previous one if it follows directly and neither has results.
-    #[inline]
+    #[inline(always)]
     pub(super) fn push_answer(&mut self, head: &BatchHead, results: Option<Bytes>) {
         let client = NodeId(head.client);
         let first = head.sequence;
@@ -74,7 +74,7 @@ pub(super) struct Applier<'a, M> {
 }
 
 impl<M: Machine> Deliver for Applier<'_, M> {
-    #[inline]
+    #[inline(always)]
     fn deliver(&mut self, slot: Slot, kind: DeliveryKind, body: &Payload) {
         let before = std::mem::replace(&mut self.service.delivered, slot);
         self.service.since.slots += 1;
@@ -89,7 +89,7 @@ impl<M: Machine> Deliver for Applier<'_, M> {
 
 impl<M: Machine> Applier<'_, M> {
     /// Applies a batch at most once, and answers it if its client still waits.
-    #[inline]
+    #[inline(always)]
     fn apply(&mut self, slot: Slot, body: &Payload) {
         let Some(head) = BatchHead::read(body) else { return };
         let service = &mut *self.service;
