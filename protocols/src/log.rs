@@ -84,7 +84,9 @@ impl SlotLog {
 
     /// Delivers the slots after `delivered`, up to and with `upto` or as far as the log is kept.
     pub(crate) fn deliver(&self, delivered: &mut Slot, upto: Slot, machine: &mut impl Deliver) {
-        for slot in (delivered.0 + 1..upto.0 + 1).map(Slot) {
+        let mut slot = *delivered;
+        while slot < upto {
+            slot += 1;
             let Some(entry) = self.get(slot) else { return };
             machine.deliver(slot, entry.kind, &entry.body);
             *delivered = slot;

@@ -231,7 +231,7 @@ mod tests {
         let mut chunk = BytesMut::with_capacity(4096);
         let head = BatchHead { commands: commands.len() as u32, ..BatchHead::next(7, 9, 3, Some(5)) };
         let mut writer = Writer::new(&mut chunk, head);
-        commands.iter().for_each(|command| writer.command(|chunk| chunk.put_slice(command)));
+        commands.iter().for_each(|command| writer.command(|chunk| chunk.extend_from_slice(command)));
         (head, writer.finish())
     }
 

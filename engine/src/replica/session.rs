@@ -228,6 +228,18 @@ mod tests {
     }
 
     #[test]
+    fn clients_with_any_ids_in_any_order_have_sessions_of_their_own() {
+        let clients = [9, 3, u32::MAX, 4, 0, 5];
+        let mut sessions = Sessions::default();
+        for (sequence, client) in (0..).zip(clients) {
+            assert!(sessions.mark_new(&BatchHead::next(client, sequence, 0, None)));
+        }
+        for (applied, client) in (0..).zip(clients) {
+            assert!((0..6).all(|sequence| sessions.is_new(client, sequence) == (sequence != applied)));
+        }
+    }
+
+    #[test]
     fn a_batch_is_new_once() {
         let mut sessions = Sessions::default();
         assert_eq!(sessions.seen(&head(5, 0)), Seen::New);

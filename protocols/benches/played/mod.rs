@@ -55,7 +55,9 @@ impl<P: Protocol> Node<P> {
 
     pub fn hear(&mut self, from: u32, head: Head, body: &Payload) {
         let head = Head { from: NodeId(from), body_len: body.len() as u32, ..head };
-        self.step(Input::Frame(&Frame { head, body: body.clone() }));
+        self.protocol
+            .step_frame(self.now, Frame { head, body: body.clone() }, &mut self.out)
+            .expect("a correct peer's frame");
     }
 
     /// Ends the turn, and notes the last record to be made durable.

@@ -62,7 +62,7 @@ impl Progress {
         (matches!(self.flow, Flow::Replicate) && next <= last && self.window.room() > 0).then_some(next)
     }
 
-    /// Notes that the next slot was sent.
+    /// Notes that the next `slots` were sent.
     pub(super) fn sent(&mut self, slots: u64) {
         self.window.send_many(slots);
     }

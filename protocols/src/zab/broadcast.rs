@@ -129,11 +129,12 @@ impl Leader {
                 to.iter().for_each(|id| self.close(id));
                 continue;
             }
-            for slot in (first.0..upto.0 + 1).map(Slot) {
+            let end = upto.0 + 1;
+            for slot in (first.0..end).map(Slot) {
                 let (head, body) = replica.proposal(slot).expect("the slot is in the log");
                 out.transmit(Recipients::Peers(to), head, body);
             }
-            to.iter().for_each(|id| self.channel(id).window.send_many(upto.0 + 1 - first.0));
+            to.iter().for_each(|id| self.channel(id).window.send_many(end - first.0));
         }
     }
 

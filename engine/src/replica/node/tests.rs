@@ -1,5 +1,6 @@
 //! A node in virtual time, running the floors: the smallest protocols there are.
 
+use super::service::spoiled;
 use super::*;
 use crate::check::witness::{Breach, Trace};
 use crate::load::batch::Writer;
@@ -10,6 +11,7 @@ use quorumbench_protocols::Config;
 use quorumbench_protocols::floors::{Echo, Star};
 use quorumbench_protocols::raft::Raft;
 use quorumbench_protocols::raft::membership::Members;
+use quorumbench_protocols::{Deliver, DeliveryKind};
 use std::sync::Arc;
 
 fn submit(client: u32, sequence: u64) -> Frame {
@@ -64,7 +66,7 @@ fn what_the_window_has_no_room_for_waits() {
     let mut leader = greeted_leader();
     leader.inbox.extend((0..5).map(|sequence| submit(3, sequence)));
     leader.turn(Nanos(1));
-    assert_eq!((leader.transmits().len(), leader.waiting.len()), (2, 3));
+    assert_eq!((leader.transmits().len(), leader.service.waiting.len()), (2, 3));
 }
 
 #[test]
@@ -74,7 +76,7 @@ fn what_is_sent_again_while_it_waits_waits_once() {
         leader.inbox.extend((0..5).map(|sequence| submit(3, sequence)));
         leader.turn(Nanos(turn));
     }
-    assert_eq!((leader.transmits().len(), leader.waiting.len()), (2, 3), "two under way, three in line");
+    assert_eq!((leader.transmits().len(), leader.service.waiting.len()), (2, 3), "two under way, three in line");
 }
 
 #[test]
@@ -87,7 +89,7 @@ fn a_leader_keeps_a_clients_order_and_asks_for_what_is_missing() {
     assert_eq!(said(&mut leader), [missing(1), missing(0)], "nothing is submitted");
     leader.inbox.extend([0, 4].map(|sequence| submit(3, sequence)));
     leader.turn(Nanos(2));
-    let waiting: Vec<_> = leader.waiting.iter().filter_map(|frame| BatchHead::read(&frame.body)).collect();
+    let waiting: Vec<_> = leader.service.waiting.iter().filter_map(|frame| BatchHead::read(&frame.body)).collect();
     assert_eq!(waiting.iter().map(|head| head.sequence).collect::<Vec<_>>(), [2], "0 and 1 are in the window");
     assert!(said(&mut leader).contains(&missing(3)));
 }
@@ -207,6 +209,14 @@ fn the_log_is_bounded_whoever_is_gone() {
     assert!(nodes[0].machine().applied() > 2 * 10_000);
 }
 
+fn restore(node: &mut Node<Raft, Null>, snapshot: &Payload) {
+    let slot = node.delivered();
+    let Node { service, stats, tail, .. } = node;
+    let mut applier =
+        Applier { service, stats, tail, id: NodeId(0), now: Nanos::ZERO, leads: true, is_leaderless: false };
+    applier.deliver(slot, DeliveryKind::Snapshot, snapshot);
+}
+
 /// R12: sessions are part of the snapshot.
 #[test]
 fn what_was_applied_before_a_snapshot_is_not_applied_after_it() {
@@ -216,7 +226,7 @@ fn what_was_applied_before_a_snapshot_is_not_applied_after_it() {
     let snapshot = node.protocol.snapshot().expect("one a slot").body.clone();
     let members = Members::BYTES;
     let mut other = alone(SnapshotPolicy::NEVER);
-    other.restore(Slot::ZERO, &snapshot.slice(members, snapshot.len() - members));
+    restore(&mut other, &snapshot.slice(members, snapshot.len() - members));
     assert_eq!((other.machine().applied(), other.stats().restored), (2, 1));
     other.inbox = vec![submit(3, 0), submit(3, 1)];
     other.turn(other.deadline());
@@ -226,7 +236,7 @@ fn what_was_applied_before_a_snapshot_is_not_applied_after_it() {
 #[test]
 #[should_panic(expected = "cannot be read")]
 fn a_broken_snapshot_stops_the_node() {
-    alone(SnapshotPolicy::NEVER).restore(Slot::ZERO, &Bytes::from_static(b"nothing of ours").into());
+    restore(&mut alone(SnapshotPolicy::NEVER), &Bytes::from_static(b"nothing of ours").into());
 }
 
 #[test]

@@ -50,9 +50,7 @@ pub struct Wal {
     snapshots: VecDeque<Lsn>,
     /// The last durable record.
     durable: Lsn,
-    /// The first record still needed: as requested by the node, as written in the last batch, and as written in a durable
-    /// one.
-    release: [Lsn; 3],
+    release: Release,
     marks: Marks,
     /// Buffers of completed writes, for reuse.
     buffers: Vec<FileBytes>,
@@ -60,6 +58,16 @@ pub struct Wal {
     polled: Nanos,
     stats: WalStats,
     failed: Option<WalError>,
+}
+
+/// The first record still needed.
+#[derive(Debug)]
+struct Release {
+    requested: Lsn,
+    /// As the last batch has it.
+    written: Lsn,
+    /// As the last durable batch has it.
+    durable: Lsn,
 }
 
 /// The initial state of a log.
@@ -114,8 +122,6 @@ const POLL_NS: u64 = 200_000;
 /// The time without writes after which a mark is written. Each batch covers the ones before it, so a mark during writing
 /// would only cost another write and wake-up.
 const MARK_NS: u64 = 1_000_000;
-/// The most segments kept for recycling.
-const MAX_RELEASED: usize = 2;
 
 impl Wal {
     pub(super) fn start(options: Options, identity: Identity, start: Start) -> Result<Self, WalError> {
@@ -138,7 +144,7 @@ impl Wal {
             aside: VecDeque::new(),
             snapshots,
             durable: last,
-            release: [release; 3],
+            release: Release { requested: release, written: release, durable: release },
             marks,
             buffers: Vec::new(),
             polled: Nanos::ZERO,
@@ -170,7 +176,7 @@ impl Wal {
     /// Releases the records before `before`, which must be a snapshot whose record and all earlier ones are durable. Their
     /// segments are recycled once a batch that contains the release is durable.
     pub fn release(&mut self, before: Lsn) {
-        self.release[0] = self.release[0].max(before);
+        self.release.requested = self.release.requested.max(before);
     }
 
     /// Adds the writes that are due to `writes`: batches, up to the limit in flight, and a mark. Returns the last durable
@@ -363,10 +369,10 @@ impl Wal {
         if at == 0 {
             bytes.push_segment_header(&SegmentHeader::new(&self.identity, self.block, sequence, first, len));
         }
-        if self.release[0] <= self.durable {
-            self.release[1] = self.release[0];
+        if self.release.requested <= self.durable {
+            self.release.written = self.release.requested;
         }
-        let [_, release, _] = self.release;
+        let release = self.release.written;
         let header = BatchHeader::new(run, sequence, first, extent.count, extent.bytes as u64, self.durable, release);
         bytes.push_batch_header(&header);
         let mut waiting = std::mem::take(&mut self.waiting);
@@ -431,7 +437,7 @@ impl Wal {
             self.flights.pop_front();
             self.first_flight += 1;
             self.durable = last;
-            self.release[2] = release;
+            self.release.durable = release;
         }
         if self.durable == before {
             return None;
@@ -443,12 +449,15 @@ impl Wal {
     /// Recycles segments and removes snapshots that a durable batch released, in ascending order, so that a crash leaves no
     /// gap.
     fn let_go(&mut self) {
-        let [.., release] = self.release;
+        let release = self.release.durable;
+        let unused = self.released.len();
         while let Some(closed) = self.closed.front().filter(|closed| closed.last < release) {
             self.released.push_back(self.options.dir.join(segment_name(closed.segment.sequence)));
             self.closed.pop_front();
         }
-        while self.released.len() > MAX_RELEASED {
+        // The log will need as many segments again until its next snapshot, and a new one must first be filled with zeros.
+        let freed = self.released.len() - unused;
+        while freed > 0 && self.released.len() > freed + 1 {
             self.released.pop_front().into_iter().for_each(|path| self.keeper.leave(SegmentTask::Remove(path)));
         }
         let gone: Vec<_> = self.snapshots.iter().copied().filter(|&lsn| lsn < release).collect();
