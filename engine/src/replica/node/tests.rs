@@ -89,7 +89,7 @@ fn a_leader_keeps_a_clients_order_and_asks_for_what_is_missing() {
     assert_eq!(said(&mut leader), [missing(1), missing(0)], "nothing is submitted");
     leader.inbox.extend([0, 4].map(|sequence| submit(3, sequence)));
     leader.turn(Nanos(2));
-    let waiting: Vec<_> = leader.service.waiting.iter().filter_map(|frame| BatchHead::read(&frame.body)).collect();
+    let waiting: Vec<_> = leader.service.waiting.iter().filter_map(BatchHead::read).collect();
     assert_eq!(waiting.iter().map(|head| head.sequence).collect::<Vec<_>>(), [2], "0 and 1 are in the window");
     assert!(said(&mut leader).contains(&missing(3)));
 }
