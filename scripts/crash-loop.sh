@@ -28,7 +28,7 @@ placement = "processes"
 machine = "kv"
 election_timeout = "150ms"
 heartbeat = "30ms"
-# So often that logs are cut and replicas come back from snapshots, too.
+# Frequent snapshots, so that logs are trimmed and replicas also recover from snapshots.
 snapshot_slots = 2_000
 
 [storage]
@@ -55,5 +55,5 @@ every = "600ms"
 times = $rounds
 TOML
 "$program" run "$config" --check "${@:3}"
-# Basic Paxos decides one slot at a time, each by three syncs after another: it carries that many commands in larger batches.
+# Basic Paxos decides one slot at a time with three syncs in a row, so it needs larger batches for this rate.
 "$program" run "$config" --check --set protocol=paxos --set linger=20ms "${@:3}"

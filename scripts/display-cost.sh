@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# What does watching a run cost? Measures one experiment with nobody looking and with everybody: a bar at a terminal, and
-# figures that are asked for once a second. In turn, so that what drifts drifts for both.
+# Measures the cost of watching a run: one experiment without any display, and with a progress bar and a scrape of
+# its metrics every second. The two take turns, so that drift affects both alike.
 #
 #   scripts/display-cost.sh                          echo on mem, 24 runs of each: three minutes, on a machine that is quiet
 #   scripts/display-cost.sh CONFIG --set K=V ...     another experiment
@@ -24,7 +24,7 @@ cat >"$out/watched" <<WATCHED
 arguments=()
 for argument in "\$@"; do [ "\$argument" = --quiet ] || arguments+=("\$argument"); done
 port=\$((20000 + RANDOM % 10000))
-# By the shell itself: a program for each question would cost more than all answers.
+# The shell scrapes by itself: starting a program each time would cost more than the scrape.
 ask() {
     exec 3<>"/dev/tcp/127.0.0.1/\$port" || return 0
     printf 'GET /metrics HTTP/1.0\r\n\r\n' >&3
@@ -42,7 +42,7 @@ grep -q 'quorumbench_phase{.*phase="measuring"} 1' "$out/scraped" || { echo "nob
 grep -q 'measuring.*/s, p99' "$out/shown" || { echo "nothing was shown" >&2; exit 1; }
 run=$(echo "$out"/runs/*-interleaved)
 "$program" compare "$run/new" "$run/base" --metric throughput --threshold 1% || [ $? -eq 3 ]
-# The interval that its ratio lies in, but for one time in twenty.
+# The 95 % interval of the ratio.
 low=$("$program" compare "$run/new" "$run/base" --metric throughput --threshold 99% --json |
     grep -o '"interval":\[[0-9.]*' | cut -d'[' -f2 | sort -g | head -1)
 echo "watched, it has at least $low of the throughput"

@@ -65,7 +65,7 @@ class Capture:
         self.path = path
 
     def __enter__(self):
-        # As root, or it gives up the right to write where this script may.
+        # Stays root; otherwise tcpdump drops the right to write its file.
         command = ['tcpdump', '-i', 'lo', '-Z', 'root', '--time-stamp-precision=nano', '-B', '65536', '-s', '0']
         self.tcpdump = subprocess.Popen([*command, '-w', self.path, 'tcp or udp'], stderr=subprocess.PIPE, text=True)
         first = self.tcpdump.stderr.readline()
@@ -92,7 +92,7 @@ class Stream:
         if 0 < ahead < 1 << 31:
             self.early[sequence] = (at, payload)
             return
-        payload = payload[-ahead & 0xFFFFFFFF:]  # What was sent again counts once.
+        payload = payload[-ahead & 0xFFFFFFFF:]  # Retransmitted bytes count once.
         if payload:
             self.bytes += payload
             self.ends.append(len(self.bytes))
@@ -210,7 +210,7 @@ class Processes:
         self.thread.start()
 
     def watch(self):
-        spent = {}  # By task. What one that has ended had spent stays.
+        spent = {}  # CPU time by task, including tasks that have ended.
         while not self.over.wait(0.01):
             processes = [self.root]
             for process in processes:
@@ -354,7 +354,7 @@ class Point:
         commands = [(batch.sent, batch.sent, batch.answered) for batch in ordered for _ in range(batch.commands)]
         noticed, self.close = self.close, ordered[-1].sent
         if self.has_schedule(clients):
-            # A metronome, of which no command leaves before its time.
+            # A constant schedule: no command leaves before it is due.
             gap = 1 / self.result['offered_per_s']
             start = min(sent - count * gap for count, (_, sent, _) in enumerate(commands))
             commands = [(start + count * gap, sent, answered) for count, (_, sent, answered) in enumerate(commands)]
@@ -420,7 +420,7 @@ def compare_times(table, point, cluster, commands, processes):
     """Service and response times. A client sees an answer once it has a core, which the wire does not show."""
     result = point.result
     if result['axes'].get('outstanding') == 1 and len(cluster.clients) == 1:
-        # It sends the next command in the moment in which it sees the answer to the last: so the wire shows that, too.
+        # A closed loop sends the next command as soon as it sees an answer, so the wire shows that moment too.
         sent = [sent for _, sent, _ in commands]
         times, late, shares = {'service': [after - before for before, after in zip(sent, sent[1:])]}, 20, (50, 90)
     else:

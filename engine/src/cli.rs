@@ -37,10 +37,10 @@ Examples:
   quorumbench sim --protocol raft --seeds 1000   check, in virtual time
   quorumbench compare BASE NEW                   did it get slower?
   quorumbench history results                    since when?
-  quorumbench measure --base OLD PROGRAM         did my own program?
-  quorumbench doctor                             can one measure here?
+  quorumbench measure --base OLD PROGRAM         did my own program get slower?
+  quorumbench doctor                             is this machine fit to measure?
   quorumbench tune CONFIG --goal G --slo S       which batch, which window?
-  quorumbench report RUN                         what does it look like?
+  quorumbench report RUN                         draw the charts
   quorumbench list                               what there is to measure
 
 Exit codes: 0 done, 1 it failed, 2 bad usage or config, 3 something got worse, 4 nothing holds the SLO,

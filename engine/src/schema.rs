@@ -11,7 +11,7 @@ use crate::spec::config_schema;
 /// Documents that have a schema.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Document {
-    /// An experiment: a file of bench-configs, as an editor of TOML sees it.
+    /// An experiment's config, for TOML editors.
     Config,
     /// A line of `points.jsonl` of commands.
     Point,

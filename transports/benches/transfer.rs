@@ -1,4 +1,4 @@
-//! A transport's own speed of light: frames one way in batches, and one frame back and forth.
+//! Raw speed of each transport: one-way throughput in batches, and the round trip of one frame.
 //!
 //! Beside each stands the raw loop (a ring and a socket with nothing on top). Criterion shows wall
 //! time; the line after each shows the CPU that both ends spent, and system calls and copied bytes.

@@ -165,8 +165,8 @@ pub(super) struct ReplicaWithLog {
 }
 
 impl ReplicaWithLog {
-    /// Makes the replica for its next life. If earlier ones left a log, it starts from that and nothing else, and does not
-    /// count their slots again.
+    /// Builds the replica for a start or restart. An existing log is its only initial state, and the slots in it are
+    /// not counted again.
     ///
     /// # Errors
     /// The log cannot be created or read, or a replica is to restart without a log. Having forgotten its promises, it would

@@ -104,7 +104,7 @@ impl EventKind {
 /// The voters that were up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct VotersUp {
-    /// Most voters that ran and could reach each other.
+    /// Size of the largest set of running voters that could reach each other.
     pub up: usize,
     /// All voters.
     pub of: usize,

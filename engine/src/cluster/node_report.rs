@@ -42,9 +42,9 @@ impl Usage {
 /// kept. `None` where one process runs all nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Memory {
-    /// Resident set of the replica that had most.
+    /// Largest resident set of any replica.
     pub replica_rss_bytes: Option<u64>,
-    /// Resident set of the client that had most.
+    /// Largest resident set of any client.
     pub client_rss_bytes: Option<u64>,
 }
 

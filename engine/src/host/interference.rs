@@ -10,7 +10,8 @@ use super::Root;
 /// Shares of the time of all cores that the run may use.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Interference {
-    /// Used by other programs on this machine. Time in interrupts is nobody's, since most of it is the run's own network.
+    /// Used by other programs on this machine. Time in interrupts is left out, since most of it is the run's own
+    /// network.
     pub others_share: f64,
     /// Stolen by the host of this virtual machine.
     pub stolen_share: f64,

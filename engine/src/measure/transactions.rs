@@ -65,7 +65,7 @@ pub struct TransactionCounts {
     pub anomalies: u64,
     /// Commands that went through a log.
     pub records: u64,
-    /// Those of them that a user waited for.
+    /// Logged commands that a user waited for.
     pub awaited_records: u64,
     /// Commands that were answered without a log.
     pub questions: u64,

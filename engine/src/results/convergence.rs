@@ -12,17 +12,17 @@ pub const CONVERGENCE_SCHEMA: &str = "quorumbench.convergence/1";
 /// A line of `points.jsonl` for a point of `crdt` or `database`: one run of all its trials.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct ConvergenceResult {
-    /// [`CONVERGENCE_SCHEMA`].
+    /// Version of this format: [`CONVERGENCE_SCHEMA`].
     pub schema: String,
     /// The experiment's name.
     pub name: String,
     /// Number of the repetition, from 0.
     pub repetition: usize,
-    /// `"virtual"`: in rounds, without any time but their number.
+    /// Always `"virtual"`; time is counted in rounds.
     pub world: String,
     /// The seed of this repetition.
     pub seed: u64,
-    /// The point's full coordinates, varied or not.
+    /// The point's value on every axis, including those that the experiment does not vary.
     pub axes: Map<String, Json>,
     /// The results of the trials.
     pub convergence: Convergence,
@@ -35,10 +35,10 @@ impl ConvergenceResult {
     }
 }
 
-/// Trials of one kind. `docs/crdt.md` defines each figure.
+/// Figures over all trials of a point. See `docs/crdt.md`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Convergence {
-    /// Replicas, but for one that joins.
+    /// Number of replicas, not counting a newcomer.
     pub nodes: usize,
     /// Trials.
     pub trials: usize,
@@ -46,37 +46,36 @@ pub struct Convergence {
     pub settled: usize,
     /// Updates that changed anything, before any partition.
     pub updates: Spread,
-    /// Rounds from the last of them until all agreed; null if they never did.
+    /// Rounds from the last update until all replicas agreed; null if they never did.
     pub rounds: Option<Spread>,
-    /// Bytes that were sent until then, by update.
+    /// Bytes sent until all replicas agreed, per update.
     pub bytes: Parts,
-    /// Entries or operations that were sent until then, by update.
+    /// Entries or operations sent until all replicas agreed, per update.
     pub elements: Spread,
-    /// Messages that were sent until then, by update.
+    /// Messages sent until all replicas agreed, per update.
     pub letters: Spread,
-    /// Entries or operations that arrived and had to be joined or applied, by update.
+    /// Entries or operations that arrived and had to be joined or applied, per update.
     pub merged: Spread,
-    /// Updates received by replicas that knew them, for each one received by a replica that did not: zero if none was
-    /// sent in vain.
+    /// Receipts of known updates per receipt of a new one; zero if none was sent in vain.
     pub redundancy: Spread,
     /// The cost of agreeing after the partition or the deletions; null without them.
     pub catch_up: Option<Restored>,
     /// The cost of agreeing after a replica joined; null if none did.
     pub join: Option<Restored>,
-    /// Leftovers of a database; null for a data type.
+    /// Figures of `database`; null for `crdt`.
     pub database: Option<Remainder>,
 }
 
-/// Bytes by what they are for.
+/// Bytes by purpose.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Parts {
-    /// All of them.
+    /// Total bytes.
     pub all: Spread,
     /// Bytes of the value itself.
     pub payload: Spread,
     /// Bytes needed to join the value, or to put it into order.
     pub metadata: Spread,
-    /// Bytes that only tell how much is known.
+    /// Bytes of digests, which only describe a replica's knowledge.
     pub digest: Spread,
 }
 
@@ -89,13 +88,13 @@ pub struct Restored {
     pub bytes: Spread,
 }
 
-/// Items left in a database.
+/// Figures that only `database` has.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Remainder {
-    /// The share of contacts in which all was sent; null if there were none.
+    /// The share of contacts that sent the whole database; null if there were none.
     pub whole: Option<Spread>,
     /// Death certificates that a replica keeps in the end, on average.
     pub certificates: Option<Spread>,
-    /// The share of deleted items that are there again; null if none was deleted.
+    /// The share of deleted items that reappeared; null if none was deleted.
     pub resurrected: Option<Spread>,
 }

@@ -12,7 +12,7 @@ pub const DETECTION_SCHEMA: &str = "quorumbench.detection/1";
 /// A line of `points.jsonl` for a point that detects failures: one run of all its trials.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct DetectionResult {
-    /// [`DETECTION_SCHEMA`].
+    /// Version of this format: [`DETECTION_SCHEMA`].
     pub schema: String,
     /// The experiment's name.
     pub name: String,
@@ -22,7 +22,7 @@ pub struct DetectionResult {
     pub world: String,
     /// The seed of this repetition.
     pub seed: u64,
-    /// The point's full coordinates, varied or not.
+    /// The point's value on every axis, including those that the experiment does not vary.
     pub axes: Map<String, Json>,
     /// The results of the trials.
     pub detection: Detection,
@@ -34,7 +34,8 @@ pub struct DetectionResult {
     pub warnings: Vec<String>,
 }
 
-/// Figures of failure detection. Times are in periods from a crash, over the crashes that got so far, and null if none did.
+/// Figures of failure detection. Times are in periods from a crash, over the crashes that reached that stage, and null
+/// if none did.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Detection {
     /// Members at the start of a trial.
@@ -62,7 +63,7 @@ pub struct Detection {
     pub false_deaths: Spread,
     /// Messages that a node sends in a period, lost ones included.
     pub messages: Spread,
-    /// The same for the remaining member that sent most.
+    /// Messages per period of the remaining member that sent most.
     pub busiest: Spread,
     /// Bytes that a node sends in a period, with heads.
     pub bytes: Spread,

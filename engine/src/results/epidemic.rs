@@ -15,18 +15,18 @@ pub const EPIDEMIC_SCHEMA: &str = "quorumbench.epidemic/1";
 /// the fields about them.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct EpidemicResult {
-    /// [`EPIDEMIC_SCHEMA`].
+    /// Version of this format: [`EPIDEMIC_SCHEMA`].
     pub schema: String,
     /// The experiment's name.
     pub name: String,
     /// Number of the repetition, from 0.
     pub repetition: usize,
-    /// `"population"`: computed in rounds, without any time but their number. `"virtual"`: among nodes that
-    /// are state machines, in virtual time. `"real"`: among the same, on a real transport.
+    /// `"population"`: computed in rounds. `"virtual"`: state machines in virtual time. `"real"`: the same state
+    /// machines on a real transport.
     pub world: String,
     /// The seed of this repetition.
     pub seed: u64,
-    /// The point's full coordinates, varied or not.
+    /// The point's value on every axis, including those that the experiment does not vary.
     pub axes: Map<String, Json>,
     /// The results of the trials.
     pub epidemic: Epidemic,
@@ -43,10 +43,9 @@ pub struct EpidemicResult {
 pub struct Real {
     /// Threads, each with an endpoint of the transport, that the nodes lived on.
     pub hosts: usize,
-    /// When the last update arrived, in nanoseconds from the beginning of the first cycle.
+    /// Arrival time of the last update, in nanoseconds from the beginning of the first cycle.
     pub last_ns: Spread,
-    /// Bytes handed to the transport, heads included, by the number of nodes. Over `mem`, the bytes that a socket would
-    /// carry.
+    /// Bytes handed to the transport, heads included, per node. Over `mem`, the bytes that a socket would carry.
     pub wire_bytes_per_node: Spread,
     /// The share of frames that went over the transport. The others were between nodes of one host.
     pub travelled: f64,
@@ -65,7 +64,7 @@ pub struct Real {
     pub lost_connections: u64,
     /// Frames, and connections, that no correct peer sends.
     pub malformed: u64,
-    /// Time on the cores that others took, over all trials; null where the kernel does not say.
+    /// CPU time lost to other programs or the hypervisor, over all trials; null where the kernel does not say.
     #[serde(default)]
     pub interference: Option<Interference>,
     /// The congestion control that its TCP sockets had; null without any.
@@ -98,49 +97,49 @@ impl EpidemicResult {
     }
 }
 
-/// Epidemics of one kind, each from its origin to its end. `docs/gossip.md` defines each figure.
+/// Figures over all trials of a point, each one epidemic. See `docs/gossip.md`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Epidemic {
     /// Nodes, the origin among them.
     pub nodes: usize,
     /// Epidemics.
     pub trials: usize,
-    /// The round of the last arrival: how long until all are reached that ever are; null if no trial reached anyone.
+    /// The round in which the last node was reached; null if no trial reached any.
     pub rounds_last: Spread,
     /// The mean round of an arrival, over the trials in which there was any; null if there was none.
     pub rounds_mean: Option<Spread>,
     /// The share of nodes never reached.
     pub residue: Spread,
-    /// Updates sent, by the number of nodes; with `gossip.count_digests`, updates and digests.
+    /// Updates sent, per node; with `gossip.count_digests`, updates and digests.
     pub traffic: Spread,
     /// The updates alone, where `traffic` includes digests.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub updates: Option<Spread>,
-    /// Digests sent, by the number of nodes and of updates; absent without anti-entropy.
+    /// Digests sent per node and update; absent without anti-entropy.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub digests: Option<Spread>,
-    /// Newcomers and the other nodes apart; absent without newcomers.
+    /// Separate figures for newcomers and the other nodes; absent without newcomers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub newcomers: Option<Newcomers>,
     /// Updates sent beyond one for each node reached, divided by the nodes reached: zero if none was sent in vain.
     pub redundancy: Spread,
     /// The share of nodes reached, the origin among them.
     pub coverage: Spread,
-    /// Bytes of updates sent, by the number of nodes.
+    /// Bytes of updates sent, per node.
     pub bytes_per_node: Spread,
-    /// Messages that only say where updates are, or should go (IHAVE, PRUNE, GRAFT), by the number of nodes; null where
-    /// there are none.
+    /// Messages that only say where updates are, or should go (IHAVE, PRUNE, GRAFT), per node; null where there are
+    /// none.
     #[serde(default)]
     pub control: Option<Spread>,
-    /// Trials in which the graph of who may talk to whom was in several parts, at the start or in the end; null where
-    /// everyone may talk to everyone.
+    /// Trials in which the graph of views was disconnected, at the start or at the end; null if every node may contact
+    /// every other.
     #[serde(default)]
     pub split: Option<usize>,
-    /// The mean of `rounds_last` as time, in nanoseconds, by the length of a cycle.
+    /// The mean of `rounds_last` times the length of a cycle, in nanoseconds.
     #[serde(deserialize_with = "number_or_nan")]
     #[schemars(with = "Option<f64>")]
     pub last_ns: f64,
-    /// The share of nodes reached after each round, over all trials; first, before any, the origin's.
+    /// The share of nodes reached after each round, over all trials; the first value counts only the origin.
     pub curve: Vec<f64>,
     /// Figures that the literature predicts.
     pub theory: Theory,
@@ -166,7 +165,7 @@ pub struct Theory {
     pub rounds_last: Option<f64>,
     /// The share of nodes never reached.
     pub residue: Option<f64>,
-    /// The same, from the traffic that was measured: e^-m.
+    /// The residue predicted from the measured traffic m: e^-m.
     pub residue_of_traffic: Option<f64>,
 }
 
@@ -189,12 +188,11 @@ pub struct Spread {
     #[serde(deserialize_with = "number_or_nan")]
     #[schemars(with = "Option<f64>")]
     pub p99: f64,
-    /// The most.
+    /// The maximum.
     #[serde(deserialize_with = "number_or_nan")]
     #[schemars(with = "Option<f64>")]
     pub max: f64,
-    /// Half the length of the mean's 95 % interval, which is normal as means of many trials are; null of a single
-    /// trial, which has none.
+    /// Half the width of the mean's 95 % confidence interval, by the normal approximation; null for a single trial.
     pub half_interval: Option<f64>,
 }
 

@@ -41,20 +41,20 @@ pub const POINT_SCHEMA: &str = "quorumbench.point/1";
 /// The version of `run --json`.
 pub const RUN_SCHEMA: &str = "quorumbench.run/1";
 
-/// A line of `points.jsonl`: one run of one point. Points of gossip have [`EpidemicResult`]s instead.
+/// A line of `points.jsonl`: one repetition of one point. Points of gossip have [`EpidemicResult`]s instead.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct PointResult {
-    /// [`POINT_SCHEMA`].
+    /// Version of this format: [`POINT_SCHEMA`].
     pub schema: String,
     /// The experiment's name.
     pub name: String,
     /// Number of the repetition, from 0.
     pub repetition: usize,
-    /// `"real"`: measured on a wall clock. Simulated time would say `"virtual"`; the two never compare.
+    /// `"real"`: measured on a wall clock. `"virtual"`: computed in virtual time. The two cannot be compared.
     pub world: String,
     /// The seed of this repetition.
     pub seed: u64,
-    /// The point's full coordinates, varied or not.
+    /// The point's value on every axis, including those that the experiment does not vary.
     pub axes: Map<String, Json>,
     /// The program's choice for keys that the config leaves open: `window` and `pin`.
     #[serde(default, skip_serializing_if = "Map::is_empty")]
@@ -63,15 +63,15 @@ pub struct PointResult {
     pub offered_per_s: Option<f64>,
     /// Commands a second that were answered inside the window.
     pub completed_per_s: f64,
-    /// Commands intended inside the window, and in a closed loop those that were in flight from before it until after it:
-    /// what the histograms hold.
+    /// Commands in the histograms: those due in the measured window, and in a closed loop also those in flight
+    /// throughout it.
     pub commands: u64,
-    /// Commands of these that were never answered. Their time until they were given up is in the histograms.
+    /// Those of `commands` that were never answered. Their time until they were given up is in the histograms.
     pub errors: u64,
     /// Share of `commands` that were answered within `load.timeout`; absent without that limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub availability: Option<f64>,
-    /// Commands that were dropped by the generator. It drops none: what cannot be sent in time is late.
+    /// Commands dropped by the generator. Always 0: it sends them late instead.
     pub shed: u64,
     /// Commands that were due while too many were in flight, and went out later.
     pub late: u64,
@@ -99,8 +99,8 @@ pub struct PointResult {
     /// Share of these merges that happened before the point ended. The others are missing from `staleness_ns`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub merged_share: Option<f64>,
-    /// Share of the window that a client's thread waited for a core, and took answers late: the client's that waited
-    /// longest. Null in virtual time, and where the kernel does not say.
+    /// Largest share of the window that any client's thread waited for a core, which delays its answers. Null in
+    /// virtual time, and if the kernel does not report it.
     #[serde(default)]
     pub client_core_wait: Option<f64>,
     /// The cost of a command.
@@ -117,13 +117,14 @@ pub struct PointResult {
     /// Memory of the processes.
     #[serde(default)]
     pub memory: Memory,
-    /// Time on the cores that others took in the window; null in virtual time, and where the kernel does not say.
+    /// CPU time lost to other programs or the hypervisor in the window; null in virtual time, and where the kernel does
+    /// not say.
     #[serde(default)]
     pub interference: Option<Interference>,
     /// The congestion control that its TCP sockets had; null without any.
     #[serde(default)]
     pub tcp_congestion: Option<String>,
-    /// This point over its floors in the same run and repetition; null where the run has none.
+    /// Ratios of this point to its floors in the same run and repetition; null where the run has none.
     pub floor: Option<Floor>,
     /// Consensus groups led by each replica; null in results from before there were several.
     #[serde(default)]
@@ -174,7 +175,7 @@ pub struct Cost {
     #[serde(deserialize_with = "percentiles::number_or_nan")]
     #[schemars(with = "Option<f64>")]
     pub client_cpu_ns_per_command: f64,
-    /// System calls. Each look of a node that waits by `yield` is one, whether it finds anything or not.
+    /// System calls. Each poll of a node that waits by `yield` is one, whether it finds anything or not.
     #[serde(deserialize_with = "percentiles::number_or_nan")]
     #[schemars(with = "Option<f64>")]
     pub syscalls_per_command: f64,
@@ -190,15 +191,14 @@ pub struct Cost {
     #[serde(deserialize_with = "percentiles::number_or_nan")]
     #[schemars(with = "Option<f64>")]
     pub commands_per_slot: f64,
-    /// The protocol's frames from replica to replica, once per recipient, heartbeats among them, over the slots that
-    /// the replica which delivered most delivered in the window; null where that is none.
+    /// Protocol frames between replicas per slot, counted once per recipient and including heartbeats. Slots are those
+    /// of the replica that delivered most in the window; null if there were none.
     #[serde(default)]
     pub messages_per_slot: Option<f64>,
-    /// Bytes of these frames, heads included, over the same slots.
+    /// Bytes of protocol frames between replicas per slot, heads included.
     #[serde(default)]
     pub bytes_per_slot: Option<f64>,
-    /// Rounds of phase 1 that were begun, over the same slots: zero for a protocol that does not go through it slot by
-    /// slot.
+    /// Rounds of phase 1 started per slot; zero for a protocol that does not run it for each slot.
     #[serde(default)]
     pub rounds_per_slot: Option<f64>,
 }
@@ -206,11 +206,11 @@ pub struct Cost {
 /// Statistics of the replicas' logs on a disk, and of the disk alone.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Storage {
-    /// The file system that they were on.
+    /// The file system of the logs.
     pub file_system: String,
     /// Syncs a second in the window, of all logs together; 0 where nothing is synced.
     pub syncs_per_s: f64,
-    /// Commands answered in the window, by the syncs of one log, on average over the logs; null where nothing is synced.
+    /// Commands answered in the window per sync of one log, averaged over the logs; null without syncs.
     pub commands_per_sync: Option<f64>,
     /// Writes a second in the window, of all logs together.
     pub writes_per_s: f64,
@@ -219,15 +219,15 @@ pub struct Storage {
     /// From a log's write to the end of its sync, as the replicas saw it in the measured window; without syncs, to the
     /// end of the write.
     pub write_ns: Percentiles,
-    /// Time of a write of 4 KiB with its sync, one at a time before the run, with nothing else going on and no core
-    /// asleep: the disk's own.
+    /// The disk's own latency: a write of 4 KiB and its sync, measured before the run, one at a time and with no core
+    /// asleep.
     pub alone_ns: Percentiles,
-    /// The same where as many files as there are logs are written and synced at the same moment, in nanoseconds: a disk
-    /// that they share does not answer them all at once.
+    /// Like `alone_ns`, but with one file per log written and synced at once, in nanoseconds. It shows the cost of
+    /// sharing a disk.
     pub together_ns: Percentiles,
     /// The full histogram of `write_ns`, in base64 of its V2-deflate form.
     pub write_histogram: String,
-    /// The same of `alone_ns`.
+    /// The full histogram of `alone_ns`, in the same form.
     pub alone_histogram: String,
 }
 
@@ -265,7 +265,7 @@ pub struct Packets {
     pub overrun: Option<u64>,
     /// The share of the window that the mover worked. Null where the kernel is the mover.
     pub mover_busy: Option<f64>,
-    /// The same by link.
+    /// The counts of each link.
     pub links: Vec<LinkLine>,
 }
 
@@ -284,7 +284,7 @@ pub struct Floor {
     pub star_throughput_ratio: Option<f64>,
     pub star_p50_ratio: Option<f64>,
     pub star_p99_ratio: Option<f64>,
-    /// The floor is [no measure for others](PointResult::is_doubtful) itself: its ratios say little.
+    /// True if the floor's own figures are doubtful, so that its ratios say little.
     pub echo_doubtful: bool,
     pub star_doubtful: bool,
 }
@@ -341,8 +341,8 @@ pub struct EventLine {
     pub node: u32,
 }
 
-/// The results of one fault. `docs/faults.md` defines each figure. Null if a figure does not apply, or if it did not
-/// happen within the window.
+/// The results of one fault. See `docs/faults.md`. Null if a figure does not apply, or if it did not happen within the
+/// window.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct FaultLine {
     /// The kind of fault, as in the config.
@@ -355,22 +355,22 @@ pub struct FaultLine {
     pub until_ns: Option<i64>,
     /// The longest time without a completed command.
     pub gap_ns: Option<u64>,
-    /// Until a replica began to lead.
+    /// Time until a replica began to lead.
     pub leader_ns: Option<u64>,
-    /// Until throughput was back within a tenth of what it had been; zero if it never left.
+    /// Time until throughput was back within a tenth of what it had been; zero if it never left.
     pub throughput_back_ns: Option<u64>,
-    /// Until p99 was back within twice what it had been; zero if it never left.
+    /// Time until p99 was back within twice what it had been; zero if it never left.
     pub p99_back_ns: Option<u64>,
     /// From the fault's end until the replica had applied what the others had at that moment. After a split, until all
     /// replicas had; for new members, from the fault's start.
     pub catch_up_ns: Option<u64>,
-    /// Bytes received in that time, for whatever purpose.
+    /// Bytes that the replica received while catching up, for any purpose.
     pub catch_up_bytes: Option<u64>,
-    /// The most slots that it lagged behind.
+    /// The replica's largest lag, in slots.
     pub lag_slots: Option<u64>,
     /// For a replica that was slowed down and works on: whether the lag still grew at the end.
     pub lag_grows: Option<bool>,
-    /// The most bytes of its log that it kept in memory.
+    /// The most bytes of log that the replica kept in memory.
     pub kept_bytes: Option<u64>,
     /// The most bytes of log that any other replica kept in memory.
     pub others_kept_bytes: Option<u64>,
@@ -378,8 +378,8 @@ pub struct FaultLine {
     pub unknown: u64,
     /// Commands that were sent again.
     pub resent: u64,
-    /// Commands that were acknowledged and are not in the log, which only a run that is checked can say: it is not
-    /// stored if there are any.
+    /// Acknowledged commands that are missing from the log. Only `--check` counts them, and a run with any is not
+    /// stored.
     pub lost: Option<u64>,
     /// The deepest fall of throughput, in percent of what it had been.
     #[serde(default)]
@@ -390,7 +390,7 @@ pub struct FaultLine {
     /// Set if a change of membership went by joint consensus.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub joint: bool,
-    /// The voters that were up once it had begun.
+    /// The voters that were up once the fault had begun.
     #[serde(default)]
     pub voters: Option<VotersUp>,
     /// The results of each side of a split.

@@ -16,7 +16,7 @@ pub struct Percentiles {
     pub p99_9: u64,
     pub p99_99: u64,
     pub max: u64,
-    /// Samples: commands, where they are what is timed.
+    /// Number of samples, such as commands.
     pub count: u64,
 }
 
@@ -53,7 +53,7 @@ struct Stored {
     p99_9: Option<u64>,
     p99_99: Option<u64>,
     max: Option<u64>,
-    /// Samples: commands, where they are what is timed.
+    /// Number of samples, such as commands.
     count: u64,
 }
 

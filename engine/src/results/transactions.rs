@@ -21,7 +21,7 @@ pub struct TransactionResult {
     pub counts: TransactionCounts,
     /// Transactions of the whole run that were found undecided after `recheck`.
     pub in_doubt: u64,
-    /// The highest age at which one of them was not settled; null without any.
+    /// The longest time for which a transaction in doubt stayed unsettled; null without any.
     pub longest_doubt_ns: Option<u64>,
     /// Transactions of the whole run that were seen to commit at one participant and abort at another.
     pub split: u64,

@@ -33,20 +33,19 @@ use crate::text::terminal;
 #[command(after_help = RUN_EXAMPLES)]
 #[expect(clippy::struct_excessive_bools, reason = "flags are what a command line has")]
 pub(crate) struct RunArgs {
-    /// Experiments: TOML files, or names of bundled ones, as `quorumbench list` shows them. The quickstart unless told
-    /// otherwise
+    /// Experiments: TOML files, or names of bundled ones, as `quorumbench list` shows them [default: quickstart]
     #[arg(value_name = "CONFIG")]
     configs: Vec<PathBuf>,
-    /// Makes the run's folder in here
+    /// Creates the run's folder inside this one
     #[arg(long, value_name = "DIR", default_value = "results")]
     out: PathBuf,
-    /// Resumes a run that ended early, from its folder: measures the points that are missing or had failed, as its
-    /// config was then
+    /// Resumes a run that ended early, from its folder: measures the points that are missing or had failed, with its
+    /// stored config
     #[arg(long, value_name = "DIR", conflicts_with_all = ["configs", "out", "overrides", "points", "dry_run", "check",
         "interleave"])]
     resume: Option<PathBuf>,
-    /// Resumes a run of another machine, kernel or build all the same. Computed figures, as of virtual time, need no such
-    /// word
+    /// Resumes a run even if machine, kernel or build have changed. Not needed for computed runs, such as those in
+    /// virtual time
     #[arg(long, requires = "resume")]
     across_hosts: bool,
     /// Overrides a key of the config; a list makes it an axis. May be given several times
@@ -60,7 +59,7 @@ pub(crate) struct RunArgs {
     /// Prints the points that would be run, and the whole config with its defaults, and runs nothing
     #[arg(long)]
     dry_run: bool,
-    /// No progress
+    /// Shows no progress
     #[arg(long, short)]
     quiet: bool,
     /// Prints one JSON document instead of the table
@@ -70,20 +69,20 @@ pub(crate) struct RunArgs {
     /// linearizable. A violation ends the run: exit code 5
     #[arg(long)]
     check: bool,
-    /// Measures this build and another one in turn, and compares: exit code 3 if this one is worse. For machines that are
-    /// never the same for long
+    /// Measures this build and another one in turn, and compares: exit code 3 if this one is worse. Taking turns
+    /// cancels out drift in the machine's speed
     #[arg(long, value_name = "BASE_BINARY", conflicts_with_all = ["dry_run", "json", "check"])]
     interleave: Option<PathBuf>,
     /// A metric for --interleave to compare; may be given several times
     #[arg(long = "metric", value_name = "METRIC", value_parser = metric, requires = "interleave")]
     compared: Vec<Metric>,
-    /// A change that nobody minds, to --interleave
+    /// Tolerated change with --interleave: a smaller one counts as neither better nor worse
     #[arg(long, value_name = "PERCENT", default_value = THRESHOLD, value_parser = percent, requires = "interleave")]
     threshold: f64,
     /// Which result of --interleave fails: `inconclusive` also fails, with exit code 6, if anything could not be decided
     #[arg(long, value_name = "RESULT", default_value = "worse", requires = "interleave")]
     fail_on: FailOn,
-    /// Shows figures of the point that runs to Prometheus, at `/metrics` of ADDR; a port alone is on this machine only
+    /// Serves the current point's figures to Prometheus at `/metrics` of ADDR; a port alone listens on localhost
     #[arg(long, value_name = "ADDR", value_parser = metrics::address, conflicts_with_all = ["dry_run", "interleave"])]
     metrics: Option<SocketAddr>,
     /// Shows the run on the whole screen: the latency-throughput curve as it grows. `q` stops it

@@ -24,7 +24,8 @@ use crate::text::console::{exit, fail};
 use crate::text::terminal::{line_width, wrap};
 use crate::text::thousands;
 
-/// Checks a protocol: the code that is measured, in virtual time, under faults, every property after every event.
+/// Checks a protocol: runs the benchmarked code in virtual time under faults, and tests every property after every
+/// event.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct SimArgs {
@@ -34,14 +35,14 @@ pub struct SimArgs {
     /// The protocol [default: those of CONFIG, or raft]
     #[arg(long, value_name = "NAME", value_parser = protocol_named)]
     protocol: Option<ProtocolName>,
-    /// Number of seeds, each a world of its own [default: 100, or 1 with --seed]
+    /// Number of seeds, each one simulation [default: 100, or 1 with --seed]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     seeds: Option<u64>,
     /// The first seed [default: 1]
     #[arg(long, value_name = "SEED", value_parser = clap::value_parser!(u64).range(..=MAX_SEED))]
     seed: Option<u64>,
-    /// Begins no seed after this much real time; those that were begun are finished. How many they are then depends on
-    /// the machine, and the summary says so
+    /// Starts no further seed after this much real time, and finishes those under way. The number of seeds then depends
+    /// on the machine
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..))]
     seconds: Option<u64>,
     /// Prints every event
@@ -50,20 +51,20 @@ pub struct SimArgs {
     /// Looks for fewer faults with which a failing seed still fails
     #[arg(long)]
     shrink: bool,
-    /// Writes what clients invoked and saw, one JSON object a line: of the seed that fails, or else of the last.
-    /// Stale reads are not in it: no order of all that was asked need explain them
+    /// Writes the clients' operations as JSON lines, for the failing seed or else the last one. Stale reads are left
+    /// out, because they need not be linearizable
     #[arg(long, value_name = "FILE")]
     history: Option<PathBuf>,
     /// Switches a kind of fault off. May be given several times
     #[arg(long, value_name = "FAULT", value_parser = fault_named)]
     without: Vec<Fault>,
-    /// The way in which clients read [default: each seed draws it]
+    /// The read mode of the clients [default: random for each seed]
     #[arg(long, value_name = "MODE", value_parser = mode_named)]
     reads: Option<ReadsMode>,
     /// Duration of the faults, in election timeouts
     #[arg(long, value_name = "TIMEOUTS", value_parser = clap::value_parser!(u64).range(..=MAX_LENGTH))]
     length: Option<u64>,
-    /// Threads. Outcomes do not depend on it [default: one a core]
+    /// Number of threads; it does not affect the results [default: one per core]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     jobs: Option<u16>,
     /// Overrides a key of CONFIG. May be given several times
@@ -73,8 +74,8 @@ pub struct SimArgs {
 
 const EXAMPLES: &str = "\
 Examples:
-  quorumbench sim --protocol raft --seeds 1000       a thousand worlds
-  quorumbench sim --protocol raft --seed 42 --trace  one world, every event
+  quorumbench sim --protocol raft --seeds 1000       a thousand simulations
+  quorumbench sim --protocol raft --seed 42 --trace  one seed, every event
   quorumbench sim --seed 42 --shrink                 which faults does it take?
   quorumbench sim --seeds 1000000 --seconds 60       as many as a minute allows
   quorumbench sim --seeds 100 --without crash        without that fault

@@ -225,7 +225,7 @@ impl Client {
     /// Returns the time of the next turn, if it is to be planned.
     pub(super) fn plan_wake(&mut self, now: Nanos) -> Option<Nanos> {
         let next_at = if self.budget > 0 { self.next_at } else { Nanos::NEVER };
-        // Deadlines are met late. Otherwise most events would be retries while no node leads.
+        // The client wakes after its deadline on purpose. Otherwise most events would be retries while no node leads.
         let deadline = self.measured.deadline().max(now + self.options.interval_ns);
         let wake_at = next_at.min(deadline).max(self.away_until).max(now + 1);
         (wake_at < self.wake_at).then(|| {

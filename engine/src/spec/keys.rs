@@ -237,7 +237,7 @@ table! {
     "cluster" {
         /// the protocol
         PROTOCOL = axis("protocol", Kind::Choice(ProtocolName::CHOICES), "raft") => cluster.protocol;
-        /// replicas of each batch
+        /// the number of replicas in the cluster, observers included
         REPLICAS = axis("replicas", count(1, 63), "3") => cluster.replicas;
         /// nodes that gossip
         NODES = axis("nodes", count(2, 100_000_000), "1000").when(Applies::Unordered) => cluster.nodes;
@@ -245,7 +245,7 @@ table! {
         OBSERVERS = axis("observers", count(0, 62), "0").when(Applies::Observers) => cluster.observers;
         /// the first leader, by its id or region; auto for replica 0, and in turn for several groups
         LEADER = axis("leader", Kind::Leader, "auto").when(Applies::Led) => cluster.leader;
-        /// the way of a client's commands to the leader
+        /// the route of a client's commands to the leader
         ENTRY = axis("entry", Kind::Choice(EntryName::CHOICES), "leader").when(Applies::Elected) => cluster.entry;
         /// consensus groups over the same nodes and connections
         GROUPS = axis("groups", count(1, MAX_GROUPS), "1") => cluster.groups;
@@ -257,7 +257,7 @@ table! {
         HOSTS = axis("hosts", count(0, 63), "0").when(Applies::Hosts) => cluster.hosts;
         /// the state machine that commands are applied to
         MACHINE = axis("machine", Kind::Choice(MachineName::CHOICES), "null") => cluster.machine;
-        /// the way in which nodes wait for input; CPU time a command leaves out what block polls before a sleep
+        /// how nodes wait for input; CPU time per command excludes the polling that block does before it sleeps
         WAIT = axis("wait", Kind::Choice(Wait::CHOICES), "block").when(Applies::Threads) => cluster.wait;
         /// the cores that nodes run on
         PIN = axis("pin", Kind::Choice(Pin::CHOICES), "auto").when(Applies::Threads) => cluster.pin;
@@ -273,7 +273,7 @@ table! {
             => cluster.election_timeout;
         /// the interval of an idle leader's heartbeats; below half of election_timeout
         HEARTBEAT = axis("heartbeat", duration(Duration::from_micros(100), HOUR), "50ms") => cluster.heartbeat;
-        /// slots after which a replica takes a snapshot and lets go of its log
+        /// slots after which a replica takes a snapshot and trims its log
         SNAPSHOT_SLOTS = axis("snapshot_slots", count(1, 1 << 40), "1_048_576") => cluster.snapshot_slots;
         /// bytes of batches after which a replica takes a snapshot
         SNAPSHOT_BYTES = axis("snapshot_bytes", size(1, 1 << 40), "256MiB") => cluster.snapshot_bytes;
@@ -322,7 +322,7 @@ table! {
             .when(Applies::OpenLoop) => load.in_flight_limit;
     }
     "reads" {
-        /// the way in which reads are answered; beside the log, a batch has reads only or writes only
+        /// how reads are answered; if they bypass the log, a batch has only reads or only writes
         MODE = axis("mode", Kind::Choice(ReadsMode::CHOICES), "log").when(Applies::Kv) => reads.mode;
         /// true if followers and observers answer linearizable reads too, after asking the leader, as under zab
         FOLLOWERS = axis("followers", Kind::Switch, "false").when(Applies::LeaderReads) => reads.followers;
@@ -347,7 +347,7 @@ table! {
         SEED = key("seed", count(0, i64::MAX as u64), "1").applied_by(|to, value| to.run.seed = value.get());
     }
     "storage" {
-        /// the storage of an acknowledged command
+        /// where a command is stored before it is acknowledged
         DURABILITY = axis("durability", Kind::Choice(Durability::CHOICES), "none")
             .when(Applies::Log) => storage.durability;
         /// the folder that logs are written to while a point runs; auto for the run's own
@@ -386,7 +386,7 @@ table! {
         /// the congestion control of QUIC
         QUIC_CONGESTION = axis("quic_congestion", Kind::Choice(QuicCongestion::CHOICES), "cubic")
             .when(Applies::Quic) => transport_options.quic_congestion;
-        /// packets after which they are acknowledged at once
+        /// packets received that trigger an immediate acknowledgement
         ACK_EVERY = axis("ack_every", count(1, 1000), "10").when(Applies::Quic) => transport_options.ack_every;
         /// the frames that share a stream of QUIC: a lost one delays the others of its stream
         STREAMS = axis("streams", Kind::Choice(QuicStreams::CHOICES), "peer")
@@ -416,7 +416,7 @@ table! {
             .when(Applies::Jitter) => network.usual.jitter_distribution;
         /// share of lost packets; of frames on links without packets
         LOSS = axis("loss", Kind::Number { min: 0.0, max: 0.9 }, "0.0").when(Applies::Ways) => network.usual.loss;
-        /// length of runs of losses, in multiples of that of independent losses, by Gilbert's model
+        /// length of loss bursts, as a multiple of their length under independent losses (Gilbert's model)
         LOSS_BURST = axis("loss_burst", Kind::Number { min: 1.0, max: 1e6 }, "1.0")
             .when(Applies::Loss) => network.usual.loss_burst;
         /// share of packets that later ones overtake; of frames on links without packets

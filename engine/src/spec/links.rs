@@ -291,7 +291,7 @@ fn leads_somewhere(table: &Table<'_>, points: &[&Point]) -> Option<Wrong> {
     })
 }
 
-/// Rejects a qualifier, such as the burst length of losses, where no selected link has the thing that it qualifies.
+/// Rejects a key that modifies a setting which no selected link has, such as `loss_burst` without `loss`.
 fn qualifies(table: &Table<'_>, points: &[&Point], is_overridden: impl Fn(&Key) -> bool) -> Option<Wrong> {
     type Has = fn(&Way) -> bool;
     let qualities: [(&Key, &Key, &Key, Has); 3] = [

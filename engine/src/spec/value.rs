@@ -29,23 +29,23 @@ pub enum Kind {
     Choice(&'static [Choice]),
     /// A whole number in an inclusive range.
     Count {
-        /// The least.
+        /// The minimum.
         min: u64,
-        /// The most.
+        /// The maximum.
         max: u64,
     },
     /// A number in an inclusive range.
     Number {
-        /// The least.
+        /// The minimum.
         min: f64,
-        /// The most.
+        /// The maximum.
         max: f64,
     },
     /// A duration in an inclusive range, with a unit.
     Duration {
-        /// The least.
+        /// The minimum.
         min: Duration,
-        /// The most.
+        /// The maximum.
         max: Duration,
     },
     /// A size in an inclusive range, with a unit.
@@ -57,14 +57,14 @@ pub enum Kind {
     },
     /// Size of a quorum: a whole number from 1 to the maximum, or `majority`.
     Quorum {
-        /// The most.
+        /// The maximum.
         max: u64,
     },
     /// An upper limit: a whole number in an inclusive range, or `unlimited`.
     Limit {
-        /// The least.
+        /// The minimum.
         min: u64,
-        /// The most.
+        /// The maximum.
         max: u64,
     },
     /// A size in an inclusive range, or `off`.

@@ -30,7 +30,8 @@ mod text;
 /// Version of `tune.json`, and of the output of `tune --json`.
 pub const TUNE_SCHEMA: &str = "quorumbench.tune/1";
 
-/// Searches the keys that a config's `tune` names for a goal under an SLO, and confirms what it finds against the default.
+/// Searches for the best values of the keys in a config's `tune` list under an SLO, and confirms them against the
+/// default.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 #[expect(clippy::struct_excessive_bools, reason = "flags are what a command line has")]
@@ -46,8 +47,8 @@ pub(crate) struct TuneArgs {
     /// Precision of the highest rate, and the gain that is too small to matter
     #[arg(long, value_name = "PERCENT", default_value = "5%", value_parser = tolerance, conflicts_with = "resume")]
     tolerance: f64,
-    /// Counts a run that holds even if the generator was late. Response times run from the intended send, so that can
-    /// break an SLO and not keep it: for machines whose cores are shared by replicas and clients
+    /// Accepts a measurement that meets the SLO even if the generator was late. This is safe, because send lag only
+    /// adds to response times. For machines where replicas and clients share cores
     #[arg(long, conflicts_with = "resume")]
     accept_send_lag: bool,
     /// Overrides a key of the config. May be given several times
@@ -55,7 +56,7 @@ pub(crate) struct TuneArgs {
     overrides: Vec<String>,
     #[command(flatten)]
     hosts: HostsArgs,
-    /// Makes the search's folder in here
+    /// Creates the search's folder inside this one
     #[arg(long, value_name = "DIR", default_value = "results", conflicts_with = "resume")]
     out: PathBuf,
     /// Resumes a search that was interrupted, from its folder; shows the outcome of a finished one
@@ -64,7 +65,7 @@ pub(crate) struct TuneArgs {
     /// Says what would be tried, and runs nothing
     #[arg(long)]
     dry_run: bool,
-    /// No progress
+    /// Shows no progress
     #[arg(long, short)]
     quiet: bool,
     /// Prints one JSON document instead of the table
@@ -72,7 +73,7 @@ pub(crate) struct TuneArgs {
     json: bool,
 }
 
-const SLO_HELP: &str = "What has to hold: metric<value,... with p50, p90, p99, p99.9, mean, errors; of gossip rounds_mean, \
+const SLO_HELP: &str = "The limits to keep: metric<value,... with p50, p90, p99, p99.9, mean, errors; of gossip rounds_mean, \
                         rounds_p99, rounds_max, residue, residue_max, traffic, coverage (>)";
 
 const EXAMPLES: &str = "\
@@ -86,7 +87,7 @@ Examples:
 A key with a list of values is tried at these; any other at powers of two around what the config says.
 
 Exit codes: 0 done, with a recommendation or with the default as good as any; 1 it failed or was interrupted; 2 bad usage
-or config; 4 nothing holds the SLO; 5 the generator was the limit, so nobody can tell";
+or config; 4 nothing holds the SLO; 5 the generator was the limit, so the result is inconclusive";
 
 /// Request of a search: everything that is needed to resume it.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -66,7 +66,7 @@ impl Gossip {
         }
         let was_useful = self.is_missing(number);
         if self.config.mongering().is_some_and(|rules| rules.interest == Interest::Feedback) {
-            // With `Acts::SameCycle`, a node may already spread a rumor that is judged to be news to it.
+            // With `Acts::SameCycle`, a node may already spread a rumor that still counts as new to it.
             let counter = self.counter_to_compare(number).filter(|_| !was_useful);
             let feedback = Message::Feedback { number, was_answer: is_answer, was_useful, counter };
             self.say(feedback, from, Payload::EMPTY, out);

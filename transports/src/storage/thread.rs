@@ -236,7 +236,7 @@ impl Shared {
             self.any_over.store(true, Ordering::SeqCst);
         }
         if self.awaited.swap(false, Ordering::SeqCst) {
-            // Woken under the lock, the node would sleep again as it listens the next time.
+            // Wakes the node after unlocking; otherwise it would block on the lock at once.
             let waker = lock(&self.waker).clone();
             if let Some(waker) = waker {
                 self.spent.syscalls.fetch_add(1, Ordering::Relaxed);

@@ -31,7 +31,7 @@ pub(super) enum Progress {
     Silent,
     /// A peer.
     Known(Hello),
-    /// Something else than a peer.
+    /// The other end is not a peer.
     Stranger,
     /// Left, or took too long.
     Gone,

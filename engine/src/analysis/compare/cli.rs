@@ -22,17 +22,18 @@ pub const COMPARE_SCHEMA: &str = "quorumbench.compare/1";
 #[command(after_help = EXAMPLES)]
 #[expect(clippy::struct_excessive_bools, reason = "flags are what a command line has")]
 pub(crate) struct CompareArgs {
-    /// The run to compare with: a folder that `quorumbench run` made; one of --interleave has both runs
+    /// The older run: a folder that `quorumbench run` made. A folder from --interleave holds both runs
     #[arg(value_name = "BASE")]
     base: PathBuf,
-    /// The run to judge
+    /// The newer run
     #[arg(value_name = "NEW")]
     new: Option<PathBuf>,
-    /// A metric to compare; may be given several times [default: throughput, p50, p99 and cpu of commands; rounds,
-    /// residue, traffic and time of gossip; rounds-to-agree and bytes-per-update of replicas that reconcile]
+    /// A metric to compare; may be given several times [default: throughput, p50, p99 and cpu for commands; rounds,
+    /// residue, traffic, time and newcomer-wait for gossip; rounds-to-agree and bytes-per-update for crdt and database;
+    /// first-detection, all-know, false-alarms, false-deaths and messages-per-period for SWIM]
     #[arg(long = "metric", value_name = "METRIC", value_parser = metric)]
     metrics: Vec<Metric>,
-    /// A change that nobody minds
+    /// Tolerated change: a smaller one counts as neither better nor worse
     #[arg(long, value_name = "PERCENT", default_value = THRESHOLD, value_parser = percent)]
     threshold: f64,
     /// Prints one JSON document instead of the table
@@ -41,7 +42,7 @@ pub(crate) struct CompareArgs {
     /// Prints a table for a pull request's comment
     #[arg(long)]
     markdown: bool,
-    /// Compares runs of different machines or builds all the same
+    /// Compares runs even if their machines or builds differ
     #[arg(long)]
     across_hosts: bool,
     /// Compares what both runs have, even if the new one lacks points or figures of the base
@@ -69,7 +70,7 @@ Examples:
 
 A point is worse if three things hold at once: a Mann-Whitney test, exact and corrected over the table, says that it
 differs (p < 0.05); the ratio of the medians is beyond the threshold; and its interval does not contain 1. It is `~` if
-the interval lies within the threshold, and inconclusive otherwise. What `run --interleave` measured is judged by pairs,
+the interval lies within the threshold, and inconclusive otherwise. Runs from `run --interleave` are judged by pairs,
 with the signed-rank test in place of Mann and Whitney's. Rows are doubtful, and never fail, where other programs or the
 host disturbed the machine.
 

@@ -14,17 +14,17 @@ use crate::text::console::{Failure, note, print};
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct ExportArgs {
-    /// The folder of a run, as `quorumbench run` names it at its end; csv, json and otava take several. Of a run of
-    /// --interleave the other formats hold the new build's
+    /// The folder of a run; csv, json and otava take several. From a run with --interleave, the other formats export
+    /// only the new build
     #[arg(required = true, value_name = "RUN")]
     runs: Vec<PathBuf>,
-    /// For which tool
+    /// The output format
     #[arg(long, value_enum)]
     format: Format,
-    /// Writes csv as a line a point, with the metrics as columns, for spreadsheets and data frames
+    /// Writes csv with one line per point, with the metrics as columns, for spreadsheets and data frames
     #[arg(long)]
     wide: bool,
-    /// Writes there: to a folder for hgrm and github-action, to a file for the others. Standard output unless told otherwise
+    /// The output file, or folder for hgrm and github-action [default: standard output]
     #[arg(long, value_name = "PATH")]
     out: Option<PathBuf>,
 }

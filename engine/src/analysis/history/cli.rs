@@ -20,14 +20,14 @@ pub const HISTORY_SCHEMA: &str = "quorumbench.history/1";
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct HistoryArgs {
-    /// The folder with the runs, a folder each
+    /// The folder that contains the runs' folders
     #[arg(value_name = "DIR", default_value = "results")]
     folder: PathBuf,
-    /// A metric to draw; may be given several times [default: throughput and p99 of commands; rounds and traffic of
-    /// gossip; bytes-per-update of replicas that reconcile]
+    /// A metric to draw; may be given several times [default: throughput and p99 for commands; rounds and traffic for
+    /// gossip; bytes-per-update for crdt and database]
     #[arg(long = "metric", value_name = "METRIC", value_parser = metric)]
     metrics: Vec<Metric>,
-    /// The chance of taking noise for a change, each time that it is asked
+    /// Significance level: the probability that one test mistakes noise for a change
     #[arg(long, value_name = "P", default_value_t = 0.01, value_parser = chance)]
     significance: f64,
     /// Prints one JSON document instead
@@ -44,8 +44,8 @@ Examples:
   quorumbench history results --metric p99.9 --metric cpu
   quorumbench history results --json | jq '.series[].changes'
 
-A run is one value, the median over its repetitions. Changes are found by e-divisive means (Matteson and James 2014), which
-asks of the place where two stretches differ most whether a thousand shufflings differ as much.";
+A run is one value, the median over its repetitions. Changes are found by e-divisive means (Matteson and James 2014):
+it splits the series where the two parts differ most, and tests that split against 1,000 random permutations.";
 
 const BY_DEFAULT: [&str; 5] = ["throughput", "p99", "rounds", "traffic", "bytes-per-update"];
 

@@ -31,7 +31,7 @@ pub(crate) struct ReportArgs {
     /// Writes the page here [default: report.html in the first RUN's folder]
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// Draws the charts as SVG too, a file each, into this folder, in place of those of an earlier report
+    /// Also writes each chart as an SVG file into this folder, replacing those of an earlier report
     #[arg(long, value_name = "DIR")]
     svg: Option<PathBuf>,
     /// Prints what was written as one JSON document

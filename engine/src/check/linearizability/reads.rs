@@ -67,7 +67,7 @@ pub(super) fn impossible_read<'a>(operations: &[&'a Operation]) -> Option<Imposs
     })
 }
 
-/// Sorts writes by end, and replaces each one's operation by the last invoked among those up to it.
+/// Sorts writes by their end, and replaces each operation by the latest invoked one so far.
 fn newest_by_end(mut writes: Vec<Write<'_>>) -> Vec<Write<'_>> {
     writes.sort_by_key(|write| write.ended_ns);
     for at in 1..writes.len() {

@@ -15,14 +15,14 @@ use crate::text::terminal::{fill, width, wrap};
 /// The version of `doctor --json`.
 pub const DOCTOR_SCHEMA: &str = "quorumbench.doctor/1";
 
-/// Looks whether this machine is fit to measure on: what it found, what that costs, and what to type.
+/// Checks whether this machine is fit for measuring, and prints each problem with its effect and its fix.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct DoctorArgs {
     /// The folder for durable logs
     #[arg(long, value_name = "DIR", default_value = ".")]
     path: PathBuf,
-    /// Only what the machine says of itself, in a few milliseconds: no sync, no ring, no cores tried
+    /// Only reads the machine's settings, in a few milliseconds; skips the tests of disk syncs, io_uring and cores
     #[arg(long)]
     pub(crate) quick: bool,
     /// Prints one JSON document instead of the list
@@ -44,9 +44,9 @@ Examples:
   quorumbench doctor --quick
   quorumbench doctor --hosts n1,n2,n3,n4 --port 7100
 
-It changes nothing. A run looks too: it says what has to do with its experiment, and keeps all of it in its manifest.
+It changes nothing. A run also checks the machine: it prints the relevant findings, and stores all in its manifest.
 
-Exit codes: 0 it has looked, whatever it found, 1 a host cannot be used, 2 bad usage";
+Exit codes: 0 checked (with or without problems), 1 a host cannot be used, 2 bad usage";
 
 impl DoctorArgs {
     /// Runs the checks and formats the findings as requested.

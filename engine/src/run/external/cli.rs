@@ -34,28 +34,28 @@ pub(crate) struct MeasureArgs {
     /// Runs of each program
     #[arg(long, value_name = "NUMBER", default_value_t = 10, value_parser = clap::value_parser!(u16).range(1..))]
     repetitions: u16,
-    /// The experiment's name; that of the program unless told otherwise
+    /// The experiment's name [default: the program's name]
     #[arg(long, value_name = "NAME", value_parser = name)]
     name: Option<String>,
-    /// The commit that PROGRAM was built from; that of `QUORUMBENCH_MEASURED_COMMIT` unless told otherwise
+    /// The commit that PROGRAM was built from [default: the variable `QUORUMBENCH_MEASURED_COMMIT`]
     #[arg(long, value_name = "COMMIT")]
     commit: Option<String>,
-    /// The commit that the older build is of
+    /// The commit that the older program was built from
     #[arg(long, value_name = "COMMIT", requires = "base")]
     base_commit: Option<String>,
-    /// Folder in which the run's folder is made
+    /// Creates the run's folder inside this one
     #[arg(long, value_name = "DIR", default_value = "results")]
     out: PathBuf,
     /// Metric to compare; may be given several times
     #[arg(long = "metric", value_name = "METRIC", value_parser = metric, requires = "base")]
     metrics: Vec<Metric>,
-    /// A change that nobody minds
+    /// Tolerated change: a smaller one counts as neither better nor worse
     #[arg(long, value_name = "PERCENT", default_value = THRESHOLD, value_parser = percent, requires = "base")]
     threshold: f64,
     /// Mildest result that fails: `inconclusive` also fails, with exit code 6, if anything could not be decided
     #[arg(long, value_name = "RESULT", default_value = "worse", requires = "base")]
     fail_on: FailOn,
-    /// No progress
+    /// Shows no progress
     #[arg(long, short)]
     quiet: bool,
 }
@@ -68,11 +68,11 @@ Examples:
 
 For each point that it has measured, the program prints a line with how long
 that took and the response time of each command, in nanoseconds. Other lines are
-passed over, unless they begin with {:
+ignored, unless they begin with {:
   {\"window_ns\": 1000000000, \"response_ns\": [211000, 187000, 1940000]}
 
-axes tells several points apart, and a histogram takes the place of millions of
-times, as HdrHistogram compresses it, in base64:
+With several points, `axes` names each one. A compressed HdrHistogram in base64
+may replace the list of times:
   {\"axes\": {\"clients\": 64}, \"window_ns\": 1000000000,
    \"response_histogram\": \"HISTFAAA...\"}
 

@@ -25,7 +25,7 @@ table! {
         /// the partners that a node chooses
         PARTNERS = axis("partners", Kind::Choice(PartnerChoice::CHOICES), "uniform")
             .when(Applies::Partners) => gossip.partners;
-        /// a: how fast the probability falls with the distance d, as d^-a
+        /// the exponent a: a partner at distance d is chosen with a probability proportional to d^-a
         EXPONENT = axis("exponent", Kind::Number { min: 0.0, max: 100.0 }, "2.0")
             .when(Applies::Spatial) => gossip.exponent;
         /// the nodes that a node may talk to
@@ -72,7 +72,7 @@ table! {
         JUDGING = axis("judging", Kind::Choice(Judging::CHOICES), "snapshot").when(Applies::Judged) => gossip.judging;
         /// true if a useful contact sets the counter back to zero
         RESET = axis("reset", Kind::Switch, "true").when(Applies::Counted) => gossip.reset;
-        /// the count of several nodes that pull a known update from one node in a cycle
+        /// how a node counts several useless pulls in one cycle
         PULLS = axis("pulls", Kind::Choice(Pulls::CHOICES), "together").when(Applies::Pulled) => gossip.pulls;
         /// the moment at which a blind node tosses its coin
         TOSS = axis("toss", Kind::Choice(Toss::CHOICES), "after").when(Applies::Tossed) => gossip.toss;

@@ -33,14 +33,14 @@ table! {
             .when(Applies::RecentList) => database.window;
         /// entries in a message, before checksums are compared again
         PEEL = axis("peel", count(1, 1024), "1").when(Applies::PeelBack) => database.peel;
-        /// the remains of a deleted item
+        /// the record that replicas keep of a deleted item
         DELETION = axis("deletion", Kind::Choice(DeletionName::CHOICES), "certificates")
             .when(Applies::Database) => database.deletion;
         /// items that are deleted once all replicas have them, at the beginning of the partition if there is one
         DELETIONS = axis("deletions", count(0, 100_000), "0").when(Applies::Database) => database.deletions;
         /// rounds for which every replica keeps a death certificate
         RETENTION = axis("retention", count(1, 1_000_000), "30").when(Applies::Certificates) => database.retention;
-        /// further rounds for which its sites keep it
+        /// further rounds for which the retention sites keep a dormant death certificate
         DORMANT = axis("dormant", count(1, 1_000_000), "1000").when(Applies::DormantCertificates) => database.dormant;
         /// replicas, chosen at random, that keep a dormant certificate
         SITES = axis("sites", count(1, 64), "3").when(Applies::DormantCertificates) => database.sites;
