@@ -14,7 +14,7 @@ take() { # NAME CONFIG [--set KEY=VALUE]...
     ${CARGO_TARGET_DIR:-target}/release/quorumbench run "bench-configs/$config" --out "$out/$name" "$@" >"$out/$name/table.txt"
     rm -f "$kept"/*
     cp "$out/$name"/*/{manifest.json,points.jsonl,intervals.csv} "$kept"
-    # Removes details that identify this machine.
+    # Removes the local paths.
     sed -i '/^  "folder": /d' "$kept/manifest.json"
     grep -vE '^(Results: |Report: |  \(any browser)' "$out/$name/table.txt" | sed '/./,$!d' >"$kept/table.txt"
     ${CARGO_TARGET_DIR:-target}/release/quorumbench report "$kept" --out "$out/$name/report.html" --svg "$kept"

@@ -326,7 +326,7 @@ fn ignores_hangups() -> bool {
 
 #[test]
 #[ignore = "long"]
-fn whoever_asks_for_it_is_left_running_when_the_terminal_goes_away() {
+fn a_run_that_ignores_sighup_survives_its_terminal() {
     let desk = Desk::new(&five_points());
     let script = "trap '' HUP; exec \"$@\"";
     let mut command = Command::new("sh");

@@ -292,7 +292,7 @@ fn a_firmware_that_names_no_family_leaves_the_credits_unknown() {
 }
 
 #[test]
-fn what_happened_between_two_moments_is_counted() {
+fn deltas_count_events_between_two_readings() {
     let machine = Machine::good();
     let before = Counts::read(&machine.root());
     std::thread::sleep(Duration::from_millis(2));

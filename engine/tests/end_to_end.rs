@@ -341,7 +341,7 @@ fn each_kind_of_loop_has_its_own_sentence() {
 /// delay other protocols until a resend.
 #[test]
 #[ignore = "long"]
-fn what_may_be_in_flight_is_not_dropped() {
+fn frames_within_the_window_are_not_dropped() {
     let deep = "batch.commands = 1\nbatch.window = 20_000\nload.outstanding = 40_000\ncluster.transport = 'mem'";
     let wide = "batch.commands = 2\nbatch.bytes = '4MiB'\nload.payload = '2000KB'\nload.outstanding = 60\ncluster.transport = 'tokio-tcp'";
     let read = "batch.commands = 4096\nload.payload = '8KiB'\nload.outstanding = 4096\ncluster.transport = 'tokio-tcp'\ncluster.machine = 'kv'\nload.reads = 0.999\nload.keys = 'uniform:4'";

@@ -119,7 +119,7 @@ fn an_ordinary_user_has_what_the_system_allows_and_the_result_names_it() {
 
 #[test]
 #[ignore = "long"]
-fn who_asks_for_a_congestion_control_gets_it_or_is_told_what_is_allowed() {
+fn a_congestion_control_is_set_or_refused_with_the_allowed_ones() {
     let (desk, _) = runs_over(tcp(), &["transport.congestion=reno"], ordinary);
     assert!(lines(&desk).iter().all(|line| line["tcp_congestion"] == "reno"), "everybody may have it");
     let usual = format!("transport.congestion={}", socket::USUAL);
@@ -138,7 +138,7 @@ fn an_ordinary_user_has_processes_and_logs() {
 }
 
 #[test]
-fn what_takes_root_says_so() {
+fn settings_that_need_root_say_so() {
     let desk = quickstart();
     for mover in ["network.mover=tun", "network.mover=netem"] {
         let said = ordinary(&desk, &["run", "x.toml", "--set", "emulation=packets", "--set", mover]);

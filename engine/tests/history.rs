@@ -228,7 +228,7 @@ fn a_newer_program_goes_on_with_older_runs() {
 }
 
 #[test]
-fn what_cannot_be_read_is_said() {
+fn unreadable_runs_are_reported() {
     let at = tempfile::tempdir().expect("a folder");
     let empty = history(at.path(), &[]);
     assert_eq!(empty.status.code(), Some(1));

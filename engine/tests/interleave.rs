@@ -38,7 +38,7 @@ fn manifest(run: &Path) -> Json {
 
 #[test]
 #[ignore = "long"]
-fn what_is_put_together_is_a_whole_run() {
+fn merged_turns_form_a_whole_run() {
     let desk = Desk::new(CONFIG);
     let said = desk.run(&["run", "x.toml", "--quiet", "--interleave", PROGRAM]);
     assert!(said.err.contains("2 repetitions show no change, however large: --set repetitions=6 does"), "{said:?}");
@@ -120,7 +120,7 @@ fn a_base_is_measured_as_it_was_at_the_start() {
 
 #[test]
 #[ignore = "long"]
-fn who_answers_nothing_is_named() {
+fn a_build_that_answers_nothing_is_named() {
     let desk = Desk::new(CONFIG);
     let base = base(&desk, "exec PROGRAM \"$@\" --set run.duration=3s");
     let silent = ["--set", "network.delay=100ms", "--set", "run.duration=50ms"];

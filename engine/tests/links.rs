@@ -203,7 +203,7 @@ fn run_point(spec: &Spec, seed: u64) -> Outcome {
 
 #[test]
 #[ignore = "long"]
-fn whoever_is_to_lead_does_whatever_the_seed() {
+fn the_configured_leader_leads_with_any_seed() {
     for protocol in ["raft", "multipaxos", "zab", "star", "echo"] {
         for (leader, id) in [("auto", 0), ("tokyo", 2), ("1", 1)] {
             let spec = continents(&[&format!("protocol={protocol}"), &format!("leader={leader}")]);
@@ -223,7 +223,7 @@ fn whoever_is_to_lead_does_whatever_the_seed() {
 
 #[test]
 #[ignore = "long"]
-fn whoever_is_to_lead_does_on_real_transports_and_in_processes() {
+fn the_configured_leader_leads_on_real_transports_and_in_processes() {
     cluster::set_program(support::desk::PROGRAM);
     for protocol in ["raft", "multipaxos", "zab"] {
         for (transport, placement) in [("mem", "threads"), ("tokio-tcp", "processes")] {

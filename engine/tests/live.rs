@@ -17,7 +17,7 @@ use support::spec;
 
 /// The clients' live counters match their recorded results.
 #[test]
-fn what_is_shown_is_what_is_recorded() {
+fn live_figures_match_the_recording() {
     let closed = "[cluster]\nprotocol = 'echo'\nreplicas = 1\nTRANSPORT\n[load]\narrival = 'closed'\noutstanding = 8\nclients = 2\n[run]\nwarmup = '1ms'\nduration = '1s'";
     for transport in ["transport = 'mem'", "transport = 'tokio-tcp'\nplacement = 'processes'"] {
         cluster::set_program(support::desk::PROGRAM);
@@ -143,7 +143,7 @@ fn a_run_can_be_watched_from_outside() {
 
 #[test]
 #[ignore = "long"]
-fn whatever_comes_over_http_the_run_goes_on() {
+fn no_http_request_stops_the_run() {
     let desk = Desk::new(&long());
     let (child, address, said) = begin(&desk, &["--set", "rate=2000"]);
     // Clients that connect and send nothing.

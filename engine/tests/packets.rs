@@ -80,7 +80,7 @@ fn loss_is_what_it_was_to_be_alone_and_in_bursts() {
 }
 
 #[test]
-fn what_is_held_back_is_overtaken_and_nothing_is_lost_for_it() {
+fn reordered_packets_are_overtaken_and_not_lost() {
     if !packets_work() {
         return;
     }
@@ -354,7 +354,7 @@ fn refused_without_the_privileges(set: &str) {
 
 #[test]
 #[ignore = "long"]
-fn what_netem_takes_and_is_not_there_is_named_and_nothing_is_begun() {
+fn missing_requirements_of_netem_are_named_before_the_run() {
     let Err(error) = probe_packets(Mover::Netem) else { return println!("skipped: it is there") };
     let error = error.to_string();
     if error.contains("cannot make a network namespace") {

@@ -159,7 +159,7 @@ fn messages_bytes_and_round_trips_are_what_the_papers_say() {
 /// With more batches than fit into the window, each waiting batch is sent in the turn that frees its place, and its accepts
 /// carry the decision. ZAB still sends a separate COMMIT.
 #[test]
-fn what_waits_takes_along_what_is_decided() {
+fn waiting_batches_piggyback_decisions() {
     let points = run_spec(&steady(2 * WINDOW, "120ms")).finished.points;
     for replicas in REPLICAS {
         let messages = |protocol| point(&points, protocol, replicas).cost.messages_per_slot.expect("slots");

@@ -167,7 +167,7 @@ const PRESSED: &str =
     "[...document.querySelectorAll('#latency-1 button[data-key]')].map((button) => button.ariaPressed)";
 
 #[test]
-fn what_is_switched_off_is_off_and_the_address_says_so() {
+fn hidden_lines_are_recorded_in_the_address() {
     let (_ran, page) = three_lines();
     page.wait_for_colour(FIRST[0], true);
     page.run("document.querySelectorAll('#latency-1 button[data-key]')[1].click()");

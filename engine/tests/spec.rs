@@ -62,7 +62,7 @@ fn later_keys_vary_fastest_and_lists_keep_their_order() {
 }
 
 #[test]
-fn what_does_not_apply_makes_no_points() {
+fn an_axis_that_does_not_apply_makes_no_points() {
     let text =
         "name = 'x'\n[load]\narrival = ['poisson', 'closed', 'constant']\nrate = [1, 2]\noutstanding = [8, 9, 10]";
     let loops = spec(text, &[]);
@@ -238,7 +238,7 @@ fn coordinates_are_full_and_in_their_shortest_form() {
 
 /// Pairs of a typed and a documented form.
 #[test]
-fn what_has_one_meaning_is_taken_however_it_is_typed() {
+fn unambiguous_spellings_of_a_value_are_accepted() {
     for (typed, documented) in [
         ("run.duration=1h", "run.duration=60m"),
         ("run.duration=1m30s", "run.duration=90s"),

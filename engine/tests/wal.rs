@@ -41,7 +41,7 @@ fn acknowledged() -> Vec<Record> {
 }
 
 #[test]
-fn what_is_written_is_read_whatever_its_shape() {
+fn records_of_any_size_round_trip() {
     let sizes = [0, 1, 63, 64, 65, 383, 384, 385, 447, 512, 1023, 1024, 4095, 4096, 70_000, 3];
     let ways = [
         (Durability::Fsync, false),

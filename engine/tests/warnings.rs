@@ -249,7 +249,7 @@ fn throughput_that_never_settles_is_noticed() {
 }
 
 #[test]
-fn what_went_wrong_is_said() {
+fn each_problem_has_its_warning() {
     let tally = |change: fn(&mut Tally)| said(&open(), |outcome| change(&mut outcome.recording.tally));
     assert_eq!(tally(|tally| tally.late = 1), ["late"]);
     assert_eq!(tally(|tally| tally.unanswered = 1), ["unanswered"]);

@@ -197,7 +197,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "agreed")]
-    fn what_was_trimmed_cannot_be_overwritten() {
+    fn trimmed_entries_cannot_be_overwritten() {
         let mut log = log(&[1, 1]);
         log.trim_to(Slot(2));
         log.truncate_after(Slot(1));

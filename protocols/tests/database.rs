@@ -155,7 +155,7 @@ fn dormant_certificates_are_kept_at_their_sites() {
 
 /// Checks that a certificate woken up later does not cancel an item written after the deletion (section 2.2).
 #[test]
-fn what_was_written_after_a_deletion_stays() {
+fn a_write_after_a_deletion_survives() {
     let deletion = Deletion::Dormant { retention: 10, dormant: 500, sites: SITES };
     let mut network = cluster(8, DatabaseOptions { digest: RECENT, deletion }, 20, Faults::NONE);
     network.away = [7].into();

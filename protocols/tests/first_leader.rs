@@ -81,7 +81,7 @@ fn leads_first<P: Protocol>() {
 }
 
 #[test]
-fn whoever_is_to_lead_first_does() {
+fn the_configured_leader_leads_first() {
     leads_first::<Raft>();
     leads_first::<MultiPaxos>();
     leads_first::<Zab>();

@@ -132,7 +132,7 @@ fn a_rumor_is_told_answered_and_forgotten() {
 }
 
 #[test]
-fn whoever_pulls_says_what_it_was_worth() {
+fn a_pulling_node_sends_feedback() {
     let change = |config: &mut Config| (config.style, config.exchange) = (Style::Rumor(K), Exchange::Pull);
     let mut bench = Bench::new(2, change);
     bench.submit(1, "news");
@@ -164,7 +164,7 @@ fn a_coin_is_tossed_after_or_before() {
 }
 
 #[test]
-fn who_acts_at_once_answers_and_has_its_turn() {
+fn a_node_that_acts_in_the_same_cycle_answers_and_takes_its_turn() {
     let head = |message: Message, from| message.head(NodeId(from), NodeId(1));
     let rumor = Frame { head: head(Message::Rumor { number: Slot(1), is_answer: false }, 0), body: Payload::EMPTY };
     let ask = Frame { head: head(Message::Ask, 2), body: Payload::EMPTY };
@@ -341,7 +341,7 @@ fn a_letter_goes_to_everyone_once() {
 }
 
 #[test]
-fn who_is_refused_hunts_for_another() {
+fn a_refused_node_hunts_for_another_partner() {
     for (hunts, refusals) in [(Some(0), 1), (Some(2), 3), (None, 8)] {
         let mut bench = Bench::new(9, |config| {
             (config.connection_limit, config.hunt_limit) = (Some(1), hunts);
@@ -387,7 +387,7 @@ fn a_node_accepts_as_many_as_it_may_in_a_cycle() {
 }
 
 #[test]
-fn what_comes_too_late_begins_nothing() {
+fn a_late_message_starts_nothing() {
     let mut bench = Bench::new(3, |config| (config.connection_limit, config.style) = (Some(1), Style::Rumor(K)));
     bench.submit(0, "news");
     bench.now = bench.nodes[0].deadline();
@@ -527,7 +527,7 @@ fn arbitrary_frames_are_survived() {
 }
 
 #[test]
-fn what_no_peer_says_is_refused() {
+fn malformed_messages_are_refused() {
     let mut bench = Bench::new(3, |config| config.style = Style::Rumor(K));
     let node = &mut bench.nodes[0];
     let with_body = |head: Head, body: &[u64]| {

@@ -1,6 +1,5 @@
-//! The cost of a shaped link: frames in batches over rings, from one end to the other on one thread, unshaped, held
-//! for no time, and held for some. Nothing sleeps, and the figures are CPU time. The line after each says how many
-//! frames were under way at once, and how late they left.
+//! The CPU cost of a shaped link: batches of frames over rings on one thread, unshaped, with zero delay and with a
+//! delay. The line after each row shows how many frames were in flight, and how late they left.
 
 use std::hint::black_box;
 use std::time::Duration;
@@ -16,7 +15,7 @@ const MS: Duration = Duration::from_millis(1);
 /// Frames that may be under way: more than are sent in the longest delay.
 const WINDOW: u64 = 1 << 18;
 
-/// Frames that a figure is taken from.
+/// Minimum number of frames in a measurement.
 const LEAST: u64 = 1 << 19;
 
 /// Two ends of rings that hold a window.
@@ -27,8 +26,7 @@ fn ends() -> (Clock, mem::Mem, mem::Mem) {
     (clock, zero, one)
 }
 
-/// The CPU time that so many frames take from one end to the other, once the first has come; and the most that were
-/// under way.
+/// Returns the CPU time of the transfer from the first arrival on, and the most frames that were in flight.
 fn through(sender: &mut impl Transport, receiver: &mut impl Transport, frames: u64) -> (Duration, u64) {
     let (mut out, mut inbox, mut unheard) = (Vec::new(), Vec::<Frame>::new(), Vec::new());
     let (mut sent, mut come, mut most) = (0_u64, 0, 0);

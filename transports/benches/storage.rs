@@ -1,10 +1,8 @@
-//! A log's speed of light: synced appends to a file that was filled with zeros, so that no metadata
-//! changes.
+//! Raw speed of a log: synced appends to a file that was filled with zeros, so that no metadata changes.
 //!
-//! Each append is one write that asks for a sync; so many are in flight, and who is over is begun
-//! anew. The line after each row shows the CPU that the process spent, the ring's workers in the
-//! kernel included, and system calls and syncs, an append. A disk that others share
-//! may hold back who syncs much: wall times tell nothing then, and the rest still does.
+//! Each append is one synced write, and a fixed number are in flight. The line after each row shows CPU time (including
+//! the ring's kernel workers), system calls and syncs per append. These stay meaningful where a shared disk throttles
+//! syncs; wall times do not.
 
 use std::fs::{self, File};
 use std::io::Write;
@@ -27,7 +25,7 @@ const FILE_BYTES: u64 = 64 << 20;
 const HEADER: usize = 64;
 const PATIENCE_NS: u64 = 10_000_000_000;
 
-/// A file full of zeros, that many bytes long.
+/// A file of zeros, and its length.
 struct Log(PathBuf);
 
 impl Log {
@@ -120,7 +118,7 @@ fn append(node: &mut impl Transport, clock: Clock, file: &Arc<File>, appends: u6
     }
 }
 
-/// Criterion shows wall time, and the rest of the cost is said after it.
+/// Criterion shows wall time, and the rest of the cost is printed after it.
 fn row(
     group: &mut criterion::BenchmarkGroup<'_, criterion::measurement::WallTime>,
     id: BenchmarkId,
@@ -131,7 +129,7 @@ fn row(
         bencher.iter_custom(|appends| {
             let cost = run(appends);
             let mut spent = spent.lock().expect("one thread");
-            // The longest run says it best.
+            // The longest run is the most accurate.
             if cost.appends >= spent.appends {
                 *spent = cost;
             }

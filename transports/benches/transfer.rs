@@ -85,8 +85,8 @@ fn raw_ping_pong(rounds: u64) -> Cost {
     cost
 }
 
-/// Runs one row: criterion measures wall time, and the rest of the cost is said after it. At least
-/// `least` frames are sent, because a short run measures how it starts.
+/// Runs one row: criterion measures wall time, and the rest of the cost is printed after it. At least `least` frames
+/// are sent, because a short run measures how it starts.
 fn row(
     group: &mut criterion::BenchmarkGroup<'_, criterion::measurement::WallTime>,
     id: BenchmarkId,
@@ -98,7 +98,7 @@ fn row(
         bencher.iter_custom(|frames| {
             let cost = run(frames.max(least));
             let mut spent = spent.lock().expect("one thread");
-            // The longest run says it best.
+            // The longest run is the most accurate.
             if cost.frames >= spent.frames {
                 *spent = cost;
             }
@@ -148,7 +148,7 @@ fn transfer(criterion: &mut Criterion) {
     row(&mut group, id("mem-spin"), LEAST_BATCHES, |rounds| ping_pong(mem_ends(&spin), rounds));
 }
 
-/// From which payload on an entry in a gather list is cheaper than a copy: the same frames both ways.
+/// Finds the payload size from which a gather entry is cheaper than a copy.
 fn gather(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("gather");
     group.sample_size(10).measurement_time(Duration::from_secs(2)).warm_up_time(Duration::from_millis(300));

@@ -22,7 +22,7 @@ mod flow;
 use ends::{mem_ends, quic_ends, tokio_tcp_ends, uring_ends};
 use flow::{Cost, one_way};
 
-/// Frames one way, in batches of so many, with payloads of so many bytes.
+/// A one-way transfer with a given batch size and payload.
 type Run = fn(u64, usize, usize) -> Cost;
 
 /// The columns.
@@ -56,7 +56,7 @@ struct Plan {
 }
 
 impl Plan {
-    /// All of it, or what the command line says.
+    /// Reads the selection from the command line; the default is everything.
     fn read(arguments: impl Iterator<Item = String>) -> Self {
         let (transports, payloads, batches) = (TRANSPORTS.to_vec(), PAYLOADS.to_vec(), BATCHES.to_vec());
         let mut plan = Self { transports, payloads, batches, rounds: ROUNDS };

@@ -218,7 +218,7 @@ mod tests {
 
     /// The frames do not depend on how the bytes are cut into reads and chunks.
     #[test]
-    fn however_it_is_cut() {
+    fn frames_decode_however_the_stream_is_split() {
         let mut prng = Prng::new(7);
         for _ in 0..500 {
             let lengths: Vec<usize> = (0..prng.below(8)).map(|_| prng.below(300) as usize).collect();

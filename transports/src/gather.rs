@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_written_is_skipped() {
+    fn written_bytes_are_skipped() {
         let mut gather = Gather::default();
         for len in [0, 3, 700, 20] {
             gather.push(&Head::default(), &Bytes::from(vec![len as u8; len]).into(), 512);

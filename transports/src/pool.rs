@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_burst_made_is_let_go_after_it() {
+    fn chunks_of_a_burst_are_freed_after_it() {
         let mut pool = Pool::new(64, 100);
         let burst: Vec<_> = std::iter::from_fn(|| pool.take()).collect();
         assert_eq!((burst.len(), pool.made()), (100, 100));

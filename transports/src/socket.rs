@@ -101,7 +101,7 @@ mod tests {
     use std::net::{Ipv4Addr, TcpListener, TcpStream};
 
     #[test]
-    fn what_was_made_before_its_listener_was_tuned_is_not() -> io::Result<()> {
+    fn tuning_a_listener_does_not_affect_earlier_connections() -> io::Result<()> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         let _dialled = TcpStream::connect(listener.local_addr()?)?;
         tune(&listener, "reno")?;

@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn what_one_sends_is_a_packet_and_arrives_where_it_is_written() {
+    fn a_sent_packet_arrives_at_the_device_it_is_written_to() {
         let (Some((here, one)), Some((there, other))) = (alone(HERE), alone(THERE)) else { return };
         let sender = here.within(|| UdpSocket::bind((HERE, 0))).expect("a namespace").expect("its address");
         let receiver = there.within(|| UdpSocket::bind((THERE, 7))).expect("a namespace").expect("its address");
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_longer_than_a_packet_is_cut() {
+    fn a_datagram_above_the_mtu_is_fragmented() {
         let Some((here, one)) = alone(HERE) else { return };
         let sender = here.within(|| UdpSocket::bind((HERE, 0))).expect("a namespace").expect("its address");
         sender.send_to(&[7; 3000], (THERE, 7)).expect("sent");

@@ -206,7 +206,7 @@ mod tests {
     use crate::spec::Spec;
 
     #[test]
-    fn who_never_had_a_log_begins_anew_and_who_had_one_comes_back_from_it() {
+    fn a_replica_recovers_from_its_log_or_starts_empty_without_one() {
         let folder = tempfile::tempdir().expect("a folder");
         let path = format!("storage.path={}", folder.path().display());
         let set = ["durability=page-cache".into(), "segment=64KiB".into(), path];

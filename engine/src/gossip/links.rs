@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_host_holds_has_an_end() {
+    fn the_delayed_frames_of_a_host_are_bounded() {
         let mut links = links("delay = '1s'");
         let mebibyte = || Frame { body: bytes::Bytes::from(vec![0; 1 << 20]).into(), ..frame(0, 1) };
         let one = mebibyte();

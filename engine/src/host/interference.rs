@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_run_used_itself_is_not_of_others() {
+    fn the_runs_own_cpu_time_is_not_interference() {
         let before = read(STAT, &[0, 1]);
         let later =
             STAT.replace("cpu0 100", "cpu0 160").replace("800 0 0 0 6", "800 0 0 0 16").replace("3 7 4", "90 90 4");

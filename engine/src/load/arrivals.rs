@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_skipped_is_as_many_as_would_have_been_taken() {
+    fn skipping_arrivals_counts_as_many_as_taking_them() {
         for (rate, until) in [(3.0, 1), (70_000.0, 1_000), (200e6, 2_000), (1e9, 3_600_000)] {
             let end = Nanos(until * 1_000_000);
             let mut metronome = Arrivals::new(Schedule::Constant, rate, Nanos(0), 1);

@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_written_is_read_however_it_is_cut() {
+    fn a_batch_round_trips_however_it_is_split() {
         let commands: [&[u8]; 4] = [b"one", b"", b"three", b"a longer command than the others"];
         let (head, bytes) = written(&commands);
         assert_eq!(BatchHead::read(&bytes.clone().into()), Some(head));

@@ -485,7 +485,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_given_up_stands_in_the_last_interval() {
+    fn abandoned_commands_count_in_the_last_interval() {
         let mut recorder = recorder();
         let sent = Nanos(SECOND + 5);
         recorder.sent(sent, 2);
@@ -497,7 +497,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_closed_loop_has_in_flight_throughout_the_window_counts() {
+    fn a_closed_loop_counts_commands_in_flight_throughout_the_window() {
         let recorded = |recorder: Recorder, end: u64| {
             let mut recorder = recorder;
             recorder.sent(Nanos(7), 3);

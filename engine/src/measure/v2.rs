@@ -34,7 +34,7 @@ mod tests {
     }
 
     #[test]
-    fn what_goes_out_comes_in() {
+    fn serialized_values_round_trip() {
         let mut response = histogram();
         (1..1000).for_each(|value| response.record(value * value).expect("in range"));
         let all = All {

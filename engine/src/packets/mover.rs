@@ -268,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_lost_is_counted_and_what_waits_is_bounded() {
+    fn losses_are_counted_and_queues_are_bounded() {
         let (ends, devices) = devices(2);
         let clock = Clock::start();
         let model = LinkModel { loss: 0.5, ..LinkModel::late(Duration::ZERO) };

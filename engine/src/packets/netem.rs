@@ -232,7 +232,7 @@ mod tests {
 
     /// Uses another queueing discipline, because the kernel may lack `netem`.
     #[test]
-    fn what_left_is_counted_by_link() {
+    fn sent_packets_are_counted_per_link() {
         let namespaces = match mesh::build(3, 1500) {
             Ok(namespaces) => namespaces,
             Err(why) => return println!("skipped: {why}"),
@@ -254,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_dropped_had_no_room_only_where_there_is_an_end_of_it() {
+    fn drops_count_as_overflow_only_with_a_bounded_queue() {
         let discipline = |limit| Discipline {
             dev: mesh::device(4),
             packets: 90,

@@ -98,7 +98,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_left_is_of_the_plan_and_not_of_the_count() {
+    fn time_left_follows_the_planned_durations() {
         let planned = |seconds| Planned { axes: Vec::new(), lasts: Duration::from_secs(seconds) };
         let began = Instant::now();
         let mut forecast = Forecast::new(vec![planned(1), planned(1), planned(8)], began);

@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn who_says_too_much_is_told_so() {
+    fn an_oversized_request_is_refused() {
         let metrics = Metrics::serve(([127, 0, 0, 1], 0).into()).expect("a port");
         let ask = |request: &[u8]| {
             let mut stream = TcpStream::connect(metrics.address()).expect("it listens");

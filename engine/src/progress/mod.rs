@@ -299,7 +299,7 @@ mod tests {
     }
 
     #[test]
-    fn what_all_points_have_is_said_once() {
+    fn a_failure_common_to_all_points_is_printed_once() {
         let mut progress = Progress::with(View::Quiet, None);
         for replica in 0..240 {
             progress.failed(&format!("replica {replica}: no files"));

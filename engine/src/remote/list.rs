@@ -268,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_list_is_refused_with_the_cause() {
+    fn an_invalid_host_list_is_refused_with_the_cause() {
         for (text, cause) in [
             ("", "\"\" is not the name"),
             ("n1,,n2", "\"\" is not the name"),

@@ -263,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_told_survives_a_snapshot() {
+    fn cached_replies_survive_a_snapshot() {
         let mut sessions = Sessions::default();
         sessions.apply(&head(70, 3), Bytes::from_static(b"told"));
         let sessions = through_a_snapshot(&sessions);

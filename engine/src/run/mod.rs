@@ -341,7 +341,7 @@ mod tests {
     }
 
     #[test]
-    fn what_only_some_protocols_have_does_not_part_them_from_their_floors() {
+    fn protocol_specific_keys_do_not_separate_points_from_their_floors() {
         let points = Spec::parse("name = 'x'", "x.toml", &["protocol=[echo,star,raft,multipaxos,zab,paxos]".into()]);
         let points = points.expect("a valid config").points();
         let shared: std::collections::BTreeSet<_> = points.iter().map(without_protocol).collect();

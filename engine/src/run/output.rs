@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn what_happened_to_the_machine_is_said_below_the_table() {
+    fn disturbances_of_the_machine_are_printed_below_the_table() {
         let spec = Spec::parse("name = 'x'", "x.toml", &[]).expect("a config");
         let doubtful = Finished { doubts: vec!["during.steal: much".into()], ..nothing(None) };
         assert_eq!(table_text(&doubtful, &spec, 80), "\n during the run, steal: much\n");

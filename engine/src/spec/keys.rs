@@ -488,7 +488,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_decides_comes_first() {
+    fn a_key_comes_after_the_keys_that_it_depends_on() {
         for (index, key) in TABLE.iter().enumerate() {
             for rule in key.applies.rules() {
                 assert!(position(rule.key) < index && rule.key.axis, "{key}");

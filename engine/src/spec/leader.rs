@@ -235,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn who_leads_matters_where_replicas_are_not_alike() {
+    fn the_leader_matters_where_links_are_uneven() {
         let uneven = |set: &[&str]| point(set).expect("a config").is_uneven();
         assert!(!uneven(&["network.delay=20ms"]) && uneven(&[FAR, "election_timeout=1s"]));
         assert!(uneven(&["round_trips=a-b 20ms", "replicas=2"]), "clients are in the first region");

@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn what_only_a_ring_has_asks_for_one() {
+    fn a_key_of_uring_selects_uring() {
         assert_eq!(transports(&["zero_copy_threshold=16KiB"]), [TransportName::Uring]);
     }
 }

@@ -261,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_slo_says_what_would_be_one() {
+    fn an_invalid_slo_is_refused_with_an_example() {
         refused("p99", Goal::MaxThroughput, "write one such as `p99<5ms`");
         refused("", Goal::MinTraffic, "rounds_p99<12");
         refused("p99<5", Goal::MaxThroughput, "a time needs a unit: ns, us, ms");
@@ -280,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn what_nothing_can_hold_is_no_slo() {
+    fn an_impossible_slo_is_refused() {
         refused("p99<0ms", Goal::MaxThroughput, "nothing can hold `p99<0ms`: p99 is 0 ns at best");
         refused("p99<5ms,errors<0", Goal::MaxThroughput, "nothing can hold `errors<0`: errors is 0 at best");
         refused("residue<0", Goal::MinTraffic, "residue is 0 at best");

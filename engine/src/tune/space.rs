@@ -259,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_tuned_says_why() {
+    fn an_untunable_config_is_refused_with_the_cause() {
         let refused = |text: &str, set: &[&str], says: &str| {
             let error = space(text, set).expect_err(text);
             assert!(error.contains(says), "{text}: {error}");

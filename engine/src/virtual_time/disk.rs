@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_during_a_sync_shares_the_next() {
+    fn writes_during_a_sync_share_the_next() {
         let mut disk = Disk::with_group_commit(Duration::from_nanos(100), None);
         assert_eq!(write(&mut disk, 5, 1), Some(Nanos(105)));
         assert_eq!(write(&mut disk, 6, 2), None);
@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_order_syncs_have_a_prefix_is_reported() {
+    fn syncs_in_any_order_report_a_durable_prefix() {
         let mut disk = Disk::new(DiskOptions { any_order: true, ..any_time() }, Prng::new(1));
         let ends: Vec<_> = (1..=4).map(|at| write(&mut disk, at, at)).collect();
         assert!(ends.windows(2).any(|pair| pair[0] > pair[1]), "out of order");

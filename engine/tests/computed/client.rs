@@ -244,7 +244,7 @@ fn a_transferred_leadership_costs_a_redirect_and_no_timeout() {
 }
 
 #[test]
-fn what_is_not_answered_is_sent_again_and_counted() {
+fn unanswered_batches_are_resent_and_counted() {
     let mut network = found::<Echo>(1, options(1));
     network.cut.insert((1, 0));
     let window = network.load(Pace::Closed { outstanding: 4 }, 300 * MS, SECOND);
@@ -437,7 +437,7 @@ fn a_closed_loops_smaller_batch_lingers_too() {
 
 #[test]
 #[ignore = "long"]
-fn what_is_given_up_is_counted_with_its_time_so_far() {
+fn abandoned_commands_count_with_their_time_so_far() {
     for closed in [true, false] {
         let mut network = found::<Echo>(1, options(1));
         let pace = if closed { CLOSED } else { constant(1000.0, &network) };
@@ -492,7 +492,7 @@ fn a_client_that_gave_up_is_served_again() {
 
 #[test]
 #[ignore = "long"]
-fn what_was_due_and_never_sent_is_owed_too() {
+fn commands_due_and_never_sent_are_counted() {
     let mut network = found::<Echo>(1, ClientOptions { in_flight_limit: 10, ..options(1) });
     network.down.insert(0);
     network.load(constant(1000.0, &network), 200 * MS, 300 * MS);

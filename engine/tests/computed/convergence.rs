@@ -82,7 +82,7 @@ fn rounds_are_those_of_the_longest_way() {
 /// redundant parts does, and so does not sending a delta back in a tree.
 #[test]
 #[ignore = "long"]
-fn what_is_left_out_of_deltas_counts() {
+fn delta_optimizations_reduce_traffic() {
     let text = "crdt = { type = 'or-set', sync = ['state', 'delta'], topology = ['tree', 'mesh'], avoid_back_propagation = [false, true], remove_redundant = [false, true] }
 replication = { updates = 300, update_rate = 15, removals = 0, elements = 100000, trials = 2 }";
     let rows = all("crdt", 15, text);
@@ -158,7 +158,7 @@ fn a_seed_says_it_all() {
 }
 
 #[test]
-fn what_cannot_be_is_refused() {
+fn invalid_configs_are_refused() {
     let error = |text: &str| Spec::parse(text, "x.toml", &[]).expect_err(text).to_string();
     assert!(error("name = 'x'\n[cluster]\nprotocol = 'crdt'").contains("set `cluster.transport` to \"sim\""));
     let population = error("name = 'x'\n[cluster]\nprotocol = 'database'\ntransport = 'population'");

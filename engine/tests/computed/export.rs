@@ -183,7 +183,7 @@ fn a_format_goes_to_a_folder_or_to_a_file() {
 }
 
 #[test]
-fn what_is_no_file_is_not_replaced() {
+fn a_special_file_is_not_replaced() {
     let (desk, run) = measured(CONFIG);
     let pipe = desk.path("pipe");
     rustix::fs::mknodat(rustix::fs::CWD, &pipe, rustix::fs::FileType::Fifo, 0o600.into(), 0).expect("a pipe");
@@ -226,7 +226,7 @@ fn a_history_names_points_alike() {
 }
 
 #[test]
-fn what_a_format_is_not_about_is_said() {
+fn a_format_without_matching_data_is_refused() {
     let (desk, run) = measured(GOSSIP);
     for format in ["hlog", "hgrm"] {
         fails(&desk.run(&["export", &run, "--format", format]), 2, &["nothing that this format is about"]);

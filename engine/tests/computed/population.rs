@@ -197,7 +197,7 @@ fn minimization_saves_traffic() {
 
 #[test]
 #[ignore = "long"]
-fn who_tosses_first_sends_once_less() {
+fn tossing_before_sending_saves_one_message() {
     let coins = |more: &str| trials(1000, &format!("interest = 'blind', stop = 'coin', {more}"), 100);
     assert!(
         coins("k = 1, toss = 'before'").iter().all(|trial| (trial.sent, trial.reached()) == (0, 1)),
@@ -215,7 +215,7 @@ fn who_tosses_first_sends_once_less() {
 /// cycles with a request therefore takes longer than reaching k requests.
 #[test]
 #[ignore = "long"]
-fn who_counts_each_that_asks_is_tired_sooner() {
+fn counting_each_pull_ends_a_rumor_sooner() {
     let [together, each] = ["together", "each"]
         .map(|pulls| one(1000, &format!("exchange = 'pull', k = 3, pulls = '{pulls}', trials = 50")));
     assert!(each.traffic.mean < 0.85 * together.traffic.mean, "{:?} of {:?}", each.traffic, together.traffic);
@@ -240,7 +240,7 @@ fn grows(exchange: &str, rules: &str, expected: f64, tolerance: f64) -> Vec<Epid
 /// rules.
 #[test]
 #[ignore = "long"]
-fn who_acts_at_once_is_faster() {
+fn acting_in_the_same_cycle_spreads_faster() {
     for (exchange, r, end) in [("push", 1.0, 100_f64.ln()), ("pull", 1.0, 1.0), ("push-pull", 2.0, 1.0)] {
         grows(exchange, "acts = 'same-cycle'", 100_f64.ln() / r + end, 0.7);
     }
@@ -253,7 +253,7 @@ fn who_acts_at_once_is_faster() {
 
 #[test]
 #[ignore = "long"]
-fn what_is_lost_is_sent_all_the_same() {
+fn lost_updates_count_as_traffic() {
     let mailed = one(10_000, "style = 'direct-mail', loss = 0.3, trials = 50");
     assert!((mailed.residue.mean - 0.3).abs() < 0.003, "{:?}", mailed.residue);
     assert_eq!((mailed.traffic.max, mailed.rounds_last.max), (0.9999, 1.0));
@@ -402,7 +402,7 @@ fn partial_views_reach_everyone() {
 
 #[test]
 #[ignore = "long"]
-fn who_is_up_counts() {
+fn only_running_nodes_count() {
     let gossip = "style = 'anti-entropy', exchange = 'push-pull', crash = 0.02";
     for trial in trials(1000, gossip, 10).iter().filter(|trial| trial.reached() > 1) {
         let (alive, cycles) = (1000 - trial.down, trial.departures.len());

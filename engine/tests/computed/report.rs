@@ -97,7 +97,7 @@ fn percentiles_are_those_of_the_lines() {
 
 #[test]
 #[ignore = "long"]
-fn what_happened_is_marked_where_it_did() {
+fn events_are_marked_at_their_time() {
     let ran = failover();
     let report = report(&[&ran.finished.dir]);
     let [figure] = &section(&report, "timeline").figures[..] else { panic!("one figure") };
@@ -191,7 +191,7 @@ fn replicas_that_reconcile_have_a_table_of_bytes() {
 }
 
 #[test]
-fn what_the_doctor_said_is_at_the_end() {
+fn the_report_ends_with_the_doctors_findings() {
     let ran = reconciliation();
     let finding =
         json!({"check": "cpu.governor", "level": "warn", "what": "powersave", "cost": "speed", "todo": "tuned-adm"});
@@ -396,7 +396,7 @@ fn it_says_where_everything_is() {
 
 #[test]
 #[ignore = "long"]
-fn what_cannot_be_drawn_is_said_and_what_is_there_stays() {
+fn a_failed_report_names_the_cause_and_keeps_existing_files() {
     let ran = sweep();
     let dir = ran.finished.dir.to_str().expect("UTF-8");
     let at = ran.out.path();

@@ -74,7 +74,7 @@ fn raft_survives_and_every_fault_is_injected() {
 
 #[test]
 #[ignore = "long"]
-fn what_clients_gave_up_is_unknown_to_them_and_some_of_it_happens() {
+fn abandoned_commands_have_unknown_outcomes_and_some_take_effect() {
     let wishes = ScenarioOverrides { strong: vec![Fault::ClientGivesUp], ..ScenarioOverrides::default() };
     for protocol in [ProtocolName::Raft, ProtocolName::MultiPaxos, ProtocolName::Zab, ProtocolName::Paxos] {
         let (mut unknown, mut happened) = (0, 0);
@@ -121,7 +121,7 @@ fn members_come_and_go() {
 }
 
 #[test]
-fn what_the_caller_fixes_is_not_drawn() {
+fn overridden_settings_are_not_drawn_at_random() {
     let cluster = Cluster {
         replicas: 5,
         observers: 0,
@@ -397,7 +397,7 @@ fn quiet_pair(operations: &[Operation]) -> Option<(usize, usize)> {
 
 #[test]
 #[ignore = "long"]
-fn what_no_map_would_have_said_is_not_linearizable() {
+fn histories_with_impossible_reads_are_not_linearizable() {
     let (mut stale, mut lost) = (0, 0);
     for seed in 1..=40 {
         let correct = run::<Raft>(seed, &ScenarioOverrides::default(), None);

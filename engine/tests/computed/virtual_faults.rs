@@ -227,7 +227,7 @@ fn a_follower_that_cannot_keep_up_is_said_to_fall_behind() {
 /// Each slot is a batch of one command: a head, a length and 16 bytes.
 #[test]
 #[ignore = "long"]
-fn what_a_dead_follower_lacks_is_kept_until_a_snapshot_stands_for_it() {
+fn the_log_is_kept_for_a_dead_follower_until_a_snapshot_replaces_it() {
     for protocol in ["raft", "multipaxos", "zab"] {
         let kept = |slots: &str| {
             let set = [&*format!("protocol={protocol}"), slots];
@@ -272,7 +272,7 @@ fn a_fault_that_waits_does_not_hold_up_the_end_of_another() {
 
 /// The replica restarts after 200 ms, and stays isolated for another 300 ms.
 #[test]
-fn who_is_back_from_a_death_is_as_cut_off_as_before() {
+fn a_partition_outlasts_a_restart() {
     let cut_off = Fault::new(AT, FaultKind::Partition).on(Target::Id(2)).lasting(ms(600));
     let kill = Fault::new(AT + ms(100), FaultKind::Kill).on(Target::Id(2)).lasting(ms(200));
     let outcome = measure(&["election_timeout=1s"], &[cut_off, kill]);

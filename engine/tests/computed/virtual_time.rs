@@ -124,7 +124,7 @@ fn with_group_commit_the_window_is_the_limit_and_not_the_syncs() {
 
 #[test]
 #[ignore = "long"]
-fn what_comes_during_a_sync_waits_for_it_and_then_takes_one_itself() {
+fn a_command_during_a_sync_waits_for_it_and_for_the_next() {
     // Commands arrive evenly during a sync: they wait for half of it on average, and then for a whole one.
     let set = ["arrival=constant", "rate=10_000", "window=1024", "delay=0us", "cost.sync=10ms"];
     let outcome = measure(&set);
@@ -221,7 +221,7 @@ fn jitter_is_distributed_as_it_is_told_to_be() {
 }
 
 #[test]
-fn what_is_held_back_is_late_and_not_lost() {
+fn reordered_frames_are_late_and_not_lost() {
     let set = ["reorder=0.2", "reorder_delay=5ms", "protocol=echo", "client_delay=1ms"];
     let outcome = measure(&set);
     assert_eq!((outcome.recording.tally.unanswered, outcome.replicas.counters.dropped_frames), (0, 0));

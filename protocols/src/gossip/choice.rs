@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn whom_it_would_rather_avoid_is_the_last() {
+    fn the_avoided_node_is_chosen_last() {
         let (mut prng, nodes) = (Prng::new(1), 4);
         let ring = Places::new(nodes, nodes, |distance| 1 << (62 - 2 * distance));
         for (places, view) in [(None, None), (Some(&ring), None), (None, Some(&[0, 1, 2][..]))] {

@@ -360,7 +360,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read() {
+    fn messages_round_trip() {
         let (ballot, slot) = (Ballot { round: 7, node: NodeId(2) }, Slot(5));
         let (accepted, kind) = (Ballot { round: 6, node: NodeId(9) }, DeliveryKind::Noop);
         for message in [

@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn what_nobody_could_have_made_is_no_ballot() {
+    fn impossible_ballots_are_rejected() {
         assert_eq!(Ballot::read(0), Some(Ballot::ZERO));
         assert_eq!(Ballot::read(5), None, "round 0 of a node");
         assert_eq!(Ballot::read(1 << 8 | 64), None, "no such node");

@@ -252,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read() {
+    fn messages_round_trip() {
         let (slot, ballot) = (Slot(5), Ballot { round: 3, node: NodeId(1) });
         let lower = Ballot { round: 2, node: NodeId(4) };
         let proposal = Proposal { slot, ballot };

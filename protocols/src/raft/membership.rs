@@ -135,7 +135,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_written_is_read_and_nothing_else() {
+    fn members_round_trip_and_invalid_ones_are_rejected() {
         let members = Members {
             voters: PeerSet::from_bits(0b0111),
             outgoing: PeerSet::from_bits(0b0011),

@@ -389,7 +389,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read() {
+    fn messages_round_trip() {
         let (term, slot) = (7, Slot(5));
         let candidacy = Candidacy { term, last: slot, last_term: 6, transfer: false };
         for message in [

@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_let_go_comes_as_a_snapshot() {
+    fn a_snapshot_replaces_trimmed_entries() {
         let mut log = log(&[1; 8]);
         log.trim_to(Slot(6));
         let mut progress = Progress::new(4, Slot(8), Nanos::ZERO);

@@ -496,7 +496,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read() {
+    fn messages_round_trip() {
         let (epoch, session, slot, zxid) = (7, 99, Slot(5), Zxid::new(6, 3));
         let point = Point { epoch, session, slot, zxid };
         let vote = Vote { epoch: 6, zxid, id: NodeId(2) };

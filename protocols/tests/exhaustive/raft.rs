@@ -183,7 +183,7 @@ impl Checked for Hasty {
 }
 
 #[test]
-fn what_delivers_too_early_is_found() {
+fn delivery_before_commit_is_found() {
     let bounds = Bounds { commands: 1, timeouts: 1, ..Bounds::default() };
     breaks::<Hasty>("raft that delivers what it has written", Case::led(bounds), "state machine safety");
 }

@@ -41,7 +41,7 @@ pub(crate) fn quic_ends(options: &Options) -> Ends<Quic> {
     socket_ends(options, |mesh| Quic::join(mesh).expect("it joins"))
 }
 
-/// Ends over a real socket, by how a node joins.
+/// Creates two ends over a real socket with the given join function.
 fn socket_ends<T: 'static>(options: &Options, join: fn(Mesh) -> T) -> Ends<T> {
     let (clock, listener) = (Clock::start(), TcpListener::bind("127.0.0.1:0").expect("a port"));
     let dial = vec![(NodeId(0), listener.local_addr().expect("an address"))];

@@ -37,7 +37,7 @@ fn cpu() -> Duration {
     clock_gettime(ClockId::ProcessCPUTime).try_into().expect("it does not go back")
 }
 
-/// Bytes by which a sender may be ahead of the receiver's word.
+/// Maximum bytes sent and not acknowledged.
 const WINDOW_BYTES: usize = 4 << 20;
 /// Frames before a measurement, so that windows and buffers have grown.
 pub(crate) const WARM_UP_FRAMES: u64 = 50_000;
@@ -101,7 +101,7 @@ impl<T: Transport> Sender<T> {
         Self { transport, body, window, sent: 0, come: 0, dropped, clock, inbox: Vec::new(), out }
     }
 
-    /// Sends, and waits until it has all come.
+    /// Sends the frames, and waits until all have arrived.
     fn send(&mut self, frames: u64, batch: usize) {
         let end = self.sent + frames;
         while self.sent < end {
@@ -122,7 +122,7 @@ impl<T: Transport> Sender<T> {
         }
     }
 
-    /// Until the receiver says something. It does not if frames are missing.
+    /// Waits for the receiver's acknowledgement, which never comes if frames are missing.
     fn wait(&mut self) {
         let deadline = soon(self.clock);
         self.turn(deadline);
@@ -143,7 +143,7 @@ impl<T: Transport> Sender<T> {
     }
 }
 
-/// Takes everything until it is told to stop, and says every `every` frames how far it has come.
+/// Receives until it is told to stop, and acknowledges every `every` frames.
 fn receive_all<T: Transport>(mut transport: T, every: u64) {
     let (clock, mut inbox, mut come, mut told) = (Clock::start(), Vec::new(), 0, 0);
     while inbox.is_empty() {

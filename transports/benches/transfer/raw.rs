@@ -18,7 +18,7 @@ const SEND: u64 = 2;
 pub(super) struct End {
     ring: IoUring,
     stream: TcpStream,
-    /// Never touched but by the kernel.
+    /// Only the kernel accesses these.
     chunks: Vec<Vec<u8>>,
     entries: Box<Entries>,
     tail: u16,

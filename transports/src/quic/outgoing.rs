@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_not_taken_is_lost() {
+    fn frames_not_taken_count_as_lost() {
         let (mut outgoing, mut rooms, mut counters) = (Outgoing::default(), rooms(), Counters::default());
         for len in [90_000, 90_000, 90_000] {
             push(&mut outgoing, len, &mut rooms, &mut counters);

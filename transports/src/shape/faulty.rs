@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_is_cut_off_neither_hears_nor_is_heard() {
+    fn an_isolated_node_neither_receives_nor_sends() {
         let clock = Clock::start();
         let mut nodes = mem::mesh(3, clock, &Options::default());
         let (mut two, mut one, mut zero) = (nodes.remove(2), nodes.remove(1), nodes.remove(0));
@@ -207,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_late_keeps_its_order_and_all_of_it_comes() {
+    fn delayed_frames_all_arrive_in_order() {
         let clock = Clock::start();
         let mut nodes = mem::mesh(2, clock, &Options::default());
         let (mut one, mut zero) = (nodes.remove(1), nodes.remove(0));

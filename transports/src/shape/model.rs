@@ -291,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_held_back_is_overtaken() {
+    fn held_back_frames_are_overtaken() {
         let fates = fates(&LinkModel { reorder: 0.02, reorder_delay: 5 * MS, ..late() });
         let held = fates.iter().filter(|fate| matches!(fate, Fate::HeldBack(_))).count() as f64;
         is_about(held / 1e5, 0.02, 0.1);

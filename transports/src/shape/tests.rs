@@ -144,7 +144,7 @@ fn frames_may_be_lost_and_overtaken() {
 }
 
 #[test]
-fn whom_no_link_leads_to_is_as_near_as_ever() {
+fn a_peer_without_a_link_model_is_not_delayed() {
     let (clock, mut link, mut others) = joined(&[LinkModel::late(1000 * MS); 2], 1 << 20);
     link.send(&mut vec![transmit(Recipients::One(NodeId(9)), 1)]).expect("sent");
     assert_eq!(link.counters().dropped_frames, 1, "the rings know no node 9");

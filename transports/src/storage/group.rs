@@ -10,7 +10,7 @@ use super::{FileError, FileWritten};
 /// Writes that are in their files and wait for a sync, by file.
 #[derive(Debug, Default)]
 pub(crate) struct Groups {
-    /// A place without a file is free. A node has a file or two at a time.
+    /// Entries without a file are free. A node has one or two files at a time.
     files: Vec<Group>,
 }
 

@@ -22,7 +22,7 @@ pub(crate) struct Writer {
 #[derive(Debug, Default)]
 struct Shared {
     orders: Mutex<Orders>,
-    /// New orders, or the thread's end.
+    /// Signals new writes, or that the thread must end.
     news: Condvar,
     over: Mutex<Vec<FileWritten>>,
     any_over: AtomicBool,
@@ -80,7 +80,7 @@ impl Writer {
         orders.writes.push(write);
         let sleeps = orders.thread == State::Sleeps;
         orders.thread = State::Works;
-        // Woken earlier, the thread would sleep again until it gets the lock.
+        // Unlocks first; otherwise the woken thread would block on the lock.
         drop(orders);
         if sleeps {
             shared.spent.syscalls.fetch_add(1, Ordering::Relaxed);
@@ -226,7 +226,7 @@ impl Shared {
         if over.is_empty() {
             return;
         }
-        // A thread's own time takes a system call, unlike the wall clock's.
+        // Reading a thread's CPU time takes a system call, unlike reading the wall clock.
         self.spent.syscalls.fetch_add(1, Ordering::Relaxed);
         let cpu: Duration = clock_gettime(ClockId::ThreadCPUTime).try_into().unwrap_or_default();
         self.spent.cpu_ns.store(cpu.as_nanos() as u64, Ordering::Relaxed);

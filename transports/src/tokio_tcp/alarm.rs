@@ -1,4 +1,4 @@
-//! A sleep's end, to the microsecond: tokio's own timers tick in milliseconds.
+//! A timer with microsecond precision: tokio's own timers tick in milliseconds.
 
 use std::io;
 use std::os::fd::OwnedFd;
@@ -40,7 +40,7 @@ impl Alarm {
             cx.waker().wake_by_ref();
             return Ok(false);
         }
-        // Earlier rings have been heard.
+        // Clears earlier expirations.
         while let Poll::Ready(rang) = self.timer.poll_read_ready(cx)? {
             let mut rang = rang;
             rang.clear_ready();

@@ -35,7 +35,7 @@ pub(super) enum More {
     WithAChunk,
 }
 
-/// Reads in one look: a peer that never stops must not keep the others waiting.
+/// Maximum reads in one poll, so that a busy peer does not starve the others.
 const READS: usize = 4;
 
 impl Connection {

@@ -16,7 +16,7 @@ use crate::{Counters, Options};
 pub(super) struct Line {
     stream: TcpStream,
     link: Link,
-    /// The kernel takes no more until it says so.
+    /// Set while the socket's send buffer is full.
     full: bool,
 }
 

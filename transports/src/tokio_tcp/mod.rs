@@ -52,7 +52,7 @@ use newcomer::{Newcomer, Progress};
 /// its connection counts as sent and as dropped. Losses within the kernel cannot be counted.
 #[derive(Debug)]
 pub struct TokioTcp {
-    /// Before the runtime, which its sockets are registered with.
+    /// Declared before the runtime, so that its sockets are dropped first.
     node: Node,
     runtime: Runtime,
 }
@@ -114,7 +114,7 @@ impl Transport for TokioTcp {
     fn recv(&mut self, deadline: Nanos, inbox: &mut Vec<Frame>) -> io::Result<()> {
         let Self { node, runtime } = self;
         let before = inbox.len();
-        // Tokio only knows of what it has polled: whatever the first look finds, others may have arrived too.
+        // Tokio's readiness may be out of date: more input may have arrived than the first poll finds.
         let mut polled = false;
         runtime.block_on(poll_fn(|cx| {
             node.writer.stop_listening();
@@ -283,7 +283,7 @@ impl Node {
                 continue;
             }
             let origin = newcomer.origin();
-            // A dialled node that is not there, or not yet, is no stranger.
+            // A dialled node that does not answer is not counted as a stranger.
             self.counters.strangers += u64::from(matches!(progress, Progress::Stranger) || origin == Origin::Accepted);
             if let Origin::Dialled(peer) = origin {
                 self.dials.failed(peer, now);

@@ -91,7 +91,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_encoded_comes_back() {
+    fn operations_round_trip() {
         let tag = Tag { slot: u16::MAX, generation: u32::MAX - 1 };
         assert!(OPS.iter().all(|&op| decode(encode(op, tag)) == (op, tag)));
     }

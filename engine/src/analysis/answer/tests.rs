@@ -106,7 +106,7 @@ fn a_sweep_says_where_the_gain_ends() {
 }
 
 #[test]
-fn what_only_costs_is_said_from_its_best_end() {
+fn a_sweep_that_only_lowers_throughput_is_told_from_its_best_end() {
     let rates = [(3, 100_000.0), (5, 80_000.0), (7, 60_000.0)];
     let point = |(replicas, per_s): &(u64, f64)| closed(&json!({"protocol": "raft", "replicas": replicas}), *per_s, 9);
     let points: Vec<_> = rates.iter().map(point).collect();

@@ -554,7 +554,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_seen_is_infinite() {
+    fn the_detectable_change_is_infinite_with_too_few_observations() {
         let seen = |observations, interval| detectable_change(Design::Pairs, observations, interval, 0.05, 1);
         assert!(seen(5, [0.99, 1.01]).is_infinite(), "five pairs show nothing");
         assert!(seen(8, [0.0, f64::INFINITY]).is_infinite() && seen(8, [f64::INFINITY; 2]).is_infinite());

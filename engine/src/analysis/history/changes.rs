@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_change_is_hardly_ever_divided() {
+    fn a_constant_series_rarely_has_change_points() {
         let alarms = (0..100).filter(|&seed| !change_points(&steps(&[(30, 100.0)], seed), 0.01, 1).is_empty()).count();
         assert!(alarms <= 4, "{alarms} of 100");
         assert!(change_points(&[5.0; 40], 0.01, 1).is_empty());

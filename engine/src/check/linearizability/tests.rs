@@ -45,7 +45,7 @@ fn refused(text: &str, returned: u64) {
 }
 
 #[test]
-fn what_is_in_order_is_explained() {
+fn sequential_histories_are_linearizable() {
     explained("");
     explained("0 get a - 1 2 ok");
     explained("0 put a x 1 2 ok\n 0 get a x 3 4 ok\n 0 delete a - 5 6 ok\n 0 get a - 7 8 ok");
@@ -109,7 +109,7 @@ fn deletes_are_ordered_like_puts() {
 }
 
 #[test]
-fn what_is_pending_happens_late_or_never() {
+fn a_pending_operation_takes_effect_late_or_never() {
     explained("0 put a x 1 - info\n 1 get a - 100 101 ok\n 1 get a x 102 103 ok");
     explained("0 put a x 1 - info\n 1 get a - 100 101 ok\n 1 get a - 102 103 ok");
     explained("0 put a x 1 2 info\n 1 get a - 100 101 ok\n 1 get a x 102 103 ok");
@@ -118,7 +118,7 @@ fn what_is_pending_happens_late_or_never() {
 }
 
 #[test]
-fn what_failed_is_not_seen() {
+fn a_failed_write_is_never_read() {
     explained("0 put a x 1 2 fail\n 1 get a - 3 4 ok");
     refused("0 put a x 1 2 fail\n 1 get a x 3 4 ok", 4);
     explained("0 put a x 1 2 fail\n 1 put a x 1 - info\n 1 get a x 3 4 ok");
@@ -205,7 +205,7 @@ fn brute_force(operations: &[Operation]) -> bool {
 }
 
 #[test]
-fn what_a_real_register_did_is_explained() {
+fn histories_of_a_real_register_are_linearizable() {
     for seed in 0..400 {
         let mut prng = Prng::new(seed);
         let shape = Shape {

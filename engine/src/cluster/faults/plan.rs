@@ -499,7 +499,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_back_lacks_what_it_had_not_and_not_what_its_log_holds() {
+    fn the_lag_of_a_restarted_replica_excludes_its_own_log() {
         let (mut plan, mut told) = start(&[fault(100, Kill, 50)]);
         let delivered = [[1000, 1000, 990], [1040, 1000, 1030], [1050, 0, 1040], [1060, 700, 1050], [1070, 1065, 1070]];
         for (at, delivered) in [100, 150, 160, 170, 180].into_iter().zip(delivered) {
@@ -511,7 +511,7 @@ mod tests {
     }
 
     #[test]
-    fn what_else_is_done_to_a_replica_goes_on_when_it_is_back() {
+    fn other_faults_continue_after_a_restart() {
         let orders = orders(&[fault(100, Partition, 300), fault(110, Pause, 20), fault(150, Kill, 50)]);
         assert_eq!(orders[..3], [(100, Partition, true), (110, Pause, true), (130, Pause, false)]);
         assert_eq!(orders[3..], [(200, Partition, true), (400, Partition, false)]);
@@ -532,7 +532,7 @@ mod tests {
     }
 
     #[test]
-    fn what_ends_while_a_replica_is_dead_is_not_told_to_it() {
+    fn a_dead_replica_is_not_told_that_a_fault_ended() {
         assert_eq!(orders(&[fault(100, Partition, 50), fault(110, Kill, 100)]), [(100, Partition, true)]);
     }
 }

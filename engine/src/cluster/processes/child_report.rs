@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_killed_for_good_has_done_what_it_said() {
+    fn a_killed_node_keeps_its_last_published_counters() {
         let ended = ended(vec![heard(&[3, 5]), ChildReport::default()]);
         assert_eq!((ended.usage.counters.file_syncs, ended.usage.cpu_ns, ended.groups_led), (5, 50, [1, 0]));
     }

@@ -367,7 +367,7 @@ mod tests {
 
     /// Section 5.3: with 80 % of all nodes gone at once, those that are left stay in one piece, nearly always.
     #[test]
-    fn what_is_left_stays_together() {
+    fn the_overlay_of_surviving_nodes_stays_connected() {
         let nodes = 1000;
         for share in [2, 5] {
             let (mut views, mut prng) = (settled(nodes, 4), Prng::new(5));

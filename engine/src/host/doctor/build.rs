@@ -28,7 +28,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_nobody_can_build_again_is_noted() {
+    fn an_unreproducible_build_is_noted() {
         let levels = |commit, debug| findings(commit, debug).iter().map(|finding| finding.level).collect::<Vec<_>>();
         assert_eq!(levels("abc", false), [Level::Ok, Level::Ok]);
         assert_eq!(levels("abc-dirty", true), [Level::Warn, Level::Note]);

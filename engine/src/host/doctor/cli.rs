@@ -22,7 +22,7 @@ pub(crate) struct DoctorArgs {
     /// The folder for durable logs
     #[arg(long, value_name = "DIR", default_value = ".")]
     path: PathBuf,
-    /// Only reads the machine's settings, in a few milliseconds; skips the tests of disk syncs, io_uring and cores
+    /// Only reads the machine's settings, in a few milliseconds; skips the tests of disk syncs, `io_uring` and cores
     #[arg(long)]
     pub(crate) quick: bool,
     /// Prints one JSON document instead of the list

@@ -97,7 +97,7 @@ mod tests {
     use crate::spec::Spec;
 
     #[test]
-    fn what_happened_is_said_where_it_matters() {
+    fn disturbances_are_reported_to_the_runs_they_affect() {
         let folder = tempfile::tempdir().expect("a folder");
         let write = |stat: &str, snmp: &str| {
             std::fs::create_dir_all(folder.path().join("proc/net")).expect("a folder");

@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn what_comes_early_waits_for_what_was_sent_before_it() {
+    fn an_early_batch_waits_for_its_predecessors() {
         let (mut admission, applied, mut line) = (Admission::default(), Sessions::default(), VecDeque::new());
         for (sequence, asked_for) in [(2, Some(1)), (0, None), (3, None), (2, Some(1)), (5, Some(4))] {
             assert_eq!(take(&mut admission, &applied, &mut line, sequence), asked_for);
@@ -197,7 +197,7 @@ mod tests {
 
     /// Batch 0 is in the log that the new leader inherited.
     #[test]
-    fn what_an_earlier_leader_took_counts_once_it_is_applied() {
+    fn a_batch_of_an_earlier_leader_counts_once_it_is_applied() {
         let (mut admission, mut applied, mut line) = (Admission::default(), Sessions::default(), VecDeque::new());
         let first = BatchHead::next(7, 0, 0, None);
         take(&mut admission, &applied, &mut line, 1);

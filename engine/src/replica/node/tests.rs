@@ -62,7 +62,7 @@ fn greeted_leader() -> Node<Star, Null> {
 }
 
 #[test]
-fn what_the_window_has_no_room_for_waits() {
+fn batches_wait_while_the_window_is_full() {
     let mut leader = greeted_leader();
     leader.inbox.extend((0..5).map(|sequence| submit(3, sequence)));
     leader.turn(Nanos(1));
@@ -70,7 +70,7 @@ fn what_the_window_has_no_room_for_waits() {
 }
 
 #[test]
-fn what_is_sent_again_while_it_waits_waits_once() {
+fn a_resent_batch_is_queued_once() {
     let mut leader = greeted_leader();
     for turn in 1..4 {
         leader.inbox.extend((0..5).map(|sequence| submit(3, sequence)));
@@ -219,7 +219,7 @@ fn restore(node: &mut Node<Raft, Null>, snapshot: &Payload) {
 
 /// R12: sessions are part of the snapshot.
 #[test]
-fn what_was_applied_before_a_snapshot_is_not_applied_after_it() {
+fn a_batch_is_not_applied_again_after_a_snapshot() {
     let mut node = alone(SnapshotPolicy { slots: 1, ..SnapshotPolicy::NEVER });
     node.inbox = vec![submit(3, 0)];
     node.turn(node.deadline());

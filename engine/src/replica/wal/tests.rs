@@ -310,7 +310,7 @@ fn live(seed: u64, bug: Bug) -> [u32; 3] {
 }
 
 #[test]
-fn what_was_acknowledged_survives_any_crash() {
+fn acknowledged_records_survive_any_crash() {
     for seed in 0..20 {
         live(seed, Bug::None);
     }
@@ -318,7 +318,7 @@ fn what_was_acknowledged_survives_any_crash() {
 
 #[test]
 #[ignore = "long"]
-fn what_was_acknowledged_survives_the_crashes_of_hundreds_of_seeds() {
+fn acknowledged_records_survive_the_crashes_of_hundreds_of_seeds() {
     let seeds: u64 = std::env::var("WAL_SEEDS").map_or(400, |seeds| seeds.parse().expect("a number"));
     let mut seen = [0; 3];
     for seed in 0..seeds {
@@ -376,7 +376,7 @@ fn a_log_that_asks_nobody_forgets() {
 
 /// After a failed sync, the page cache holds data that the disk does not have, and the kernel may drop it at any moment.
 #[test]
-fn what_may_not_be_on_disk_is_written_again_as_it_was_read() {
+fn recovery_rewrites_records_that_may_not_be_durable() {
     let mut lab = orderly(7, 12);
     lab.options.max_batch = 1 << 20;
     let file_options = lab.options.file_options();
@@ -404,7 +404,7 @@ fn what_may_not_be_on_disk_is_written_again_as_it_was_read() {
 
 /// Memory depends on the records still needed, not on the length of the log.
 #[test]
-fn what_was_released_is_not_kept_while_a_log_is_read() {
+fn recovery_does_not_keep_released_records() {
     let lab = orderly(5, 400);
     let image = Image::open(lab.dir.path(), BLOCK as u64).expect("a directory");
     let openings = openings(&image, &IDENTITY).expect("segments");
@@ -420,7 +420,7 @@ fn what_was_released_is_not_kept_while_a_log_is_read() {
 }
 
 #[test]
-fn what_is_released_goes_and_segments_are_used_again() {
+fn released_segments_are_reused() {
     let lab = orderly(5, 400);
     let sequences: Vec<u64> = Image::read(lab.dir.path()).expect("a directory").segments.iter().map(|s| s.0).collect();
     assert!(sequences[0] > 5 && sequences.len() < 12, "{sequences:?}");

@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_forgotten_in_a_crash_is_seen() {
+    fn state_forgotten_in_a_crash_is_a_violation() {
         let mut acceptors = Acceptors::new(3, 2);
         assert_eq!(vote(&mut acceptors, 0, 9, "bob"), Ok(()));
         acceptors.on_promise(0, promised(9));

@@ -396,7 +396,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_to_be_ordered_is_not_served() {
+    fn serving_an_ordered_batch_outside_the_log_is_a_violation() {
         let served = written().on_served(1, 0, &[], Slot(1), NOW).map_err(|violation| violation.property);
         assert_eq!(served, Err(property::LINEARIZABLE_READS));
     }
@@ -467,7 +467,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_client_gave_up_may_be_chosen_late_or_never() {
+    fn an_abandoned_batch_may_be_chosen_late_or_never() {
         let mut ledger = Ledger::new(1, 1, true);
         (0..4).for_each(|sequence| ledger.on_invoke(1, sequence, None));
         let put = |sequence, settled, value: &'static [u8]| {
@@ -506,7 +506,7 @@ mod tests {
     }
 
     #[test]
-    fn what_nobody_sent_is_seen() {
+    fn choosing_a_batch_that_nobody_sent_is_a_violation() {
         let forged = ledger().on_chosen(&batch(1, 7, &[])).map_err(|violation| violation.property);
         assert_eq!(forged, Err(property::STATE_MACHINE_SAFETY));
     }

@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_released_is_gone_and_the_rest_stays() {
+    fn release_removes_only_the_released_records() {
         let mut disk = disk(false, 3, &[2, 4], 1);
         disk.release(Lsn(4));
         assert_eq!(disk.synced(Lsn(6)), Some(Lsn(6)));

@@ -118,7 +118,7 @@ fn a_read_waits_for_its_slot() {
 }
 
 #[test]
-fn what_arrives_together_is_one_question_and_no_question_is_asked_twice() {
+fn reads_that_arrive_together_share_one_request_that_is_never_reused() {
     let mut node = node();
     let (index, stale) = (ReadMode::Index, ReadMode::Stale);
     node.inbox = vec![read(index, 0), read(index, 1), read(stale, 2), read(index, 3)];
@@ -141,7 +141,7 @@ fn what_arrives_together_is_one_question_and_no_question_is_asked_twice() {
 }
 
 #[test]
-fn what_is_refused_goes_elsewhere() {
+fn refused_reads_are_redirected() {
     let mut node = node();
     node.inbox = vec![read(ReadMode::Lease, 5), read(ReadMode::Lease, 6)];
     node.will_answer(1, ReadOutcome::Refused);
@@ -182,7 +182,7 @@ fn a_stale_read_whose_client_has_seen_more_goes_elsewhere() {
 }
 
 #[test]
-fn what_is_no_batch_or_in_another_clients_name_is_refused() {
+fn malformed_and_forged_reads_are_refused() {
     let mut node = node();
     let mut forged = read(ReadMode::Stale, 0);
     forged.head.from = NodeId(4);
