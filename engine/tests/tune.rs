@@ -155,7 +155,7 @@ fn chance_neither_hides_the_best_nor_recommends_what_has_no_effect() {
 }
 
 #[test]
-fn what_is_on_the_front_is_beaten_by_nothing_else() {
+fn no_setting_dominates_the_pareto_front() {
     let outcome = found(&plan(grid(), "p99<5ms", 1), &mut QUEUE.clone());
     assert!(outcome.front.len() > 1, "{:?}", outcome.front);
     // The settings are ordered by throughput, so each one must have a lower delay than the one before.
@@ -165,7 +165,7 @@ fn what_is_on_the_front_is_beaten_by_nothing_else() {
 }
 
 #[test]
-fn what_nothing_can_hold_is_not_found() {
+fn an_unreachable_slo_finds_nothing() {
     let outcome = found(&plan(grid(), "p99<1ms", 1), &mut QUEUE.clone());
     let Finding::NotFound { why } = &outcome.finding else { panic!("{outcome:?}") };
     assert!(why.starts_with("p99 "), "{why}");
@@ -206,7 +206,7 @@ fn a_generator_that_is_late_counts_if_that_is_accepted() {
 
 #[test]
 #[ignore = "long"]
-fn what_is_no_better_than_the_default_is_not_recommended() {
+fn settings_no_better_than_the_default_are_not_recommended() {
     // The key has no effect, so all settings are equal.
     let alike: Vec<_> = (0..6).map(|value| Settings::from([("load.clients", value.to_string())])).collect();
     for seed in 0..40 {
@@ -391,7 +391,7 @@ fn everything_is_on_disk(dir: &Path, printed: &Json) {
 
 #[test]
 #[ignore = "long"]
-fn what_is_printed_says_what_to_paste() {
+fn the_output_has_settings_to_paste() {
     let desk = Desk::new(VIRTUAL);
     let said = tune(&desk, &["--set", "batch.commands=[2,8]", "--set", "batch.window=1"]);
     assert_eq!((said.code, said.err.as_str()), (Some(0), ""), "{said:?}");
@@ -578,7 +578,7 @@ fn a_dry_run_says_what_would_be_tried() {
 }
 
 #[test]
-fn what_cannot_be_tuned_is_a_mistake_of_usage() {
+fn an_untunable_request_is_a_usage_error() {
     let desk = Desk::new(VIRTUAL);
     let refused = |goal: &str, slo: &str, more: &[&str], says: &str| {
         let said = desk.run(&[&["tune", "x.toml", "--goal", goal, "--slo", slo], more].concat());

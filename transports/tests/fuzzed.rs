@@ -1,4 +1,4 @@
-//! A bounded run of what is fuzzed: bytes through the framer, and datagrams into the QUIC port.
+//! A short run of the fuzz targets: bytes through the framer, and datagrams into the QUIC port.
 
 use quorumbench_protocols::{Head, Prng};
 use zerocopy::IntoBytes;

@@ -27,7 +27,7 @@ pub(super) enum Order {
     Fault { kind: FaultKind, on: bool },
     /// Lose all frames from and to the other side.
     Split(Sides),
-    /// End a split, and follow what is uncommitted.
+    /// End a split, and track the fate of uncommitted commands.
     Join,
     /// Take the next step towards these voters.
     Reconfigure(WantedVoters),

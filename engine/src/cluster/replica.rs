@@ -43,7 +43,7 @@ pub(super) trait Replica: Send {
     /// Asks for the next step towards these voters, where members can change.
     fn approach(&mut self, _: WantedVoters) {}
 
-    /// Follows the commands that are uncommitted now, where there is a log.
+    /// Tracks the commands that are uncommitted now, where there is a log.
     fn follow_uncommitted(&mut self) {}
 }
 

@@ -91,7 +91,7 @@ pub(super) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions
         linger: batch.linger,
         resend: load.resend,
         in_flight_limit: load.in_flight_limit.div_ceil(load.clients),
-        // A coordinator's questions bind nobody, so a replica may answer them from what it has.
+        // A coordinator's queries decide nothing, so stale reads are enough for them.
         reads: if point.has_transactions() { Some(ReadMode::Stale) } else { point.reads.mode.beside_the_log() },
         anywhere: point.reads.followers || point.reads.mode.is_anywhere(point.cluster.protocol),
     };

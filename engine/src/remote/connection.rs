@@ -223,7 +223,7 @@ impl Shared {
             }
             FromAgent::Bytes { child, bytes } => {
                 let socket = self.lock().children.get(&child).map(|child| Arc::clone(&child.socket));
-                // Whoever had the other end may have gone already.
+                // The peer may have closed its end already.
                 let _ = socket.map(|socket| (&*socket).write_all(&bytes));
             }
             FromAgent::Ended { child, status, peak_rss_bytes } => {

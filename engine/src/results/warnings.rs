@@ -10,7 +10,8 @@ use crate::results::{BUSY_MACHINE, Real};
 use crate::spec::{Point, ProtocolName, Wait, size_text};
 use crate::text::{thousands, time_or_none, time_text};
 
-/// Reason to doubt a result. Results store its `Display`: a code, a colon, and an explanation. Shares are of 1.
+/// Reason to doubt a result. Results store its `Display`: a code, a colon, and an explanation. Shares are between 0 and
+/// 1.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 #[allow(missing_docs)]
 pub enum Warning {

@@ -55,7 +55,7 @@ pub struct SimArgs {
     /// out, because they need not be linearizable
     #[arg(long, value_name = "FILE")]
     history: Option<PathBuf>,
-    /// Switches a kind of fault off. May be given several times
+    /// Switches a kind of fault off, such as crash, partition or loss. May be given several times
     #[arg(long, value_name = "FAULT", value_parser = fault_named)]
     without: Vec<Fault>,
     /// The read mode of the clients [default: random for each seed]

@@ -63,7 +63,7 @@ pub struct Operation {
     pub invoked: Nanos,
     /// Return time; `None` if it was never answered.
     pub returned: Option<Nanos>,
-    /// True for a stale read, which no order of all operations needs to explain.
+    /// True for a stale read, which need not be linearizable.
     pub stale: bool,
 }
 

@@ -81,8 +81,8 @@ pub struct ScenarioOverrides {
     pub length: Option<u64>,
     /// Read mode of the clients.
     pub reads: Option<ReadsMode>,
-    /// True or false to fix whether any node answers, which one of three scenarios has otherwise: reads at followers, and by
-    /// chance forwarding and observers.
+    /// Forces follower reads on or off, and with them the chance of forwarding and observers. By default one scenario
+    /// in three has them.
     pub any_node: Option<bool>,
     /// Bug to plant, if any. This needs the feature `mutants`.
     pub mutant: Switch,

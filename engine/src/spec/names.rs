@@ -203,8 +203,8 @@ impl TransportName {
 names! {
     /// Emulation of slower or lossy links on a real transport.
     Emulation {
-        None = "none": "nothing: they are this machine's own",
-        Shape = "shape": "each node, which holds back what it sends; needs no privileges",
+        None = "none": "no emulation: the machine's own links",
+        Shape = "shape": "each node delays the frames that it sends; needs no privileges",
         Packets = "packets": "real links between network namespaces, which TCP and QUIC meet packet by packet; needs CAP_NET_ADMIN and CAP_SYS_ADMIN",
     }
 }
@@ -229,9 +229,9 @@ names! {
 names! {
     /// Slots and bytes that count towards a replica's next snapshot.
     SnapshotBasis {
-        Auto = "auto": "with a log on a disk as delivered, else as kept",
-        Kept = "kept": "what the log still keeps: while all replicas follow, they agree to let go, and none is taken",
-        Delivered = "delivered": "all that was delivered since the last one, as where a journal on a disk must be cut",
+        Auto = "auto": "`delivered` with a log on a disk, otherwise `kept`",
+        Kept = "kept": "those still in the log: while all replicas keep up, it is trimmed without snapshots",
+        Delivered = "delivered": "all delivered since the last snapshot, as needed to trim a log on a disk",
     }
 }
 
@@ -272,7 +272,7 @@ names! {
 }
 
 names! {
-    /// Way of a client's commands to the leader.
+    /// Route of a client's commands to the leader.
     EntryName {
         Leader = "leader": "each client finds the leader, and stays with it",
         Redirect = "redirect": "each client sends every batch to a replica of its own, and again to the leader that this one names",
@@ -396,11 +396,11 @@ names! {
 names! {
     /// Graph of the replicas' neighbours.
     Topology {
-        Ring = "ring": "each has two",
+        Ring = "ring": "each replica has two neighbours",
         Tree = "tree": "a binary tree: there is one way from each to each",
-        Mesh = "mesh": "a ring in which each has those at its side, and those at theirs, up to `degree`",
+        Mesh = "mesh": "a ring in which each replica is linked to its `degree` nearest ones",
         Random = "random": "a ring, and links by chance between any two, until each has `degree` on average",
-        Full = "full": "everybody is everybody's",
+        Full = "full": "every replica is linked to every other",
     }
 }
 
@@ -414,7 +414,7 @@ impl Topology {
 names! {
     /// Method by which two databases find their differences.
     DigestName {
-        Whole = "whole": "all is sent",
+        Whole = "whole": "the whole database is sent",
         Checksum = "checksum": "checksums first, and all if they disagree",
         Recent = "recent": "what was written in the last `window` rounds first, then checksums, and then all",
         PeelBack = "peel-back": "the latest first, until checksums agree",
@@ -424,7 +424,7 @@ names! {
 names! {
     /// Trace that a deleted item leaves.
     DeletionName {
-        None = "none": "nothing: an old copy that turns up is as good as a new item",
+        None = "none": "nothing: an old copy can bring the item back",
         Certificates = "certificates": "a death certificate, for `retention` rounds",
         Dormant = "dormant": "a death certificate, which `sites` keep for `dormant` rounds more",
     }

@@ -183,7 +183,7 @@ pub struct Cluster {
     pub copies: usize,
     /// The first leader.
     pub leader: FirstLeader,
-    /// Way of a client's commands to the leader.
+    /// Route of a client's commands to the leader.
     pub entry: EntryName,
     /// Transport between the nodes.
     pub transport: TransportName,

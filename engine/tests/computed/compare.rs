@@ -221,7 +221,7 @@ fn said(output: &Output) -> String {
 const BEFORE: [f64; 8] = [100.0, 101.0, 102.0, 103.0, 104.0, 105.0, 106.0, 107.0];
 
 #[test]
-fn what_got_slower_fails_the_gate() {
+fn a_slower_run_fails_the_gate() {
     let at = tempfile::tempdir().expect("a folder");
     let base = run_folder(at.path(), "base", "A", "real", &BEFORE);
     let slower = run_folder(at.path(), "slower", "A", "real", &BEFORE.map(|time| time * 1.2));
@@ -322,7 +322,7 @@ fn it_says_the_same_in_json_and_markdown() {
 }
 
 #[test]
-fn what_does_not_compare_is_refused() {
+fn incomparable_runs_are_refused() {
     let at = tempfile::tempdir().expect("a folder");
     let base = run_folder(at.path(), "base", "A", "real", &BEFORE);
     let refused = |new: &Path, code: i32, why: &str| {
@@ -416,7 +416,7 @@ fn worse_rows_stand_first_in_a_table_of_80_columns() {
 }
 
 #[test]
-fn what_is_not_the_same_experiment_is_said() {
+fn differences_between_experiments_are_reported() {
     let at = tempfile::tempdir().expect("a folder");
     let runs = ["one", "two"].map(|name| run_folder(at.path(), name, "A", "real", &BEFORE));
     for (run, duration) in runs.iter().zip(["1s", "10s"]) {
@@ -598,7 +598,7 @@ fn few_repetitions_never_say_the_same() {
 
 /// The machine's speed varies threefold, and the new program is 15 % slower: pairs show this, independent samples do not.
 #[test]
-fn what_was_measured_in_turn_is_judged_by_pairs() {
+fn interleaved_runs_are_judged_by_pairs() {
     let at = tempfile::tempdir().expect("a folder");
     let levels = [100.0, 300.0, 150.0, 280.0, 110.0, 250.0, 120.0, 220.0, 130.0, 190.0];
     let base = run_folder(at.path(), "base", "A", "real", &levels);
@@ -663,7 +663,7 @@ fn two_builds_are_measured_in_turn() {
 
 /// `scripts/display-cost.sh` passes only if the measurements show a low cost, not if they are inconclusive.
 #[test]
-fn what_does_not_tell_is_no_proof_that_looking_is_cheap() {
+fn an_inconclusive_display_cost_does_not_pass() {
     let at = tempfile::tempdir().expect("a folder");
     let script = include_str!("../../../scripts/display-cost.sh");
     let judges = script.find("\"$program\" compare").map(|from| &script[from..]).expect("it compares");

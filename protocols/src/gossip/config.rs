@@ -72,11 +72,11 @@ impl Config {
 pub enum Partners {
     /// All nodes are equally probable.
     Uniform,
-    /// Never the node that told it all it knows, if there is another.
+    /// Avoids the node from which it got all its rumors, if there is another.
     NotSender,
-    /// Never a node to which it has sent all it knows, if there is another.
+    /// Avoids nodes to which it has sent all its rumors, if there is another.
     NotSent,
-    /// Never a node that, for each rumor, told it or was sent it, if there is another.
+    /// Avoids nodes with which it has already exchanged every rumor, if there is another.
     NotSenderNorSent,
     /// Near nodes are more probable than distant ones.
     Near(Arc<Places>),

@@ -64,7 +64,7 @@ impl End {
     }
 
     fn push(&mut self, entry: &squeue::Entry) {
-        // SAFETY: what is sent from outlives the call of `send`, which waits; the chunks outlive the ring.
+        // SAFETY: the send buffer outlives the call of `send`, which waits; the chunks outlive the ring.
         unsafe { self.ring.submission().push(entry) }.expect("room");
     }
 

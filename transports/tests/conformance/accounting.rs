@@ -1,4 +1,4 @@
-//! Counters count what happened, and lent memory comes home.
+//! Counters are accurate, and buffers return to their pool.
 
 use std::io::ErrorKind;
 
@@ -17,7 +17,7 @@ pub(crate) fn what_is_sent_is_received<S: Subject>() {
     assert!(!S::SOCKETS || counters.syscalls > 0);
 }
 
-/// A transport that adds nothing to frames counts no byte more.
+/// Without framing of its own, a transport counts exactly the bytes of the frames.
 pub(crate) fn bytes_are_those_of_frames<S: Subject>() {
     let (counters, bytes) = after_1000_frames::<S>();
     assert_eq!((counters.sent_bytes, counters.received_bytes), (bytes, bytes));
@@ -43,7 +43,7 @@ fn after_1000_frames<S: Subject>() -> (Counters, u64) {
     (cluster.all_counters(), bytes)
 }
 
-/// A node of no seat, an id far beyond any table, and the node itself.
+/// An unknown node, an id far beyond any table, and the node itself.
 pub(crate) fn frames_to_nobody_are_dropped_and_counted<S: Subject>() {
     let mut cluster = Cluster::new::<S>(2, &Options::default());
     cluster.send(0, [7, u32::MAX, 0].map(|to| transmit(0, to, 1, payload(1, 100))));

@@ -39,7 +39,7 @@ pub(crate) fn frames_arrive_once_and_in_order<S: Subject>() {
     assert_eq!(cluster.all_counters().dropped_frames, 0);
 }
 
-/// Everyone sends to everyone and waits in the kernel; nobody's node leaves its thread.
+/// All nodes send to each other and block in the kernel, each on its own thread.
 pub(crate) fn each_node_may_have_a_thread_of_its_own<S: Subject>() {
     let clock = Clock::start();
     let done = Arc::new(AtomicU32::new(0));
@@ -57,7 +57,7 @@ pub(crate) fn each_node_may_have_a_thread_of_its_own<S: Subject>() {
 
 const TALKERS: u32 = 3;
 
-/// Numbers frames to all others until each has heard enough of each; they need this node until then.
+/// Sends numbered frames to all others until every node has received enough from every other.
 fn talk(id: u32, mut node: impl Transport, clock: Clock, done: &AtomicU32) {
     let others: Vec<u32> = (0..TALKERS).filter(|&other| other != id).collect();
     let (mut inbox, mut told, mut content, mut idle) = (Vec::new(), 0, false, true);

@@ -1,4 +1,4 @@
-//! Writes to files: each is over once, is in the file then, and holds up no frame.
+//! File writes: each completes once, is in the file by then, and delays no frame.
 
 use std::fs::{self, File, OpenOptions};
 use std::io;
@@ -55,7 +55,7 @@ impl Drop for Scratch {
     }
 }
 
-/// `runs` runs of `len` bytes each, held; what they hold depends on `seed`.
+/// Returns `runs` uncopied pieces of `len` bytes, whose content depends on `seed`.
 fn gathered(seed: u64, runs: usize, len: usize) -> FileBytes {
     let mut gather = Gather::default();
     for run in 0..runs {

@@ -20,13 +20,13 @@ use crate::raw::Raw;
 pub(crate) trait Subject: 'static {
     /// A node. It need not be `Send`.
     type Node: Transport;
-    /// A thread's means to make its node.
+    /// The settings from which a thread makes its node.
     type Seat: Send + 'static;
     /// Set if frames cross a socket, so that payloads are received into chunks.
     const SOCKETS: bool;
     /// Copies of a payload on its way, unless it is small.
     const COPIES: u64 = 0;
-    /// A chunk holds no less, whatever the options say.
+    /// Minimum size of a chunk, whatever the options say.
     const LEAST_CHUNK_BYTES: usize = 1;
 
     /// Seats for nodes `0..nodes`.
@@ -95,10 +95,10 @@ pub(crate) const RUN: u64 = 0x5eed;
 pub(crate) const KIND: u8 = 1;
 /// Frames that are sent until the nodes have found each other.
 const PROBE: u8 = 2;
-/// The longest time that anything may take. It only ends what would never end.
+/// Time limit for any step; only a hung test reaches it.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// A port of this machine that nobody else has.
+/// Binds a free local port.
 pub(crate) fn listener() -> TcpListener {
     TcpListener::bind("127.0.0.1:0").expect("a free port")
 }
@@ -128,8 +128,7 @@ pub(crate) fn authority() -> &'static Authority {
     AUTHORITY.get_or_init(|| Authority::new(RUN).expect("there is randomness"))
 }
 
-/// Runs a test in its own thread, and gives up on it when it hangs. If something is `missing` for it,
-/// says so and leaves it.
+/// Runs a test on its own thread with a time limit. Skips it with a message if a requirement is `missing`.
 pub(crate) fn bounded(missing: Option<String>, test: impl FnOnce() + Send + 'static) {
     if let Some(missing) = missing {
         println!("not tested: {missing}");
@@ -160,7 +159,7 @@ pub(crate) fn transmit(from: u32, to: u32, number: u64, body: Payload) -> Transm
     Transmit { to: Recipients::One(NodeId(to)), head: Head { words: [number; 6], ..head }, body }
 }
 
-/// `len` bytes that tell where they are and which payload they belong to.
+/// Returns `len` bytes, each derived from its offset and the payload's number.
 pub(crate) fn payload(number: u64, len: usize) -> Payload {
     (0..len).map(|at| pattern(number, at)).collect::<Bytes>().into()
 }
@@ -174,7 +173,7 @@ fn pattern(number: u64, at: usize) -> u8 {
     (at as u64 * 7 + (at as u64 >> 8) + number * 13) as u8
 }
 
-/// Nodes on one thread, each looked after in turn.
+/// Nodes on one thread, polled in turn.
 pub(crate) struct Cluster<N> {
     pub(crate) nodes: Vec<N>,
     /// The frames that each node has received.
@@ -197,7 +196,7 @@ impl<N: Transport> Cluster<N> {
         Self::of_with(nodes, clock, || {})
     }
 
-    /// The same, where something must `go_on` between them.
+    /// Like `of`, and calls `go_on` while it waits.
     pub(crate) fn of_with(nodes: Vec<N>, clock: Clock, go_on: impl FnMut()) -> Self {
         let inboxes = nodes.iter().map(|_| Vec::new()).collect();
         let mut cluster = Self { nodes, inboxes, clock, base: Vec::new() };
@@ -205,12 +204,12 @@ impl<N: Transport> Cluster<N> {
         cluster
     }
 
-    /// Waits until each node hears each other one, and forgets what that took.
+    /// Waits until all nodes hear each other, and leaves that traffic out of the counts.
     pub(crate) fn meet(&mut self) {
         self.meet_with(|| {});
     }
 
-    /// The same, where something must `go_on` between them.
+    /// Like `of`, and calls `go_on` while it waits.
     pub(crate) fn meet_with(&mut self, mut go_on: impl FnMut()) {
         let all = PeerSet::first(self.nodes.len());
         let mut heard = vec![PeerSet::EMPTY; self.nodes.len()];
@@ -242,7 +241,7 @@ impl<N: Transport> Cluster<N> {
         self.base = self.nodes.iter().map(Transport::counters).collect();
     }
 
-    /// Sends from node `from`, which then looks as often as it takes for what is sent to leave.
+    /// Sends from node `from`, and polls it until the frames have left.
     pub(crate) fn send(&mut self, from: usize, transmits: impl IntoIterator<Item = Transmit>) {
         let mut transmits: Vec<Transmit> = transmits.into_iter().collect();
         self.nodes[from].send(&mut transmits).expect("the machine lets it send");
@@ -250,7 +249,7 @@ impl<N: Transport> Cluster<N> {
         (0..MAX_LOOKS).for_each(|_| self.look(from));
     }
 
-    /// Lets node `at` look once.
+    /// Polls node `at` once.
     pub(crate) fn look(&mut self, at: usize) {
         let inbox = &mut self.inboxes[at];
         let first = inbox.len();
@@ -258,12 +257,12 @@ impl<N: Transport> Cluster<N> {
         assert!(inbox[first..].iter().all(|frame| frame.head.kind != hello::KIND), "a hello is not for the inbox");
     }
 
-    /// Lets every node look once.
+    /// Polls every node once.
     pub(crate) fn pump(&mut self) {
         (0..self.nodes.len()).for_each(|at| self.look(at));
     }
 
-    /// Lets every node look until node `at` has received `count` frames.
+    /// Polls every node until node `at` has received `count` frames.
     pub(crate) fn pump_until(&mut self, at: usize, count: usize) {
         until(&format!("node {at} receives {count} frames"), || {
             self.pump();

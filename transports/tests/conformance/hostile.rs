@@ -1,4 +1,4 @@
-//! Whatever is said to a listening socket: it is dropped and counted, and the peers go on undisturbed.
+//! Invalid input on a listening socket is dropped and counted, and does not disturb the peers.
 
 use std::net::SocketAddr;
 
@@ -32,7 +32,7 @@ impl<T: Socketed> Scene<T> {
         Self { peers: Cluster::of(vec![zero, one], clock), at, foreign: Vec::new(), said: 0, heard: 0 }
     }
 
-    /// Good frames flow, while the hostile ones are seen to.
+    /// Keeps valid frames flowing while the hostile ones are handled.
     pub(crate) fn go_on(&mut self) {
         self.peers.send(1, [transmit(1, 0, self.said, payload(self.said, 700))]);
         self.said += 1;
@@ -48,8 +48,7 @@ impl<T: Socketed> Scene<T> {
         }
     }
 
-    /// Waits until node `at` has turned away who says `bytes`, and says what it counted and how many
-    /// bytes it answered.
+    /// Sends `bytes` to node `at` and waits to be rejected. Returns the node's counts and the size of its answer.
     fn turned_away(&mut self, at: usize, bytes: &[u8]) -> (Counters, usize) {
         let before = self.peers.counters(at);
         let mut raw = T::Raw::connect(self.at[at], at as u32, 9);
@@ -67,14 +66,14 @@ impl<T: Socketed> Scene<T> {
         assert_eq!(answered, 0, "it learns nothing of the run");
     }
 
-    /// Says `bytes` after a good hello, as node 9.
+    /// Sends `bytes` after a valid hello, as node 9.
     fn is_malformed(&mut self, bytes: &[u8]) {
         let all = [raw::hello(9).as_bytes(), bytes].concat();
         let (Counters { strangers, lost_connections, malformed, .. }, _) = self.turned_away(0, &all);
         assert_eq!((strangers, lost_connections, malformed), (0, 1, 1));
     }
 
-    /// All good frames come, none was dropped, and nobody holds on to anything.
+    /// Checks that all valid frames arrived, none was dropped, and no buffer is still held.
     pub(crate) fn ends_well(mut self) {
         until("all good frames come", || {
             self.peers.pump();
@@ -171,7 +170,7 @@ pub(crate) fn many_silent_connections_do_not_keep_peers_out<T: Socketed>() {
         scene.go_on();
         scene.peers.counters(0).strangers >= SILENT - MAX_SILENT as u64
     });
-    // On a machine so slow that they were due anyway, nothing can be said about that.
+    // The check is void on a machine so slow that they have timed out anyway.
     let (to_connect, until_away) = [connected, scene.peers.clock.now()].map(|now| now.saturating_since(start)).into();
     assert!(until_away < HELLO_PATIENCE_NS || to_connect > HELLO_PATIENCE_NS / 4, "long before their time is up");
     let mut peer = T::Raw::connect(scene.at[0], 0, 9);
@@ -184,7 +183,7 @@ pub(crate) fn many_silent_connections_do_not_keep_peers_out<T: Socketed>() {
         scene.go_on();
         scene.peers.counters(0).strangers == SILENT
     });
-    // Over QUIC, whoever has not proven its address is not told much (RFC 9000, section 8.1).
+    // QUIC limits the bytes sent to an unvalidated address (RFC 9000, section 8.1).
     assert!(T::LEAST_CHUNK_BYTES > 1 || silent.iter_mut().all(T::Raw::is_closed));
     scene.ends_well();
 }
@@ -217,7 +216,7 @@ pub(crate) fn a_frame_in_another_s_name_is_malformed<T: Socketed>() {
     scene.ends_well();
 }
 
-/// Good hellos, and then anything, cut anywhere.
+/// Valid hellos, followed by random bytes in random pieces.
 pub(crate) fn random_frames_disturb_nobody<T: Socketed>() {
     let (mut scene, mut prng) = (Scene::<T>::new(), Prng::new(5));
     for id in 0..100 {

@@ -152,7 +152,7 @@ macro_rules! over_sockets {
             }
         }
     };
-    // Over TCP, unless it is said otherwise.
+    // The default is TCP.
     ($name:ident, $transport:ty, missing: $missing:expr $(, $group:ident)*) => {
         over_sockets! {
             $name, $transport, missing: $missing,
@@ -231,7 +231,7 @@ over_sockets! {
 over_sockets! { uring, crate::Uring, missing: crate::uring_6_1::no_ring(), in_place }
 over_sockets! { uring_as_on_linux_6_1, crate::Uring61, missing: crate::uring_6_1::no_ring() }
 
-/// Emulated links stand on any transport, and are one themselves, of which each node must be waited on.
+/// Emulated links wrap any transport and are one themselves; their nodes must be polled to release frames.
 macro_rules! shaped {
     ($name:ident, $subject:ty, missing: $missing:expr) => {
         mod $name {

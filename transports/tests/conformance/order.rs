@@ -15,13 +15,12 @@ use crate::harness::{Socketed, address, listener, mesh, transmit, until};
 use crate::raw::{self, Raw};
 
 const ROUNDS: usize = 9;
-/// A packet of QUIC's own may come in between, now and then. Whoever goes by anything else than roles does so in a
-/// third of the rounds at least.
+/// QUIC's own packets may disturb a few rounds. A transport that ignores roles disturbs at least a third.
 const MAX_DISTURBED: usize = 2;
 /// Longer than anyone waits to acknowledge something.
 const QUIET: Duration = Duration::from_millis(40);
 
-/// Which sockets have got something, as the kernel lists them: in the order in which it came.
+/// Sockets with input, in the order of arrival.
 struct Arrivals(OwnedFd);
 
 impl Arrivals {

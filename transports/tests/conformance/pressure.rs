@@ -1,4 +1,4 @@
-//! Slow peers hold up nobody, and every queue has an end.
+//! A slow peer delays no other, and every queue is bounded.
 
 use std::thread;
 use std::time::Duration;
@@ -93,7 +93,7 @@ fn frames_that_fit<T: Socketed>() -> usize {
     CHUNKS * T::LEAST_CHUNK_BYTES.max(4096) / 1000
 }
 
-/// Until nothing more comes to node 1, whose frames hold all of its chunks.
+/// Sends until node 1 receives nothing more, because its frames hold all its chunks.
 fn empty_the_pool<T: Socketed>(cluster: &mut Cluster<T>) {
     let mut still = 0;
     until("the pool is empty", || {
@@ -104,7 +104,7 @@ fn empty_the_pool<T: Socketed>(cluster: &mut Cluster<T>) {
     });
 }
 
-/// Checks that a node waits for a chunk without spinning, and continues when one has come home, although no socket
+/// Checks that a node waits for a chunk without spinning, and continues when one is released, although no socket
 /// announces that.
 pub(crate) fn a_chunk_that_comes_home_ends_the_wait<T: Socketed>() {
     let options = Options { max_body: 1000, chunk_bytes: 4096, chunks: CHUNKS, ..Options::default() };

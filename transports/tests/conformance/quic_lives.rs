@@ -1,4 +1,4 @@
-//! A node that died without a word, and what its next life says to those who have not noticed.
+//! Stateless resets: a restarted node tells peers that have not noticed its crash.
 
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::time::{Duration, Instant};
@@ -46,7 +46,7 @@ fn pair<T: Socketed>() -> (Cluster<T>, Relay, Vec<u8>) {
     (cluster, relay, sent)
 }
 
-/// Node 1 learns of it with the first datagram that it sends, and not when it has heard nothing for an hour.
+/// Node 1 notices the restart with its first datagram, long before the idle timeout.
 pub(crate) fn who_died_without_a_word_is_dialled_again_at_once<T: Socketed>() {
     let (mut cluster, mut relay, _) = pair::<T>();
     let (zero, at) = node_0::<T>(cluster.clock);
@@ -58,7 +58,7 @@ pub(crate) fn who_died_without_a_word_is_dialled_again_at_once<T: Socketed>() {
     assert_eq!(lost, [0, 1]);
 }
 
-/// A path that cannot be a peer's says that node 0 knows nothing: as long as it does, nobody believes it.
+/// A stateless reset that does not come from the peer is ignored.
 pub(crate) fn a_reset_of_another_s_making_is_not_believed<T: Socketed>() {
     let (mut cluster, mut relay, sent) = pair::<T>();
     for len in [sent.len() - 1, 100, 22] {

@@ -1,4 +1,4 @@
-//! Properties of QUIC alone: certificates, windows of its own, and silence that means something.
+//! Properties of QUIC alone: certificates, flow control and the idle timeout.
 
 use std::io::ErrorKind;
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
@@ -41,7 +41,7 @@ pub(crate) fn who_has_no_certificate_of_the_run_is_a_stranger<T: Socketed>() {
     let mut scene = Scene::<T>::new();
     let foreign = given(&Authority::new(1).expect("there is randomness"), 9);
     let expired = authority().admit_until(NodeId(9), SystemTime::now() - DAY).expect("there is randomness");
-    // Signed by whom nobody knows, under a name that they trust.
+    // A trusted name, signed by an unknown authority.
     let borrowed = Credentials { authority: given(authority(), 9).authority, ..foreign.clone() };
     for credentials in [None, Some(foreign), Some(expired), Some(borrowed)] {
         let stranger = RawQuic::dial(scene.at[0], 0, credentials, ALPN);
@@ -98,7 +98,7 @@ pub(crate) fn impatient() -> Options {
     Options { quic: QuicOptions { idle_timeout: SILENCE, ..QuicOptions::default() }, ..Options::default() }
 }
 
-/// The peer leaves without a word, and is back before anybody missed it.
+/// The peer leaves without closing, and is back before the idle timeout.
 pub(crate) fn a_peer_that_comes_back_with_new_keys_is_known_again<T: Socketed>() {
     let (mut cluster, at) = pair::<T>(&Options::default());
     let clock = cluster.clock;
@@ -136,7 +136,7 @@ pub(crate) fn a_quiet_connection_is_kept_alive<T: Socketed>() {
     assert_eq!(cluster.all_counters().lost_connections, 0);
 }
 
-/// Bytes that are nothing, that begin like a packet, and a packet of a version that nobody speaks.
+/// Sends garbage, bytes that begin like a packet, and a packet of an unknown version.
 pub(crate) fn garbage_disturbs_nobody<T: Socketed>() {
     let (mut scene, mut prng) = (Scene::<T>::new(), Prng::new(23));
     let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");

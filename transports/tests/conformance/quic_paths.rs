@@ -1,4 +1,4 @@
-//! QUIC over a path that loses, delays and forgets: a relay in between, which does what it is told.
+//! QUIC through a relay that drops and delays datagrams, and changes addresses.
 
 use quorumbench_protocols::{Head, NodeId, Payload, Prng, Transmit};
 use quorumbench_transports::quic::{Authority, QuicOptions, Streams};
@@ -23,13 +23,13 @@ impl<T: Socketed> Apart<T> {
         Self { cluster, relay }
     }
 
-    /// Lets the nodes look, and the relay do to what is under way as `fate` says.
+    /// Polls the nodes, and lets the relay apply `fate` to the datagrams in flight.
     fn pump(&mut self, fate: impl FnMut(Way, &[u8]) -> Fate) {
         self.cluster.pump();
         self.relay.pump(fate);
     }
 
-    /// Sends from node `from`, and has the relay do as `fate` says with it.
+    /// Sends from node `from`, and lets the relay apply `fate`.
     fn send(&mut self, from: usize, transmits: Vec<Transmit>, fate: &Fate) {
         self.cluster.send(from, transmits);
         self.relay.pump(|_, _| fate.clone());
@@ -140,8 +140,8 @@ fn of_group(group: u16, number: u64) -> Transmit {
     Transmit { head: Head { group, ..sent.head }, ..sent }
 }
 
-/// Frames 1 of group 1, 2 of group 2 and 3 of group 1, of which the first is lost. What node 1 has before
-/// node 0 could notice, and what it has in the end.
+/// Sends frames 1 and 3 in group 1 and frame 2 in group 2, and drops the first. Returns the frames received before the
+/// retransmission, and in the end.
 fn with_one_lost<T: Socketed>(quic: QuicOptions) -> [Vec<u64>; 2] {
     let expected = if quic.datagrams { 2 } else { 3 };
     let mut apart = Apart::<T>::new(&Options { quic, ..Options::default() });
@@ -183,7 +183,7 @@ pub(crate) fn what_is_lost_holds_up_its_stream_alone<T: Socketed>() {
     });
 }
 
-/// Lost is lost, and nothing waits for it.
+/// A lost datagram is not resent, and delays no other.
 pub(crate) fn a_lost_datagram_holds_up_nothing_and_does_not_come<T: Socketed>() {
     let quic = QuicOptions { datagrams: true, ..QuicOptions::default() };
     assert_eq!(with_one_lost::<T>(quic), [vec![2, 3], vec![2, 3]]);
@@ -260,7 +260,7 @@ pub(crate) fn the_bytes_of_datagrams_are_counted<T: Socketed>() {
         seen[usize::from(way == Way::There)] += datagram.len() as u64;
         Fate::Pass
     };
-    // Until nothing is left under way of what they said to each other before.
+    // Drains the earlier traffic.
     (0..100).for_each(|_| apart.pump(|_, _| Fate::Pass));
     let before = [0, 1].map(|at| apart.cluster.nodes[at].counters());
     for number in 0..200 {
@@ -278,7 +278,7 @@ pub(crate) fn the_bytes_of_datagrams_are_counted<T: Socketed>() {
     assert!(sent[1] > 200 * (Head::BYTES as u64 + 1000) && sent[0] > 0, "{sent:?}");
 }
 
-/// There is no queue without an end for them either.
+/// The queue of datagrams is bounded too.
 pub(crate) fn datagrams_beyond_what_a_link_holds_are_dropped_and_counted<T: Socketed>() {
     const COUNT: u64 = 5000;
     let quic = QuicOptions { datagrams: true, ..QuicOptions::default() };

@@ -1,4 +1,4 @@
-//! Bare sockets that say what a transport never would.
+//! Raw sockets, for sending invalid input.
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -15,7 +15,7 @@ use crate::harness::{RUN, mesh};
 
 /// A connection that no transport stands behind.
 pub(crate) trait Raw: 'static {
-    /// Connects to node `peer`, and says nothing. Where proof is asked for, it is that of node `id`.
+    /// Connects to node `peer` without sending. Uses the credentials of node `id` if any are needed.
     fn connect(to: SocketAddr, peer: u32, id: u32) -> Self;
 
     /// Writes; the other end may have hung up already.
@@ -27,7 +27,7 @@ pub(crate) trait Raw: 'static {
     /// Returns the number of bytes thrown away by [`is_closed`](Self::is_closed).
     fn unheeded(&self) -> usize;
 
-    /// The next head that is said, if it is there already and nothing follows a part of it.
+    /// Returns the next head, if it has arrived whole.
     fn head(&mut self) -> Option<Head>;
 
     /// Returns the socket that receives.
@@ -99,7 +99,7 @@ pub(crate) fn hello(id: u32) -> Head {
     hello_as(id, Role::Replica)
 }
 
-/// The same of a node that is whatever it says.
+/// Like `hello`, with any role.
 pub(crate) fn hello_as(id: u32, role: Role) -> Head {
     let mut mesh = mesh(id, None, &[], Clock::start(), &Options::default());
     (mesh.run, mesh.role) = (RUN, role);

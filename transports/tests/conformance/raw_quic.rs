@@ -1,4 +1,4 @@
-//! A bare QUIC connection that says what a transport never would, with whatever credentials.
+//! A raw QUIC connection, for sending invalid input with any credentials.
 
 use std::io::IoSliceMut;
 use std::net::{SocketAddr, TcpListener, UdpSocket};
@@ -25,7 +25,7 @@ use crate::raw::Raw;
 
 /// The wire version that nodes speak.
 pub(crate) const ALPN: &[u8] = b"quorumbench/1";
-/// A datagram, and many that came as one.
+/// Room for a datagram, or for several coalesced ones.
 const MAX_BYTES: usize = 1 << 16;
 
 /// The dialling end of a connection.
@@ -49,7 +49,7 @@ pub(crate) struct RawQuic {
 impl RawQuic {
     /// Dials `to`, which is to be node `peer`, with `credentials` if there are any.
     pub(crate) fn dial(to: SocketAddr, peer: u32, credentials: Option<Credentials>, alpn: &[u8]) -> Self {
-        // With its number in TCP, which others go by when they look for a free port.
+        // Also reserves the TCP port of this number, by which other tests look for a free port.
         let held = listener();
         let socket = UdpSocket::bind(address(&held)).expect("a free port");
         let mut endpoint = Endpoint::new(Arc::new(EndpointConfig::default()), None, false, None);

@@ -54,7 +54,7 @@ pub(crate) fn a_listener_that_comes_back_is_dialled_again<T: Socketed>() {
     let (mut cluster, at) = pair::<T>();
     let clock = cluster.clock;
     drop(cluster.nodes.remove(0));
-    // The place of the dead is taken by a node that nobody knows, so that the other keeps its own.
+    // A placeholder replaces the dead node, so that the other keeps its index.
     cluster.nodes.insert(0, T::join(mesh(0, None, &[], clock, &Options::default())).expect("joins"));
     send_in_vain(&mut cluster, 1);
     let again = bind_again(at);
@@ -106,7 +106,7 @@ pub(crate) fn what_is_accepted_is_tuned_whenever_it_was_dialled<T: Socketed>() {
     }
 }
 
-/// A peer that restarted knows better than this node that its older connection is dead.
+/// A new connection from a restarted peer replaces its old one.
 pub(crate) fn a_newer_connection_replaces_the_older<T: Socketed>() {
     let (mut cluster, at) = pair::<T>();
     let mut older = node_9(&mut cluster, at);
@@ -180,7 +180,7 @@ pub(crate) fn a_node_may_leave_in_the_middle_of_a_write<T: Socketed>() {
     }
 }
 
-/// Somebody accepts and hangs up at once. The first second has room for about fifteen attempts.
+/// The listener accepts and hangs up at once. The first second has room for about fifteen attempts.
 pub(crate) fn whoever_does_not_answer_is_dialled_less_and_less_often<T: Socketed>() {
     let (clock, rude) = (Clock::start(), listener());
     rude.set_nonblocking(true).expect("a socket option");

@@ -1,4 +1,4 @@
-//! Links that are longer than they are, over any transport.
+//! Emulated delays over any transport.
 
 use std::marker::PhantomData;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use quorumbench_transports::{Clock, Options};
 
 use crate::harness::{Cluster, Subject, payload, transmit, until};
 
-/// Any subject, on such links, which are not always equally long.
+/// Any subject, on links with delay and jitter.
 pub(crate) struct Shaped<S>(PhantomData<S>);
 
 const DELAY: Duration = Duration::from_micros(100);

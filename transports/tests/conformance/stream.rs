@@ -7,11 +7,11 @@ use quorumbench_transports::{Clock, Options, Transport, Wait};
 
 use crate::harness::{OverSockets, Socketed, Subject, is_payload, payload, transmit, until};
 
-/// Bytes by which the sender may be ahead of the receiver's word.
+/// Maximum bytes sent and not acknowledged.
 const AHEAD: usize = 8 << 20;
 /// Payloads differ in this many ways.
 const PATTERNS: u64 = 64;
-/// The number of what is not of the stream.
+/// The number given to frames that are not part of the stream.
 const NOT_YET: u64 = u64::MAX;
 const SOON_NS: u64 = 1_000_000;
 
@@ -59,7 +59,7 @@ fn stream<T: Socketed>(options: &Options, total: usize, longest: u64) {
     assert_eq!((counters.malformed, counters.strangers, counters.received_frames), (0, 0, expected));
 }
 
-/// Says how many frames it took.
+/// Sends the stream, and returns the number of frames.
 fn send(mut node: impl Transport, clock: Clock, total: usize, longest: u64) -> u64 {
     let source: Vec<Payload> = (0..PATTERNS).map(|number| payload(number, longest as usize)).collect();
     let (mut inbox, mut lengths) = (Vec::new(), lengths(longest));

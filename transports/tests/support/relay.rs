@@ -1,5 +1,5 @@
-//! A UDP path between one node that dials and one that listens: it loses, holds back and alters what it
-//! is told to, and nothing else, and moves only when it is pumped.
+//! A UDP relay between a dialling and a listening node. It drops, delays or alters datagrams on request, and forwards
+//! only when it is pumped.
 
 #![allow(dead_code, reason = "nobody has a use for all of it")]
 
@@ -9,9 +9,9 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 /// The direction of a datagram.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Way {
-    /// From who dials to who listens.
+    /// From the dialler to the listener.
     There,
-    /// Back to who dials.
+    /// From the listener to the dialler.
     Back,
 }
 
@@ -22,13 +22,13 @@ pub(crate) enum Fate {
     Pass,
     /// Loses it.
     Drop,
-    /// Passes it on with a later pump, so many after this one: datagrams behind it overtake it.
+    /// Delays it by this many pumps, so that later datagrams overtake it.
     Hold(u64),
-    /// These go on in its place.
+    /// Forwards these datagrams instead.
     Replaced(Vec<Vec<u8>>),
 }
 
-/// The path. Whoever dials dials [`at`](Self::at).
+/// The relay. The dialler connects to [`at`](Self::at).
 #[derive(Debug)]
 pub(crate) struct Relay {
     near: Socket,
@@ -47,7 +47,7 @@ pub(crate) struct Relay {
     pub(crate) held_back: u64,
 }
 
-/// With the port of its number in TCP, which others go by when they look for a free one.
+/// A UDP socket that also reserves its port in TCP, by which other tests look for a free port.
 #[derive(Debug)]
 struct Socket {
     udp: UdpSocket,
@@ -69,17 +69,17 @@ impl Relay {
         self.near.udp.local_addr().expect("it is bound")
     }
 
-    /// From here on who listens sees another address, as behind a router that has forgotten.
+    /// Changes the source address that the listener sees, like a NAT rebinding.
     pub(crate) fn rebind(&mut self) {
         self.far = Socket::new();
     }
 
-    /// From here on another listens, at `to`, where who dials still sees the same address.
+    /// Forwards to a new listener at `to`; the dialler still sees the same address.
     pub(crate) fn redirect(&mut self, to: SocketAddr) {
         self.to = to;
     }
 
-    /// Moves all that has come, as `fate` has it, and whatever was held back until now.
+    /// Applies `fate` to all new datagrams, and forwards the delayed ones that are due.
     pub(crate) fn pump(&mut self, mut fate: impl FnMut(Way, &[u8]) -> Fate) {
         self.pumps += 1;
         let mut room = vec![0; MAX_BYTES];

@@ -44,7 +44,7 @@ pub(crate) struct CatchUpTarget {
 }
 
 impl ActiveFaults {
-    /// Carries out an order to replica `id`, which has `received` so many bytes. Returns the event to record.
+    /// Carries out an order to replica `id`, which has got `received` bytes so far. Returns the event to record.
     pub(crate) fn follow(
         &mut self,
         order: Order,

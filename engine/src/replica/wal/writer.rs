@@ -66,7 +66,7 @@ struct Release {
     requested: Lsn,
     /// As the last batch has it.
     written: Lsn,
-    /// As the last durable batch has it.
+    /// The value in the last durable batch.
     durable: Lsn,
 }
 
