@@ -7,7 +7,7 @@ use quorumbench_transports::{Clock, Counters, Options};
 
 use crate::harness::{Cluster, OverSockets, Socketed, Subject, listener, mesh, payload, transmit, until};
 
-pub(crate) fn what_is_sent_is_received<S: Subject>() {
+pub(crate) fn sent_and_received_counts_match<S: Subject>() {
     let (counters, bytes) = after_1000_frames::<S>();
     let Counters { sent_frames, sent_bytes, received_frames, received_bytes, .. } = counters;
     assert_eq!((sent_frames, received_frames), (1000, 1000));

@@ -91,7 +91,7 @@ fn cluster<S: Subject>(wait: Wait) -> Cluster<S::Node> {
     Cluster::new::<S>(2, &Options { wait, ..Options::default() })
 }
 
-pub(crate) fn what_is_written_is_in_the_file<S: Subject>() {
+pub(crate) fn written_bytes_are_in_the_file<S: Subject>() {
     let (mut cluster, scratch) = (cluster::<S>(Wait::Block), Scratch::new());
     let mut all = Vec::new();
     // The last has more runs than one system call takes.
@@ -179,7 +179,7 @@ pub(crate) fn a_write_that_is_over_ends_the_wait<S: Subject>() {
 }
 
 /// Finished writes keep `recv` from waiting until they are taken.
-pub(crate) fn what_is_over_waits_to_be_taken<S: Subject>() {
+pub(crate) fn finished_writes_wait_to_be_taken<S: Subject>() {
     let (mut cluster, scratch) = (cluster::<S>(Wait::Block), Scratch::new());
     cluster.nodes[0].write_file(scratch.write(1, 0, gathered(1, 1, 100), true)).expect("it begins");
     for _ in 0..3 {

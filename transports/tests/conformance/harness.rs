@@ -196,7 +196,7 @@ impl<N: Transport> Cluster<N> {
         Self::of_with(nodes, clock, || {})
     }
 
-    /// Like `of`, and calls `go_on` while it waits.
+    /// The same, and calls `go_on` while it waits.
     pub(crate) fn of_with(nodes: Vec<N>, clock: Clock, go_on: impl FnMut()) -> Self {
         let inboxes = nodes.iter().map(|_| Vec::new()).collect();
         let mut cluster = Self { nodes, inboxes, clock, base: Vec::new() };
@@ -209,7 +209,7 @@ impl<N: Transport> Cluster<N> {
         self.meet_with(|| {});
     }
 
-    /// Like `of`, and calls `go_on` while it waits.
+    /// The same, and calls `go_on` while it waits.
     pub(crate) fn meet_with(&mut self, mut go_on: impl FnMut()) {
         let all = PeerSet::first(self.nodes.len());
         let mut heard = vec![PeerSet::EMPTY; self.nodes.len()];

@@ -56,13 +56,13 @@ macro_rules! every_transport {
             waiting::a_frame_ends_the_wait,
             waiting::short_deadlines_are_kept,
             waiting::a_ping_pong_under_short_deadlines_does_not_wait_for_them,
-            accounting::what_is_sent_is_received,
-            files::what_is_written_is_in_the_file,
+            accounting::sent_and_received_counts_match,
+            files::written_bytes_are_in_the_file,
             files::an_aligned_block_is_written_directly,
             #[ignore = "long"]
             files::thousands_of_writes_are_each_over_once,
             files::a_write_that_is_over_ends_the_wait,
-            files::what_is_over_waits_to_be_taken,
+            files::finished_writes_wait_to_be_taken,
             #[ignore = "long"]
             files::frames_go_on_while_a_slow_write_is_under_way,
             files::an_error_is_told_of_its_write_and_no_other,
@@ -132,7 +132,7 @@ macro_rules! over_sockets {
                 reconnect::a_listener_that_comes_back_is_dialled_again,
                 reconnect::a_dialler_that_comes_back_is_accepted_again,
                 reconnect::a_newer_connection_replaces_the_older,
-                reconnect::what_was_queued_for_a_lost_connection_is_counted,
+                reconnect::frames_queued_for_a_lost_connection_are_counted,
                 reconnect::a_node_that_leaves_closes_its_connections,
                 #[ignore = "long"]
                 reconnect::a_node_may_leave_in_the_middle_of_a_write,
@@ -167,9 +167,9 @@ macro_rules! over_tcp {
     ($subject:ty, $transport:ty) => {
         tests! { $transport:
             accounting::an_unknown_congestion_control_is_an_error,
-            reconnect::what_is_accepted_is_tuned_whenever_it_was_dialled,
+            reconnect::every_accepted_connection_is_tuned,
             #[ignore = "long"]
-            reconnect::whoever_does_not_answer_is_dialled_less_and_less_often,
+            reconnect::a_silent_peer_is_dialled_less_and_less_often,
             hostile::a_dialled_node_must_answer_in_its_own_name,
         }
     };
@@ -179,8 +179,8 @@ macro_rules! over_tcp {
 macro_rules! over_quic {
     ($subject:ty, $transport:ty) => {
         tests! { $transport:
-            quic_only::who_has_no_certificate_of_the_run_is_a_stranger,
-            quic_only::who_speaks_another_version_is_a_stranger,
+            quic_only::a_peer_without_a_certificate_is_a_stranger,
+            quic_only::a_peer_of_another_version_is_a_stranger,
             quic_only::a_certificate_is_good_for_one_name,
             quic_only::a_dialled_stranger_is_one_too,
             quic_only::a_peer_that_comes_back_with_new_keys_is_known_again,
@@ -193,20 +193,20 @@ macro_rules! over_quic {
             #[ignore = "long"]
             quic_only::every_cipher_and_congestion_control_carries_frames,
             quic_only::a_node_without_credentials_is_an_error,
-            quic_lives::who_died_without_a_word_is_dialled_again_at_once,
+            quic_lives::a_crashed_peer_is_dialled_again_at_once,
             quic_lives::a_reset_of_another_s_making_is_not_believed,
             quic_lives::resets_are_few_and_die_out,
             #[ignore = "long"]
-            quic_paths::what_is_lost_or_late_comes_all_the_same,
+            quic_paths::frames_arrive_despite_loss_and_delay,
             quic_paths::a_peer_whose_address_changes_stays_connected,
             #[ignore = "long"]
             quic_paths::a_cut_path_is_a_lost_connection,
             quic_paths::a_peer_that_comes_back_with_foreign_keys_is_refused,
-            quic_paths::what_is_lost_holds_up_its_stream_alone,
+            quic_paths::a_loss_delays_only_its_stream,
             quic_paths::a_lost_datagram_holds_up_nothing_and_does_not_come,
             quic_paths::each_group_keeps_its_order,
             quic_paths::a_frame_too_long_for_a_datagram_arrives,
-            quic_paths::what_a_busy_node_sends_goes_together,
+            quic_paths::frames_of_a_busy_node_share_datagrams,
             quic_paths::the_bytes_of_datagrams_are_counted,
             quic_paths::datagrams_beyond_what_a_link_holds_are_dropped_and_counted,
         }

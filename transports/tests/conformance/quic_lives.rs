@@ -47,7 +47,7 @@ fn pair<T: Socketed>() -> (Cluster<T>, Relay, Vec<u8>) {
 }
 
 /// Node 1 notices the restart with its first datagram, long before the idle timeout.
-pub(crate) fn who_died_without_a_word_is_dialled_again_at_once<T: Socketed>() {
+pub(crate) fn a_crashed_peer_is_dialled_again_at_once<T: Socketed>() {
     let (mut cluster, mut relay, _) = pair::<T>();
     let (zero, at) = node_0::<T>(cluster.clock);
     // The socket stays open, so that nobody else is given its port; nothing goes there any more.

@@ -37,7 +37,7 @@ fn is_turned_away<T: Socketed>(scene: &mut Scene<T>, mut stranger: RawQuic) {
     assert_eq!(stranger.unheeded(), 0, "it learns nothing of the run");
 }
 
-pub(crate) fn who_has_no_certificate_of_the_run_is_a_stranger<T: Socketed>() {
+pub(crate) fn a_peer_without_a_certificate_is_a_stranger<T: Socketed>() {
     let mut scene = Scene::<T>::new();
     let foreign = given(&Authority::new(1).expect("there is randomness"), 9);
     let expired = authority().admit_until(NodeId(9), SystemTime::now() - DAY).expect("there is randomness");
@@ -50,7 +50,7 @@ pub(crate) fn who_has_no_certificate_of_the_run_is_a_stranger<T: Socketed>() {
     scene.ends_well();
 }
 
-pub(crate) fn who_speaks_another_version_is_a_stranger<T: Socketed>() {
+pub(crate) fn a_peer_of_another_version_is_a_stranger<T: Socketed>() {
     let mut scene = Scene::<T>::new();
     for alpn in [&b"quorumbench/0"[..], b"h3"] {
         let stranger = RawQuic::dial(scene.at[0], 0, Some(given(authority(), 9)), alpn);

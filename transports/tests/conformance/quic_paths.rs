@@ -42,7 +42,7 @@ impl<T: Socketed> Apart<T> {
 }
 
 /// The path loses one datagram of twenty and delays one of ten, in both directions, at the smallest datagrams.
-pub(crate) fn what_is_lost_or_late_comes_all_the_same<T: Socketed>() {
+pub(crate) fn frames_arrive_despite_loss_and_delay<T: Socketed>() {
     const COUNT: u64 = 300;
     let quic = QuicOptions { mtu: 1200, ..QuicOptions::default() };
     for seed in 0..4 {
@@ -172,7 +172,7 @@ fn with_one_lost<T: Socketed>(quic: QuicOptions) -> [Vec<u64>; 2] {
     [early, apart.numbers(1)]
 }
 
-pub(crate) fn what_is_lost_holds_up_its_stream_alone<T: Socketed>() {
+pub(crate) fn a_loss_delays_only_its_stream<T: Socketed>() {
     let of = |streams| with_one_lost::<T>(QuicOptions { streams, ..QuicOptions::default() });
     assert_eq!(of(Streams::Peer)[1], [1, 2, 3]);
     // After a stall, the lost frame is sent again before the others.
@@ -224,7 +224,7 @@ pub(crate) fn a_frame_too_long_for_a_datagram_arrives<T: Socketed>() {
 }
 
 /// Frames that a busy node sends in many turns share few datagrams, and leave at once when no more follow.
-pub(crate) fn what_a_busy_node_sends_goes_together<T: Socketed>() {
+pub(crate) fn frames_of_a_busy_node_share_datagrams<T: Socketed>() {
     const TURNS: u64 = 300;
     let mut apart = Apart::<T>::new(&Options::default());
     // Until the path's largest datagram is known.

@@ -84,7 +84,7 @@ fn node_9<T: Socketed>(cluster: &mut Cluster<T>, at: SocketAddr) -> T::Raw {
 }
 
 /// Connections are made by the kernel as soon as somebody listens, which may be long before a node accepts them.
-pub(crate) fn what_is_accepted_is_tuned_whenever_it_was_dialled<T: Socketed>() {
+pub(crate) fn every_accepted_connection_is_tuned<T: Socketed>() {
     for congestion in ["reno", socket::AUTO] {
         let (clock, options) = (Clock::start(), Options { congestion: congestion.into(), ..Options::default() });
         let expected = socket::congestion_of(congestion).expect("this user may have it");
@@ -128,7 +128,7 @@ pub(crate) fn a_newer_connection_replaces_the_older<T: Socketed>() {
 
 /// Frames that the kernel had taken are not known; all others are counted, and so is the rest of the list that was
 /// being written.
-pub(crate) fn what_was_queued_for_a_lost_connection_is_counted<T: Socketed>() {
+pub(crate) fn frames_queued_for_a_lost_connection_are_counted<T: Socketed>() {
     let (mut cluster, at) = pair::<T>();
     let raw = node_9(&mut cluster, at);
     let body = payload(0, 64 << 10);
@@ -181,7 +181,7 @@ pub(crate) fn a_node_may_leave_in_the_middle_of_a_write<T: Socketed>() {
 }
 
 /// The listener accepts and hangs up at once. The first second has room for about fifteen attempts.
-pub(crate) fn whoever_does_not_answer_is_dialled_less_and_less_often<T: Socketed>() {
+pub(crate) fn a_silent_peer_is_dialled_less_and_less_often<T: Socketed>() {
     let (clock, rude) = (Clock::start(), listener());
     rude.set_nonblocking(true).expect("a socket option");
     let mut node = T::join(mesh(1, None, &[address(&rude)], clock, &Options::default())).expect("joins");
