@@ -67,8 +67,10 @@ impl Inlet {
     /// Waits for the next message. `None` once the other end is closed and everything has been received.
     pub(crate) fn receive<T: DeserializeOwned>(&mut self) -> io::Result<Option<T>> {
         let mut prefix = [0; PREFIX];
-        if self.stream.read(&mut prefix[..1])? == 0 {
-            return Ok(None);
+        // Unlike `read`, this goes on after a signal, which interrupts a socket that has a timeout.
+        match self.stream.read_exact(&mut prefix[..1]) {
+            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(None),
+            first => first?,
         }
         self.stream.read_exact(&mut prefix[1..])?;
         let length = u32::from_le_bytes(prefix) as usize;
