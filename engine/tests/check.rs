@@ -38,7 +38,7 @@ fn a_leader_that_dies_and_returns_breaks_nothing() {
 fn a_leader_that_returns_to_a_shorter_log_is_sent_a_snapshot() {
     for machine in [NULL, &[]] {
         let (outcome, trace) =
-            leader_dies("mem", 1200, &[machine, &["snapshot_slots=64", "window=32", "duration=2200ms"]].concat());
+            leader_dies("mem", 2000, &[machine, &["snapshot_slots=64", "window=32", "duration=3s"]].concat());
         let totals = &outcome.totals;
         assert!(totals.iter().any(|stats| stats.restored > 0), "{totals:?}");
         assert!(totals.iter().map(|stats| stats.snapshots).sum::<u64>() > 1, "{totals:?}");
@@ -52,7 +52,11 @@ fn a_leader_that_returns_to_a_shorter_log_is_sent_a_snapshot() {
 #[test]
 #[ignore = "long"]
 fn snapshots_all_the_time_change_no_answer() {
-    for world in [&["transport=mem"][..], &["transport=sim"], &["transport=sim", "cost.sync=100us"]] {
+    for world in [
+        &["transport=mem"][..],
+        &["transport=sim", "warmup=5ms", "duration=30ms"],
+        &["transport=sim", "warmup=5ms", "duration=30ms", "cost.sync=100us"],
+    ] {
         for machine in [NULL, &[]] {
             let often = ["snapshot_basis=delivered", "snapshot_slots=10"];
             let (outcome, _) = checked(&[world, &often, machine].concat(), &[]);

@@ -110,7 +110,8 @@ fn what_the_killed_had_counted_is_in_the_result() {
 #[test]
 fn logs_do_not_grow_for_ever() {
     let folder = tempfile::tempdir().expect("a folder");
-    let often = ["transport=mem", "durability=page-cache", "snapshot_slots=50", "segment=64KiB", "payload=256B"];
+    let often =
+        ["transport=mem", "durability=page-cache", "snapshot_slots=50", "segment=64KiB", "payload=256B", "commands=4"];
     let kill = Fault {
         at: Duration::from_millis(700),
         kind: FaultKind::Kill,

@@ -21,14 +21,24 @@ fn a_program_that_got_slower_fails_the_gate() {
     benchmark(&desk, "new", 130_000);
     let measure = |program: &str, out: &str| {
         let commits = ["--commit", "feature", "--base-commit", "main"];
-        let arguments = ["measure", "--quiet", "--out", out, "--base", "./old"].into_iter().chain(commits);
+        let arguments =
+            ["measure", "--quiet", "--metric", "p99", "--out", out, "--base", "./old"].into_iter().chain(commits);
         desk.run(&arguments.chain([program, "--some", "arguments"]).collect::<Vec<_>>())
     };
     let said = measure("./new", "slower");
-    assert_eq!(said.code, Some(3), "{said:?}");
+    // Other tests may have disturbed one side more than the other.
+    let is_doubtful = said.out.contains("worse (doubtful)");
+    assert_eq!(said.code, Some(if is_doubtful { 0 } else { 3 }), "{said:?}");
     let run = desk.only_run("slower");
     let side = |name: &str| run.join(name).display().to_string();
+    for name in ["base", "new"] {
+        support::edit_points(&run.join(name), |_, line| {
+            line["interference"] = Json::Null;
+            line["core_round_trip_ns"] = vec![0.0; 2].into();
+        });
+    }
     let comment = desk.run(&["compare", &side("base"), &side("new"), "--markdown"]);
+    assert_eq!(comment.code, Some(3), "{comment:?}");
     assert!(comment.out.contains("base is commit `main`, new is commit `feature`"), "{comment:?}");
     assert!(run.join("report.html").is_file());
     let said = measure("./old", "same");

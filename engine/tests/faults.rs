@@ -32,7 +32,7 @@ fn config(transport: &str, faults: &str) -> Spec {
         commands = 4
         [run]
         warmup = '50ms'
-        duration = '3s'
+        duration = '4s'
         {faults}"
     );
     Spec::parse(&text, "faults.toml", &[]).unwrap_or_else(|error| panic!("{error}"))
@@ -61,7 +61,7 @@ fn each(faults: &str, see: impl Fn(&FaultLine, &PointResult)) {
         let point = ran(&config(transport, &format!("[[faults]]\nat = '400ms'\n{faults}")));
         let [fault] = &point.faults[..] else { panic!("one fault: {:?}", point.faults) };
         assert!(fault.at_ns.is_some_and(|at| at >= (400 * MS).cast_signed()), "{fault:?}");
-        assert!(fault.gap_ns.is_some_and(|gap| gap < 3000 * MS) && fault.unknown <= fault.resent, "{fault:?}");
+        assert!(fault.gap_ns.is_some_and(|gap| gap < 4000 * MS) && fault.unknown <= fault.resent, "{fault:?}");
         see(fault, &point);
     }
 }
@@ -81,7 +81,7 @@ fn has(point: &PointResult, kinds: &[&str]) {
 #[test]
 #[ignore = "long"]
 fn a_leader_is_killed_and_comes_back() {
-    each("kind = 'kill'\nfor = '1500ms'", |fault, point| {
+    each("kind = 'kill'\nfor = '2500ms'", |fault, point| {
         was_away(fault);
         has(point, &["killed", "leader", "restarted", "caught-up"]);
         assert!(fault.leader_ns.is_some() && fault.gap_ns > Some(20 * MS), "{fault:?}");
@@ -117,7 +117,7 @@ fn a_follower_crashes_again_and_again() {
 #[test]
 #[ignore = "long"]
 fn a_leader_stands_still_and_goes_on() {
-    each("kind = 'pause'\nfor = '1500ms'", |fault, point| {
+    each("kind = 'pause'\nfor = '2500ms'", |fault, point| {
         was_away(fault);
         has(point, &["paused", "resumed", "caught-up"]);
         assert!(fault.leader_ns.is_some() && fault.gap_ns > Some(20 * MS), "{fault:?}");
@@ -127,7 +127,7 @@ fn a_leader_stands_still_and_goes_on() {
 #[test]
 #[ignore = "long"]
 fn a_leader_is_cut_off_and_let_in_again() {
-    each("kind = 'partition'\nfor = '1500ms'", |fault, point| {
+    each("kind = 'partition'\nfor = '2500ms'", |fault, point| {
         was_away(fault);
         has(point, &["isolated", "healed", "caught-up"]);
         assert!(fault.leader_ns.is_some() && fault.gap_ns > Some(20 * MS), "{fault:?}");
@@ -139,7 +139,7 @@ fn a_leader_is_cut_off_and_let_in_again() {
 #[test]
 #[ignore = "long"]
 fn a_leader_far_away_answers_late() {
-    each("kind = 'slow-link'\nextra = '15ms'\nfor = '1500ms'", |fault, point| {
+    each("kind = 'slow-link'\nextra = '15ms'\nfor = '2500ms'", |fault, point| {
         was_away(fault);
         has(point, &["slowed", "recovered"]);
         // The delay applies on the way to a follower and on the way to the client.

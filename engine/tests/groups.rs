@@ -115,7 +115,8 @@ fn a_replica_that_dies_takes_no_group_with_it() {
     for transport in ["mem", "uring", "sim"].into_iter().filter(|&each| each != "uring" || uring_works()) {
         for protocol in ["raft", "multipaxos", "zab"] {
             let (transport, protocol) = (format!("transport={transport}"), format!("protocol={protocol}"));
-            let set = [&*transport, &*protocol, "duration=3s", "election_timeout=100ms", "heartbeat=20ms"];
+            let duration = if transport == "transport=sim" { "duration=1s" } else { "duration=2s" };
+            let set = [&*transport, &*protocol, duration, "election_timeout=100ms", "heartbeat=20ms"];
             let (outcome, _) = checked(&set, &[kill(300, Target::Leader)]);
             let kinds: Vec<_> = outcome.events.iter().map(|event| event.kind).collect();
             assert!(kinds.contains(&EventKind::Killed) && kinds.contains(&EventKind::Restarted), "{kinds:?}");
@@ -137,8 +138,8 @@ fn who_dies_comes_back_with_all_groups_from_its_log() {
     for protocol in ["raft", "multipaxos", "zab", "paxos"] {
         for more in [
             &["transport=uring", "durability=fsync"][..],
-            &["transport=mem", "durability=page-cache", "snapshot_slots=400"],
-            &["transport=uring", "placement=processes", "durability=fsync", "snapshot_slots=400"],
+            &["transport=mem", "durability=page-cache", "snapshot_slots=80"],
+            &["transport=uring", "placement=processes", "durability=fsync", "snapshot_slots=80"],
         ] {
             if more.contains(&"transport=uring") && !uring_works() {
                 continue;
@@ -150,7 +151,7 @@ fn who_dies_comes_back_with_all_groups_from_its_log() {
             let (outcome, _) = held(&[&set[..], more].concat(), &kills);
             let back = outcome.events.iter().filter(|event| event.kind == EventKind::Restarted).count();
             assert_eq!(back, 3, "{more:?}: {:?}", outcome.events);
-            if more.contains(&"snapshot_slots=400") {
+            if more.contains(&"snapshot_slots=80") {
                 let snapshots = outcome.totals.iter().map(|stats| stats.snapshots).sum::<u64>();
                 assert!(snapshots > u64::from(GROUPS), "{more:?}: {snapshots}");
             }
@@ -163,10 +164,10 @@ fn who_dies_comes_back_with_all_groups_from_its_log() {
 #[ignore = "long"]
 fn groups_take_snapshots_where_nothing_is_written() {
     for protocol in ["raft", "multipaxos", "zab"] {
-        for transport in ["sim", "mem"] {
+        for (transport, duration) in [("sim", "duration=200ms"), ("mem", "duration=1s")] {
             let (transport, protocol) = (format!("transport={transport}"), format!("protocol={protocol}"));
             let (outcome, _) =
-                held(&[&*transport, &*protocol, "duration=1s", "snapshot_slots=80", "snapshot_basis=delivered"], &[]);
+                held(&[&*transport, &*protocol, duration, "snapshot_slots=80", "snapshot_basis=delivered"], &[]);
             let snapshots = outcome.totals.iter().map(|stats| stats.snapshots).sum::<u64>();
             assert!(snapshots > u64::from(GROUPS), "{transport} {protocol}: {snapshots}");
         }

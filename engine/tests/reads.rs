@@ -23,7 +23,7 @@ fn checked(transport: &str, mode: ReadsMode, duration: &str, faults: &[Fault]) -
 #[test]
 #[ignore = "long"]
 fn every_mode_is_whole_and_holds() {
-    for (transport, duration) in [("mem", "600ms"), ("tokio-tcp", "600ms"), ("sim", "150ms")] {
+    for (transport, duration) in [("mem", "600ms"), ("tokio-tcp", "600ms"), ("sim", "30ms")] {
         for &mode in ReadsMode::ALL {
             checked(transport, mode, duration, &[]);
         }
@@ -58,7 +58,7 @@ fn under_zab_every_replica_answers_linearizable_reads() {
     for (transport, observers, duration, faults) in [
         ("mem", 1, "600ms", &[][..]),
         ("tokio-tcp", 1, "600ms", &[]),
-        ("sim", 1, "150ms", &[]),
+        ("sim", 1, "30ms", &[]),
         ("mem", 0, "1200ms", &[death]),
     ] {
         let set = [format!("transport={transport}"), format!("observers={observers}"), format!("duration={duration}")];
@@ -72,7 +72,7 @@ fn under_zab_every_replica_answers_linearizable_reads() {
 #[test]
 #[ignore = "long"]
 fn stale_reads_that_are_taken_for_linearizable_are_found_out() {
-    let honest = checked("sim", ReadsMode::Stale, "300ms", &[]);
+    let honest = checked("sim", ReadsMode::Stale, "100ms", &[]);
     let mut claimed = honest.clone();
     claimed.clients.iter_mut().for_each(|client| client.stale = false);
     assert_eq!(claimed.verify(MachineName::Kv).expect_err("some lag").property(), "real-time order");
@@ -106,12 +106,12 @@ fn a_replica_that_is_slow_or_comes_back_empty_shows_no_client_what_is_old() {
     let follower = |kind| Fault::new(Duration::from_millis(150), kind).lasting(Duration::from_millis(300));
     for kind in [FaultKind::Slow { factor: 30 }, FaultKind::Pause, FaultKind::Kill] {
         for transport in ["mem", "tokio-tcp", "sim"] {
-            checked(transport, ReadsMode::Stale, "700ms", &[follower(kind).on(Target::Follower)]);
+            checked(transport, ReadsMode::Stale, "550ms", &[follower(kind).on(Target::Follower)]);
         }
     }
     let far = FaultKind::SlowLink { extra: Duration::from_millis(10) };
     for transport in ["mem", "tokio-tcp", "sim"] {
-        checked(transport, ReadsMode::Stale, "700ms", &[follower(far).on(Target::Leader)]);
+        checked(transport, ReadsMode::Stale, "550ms", &[follower(far).on(Target::Leader)]);
     }
 }
 

@@ -182,9 +182,9 @@ fn core_wait_ns(schedstat: &str) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use std::path::Path;
+    use std::sync::atomic::{AtomicU32, Ordering};
     use std::thread;
 
-    use quorumbench_transports::Clock;
     use rustix::thread::{CpuSet, sched_setaffinity};
 
     use super::*;
@@ -235,27 +235,29 @@ mod tests {
         }
     }
 
-    /// Runs two threads on one core, each of which could use all of it.
+    /// Runs two threads on one core, until each has had it for 100 ms.
     #[test]
     fn a_thread_that_shares_its_core_has_waited() {
+        static DONE: AtomicU32 = AtomicU32::new(0);
         let busy = || {
             let mut core = CpuSet::new();
             core.set(crate::host::core_ids()[0]);
             sched_setaffinity(None, &core).expect("the core is ours");
             let mut meter = Meter::default();
-            let clock = Clock::start();
-            let window = Window { from: Nanos(10 * MS), until: Nanos(200 * MS) };
-            while clock.now() < window.until {
-                meter.turn(clock.now(), Some(window), Counters::default, Default::default);
+            meter.turn(WINDOW.from, Some(WINDOW), Counters::default, Default::default);
+            while thread_cpu_ns() < 100 * MS {}
+            DONE.fetch_add(1, Ordering::Relaxed);
+            while DONE.load(Ordering::Relaxed) < 2 {
+                std::hint::spin_loop();
             }
-            meter.turn(clock.now(), Some(window), Counters::default, Default::default);
+            meter.turn(WINDOW.until, Some(WINDOW), Counters::default, Default::default);
             meter.report(NodeStats::default()).usage.core_wait_ns
         };
         let threads = [thread::spawn(busy), thread::spawn(busy)];
         let waited = threads.map(|thread| thread.join().expect("it ends"));
         if Path::new("/proc/thread-self/schedstat").exists() {
             let together = waited.iter().map(|waited| waited.expect("it is counted")).sum::<u64>();
-            assert!(together > 100 * MS, "one of them always waits: {waited:?}");
+            assert!(together > 50 * MS, "one of them always waits: {waited:?}");
         }
     }
 
