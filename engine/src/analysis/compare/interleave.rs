@@ -35,7 +35,7 @@ pub enum InterleaveError {
     /// A build failed; it has printed the cause itself.
     #[error("{program}: {status}{}", if status.code() == Some(USAGE.into()) { UNKNOWN_KEY } else { "" })]
     Failed { program: PathBuf, status: ExitStatus },
-    /// One of the [`SIDES`] answered nothing.
+    /// A build, named as in [`SIDES`], answered nothing.
     #[error("invalid: the {side} build answered nothing inside the window, so there is nothing to compare")]
     Invalid { side: &'static str },
     /// A program succeeded without measuring anything.
