@@ -14,6 +14,8 @@ use crate::wire::{Frame, Head, Lsn, Malformed, Nanos, NodeId, Payload, PeerSet, 
 /// Two kinds of methods: `step` and `flush` change the state and fill the outbox; the getters say
 /// when to call again ([`deadline`](Self::deadline)), how much more the node can take
 /// ([`room`](Self::room)) and where clients should go ([`leader`](Self::leader)).
+///
+/// [`step_frame`](Self::step_frame) and the three methods after it do the same as `step` and `flush` with fewer clones.
 pub trait Protocol: Sized {
     /// Every node takes clients' batches at any time, because the protocol has no leader. Each node then delivers and
     /// answers the batches that were submitted to it.
@@ -48,7 +50,8 @@ pub trait Protocol: Sized {
     /// Steps an [`Input::Frame`] that the protocol may keep.
     ///
     /// This method and the next three only save clones of payloads, which are atomic operations on memory that cores
-    /// share. A protocol need not implement them, and a driver need not call them.
+    /// share. A driver need not call them, and a protocol need not implement them. One that implements either half of the
+    /// flush must implement both.
     fn step_frame(&mut self, now: Nanos, frame: Frame, out: &mut Outbox) -> Result<(), Malformed> {
         self.step(now, Input::Frame(&frame), out)
     }
