@@ -54,7 +54,7 @@ fn checked((spec, point): (Spec, Point), faults: &[Fault]) -> Outcome {
 /// command is lost.
 #[test]
 #[ignore = "long"]
-fn who_dies_comes_back_from_its_log() {
+fn a_killed_replica_recovers_from_its_log() {
     cluster::set_program(PROGRAM);
     let folder = tempfile::tempdir().expect("a folder");
     let lasts = Some(Duration::from_millis(100));
@@ -92,7 +92,7 @@ fn who_dies_comes_back_from_its_log() {
 /// The counters of a replica that is killed for good are in the result, almost up to its death.
 #[test]
 #[ignore = "long"]
-fn what_the_killed_had_counted_is_in_the_result() {
+fn counters_of_a_killed_replica_are_in_the_result() {
     cluster::set_program(PROGRAM);
     let folder = tempfile::tempdir().expect("a folder");
     let fault = Fault::new(Duration::from_millis(1800), FaultKind::Kill).on(Target::Id(1));

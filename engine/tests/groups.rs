@@ -130,7 +130,7 @@ fn a_replica_that_dies_takes_no_group_with_it() {
 /// Every group recovers from the single log of its replica, completely or from a snapshot.
 #[test]
 #[ignore = "long"]
-fn who_dies_comes_back_with_all_groups_from_its_log() {
+fn a_killed_replica_recovers_all_groups_from_its_log() {
     cluster::set_program(PROGRAM);
     let folder = tempfile::tempdir().expect("a folder");
     let path = format!("storage.path={}", folder.path().display());

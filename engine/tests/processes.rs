@@ -171,7 +171,7 @@ fn a_leader_that_is_killed_is_followed_by_another() {
 /// restart at once, not after the idle timeout of a minute.
 #[test]
 #[ignore = "long"]
-fn who_is_killed_over_quic_is_back_at_once() {
+fn a_killed_replica_reconnects_over_quic_at_once() {
     let folder = tempfile::tempdir().expect("a folder");
     let path = format!("storage.path={}", folder.path().display());
     let kill =
@@ -378,7 +378,7 @@ fn children_die_with_their_parent() {
 /// run.
 #[test]
 #[ignore = "long"]
-fn who_is_killed_before_it_had_a_log_begins_anew() {
+fn a_replica_killed_before_it_had_a_log_starts_empty() {
     let folder = tempfile::tempdir().expect("a folder");
     let path = format!("storage.path={}", folder.path().display());
     let ms = Duration::from_millis;
@@ -390,7 +390,7 @@ fn who_is_killed_before_it_had_a_log_begins_anew() {
 /// A stopped replica that is killed is stopped again at its restart, before it can run any code.
 #[test]
 #[ignore = "long"]
-fn who_is_stopped_as_it_starts_dies_with_its_parent() {
+fn a_node_paused_at_its_start_dies_with_its_parent() {
     let faults = "[[faults]]\nat = '50ms'\nkind = 'pause'\ntarget = 1\nfor = '30s'\n\
                   [[faults]]\nat = '1s'\nkind = 'kill'\ntarget = 1\nfor = '100ms'\n";
     let desk = Desk::new(&format!("{CONFIG}{faults}"));

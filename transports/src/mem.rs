@@ -1,7 +1,7 @@
 //! Rings between the threads of one process: the ceiling of every other transport.
 //!
-//! A frame crosses as it is, handle and all: nothing is encoded and no payload byte is touched. The frames of
-//! one `send` to one peer cross together, so that cores exchange a few cache lines a turn instead of a few a frame.
+//! Frames are moved between threads without encoding or copying their payload. Those of one `send` to one peer move
+//! together, so that cores exchange a few cache lines per turn instead of per frame.
 
 use std::io;
 use std::sync::Arc;
@@ -118,7 +118,7 @@ impl Wake for Doorbell {
     }
 }
 
-/// Nodes `0..nodes`, each joined to each.
+/// Creates the fully connected nodes `0..nodes`.
 pub fn mesh(nodes: usize, clock: Clock, options: &Options) -> Vec<Mem> {
     let parkers: Vec<Parker> = (0..nodes).map(|_| Parker::new()).collect();
     let doorbell = |parker: &Parker| Doorbell { asleep: AtomicBool::new(false), unparker: parker.unparker().clone() };

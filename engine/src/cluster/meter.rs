@@ -218,7 +218,7 @@ mod tests {
 
     /// Until its first turn, the node read its log.
     #[test]
-    fn whose_first_turn_is_after_the_end_has_worked_and_done_nothing() {
+    fn a_node_whose_first_turn_is_after_the_window_counts_no_work() {
         let counters = Counters { sent_bytes: 30, ..Counters::default() };
         let reading = Reading { cpu_ns: 80 * MS, process_cpu_ns: 120 * MS, counters, ..Reading::default() };
         let before = reading.of_newborn(Nanos(1900 * MS), WINDOW, Nanos(2300 * MS));
@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn who_writes_files_works_for_the_node() {
+    fn cpu_time_of_the_file_writer_counts_for_its_node() {
         let usage = report(Meter::default(), &[(1000, 0), (2000, 0)]).usage;
         assert!(usage.cpu_ns >= 1000 * MS && usage.busiest_cpu_ns < 1000 * MS, "{usage:?}");
     }

@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_message_is_an_error() {
+    fn a_malformed_message_is_an_error() {
         let cases: [(&[u8], _); 4] = [
             (&[0xff; 4], io::ErrorKind::InvalidData),
             (&[4, 0], io::ErrorKind::UnexpectedEof),

@@ -300,7 +300,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_each_run_says_is_said_once_with_its_number() {
+    fn repeated_messages_of_runs_are_printed_once_with_a_count() {
         let mut heard = Heard::default();
         for port in 0..240 {
             heard.listen(format!("note: port {port} is taken\n\n").as_bytes());
