@@ -431,10 +431,9 @@ fn a_client_that_cannot_keep_its_schedule_ends_with_its_own_code() {
     let set: Vec<&str> = set.iter().flat_map(|set| ["--set", set]).collect();
     let said = tune(&desk, &set);
     assert_eq!((said.code, said.err.as_str()), (Some(5), ""), "{said:?}");
-    assert!(
-        said.out
-            .contains("\nGenerator-limited: nobody can tell what the system does under p99<150ms (the load generator itself was late by ")
-    );
+    assert!(said.out.contains(
+        "\nGenerator-limited: the cluster could not be measured under p99<150ms (the load generator itself was late by "
+    ));
     assert!(!said.out.contains("Recommended"), "{}", said.out);
 }
 

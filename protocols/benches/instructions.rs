@@ -17,12 +17,12 @@ use quorumbench_protocols::zab::Zab;
 
 /// Instructions for 64 slots in turns of 16, with rustc 1.95.0.
 mod baseline {
-    pub(super) const RAFT_LEADER: u64 = 56_913;
-    pub(super) const RAFT_FOLLOWER: u64 = 68_045;
-    pub(super) const MULTIPAXOS_LEADER: u64 = 70_429;
-    pub(super) const MULTIPAXOS_FOLLOWER: u64 = 78_235;
-    pub(super) const ZAB_LEADER: u64 = 61_816;
-    pub(super) const ZAB_FOLLOWER: u64 = 61_011;
+    pub(super) const RAFT_LEADER: u64 = 49_045;
+    pub(super) const RAFT_FOLLOWER: u64 = 42_057;
+    pub(super) const MULTIPAXOS_LEADER: u64 = 58_204;
+    pub(super) const MULTIPAXOS_FOLLOWER: u64 = 50_235;
+    pub(super) const ZAB_LEADER: u64 = 49_111;
+    pub(super) const ZAB_FOLLOWER: u64 = 39_885;
 }
 
 const TURN: u64 = 16;

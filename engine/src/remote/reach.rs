@@ -174,9 +174,10 @@ fn marked_line(mut stream: &UnixStream) -> io::Result<String> {
     loop {
         let (mut line, mut byte) = (Vec::new(), [0]);
         while byte != *b"\n" {
-            if stream.read(&mut byte)? == 0 {
-                return Err(io::Error::other(NO_SHELL));
-            }
+            stream.read_exact(&mut byte).map_err(|error| match error.kind() {
+                io::ErrorKind::UnexpectedEof => io::Error::other(NO_SHELL),
+                _ => error,
+            })?;
             line.push(byte[0]);
         }
         // A shell with a prompt may print it before the mark.

@@ -32,7 +32,7 @@ pub use material::BadLine;
 use material::Material;
 
 /// First parts of the ids of figures: the ids of sections that have figures.
-const FIGURES: [&str; 6] = ["answer", "latency", "percentiles", "timeline", "coverage", "rounds"];
+const FIGURES: [&str; 7] = ["answer", "crash", "latency", "percentiles", "timeline", "coverage", "rounds"];
 
 /// Report of one or several runs, as a page and as SVGs.
 #[derive(Clone, Debug)]

@@ -157,7 +157,7 @@ fn sentence(outcome: &Outcome, space: &Space, plan: &Plan) -> String {
             let more =
                 if plan.slo.accepts_send_lag() { "allow more" } else { "--accept-send-lag counts what holds even so" };
             format!(
-                "Generator-limited: nobody can tell what the system does under {slo} ({why}). {}; {more}.",
+                "Generator-limited: the cluster could not be measured under {slo} ({why}). {}; {more}.",
                 relief_of_clients(space)
             )
         }
