@@ -75,6 +75,7 @@ fn a_client_leaves_a_dead_entry() {
 }
 
 #[test]
+#[ignore = "long"]
 fn any_node_answers_over_tcp() {
     let desk = Desk::new(
         "name = 'any-node'

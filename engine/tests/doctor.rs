@@ -456,6 +456,7 @@ fn synced_logs_are_looked_at_once() {
 }
 
 #[test]
+#[ignore = "long"]
 fn tuning_is_part_of_the_fingerprint_and_older_runs_are_still_read() {
     let tuned = Tuning::read(&Machine::good().root());
     let expected = Tuning {

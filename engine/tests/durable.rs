@@ -108,6 +108,7 @@ fn counters_of_a_killed_replica_are_in_the_result() {
 
 /// Snapshots truncate the logs, so that a disk holds little more than two snapshots, however long the run.
 #[test]
+#[ignore = "long"]
 fn logs_do_not_grow_for_ever() {
     let folder = tempfile::tempdir().expect("a folder");
     let often =

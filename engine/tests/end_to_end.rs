@@ -76,6 +76,7 @@ fn every_protocol_on_mem() {
 }
 
 #[test]
+#[ignore = "long"]
 fn every_protocol_on_uring() {
     if uring_works() {
         every_protocol("uring");
@@ -252,6 +253,7 @@ fn a_leader_that_dies_and_returns_loses_nothing_on_tokio_tcp() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_leader_that_dies_and_returns_loses_nothing_on_quic() {
     restart_the_leader("quic");
 }

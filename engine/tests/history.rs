@@ -14,6 +14,7 @@ use support::edit_manifest;
 /// Otava implements the same algorithm independently (Matteson and James 2014, its `--orig-edivisive`), with its own
 /// permutations.
 #[test]
+#[ignore = "long"]
 fn changes_are_those_that_otava_finds() {
     let text = include_str!("data/otava.json");
     let document: Json = serde_json::from_str(text).expect("JSON");

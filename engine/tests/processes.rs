@@ -110,6 +110,7 @@ fn every_protocol_on_tokio_tcp() {
 
 #[test]
 #[ignore = "long"]
+#[ignore = "long"]
 fn every_protocol_on_uring() {
     if uring_works() {
         every_protocol("transport=uring");

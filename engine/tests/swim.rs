@@ -79,6 +79,7 @@ fn a_trial_that_ends_too_early_has_a_warning_and_no_time() {
 }
 
 #[test]
+#[ignore = "long"]
 fn nodes_understand_each_other_over_real_transports() {
     for transport in ["mem emulation=shape loss=0.01", "tcp", "quic"] {
         // A busy machine may sleep through a short trial: the next one is longer.

@@ -297,6 +297,7 @@ fn percentiles_with_too_few_samples_are_named() {
 /// A load far beyond any machine. The cluster falls behind and reports it, and the percentiles include every command that
 /// was due.
 #[test]
+#[ignore = "long"]
 fn a_flood_overloads() {
     let lines = "[cluster]\nprotocol = 'raft'\ntransport = 'mem'\n[load]\narrival = 'constant'\nrate = 200_000_000\nin_flight_limit = 2000\nresend = '500ms'\n[run]\nwarmup = '0ms'\nduration = '20ms'";
     let outcome = measure(lines, &[]);

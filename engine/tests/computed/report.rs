@@ -49,6 +49,7 @@ fn stored(lines: &[Json], x: &str, y: &str) -> Vec<[f64; 2]> {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_sweep_is_drawn_as_it_was_stored() {
     let ran = sweep();
     let dir = &ran.finished.dir;

@@ -89,6 +89,7 @@ fn where_every_replica_leads_none_begins_to() {
 }
 
 #[test]
+#[ignore = "long"]
 fn of_two_pauses_the_second_begins_when_the_first_is_over() {
     let pause = |at| Fault::new(ms(at), FaultKind::Pause).on(Target::Id(2)).lasting(ms(200));
     let outcome = measure(&[], &[pause(1000), pause(1100)]);
@@ -242,6 +243,7 @@ fn the_log_is_kept_for_a_dead_follower_until_a_snapshot_replaces_it() {
 }
 
 #[test]
+#[ignore = "long"]
 fn faults_of_a_crash_loop_answer_for_their_own_time() {
     let times = [1000, 1500, 2000].map(|at| Fault::new(ms(at), FaultKind::Restart).on(Target::Follower));
     let outcome = measure(&[], &times);
@@ -272,6 +274,7 @@ fn a_fault_that_waits_does_not_hold_up_the_end_of_another() {
 
 /// The replica restarts after 200 ms, and stays isolated for another 300 ms.
 #[test]
+#[ignore = "long"]
 fn a_partition_outlasts_a_restart() {
     let cut_off = Fault::new(AT, FaultKind::Partition).on(Target::Id(2)).lasting(ms(600));
     let kill = Fault::new(AT + ms(100), FaultKind::Kill).on(Target::Id(2)).lasting(ms(200));

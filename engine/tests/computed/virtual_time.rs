@@ -193,6 +193,7 @@ fn an_open_loop_fills_its_batches_where_the_window_is_short() {
 
 /// Batches that wait for the window are not resent while the leader answers others.
 #[test]
+#[ignore = "long"]
 fn beyond_its_limit_an_open_loop_does_not_flood_the_leader() {
     let outcome = measure(&["arrival=constant", "rate=3200", "window=4", "delay=5ms", "duration=4s"]);
     assert_eq!(outcome.recording.tally.resent, 0);

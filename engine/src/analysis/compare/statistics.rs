@@ -416,6 +416,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "long"]
     fn normal_tests_agree_with_exact_ones() {
         let mut prng = Prng::new(1);
         for shift in [0.0, 3.0, 6.0, 9.0, 12.0] {

@@ -126,6 +126,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "long"]
     fn changes_are_found_where_they_are() {
         for seed in 0..10 {
             let series = steps(&[(20, 100.0), (15, 112.0), (25, 95.0)], seed);

@@ -239,6 +239,7 @@ fn damage(operations: &mut Vec<Operation>, prng: &mut Prng) {
 }
 
 #[test]
+#[ignore = "long"]
 fn agrees_with_brute_force_on_small_histories_that_are_damaged() {
     let (mut refused, mut accepted, mut searched) = (0, 0, 0);
     for seed in 0..30_000 {

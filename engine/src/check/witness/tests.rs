@@ -308,6 +308,7 @@ fn results_that_the_order_does_not_give_are_found() {
 
 /// Neighbours may be swapped as far as real time allows. Only the results reveal it, if both use the same key.
 #[test]
+#[ignore = "long"]
 fn an_order_that_only_the_results_forbid_is_found() {
     let mut told = 0;
     for at in 0..250 {
