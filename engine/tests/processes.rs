@@ -110,7 +110,6 @@ fn every_protocol_on_tokio_tcp() {
 
 #[test]
 #[ignore = "long"]
-#[ignore = "long"]
 fn every_protocol_on_uring() {
     if uring_works() {
         every_protocol("transport=uring");
