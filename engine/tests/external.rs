@@ -25,8 +25,14 @@ fn a_program_that_got_slower_fails_the_gate() {
             ["measure", "--quiet", "--metric", "p99", "--out", out, "--base", "./old"].into_iter().chain(commits);
         desk.run(&arguments.chain([program, "--some", "arguments"]).collect::<Vec<_>>())
     };
-    let said = measure("./new", "slower");
+    let mut said = measure("./new", "slower");
     // Other tests may have disturbed one side more than the other.
+    for _ in 0..3 {
+        if said.out.contains("worse (doubtful)") {
+            fs::remove_dir_all(desk.only_run("slower")).expect("the run's folder");
+            said = measure("./new", "slower");
+        }
+    }
     let is_doubtful = said.out.contains("worse (doubtful)");
     assert_eq!(said.code, Some(if is_doubtful { 0 } else { 3 }), "{said:?}");
     let run = desk.only_run("slower");

@@ -213,16 +213,14 @@ fn for_each<T: Sync>(items: &[T], each: impl Fn(&T) + Sync) {
     });
 }
 
-/// Compares the implementations for every `each`-th variant. A third of the trials suffices where they agree closely.
+/// Compares the implementations for every `each`-th variant.
 fn agree(trials: u64, each: usize) {
     let variants = variants();
     assert_eq!(variants.len(), 343);
     let variants: Vec<_> = variants.into_iter().step_by(each).collect();
     let furthest = AtomicUsize::new(0);
     for_each(&variants, |gossip| {
-        let after = |trials| difference(&over_a_population(gossip, trials), &among_machines(gossip, trials));
-        let first = after(trials / 3);
-        let (figure, errors) = if first.1 <= MAX_ERRORS / 2.0 { first } else { after(trials) };
+        let (figure, errors) = difference(&over_a_population(gossip, trials), &among_machines(gossip, trials));
         println!("{errors:.1} standard errors apart in {figure}: {gossip:?}");
         furthest.fetch_max((errors * 1000.0) as usize, Ordering::Relaxed);
     });

@@ -278,7 +278,8 @@ fn tests_that_take_long_run_in_ci() {
     let names: Vec<&str> = tests.filter_map(|test| test.split('"').nth(1)).collect();
     assert!(!names.is_empty(), "{names:?}");
     for name in names {
-        assert!(ci.contains(&format!("--test {name} ")), "`.ci/run` does not run the tests in {name}.rs");
+        let runs = |line: &str| line.contains(&format!("--test {name} ")) && !line.contains("--no-run");
+        assert!(ci.lines().any(runs), "`.ci/run` does not run the tests in {name}.rs");
     }
 }
 
