@@ -201,13 +201,12 @@ fn conduct(
         Ok(())
     };
 
-    wait(cluster, Phase::Starting, &mut |cluster| {
-        let limit = Nanos(PATIENCE.as_nanos() as u64);
-        match cluster.now() >= limit {
-            true if point.is_virtual() => Err(DriveError::NoVirtualAnswer { waited: PATIENCE }),
-            true => Err(DriveError::NoAnswer { waited: PATIENCE }),
-            false => Ok((cluster.control().clients_ready() < clients).then_some(limit)),
-        }
+    // The time before the nodes started does not count: hosts may be far away, or have been busy with another point.
+    let limit = cluster.now() + PATIENCE.as_nanos() as u64;
+    wait(cluster, Phase::Starting, &mut |cluster| match cluster.now() >= limit {
+        true if point.is_virtual() => Err(DriveError::NoVirtualAnswer { waited: PATIENCE }),
+        true => Err(DriveError::NoAnswer { waited: PATIENCE }),
+        false => Ok((cluster.control().clients_ready() < clients).then_some(limit)),
     })?;
 
     let load_from = cluster.now() + cluster.lead_ns();

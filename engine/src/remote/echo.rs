@@ -1,11 +1,12 @@
 //! Measures the link between two hosts: one listens and sends back what arrives, the other connects to it.
 
-use std::io::{self, Read, Write};
+use std::io::{self, BufReader, Read, Write};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use rustix::net::{Shutdown, shutdown};
+use rustix::io::retry_on_intr;
+use rustix::net::{RecvFlags, Shutdown, recv, shutdown};
 
 use super::message::Link;
 use crate::process::ports::explained;
@@ -81,19 +82,13 @@ fn return_datagrams(socket: &UdpSocket) {
 fn serve(mut stream: TcpStream) -> io::Result<()> {
     stream.set_read_timeout(Some(PATIENCE))?;
     stream.set_nodelay(true)?;
-    let mut buffer = vec![0; 64 << 10];
-    stream.read_exact(&mut buffer[..1])?;
-    let echoes = buffer[0] == ECHO;
-    let mut received = 0_u64;
-    loop {
-        let count = stream.read(&mut buffer)?;
-        received += count as u64;
-        match count {
-            0 => return stream.write_all(&received.to_le_bytes()),
-            _ if echoes => stream.write_all(&buffer[..count])?,
-            _ => {}
-        }
-    }
+    let mut kind = [0];
+    stream.read_exact(&mut kind)?;
+    // Unlike `read`, `copy` goes on after a signal, which interrupts a socket that has a timeout.
+    let mut input = BufReader::with_capacity(64 << 10, &stream);
+    let output: &mut dyn Write = if kind == [ECHO] { &mut &stream } else { &mut io::sink() };
+    let received = io::copy(&mut input, output)?;
+    stream.write_all(&received.to_le_bytes())
 }
 
 /// Returns the median time of many round trips.
@@ -136,9 +131,9 @@ fn measure_datagrams(to: SocketAddr) -> io::Result<Link> {
     let socket = UdpSocket::bind((any, 0))?;
     socket.connect(to)?;
     socket.set_read_timeout(Some(PATIENCE / DATAGRAMS))?;
-    let send = |message: &mut [u8]| {
+    let send = |message: &mut [u8]| -> io::Result<_> {
         socket.send(message)?;
-        socket.recv(message)
+        Ok(retry_on_intr(|| recv(&socket, &mut *message, RecvFlags::empty()))?)
     };
     let round_trip_ns = median_ns(|message| {
         // A single datagram may be lost without a cause.
