@@ -45,7 +45,7 @@ fn every_transport_over_links_that_lose() {
         }
         for placement in ["threads", "processes"] {
             let set = [format!("transport={transport}"), format!("placement={placement}"), format!("mover={mover}")];
-            let set: Vec<_> = set.iter().map(String::as_str).chain(["network.loss=0.02"]).collect();
+            let set: Vec<_> = set.iter().map(String::as_str).chain(["network.loss=0.02", "duration=3s"]).collect();
             let outcome = run(&set, &[]);
             let LinkCounts { packets, lost, reordered, bytes, .. } = counts(&outcome);
             assert!(packets > 100 && lost > 0 && reordered == 0 && bytes > packets * 40, "{set:?}");

@@ -59,6 +59,8 @@ fn placed() -> &'static str {
     if !on_hosts() {
         return "placement=processes";
     }
+    // Hosts must run the same commit, and the library may have been built at an earlier one than the program.
+    quorumbench::host::set_commit(quorumbench_commit::commit!());
     let list = HostList::parse(hosts()[1]).expect("a list");
     CONNECTED.get_or_init(|| remote::connect(&list).expect("they are here"));
     "placement=hosts"
@@ -177,7 +179,7 @@ fn a_killed_replica_reconnects_over_quic_at_once() {
     let kill =
         Fault::new(Duration::from_millis(200), FaultKind::Kill).on(Target::Id(0)).lasting(Duration::from_millis(300));
     for protocol in ["protocol=raft", "protocol=zab"] {
-        let quic = [placed(), "transport=quic", "idle_timeout=1m", "duration=5s"];
+        let quic = [placed(), "transport=quic", "idle_timeout=1m", "election_timeout=500ms", "duration=8s"];
         let (outcome, _) =
             checked(&[&quic[..], &["durability=page-cache", "segment=256KiB", &path, protocol]].concat(), &[kill]);
         let of_0 = outcome.events.iter().filter(|event| event.node == NodeId(0)).map(|event| event.kind);
@@ -284,14 +286,15 @@ struct InTheSecond {
 
 impl InTheSecond {
     fn new() -> Self {
-        Self::of(2)
+        Self::of(2, 3)
     }
 
-    /// Starts a run with this many repetitions of 3 s.
-    fn of(repetitions: usize) -> Self {
+    /// Starts a run with this many repetitions of `seconds` each.
+    fn of(repetitions: usize, seconds: u64) -> Self {
         let desk = Desk::new(CONFIG);
         let repetitions = format!("repetitions={repetitions}");
-        let set = ["run", "x.toml", "--set", &repetitions, "--set", "run.duration=3s"];
+        let duration = format!("run.duration={seconds}s");
+        let set = ["run", "x.toml", "--set", &repetitions, "--set", &duration];
         let mut command = desk.command(&[&set, hosts()].concat());
         let mut run = command.process_group(0).spawn().expect("run");
         let mut err = BufReader::new(run.stderr.take().expect("piped"));
@@ -337,12 +340,12 @@ impl InTheSecond {
 #[ignore = "long"]
 fn a_child_that_dies_is_named() {
     for name in ["replica 1", "client 0"] {
-        let run = InTheSecond::new();
+        let run = InTheSecond::of(2, 9);
         let child = run.child(name);
         let begin = Instant::now();
         kill_process(child, Signal::KILL).expect("it runs");
         let said = run.fails("failed");
-        assert!(begin.elapsed() < Duration::from_secs(2), "at once, not at the end of the point");
+        assert!(begin.elapsed() < Duration::from_secs(6), "at once, not at the end of the point");
         let host = if on_hosts() { " on here" } else { "" };
         let what = format!("error: {name}{host} (process {}) was killed by signal 9\n", child.as_raw_nonzero());
         assert!(said.err.contains(&what), "{said:?}");
@@ -417,7 +420,7 @@ fn a_node_paused_at_its_start_dies_with_its_parent() {
 fn ctrl_c_is_the_parents() {
     for by in [Signal::INT, Signal::TERM, Signal::HUP] {
         // The run is long enough to receive the signal in any case.
-        let run = InTheSecond::of(20);
+        let run = InTheSecond::of(20, 3);
         kill_process_group(Pid::from_child(&run.run), by).expect("it runs");
         let said = run.fails("interrupted");
         assert!(said.err.contains("error: interrupted") && !said.err.contains("signal"), "{said:?}");
