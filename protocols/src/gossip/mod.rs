@@ -70,6 +70,7 @@ mod partners;
 mod places;
 mod plumtree;
 mod rumor;
+pub mod tree_rules;
 
 use std::collections::BTreeMap;
 

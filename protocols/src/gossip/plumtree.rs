@@ -8,11 +8,12 @@
 //! Messages received in a cycle are processed at its end: updates first, then PRUNE, IHAVE and GRAFT. The answers are
 //! sent in the node's next turn.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 
 use super::Gossip;
 use super::config::Style;
 use super::message::Message;
+use super::tree_rules::{Missing, Reaction, TreeMessage};
 use crate::io::Outbox;
 use crate::wire::{NodeId, Payload, Slot};
 
@@ -41,23 +42,13 @@ struct Heard {
     grafts: Vec<(NodeId, Slot)>,
 }
 
-/// An announced update: the peers that announced it, in order, and the cycle at whose start the timer ends, if it runs.
-#[derive(Clone, Debug, Default)]
-struct Missing {
-    announced: VecDeque<NodeId>,
-    timer: Option<u64>,
-}
-
-/// Cycles that a graft and its answer take: the second timer (section 3.6).
-const ROUND_TRIP: u64 = 2;
-
 impl Tree {
     /// Returns whether there is anything to process, send or wait for.
     pub(super) fn is_busy(&self) -> bool {
         let Heard { updates, prunes, announced, grafts } = &self.heard;
         let heard = updates.len() + prunes.len() + announced.len() + grafts.len();
         let to_say = self.fresh.len() + self.asked.len() + self.prunes.len();
-        heard + to_say > 0 || self.missing.values().any(|missing| missing.timer.is_some())
+        heard + to_say > 0 || self.missing.values().any(Missing::is_waiting)
     }
 
     /// Replaces the peers. New links are eager (`NeighborUp`), existing ones stay as they are, and others are removed
@@ -78,28 +69,29 @@ impl Tree {
         }
     }
 
-    /// Records an IHAVE, and starts the timer unless it runs.
-    fn note(&mut self, from: NodeId, number: Slot, timer: u64) {
-        let missing = self.missing.entry(number).or_default();
-        missing.announced.push_back(from);
-        missing.timer.get_or_insert(timer);
+    /// Handles a message about an update that the node `knew` or not. A new timer ends in cycle `until`.
+    fn handle(&mut self, message: TreeMessage, from: NodeId, number: Slot, knew: bool, until: u64) {
+        if let Some(is_lazy) = message.makes_lazy(knew) {
+            self.make_lazy(from, is_lazy);
+        }
+        match message.reaction(knew) {
+            Some(Reaction::Forward) => {
+                self.fresh.push(number);
+                self.missing.remove(&number);
+            }
+            Some(Reaction::Prune) => self.prunes.push(from),
+            Some(Reaction::Wait) => self.missing.entry(number).or_default().on_announcement(from.0, until),
+            Some(Reaction::Resend) => self.asked.push((from, number)),
+            None => {}
+        }
     }
 
-    /// Chooses a peer to ask for each update whose timer has ended. Nodes that are no longer peers are skipped.
+    /// Chooses a peer to ask for each update whose timer has ended.
     fn grafts(&mut self, cycle: u64) -> Vec<(NodeId, Slot)> {
         let mut grafts = Vec::new();
         for (&number, missing) in &mut self.missing {
-            if missing.timer.is_none_or(|end| end > cycle) {
-                continue;
-            }
-            missing.timer = None;
-            while let Some(peer) = missing.announced.pop_front() {
-                if self.links.iter().any(|link| link.0 == peer.0) {
-                    missing.timer = Some(cycle + ROUND_TRIP);
-                    grafts.push((peer, number));
-                    break;
-                }
-            }
+            let peer = missing.graft(cycle, |peer| self.links.iter().any(|link| link.0 == peer));
+            grafts.extend(peer.map(|peer| (NodeId(peer), number)));
         }
         grafts.iter().for_each(|&(peer, _)| self.make_lazy(peer, false));
         grafts
@@ -134,30 +126,23 @@ impl Gossip {
         let Style::Plumtree { graft_timeout } = self.config.style else { return };
         let Heard { mut updates, prunes, mut announced, grafts } = std::mem::take(&mut self.tree.heard);
         let (tree, cycle) = (&mut self.tree, self.cycle);
+        let until = cycle + graft_timeout;
         self.prng.shuffle(&mut updates);
         for (from, number) in updates {
             let rumor = self.rumors.get_mut(&number).filter(|rumor| rumor.since == cycle && rumor.from.is_some());
             let is_new = rumor.is_some() && !tree.fresh.contains(&number);
             if is_new {
                 rumor.into_iter().for_each(|rumor| rumor.from = Some(from));
-                tree.fresh.push(number);
-                tree.missing.remove(&number);
-            } else {
-                tree.prunes.push(from);
             }
-            tree.make_lazy(from, !is_new);
+            tree.handle(TreeMessage::Update, from, number, !is_new, until);
         }
-        prunes.into_iter().for_each(|from| tree.make_lazy(from, true));
+        for from in prunes {
+            tree.handle(TreeMessage::Prune, from, Slot::ZERO, true, until);
+        }
         self.prng.shuffle(&mut announced);
-        for (from, number) in announced {
-            if !self.rumors.contains_key(&number) {
-                tree.note(from, number, cycle + graft_timeout);
-            }
-        }
-        for (from, number) in grafts {
-            tree.make_lazy(from, false);
-            if self.rumors.contains_key(&number) {
-                tree.asked.push((from, number));
+        for (message, received) in [(TreeMessage::IHave, announced), (TreeMessage::Graft, grafts)] {
+            for (from, number) in received {
+                tree.handle(message, from, number, self.rumors.contains_key(&number), until);
             }
         }
     }
