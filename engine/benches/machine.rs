@@ -21,9 +21,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 fn filled(keys: u64) -> Kv {
     let (mut kv, mut prng, mut results) = (Kv::default(), Prng::new(7), BytesMut::new());
     let mut order: Vec<u64> = (0..keys).collect();
-    for last in (1..order.len()).rev() {
-        order.swap(last, prng.below(last as u64 + 1) as usize);
-    }
+    prng.shuffle(&mut order);
     for keys in order.chunks(64) {
         let mut chunk = BytesMut::new();
         let mut writer = Writer::new(&mut chunk, BatchHead::default());

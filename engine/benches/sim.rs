@@ -20,7 +20,7 @@ fn events(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("event");
     group.throughput(Throughput::Elements(1));
     for (name, without) in [("calm", Fault::ALL.to_vec()), ("swarm", Vec::new())] {
-        let wishes = ScenarioOverrides { without, ..ScenarioOverrides::default() };
+        let overrides = ScenarioOverrides { without, ..ScenarioOverrides::default() };
         group.bench_function(name, |bencher| {
             // Runs whole worlds until the requested number of events is reached, and scales the time to that number.
             bencher.iter_custom(|events| {
@@ -28,7 +28,7 @@ fn events(criterion: &mut Criterion) {
                 while done < events {
                     seed += 1;
                     let begin = std::time::Instant::now();
-                    let outcome = protocols::run(ProtocolName::Raft, seed, &wishes, None).expect("raft is no floor");
+                    let outcome = protocols::run(ProtocolName::Raft, seed, &overrides, None).expect("raft is no floor");
                     spent += begin.elapsed();
                     assert!(outcome.failure.is_none());
                     done += outcome.stats.events;

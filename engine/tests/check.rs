@@ -3,16 +3,14 @@
 
 use crate::support;
 
-use std::process::Command;
 use std::time::Duration;
 
+use crate::support::desk::program;
 use quorumbench::check::witness::{Asked, Trace};
 use quorumbench::cluster::{EventKind, Fault, FaultKind, Outcome};
 use quorumbench::spec::MachineName;
 use support::checked::{CONFIG, NULL, PATIENT, checked};
 use support::points_on_disk;
-
-const PROGRAM: &str = env!("CARGO_BIN_EXE_quorumbench");
 
 fn leader_dies(transport: &str, down_for_ms: u64, more: &[&str]) -> (Outcome, Trace) {
     let fault = Fault::new(Duration::from_millis(200), FaultKind::Kill).lasting(Duration::from_millis(down_for_ms));
@@ -130,7 +128,7 @@ fn the_result_says_that_it_was_checked_only_if_it_was() {
     std::fs::write(folder.path().join("x.toml"), CONFIG).expect("written");
     for (arguments, expected) in [(&["--check"][..], true), (&[], false)] {
         let out = folder.path().join(format!("out-{expected}"));
-        let mut command = Command::new(PROGRAM);
+        let mut command = program();
         command.args(["run", "x.toml", "--quiet", "--out"]).arg(&out).args(arguments).current_dir(&folder);
         command.args(PATIENT.iter().flat_map(|set| ["--set", set]));
         let output = command.output().expect("the program can be run");

@@ -5,8 +5,9 @@ use crate::support;
 
 use std::fs;
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Output;
 
+use crate::support::desk::{all_text, program};
 use quorumbench::analysis::history::change_points;
 use serde_json::{Value as Json, json};
 use support::edit_manifest;
@@ -47,12 +48,7 @@ fn run_folder(at: &Path, number: usize, cpu: &str, p99s: &[f64]) {
 }
 
 fn history(folder: &Path, options: &[&str]) -> Output {
-    let program = env!("CARGO_BIN_EXE_quorumbench");
-    Command::new(program).arg("history").arg(folder).args(options).output().expect("it runs")
-}
-
-fn said(output: &Output) -> String {
-    String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr)
+    program().arg("history").arg(folder).args(options).output().expect("it runs")
 }
 
 /// Creates twelve nightly runs. From the eighth on, one point is a fifth slower.
@@ -69,8 +65,8 @@ fn a_night_that_made_it_slower_is_named() {
     twelve_nights(at.path());
     fs::create_dir(at.path().join("something else")).expect("a folder");
     let output = history(at.path(), &["--metric", "p99"]);
-    assert!(output.status.success(), "{}", said(&output));
-    let text = said(&output);
+    assert!(output.status.success(), "{}", all_text(&output));
+    let text = all_text(&output);
     assert!(text.contains("nightly outstanding=1  p99\n"), "{text}");
     assert!(
         text.contains(
@@ -106,11 +102,11 @@ fn each_kind_of_machine_has_a_series_whichever_had_the_last_run() {
     twelve_nights(at.path());
     for night in 12..16 {
         run_folder(at.path(), night, "B", &[90.0]);
-        let text = said(&history(at.path(), &["--metric", "p99"]));
+        let text = all_text(&history(at.path(), &["--metric", "p99"]));
         assert!(text.contains("nightly host=A, 2 cores/outstanding=1  p99\n"), "{text}");
         assert!(text.contains("worse from 2026-11-08T03:00:00Z commit c7"), "{text}");
     }
-    assert!(said(&history(at.path(), &["--across-hosts"])).contains(" 16 runs"));
+    assert!(all_text(&history(at.path(), &["--across-hosts"])).contains(" 16 runs"));
 }
 
 #[test]
@@ -120,7 +116,7 @@ fn a_new_kernel_ends_no_series_and_is_named_beside_a_change() {
     for (first, kernel) in [(0, "Linux 6.8.0-1"), (7, "Linux 6.11.0-1")] {
         edit_manifests(at.path(), first..12, |manifest| manifest["host"]["kernel"] = kernel.into());
     }
-    let text = said(&history(at.path(), &["--metric", "p99"]));
+    let text = all_text(&history(at.path(), &["--metric", "p99"]));
     assert!(text.contains(" 12 runs"), "{text}");
     let note = "the kernel changed too with the run of 2026-11-08T03:00:00Z: Linux 6.8.0-1 to Linux 6.11.0-1";
     assert!(text.contains(note), "{text}");
@@ -130,14 +126,14 @@ fn a_new_kernel_ends_no_series_and_is_named_beside_a_change() {
 fn a_run_counts_once_however_many_links_and_copies_there_are() {
     let at = tempfile::tempdir().expect("a folder");
     twelve_nights(at.path());
-    let before = said(&history(at.path(), &["--metric", "p99"]));
+    let before = all_text(&history(at.path(), &["--metric", "p99"]));
     std::os::unix::fs::symlink("run-11", at.path().join("latest")).expect("a link");
     let copy = at.path().join("baseline");
     fs::create_dir(&copy).expect("a folder");
     for name in ["manifest.json", "points.jsonl"] {
         fs::copy(at.path().join("run-3").join(name), copy.join(name)).expect("copied");
     }
-    let after = said(&history(at.path(), &["--metric", "p99"]));
+    let after = all_text(&history(at.path(), &["--metric", "p99"]));
     let note = "note: passed over, as copies of other runs or links to them: 2\n";
     assert_eq!(after.replace(note, ""), before);
     assert!(after.contains(note), "{after}");
@@ -151,7 +147,7 @@ fn a_changed_experiment_begins_a_series_and_blames_no_commit() {
     edit_manifests(at.path(), 0..7, |manifest| manifest["spec"] = spec(json!([])));
     let fault = json!([{"at": "100ms", "kind": "kill", "target": "leader"}]);
     edit_manifests(at.path(), 7..12, |manifest| manifest["spec"] = spec(fault.clone()));
-    let text = said(&history(at.path(), &["--metric", "p99"]));
+    let text = all_text(&history(at.path(), &["--metric", "p99"]));
     assert!(text.ends_with("0 of 4 series changed\n") && text.contains("faults=none/outstanding=1"), "{text}");
     assert!(text.contains("faults=[{at:100ms,kind:kill,target:leader}]/outstanding=1"), "{text}");
 }
@@ -166,7 +162,7 @@ fn an_axis_that_older_programs_lack_has_its_default_there() {
         let text = fs::read_to_string(&path).expect("points");
         fs::write(&path, text.clone() + &text.replace("\"groups\":1", "\"groups\":4")).expect("written");
     }
-    let text = said(&history(at.path(), &["--metric", "p99"]));
+    let text = all_text(&history(at.path(), &["--metric", "p99"]));
     assert!(text.contains("nightly outstanding=1  p99\n") && text.contains(" 12 runs"), "{text}");
     assert!(text.contains("worse from 2026-11-08T03:00:00Z commit c7"), "{text}");
 }
@@ -178,7 +174,7 @@ fn doubtful_runs_are_marked_and_busy_machines_blame_no_commit() {
     edit_points(at.path(), 7..12, |line| line["warnings"] = json!(["busy_machine: others took 48 %"]));
     edit_points(at.path(), [2], |line| line["warnings"] = json!(["overloaded: by a lot"]));
     edit_manifests(at.path(), [4], |manifest| manifest["state"] = "running".into());
-    let text = said(&history(at.path(), &["--metric", "p99"]));
+    let text = all_text(&history(at.path(), &["--metric", "p99"]));
     assert!(text.ends_with("0 of 2 series changed\n"), "{text}");
     for note in [
         "busy_machine in 5 of 12 runs: 2026-11-12T03:00:00Z, ",
@@ -194,8 +190,8 @@ fn the_first_night_is_no_failure() {
     let at = tempfile::tempdir().expect("a folder");
     run_folder(at.path(), 0, "A", &[100.0]);
     let output = history(at.path(), &["--metric", "p99"]);
-    assert_eq!(output.status.code(), Some(0), "{}", said(&output));
-    assert!(said(&output).contains("series with one run so far: 2"), "{}", said(&output));
+    assert_eq!(output.status.code(), Some(0), "{}", all_text(&output));
+    assert!(all_text(&output).contains("series with one run so far: 2"), "{}", all_text(&output));
 }
 
 #[test]
@@ -206,7 +202,7 @@ fn runs_of_several_jobs_lie_in_a_folder_each() {
         fs::create_dir(&job).expect("a folder");
         run_folder(&job, night, "A", &[100.0]);
     }
-    assert!(said(&history(at.path(), &[])).contains(" 12 runs"));
+    assert!(all_text(&history(at.path(), &[])).contains(" 12 runs"));
 }
 
 /// A newer program may add an axis and a property of the machine. The series continues.
@@ -224,7 +220,7 @@ fn a_newer_program_goes_on_with_older_runs() {
         newer("points.jsonl", "\"protocol\":", "\"groups\":1,\"protocol\":");
         newer("manifest.json", "\"cpu\":", "\"tuning\":{\"smt\":\"on\"},\"cpu\":");
     }
-    let text = said(&history(at.path(), &["--metric", "p99"]));
+    let text = all_text(&history(at.path(), &["--metric", "p99"]));
     assert!(text.contains(" 12 runs") && text.ends_with("1 of 2 series changed\n"), "{text}");
 }
 
@@ -233,14 +229,14 @@ fn unreadable_runs_are_reported() {
     let at = tempfile::tempdir().expect("a folder");
     let empty = history(at.path(), &[]);
     assert_eq!(empty.status.code(), Some(1));
-    assert!(said(&empty).contains("there are no runs in"), "{}", said(&empty));
+    assert!(all_text(&empty).contains("there are no runs in"), "{}", all_text(&empty));
     let nowhere = history(&at.path().join("nowhere"), &[]);
     assert_eq!(nowhere.status.code(), Some(1));
-    assert!(said(&nowhere).contains("give it the folder that runs lie in"), "{}", said(&nowhere));
+    assert!(all_text(&nowhere).contains("give it the folder that runs lie in"), "{}", all_text(&nowhere));
     twelve_nights(at.path());
     fs::write(at.path().join("run-3/points.jsonl"), "{").expect("written");
     let output = history(at.path(), &[]);
-    assert!(output.status.success() && said(&output).contains("note: passed over: "), "{}", said(&output));
+    assert!(output.status.success() && all_text(&output).contains("note: passed over: "), "{}", all_text(&output));
     assert_eq!(history(at.path(), &["--significance", "2"]).status.code(), Some(2));
 }
 
@@ -277,7 +273,7 @@ fn a_year_of_nights_blames_the_commit_that_made_it_slower_and_no_other() {
             }
         }
     }
-    let text = said(&history(at.path(), &["--metric", "p99"]));
+    let text = all_text(&history(at.path(), &["--metric", "p99"]));
     let blamed: Vec<&str> =
         text.lines().filter(|line| line.contains("worse from") || line.contains("better from")).collect();
     assert_eq!(blamed.len(), 2, "one for each kind of runner: {text}");

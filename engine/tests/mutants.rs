@@ -56,13 +56,13 @@ fn of_consensus() -> impl Iterator<Item = (Mutant, ProtocolName)> {
     bugs.map(|&mutant| (mutant, ProtocolName::named(mutant.protocol()).expect("a protocol")))
 }
 
-fn run(protocol: ProtocolName, seed: u64, wishes: &ScenarioOverrides) -> Outcome {
-    protocols::run(protocol, seed, wishes, None).expect("no floor")
+fn run(protocol: ProtocolName, seed: u64, overrides: &ScenarioOverrides) -> Outcome {
+    protocols::run(protocol, seed, overrides, None).expect("no floor")
 }
 
-fn first_to_fail(protocol: ProtocolName, wishes: &ScenarioOverrides, seeds: u64) -> Option<Outcome> {
+fn first_to_fail(protocol: ProtocolName, overrides: &ScenarioOverrides, seeds: u64) -> Option<Outcome> {
     let failed = Mutex::new(None);
-    run_many(1, seeds, 2, |seed| run(protocol, seed, wishes), &mut |outcome| {
+    run_many(1, seeds, 2, |seed| run(protocol, seed, overrides), &mut |outcome| {
         if outcome.failure.is_some() {
             *failed.lock().expect("nobody panics in here") = Some(outcome);
         }

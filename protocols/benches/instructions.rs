@@ -9,7 +9,7 @@ mod played;
 
 use gungraun::prelude::*;
 use gungraun::{Callgrind, EventKind};
-use played::{Node, Subject, batch, follow, lead};
+use played::{Benched, Node, batch, follow, lead};
 use quorumbench_protocols::Payload;
 use quorumbench_protocols::multipaxos::MultiPaxos;
 use quorumbench_protocols::raft::Raft;
@@ -33,25 +33,25 @@ const BEFORE: u64 = 16;
 /// A node at work, the next slot, and the batch for each slot.
 type Busy<P> = (Node<P>, u64, Payload);
 
-fn leader<P: Subject>() -> Busy<P> {
+fn leader<P: Benched>() -> Busy<P> {
     let ((mut node, mut next), body) = (P::leading(), batch(16));
     (0..BEFORE).for_each(|_| lead(&mut node, &mut next, TURN, &body));
     (node, next, body)
 }
 
-fn follower<P: Subject>() -> Busy<P> {
+fn follower<P: Benched>() -> Busy<P> {
     let ((mut node, mut next), body) = (P::following(), batch(16));
     (0..BEFORE).for_each(|_| follow(&mut node, &mut next, TURN, &body));
     (node, next, body)
 }
 
 /// Returns the node, so that the instructions to drop it are not counted.
-fn leads<P: Subject>((mut node, mut next, body): Busy<P>) -> Busy<P> {
+fn leads<P: Benched>((mut node, mut next, body): Busy<P>) -> Busy<P> {
     (0..TURNS).for_each(|_| lead(&mut node, &mut next, TURN, &body));
     (node, next, body)
 }
 
-fn follows<P: Subject>((mut node, mut next, body): Busy<P>) -> Busy<P> {
+fn follows<P: Benched>((mut node, mut next, body): Busy<P>) -> Busy<P> {
     (0..TURNS).for_each(|_| follow(&mut node, &mut next, TURN, &body));
     (node, next, body)
 }

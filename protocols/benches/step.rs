@@ -10,13 +10,13 @@
 mod played;
 
 use criterion::{BenchmarkGroup, Criterion, Throughput, criterion_group, criterion_main, measurement::WallTime};
-use played::{Subject, all, batch, cluster, follow, lead};
+use played::{Benched, all, batch, cluster, follow, lead};
 use quorumbench_protocols::floors::Star;
 use quorumbench_protocols::multipaxos::MultiPaxos;
 use quorumbench_protocols::raft::Raft;
 use quorumbench_protocols::zab::Zab;
 
-fn bench<P: Subject>(group: &mut BenchmarkGroup<'_, WallTime>) {
+fn bench<P: Benched>(group: &mut BenchmarkGroup<'_, WallTime>) {
     for (commands, turn) in [(1, 1), (16, 1), (256, 1), (16, 16)] {
         let body = batch(commands);
         let name = |role| format!("{}/{role}/batch={commands}/turn={turn}", P::NAME);

@@ -61,12 +61,12 @@ pub trait Protocol: Sized {
         self.step(now, Input::Submit(&batch), out)
     }
 
-    /// Does the first half of [`flush`](Self::flush). The driver must call [`end_flush`](Self::end_flush) next.
+    /// Runs the first half of [`flush`](Self::flush). The driver must call [`end_flush`](Self::end_flush) next.
     fn begin_flush(&mut self, now: Nanos, out: &mut Outbox) {
         self.flush(now, out);
     }
 
-    /// Does the second half of [`flush`](Self::flush): passes the deliveries to `machine` instead of the outbox.
+    /// Runs the second half of [`flush`](Self::flush): passes the deliveries to `machine` instead of the outbox.
     fn end_flush(&mut self, out: &mut Outbox, machine: &mut impl Deliver) {
         for Delivery { slot, kind, body } in out.deliveries.drain(..) {
             machine.deliver(slot, kind, &body);

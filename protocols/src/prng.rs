@@ -40,6 +40,16 @@ impl Prng {
         }
     }
 
+    /// Draws `count` of the `items` without replacement, or all if there are fewer.
+    pub fn sample<T>(&mut self, mut items: Vec<T>, count: usize) -> Vec<T> {
+        for index in 0..count.min(items.len()) {
+            let other = index + self.below((items.len() - index) as u64) as usize;
+            items.swap(index, other);
+        }
+        items.truncate(count);
+        items
+    }
+
     /// A uniform number in `[0, 1)`, with 53 random bits.
     #[inline]
     pub const fn unit(&mut self) -> f64 {

@@ -4,7 +4,7 @@ use crate::support;
 
 use quorumbench_protocols::zab::Zab;
 use quorumbench_protocols::{Frame, Nanos, NodeId, Protocol as _};
-use support::cluster::{Cluster, Event, Subject};
+use support::cluster::{Cluster, Event, Scripted};
 
 const LEADER: NodeId = NodeId(2);
 const FOLLOWER: NodeId = NodeId(1);

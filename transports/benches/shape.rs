@@ -16,7 +16,7 @@ const MS: Duration = Duration::from_millis(1);
 const WINDOW: u64 = 1 << 18;
 
 /// Minimum number of frames in a measurement.
-const LEAST: u64 = 1 << 19;
+const MIN_FRAMES: u64 = 1 << 19;
 
 /// Two ends of rings that hold a window.
 fn ends() -> (Clock, mem::Mem, mem::Mem) {
@@ -46,7 +46,7 @@ fn through(sender: &mut impl Transport, receiver: &mut impl Transport, frames: u
         most = most.max(sent - come);
         match begin {
             None if come > 0 => begin = Some((cpu(), come)),
-            Some((at, before)) if come - before >= LEAST => {
+            Some((at, before)) if come - before >= MIN_FRAMES => {
                 return (cpu().saturating_sub(at).mul_f64(frames as f64 / (come - before) as f64), most);
             }
             _ => {}

@@ -23,7 +23,7 @@ mod flow;
 mod raw;
 
 use ends::{mem_ends, quic_ends, tokio_tcp_ends, uring_6_1_ends, uring_ends};
-use flow::{Cost, LEAST_BATCHES, Meter, WARM_UP_FRAMES, one_way, ping_pong};
+use flow::{Cost, MIN_BATCHES, Meter, WARM_UP_FRAMES, one_way, ping_pong};
 
 fn raw_ends() -> (TcpStream, TcpStream) {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
@@ -124,7 +124,7 @@ fn transfer(criterion: &mut Criterion) {
         group.throughput(Throughput::Elements(1));
         for batch in [1, 8, 128] {
             let id = |name| BenchmarkId::new(name, batch);
-            let least = LEAST_BATCHES * batch as u64;
+            let least = MIN_BATCHES * batch as u64;
             row(&mut group, id("raw"), least, |frames| raw_one_way(frames, batch, payload));
             row(&mut group, id("uring"), least, |frames| one_way(uring_ends(&options), frames, batch, payload));
             row(&mut group, id("uring-6.1"), least, |frames| one_way(uring_6_1_ends(&options), frames, batch, payload));
@@ -137,15 +137,15 @@ fn transfer(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("ping-pong");
     group.sample_size(10).measurement_time(Duration::from_secs(2)).warm_up_time(Duration::from_millis(500));
     let id = BenchmarkId::from_parameter::<&str>;
-    row(&mut group, id("raw"), LEAST_BATCHES, raw_ping_pong);
-    row(&mut group, id("uring"), LEAST_BATCHES, |rounds| ping_pong(uring_ends(&options), rounds));
-    row(&mut group, id("uring-spin"), LEAST_BATCHES, |rounds| ping_pong(uring_ends(&spin), rounds));
-    row(&mut group, id("tokio-tcp"), LEAST_BATCHES, |rounds| ping_pong(tokio_tcp_ends(&options), rounds));
-    row(&mut group, id("tokio-tcp-spin"), LEAST_BATCHES, |rounds| ping_pong(tokio_tcp_ends(&spin), rounds));
-    row(&mut group, id("quic"), LEAST_BATCHES, |rounds| ping_pong(quic_ends(&options), rounds));
-    row(&mut group, id("quic-spin"), LEAST_BATCHES, |rounds| ping_pong(quic_ends(&spin), rounds));
-    row(&mut group, id("mem"), LEAST_BATCHES, |rounds| ping_pong(mem_ends(&options), rounds));
-    row(&mut group, id("mem-spin"), LEAST_BATCHES, |rounds| ping_pong(mem_ends(&spin), rounds));
+    row(&mut group, id("raw"), MIN_BATCHES, raw_ping_pong);
+    row(&mut group, id("uring"), MIN_BATCHES, |rounds| ping_pong(uring_ends(&options), rounds));
+    row(&mut group, id("uring-spin"), MIN_BATCHES, |rounds| ping_pong(uring_ends(&spin), rounds));
+    row(&mut group, id("tokio-tcp"), MIN_BATCHES, |rounds| ping_pong(tokio_tcp_ends(&options), rounds));
+    row(&mut group, id("tokio-tcp-spin"), MIN_BATCHES, |rounds| ping_pong(tokio_tcp_ends(&spin), rounds));
+    row(&mut group, id("quic"), MIN_BATCHES, |rounds| ping_pong(quic_ends(&options), rounds));
+    row(&mut group, id("quic-spin"), MIN_BATCHES, |rounds| ping_pong(quic_ends(&spin), rounds));
+    row(&mut group, id("mem"), MIN_BATCHES, |rounds| ping_pong(mem_ends(&options), rounds));
+    row(&mut group, id("mem-spin"), MIN_BATCHES, |rounds| ping_pong(mem_ends(&spin), rounds));
 }
 
 /// Finds the payload size from which a gather entry is cheaper than a copy.
@@ -157,7 +157,7 @@ fn gather(criterion: &mut Criterion) {
         for (name, gather_threshold) in [("copied", usize::MAX), ("by-handle", 0)] {
             let options = Options { gather_threshold, ..Options::default() };
             let run = |frames| one_way(uring_ends(&options), frames, 128, payload);
-            row(&mut group, BenchmarkId::new(name, payload), LEAST_BATCHES * 128, run);
+            row(&mut group, BenchmarkId::new(name, payload), MIN_BATCHES * 128, run);
         }
     }
 }
@@ -185,7 +185,7 @@ fn quic(criterion: &mut Criterion) {
         for (name, quic) in &kinds {
             let options = Options { quic: quic.clone(), ..Options::default() };
             let run = |frames| one_way(quic_ends(&options), frames, 128, payload);
-            row(&mut group, BenchmarkId::from_parameter(name), LEAST_BATCHES * 128, run);
+            row(&mut group, BenchmarkId::from_parameter(name), MIN_BATCHES * 128, run);
         }
     }
 }

@@ -139,15 +139,15 @@ fn config(point: &Point, id: NodeId, group: u16) -> Config {
     }
 }
 
-/// The earlier lives of a replica.
+/// The earlier incarnations of a replica.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(super) struct Lives {
+pub(super) struct Incarnations {
     pub(super) count: u64,
     /// Slots delivered in them; `None` if none got as far as having a log.
     reached: Option<AppliedSlots>,
 }
 
-impl Lives {
+impl Incarnations {
     /// Adds a life, with the slots delivered in it if it had a log.
     pub(super) fn add(&mut self, delivered: Option<&AppliedSlots>) {
         self.count += 1;
@@ -171,20 +171,20 @@ impl ReplicaWithLog {
     /// # Errors
     /// The log cannot be created or read, or a replica is to restart without a log. Having forgotten its promises, it would
     /// be another node under the same name.
-    pub(super) fn make(setup: NodeSetup, point: &Point, run: u64, lives: &Lives) -> io::Result<Self> {
+    pub(super) fn make(setup: NodeSetup, point: &Point, run: u64, incarnations: &Incarnations) -> io::Result<Self> {
         let place = LogPlace::of(point, run, setup.id(), || by_name!(point.cluster.protocol, P => P::SNAPSHOT_RECORD));
-        let (mut replica, log) = match (place, &lives.reached) {
-            (None, _) if lives.count == 0 => (build(point, setup.id(), setup.seed, Storage::Immediate), None),
+        let (mut replica, log) = match (place, &incarnations.reached) {
+            (None, _) if incarnations.count == 0 => (build(point, setup.id(), setup.seed, Storage::Immediate), None),
             (None, _) => return Err(io::Error::other("a replica without a log on a disk cannot come back")),
             (Some(place), None) => {
-                if lives.count > 0 {
+                if incarnations.count > 0 {
                     place.clear()?;
                 }
                 (build(point, setup.id(), setup.seed, Storage::Deferred), Some(place.create()?))
             }
             (Some(place), Some(reached)) => {
                 let (log, recovered) = place.open()?;
-                let seed = Prng::new(setup.seed).fork(lives.count).next_u64();
+                let seed = Prng::new(setup.seed).fork(incarnations.count).next_u64();
                 let mut replica = recover(point, setup.id(), seed, recovered.records).map_err(|why| {
                     io::Error::new(io::ErrorKind::InvalidData, format!("its log is not one of this protocol: {why}"))
                 })?;
@@ -210,13 +210,13 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let path = format!("storage.path={}", folder.path().display());
         let set = ["durability=page-cache".into(), "segment=64KiB".into(), path];
-        let spec = Spec::parse("name = 'lives'", "lives.toml", &set).expect("a valid config");
+        let spec = Spec::parse("name = 'incarnations'", "incarnations.toml", &set).expect("a valid config");
         let point = &spec.points()[0];
         let setup = NodeSetup::all(point, 1, RecordOptions { timeline: true, ..RecordOptions::default() })[0];
         let make = |earlier: &[Option<&AppliedSlots>]| {
-            let mut lives = Lives::default();
-            earlier.iter().for_each(|&life| lives.add(life));
-            ReplicaWithLog::make(setup, point, 7, &lives).map(drop)
+            let mut incarnations = Incarnations::default();
+            earlier.iter().for_each(|&life| incarnations.add(life));
+            ReplicaWithLog::make(setup, point, 7, &incarnations).map(drop)
         };
         let began = AppliedSlots::default();
         assert!(make(&[Some(&began), None]).is_err(), "it had one, and it is gone");

@@ -17,20 +17,20 @@ use crate::replica::node::NodeStats;
 pub(super) struct Meter {
     /// Start of the node's life, if it started during the run.
     born: Nanos,
-    before: Option<Reading>,
-    after: Option<Reading>,
+    before: Option<CounterSnapshot>,
+    after: Option<CounterSnapshot>,
     /// Latest reading. It replaces `after` if the node dies before the window closes.
-    latest: Option<Reading>,
+    latest: Option<CounterSnapshot>,
     looked_at: Nanos,
     /// Resources that earlier threads of the same node used.
-    carried: Reading,
+    carried: CounterSnapshot,
     /// Durations that the node measured itself.
     pub(super) timings: Timings,
 }
 
 /// A node's counters at one moment.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Reading {
+pub(super) struct CounterSnapshot {
     pub(super) cpu_ns: u64,
     /// Time that the thread waited for a core since it began; read only when the window opens and closes.
     pub(super) core_wait_ns: Option<u64>,
@@ -41,7 +41,7 @@ pub(super) struct Reading {
     pub(super) groups_led: u32,
 }
 
-impl Reading {
+impl CounterSnapshot {
     /// Returns what the node used and did between two readings.
     pub(super) fn since(&self, before: &Self) -> NodeReport {
         let mut counters = self.counters.since(before.counters);
@@ -99,7 +99,7 @@ impl Meter {
             return false;
         }
         let (stats, groups_led) = stats();
-        let reading = Reading {
+        let reading = CounterSnapshot {
             cpu_ns: self.carried.cpu_ns + thread_cpu_ns(),
             core_wait_ns: if opens || closes { self.core_wait_ns() } else { None },
             process_cpu_ns: process_cpu_ns(),
@@ -166,7 +166,7 @@ impl Meter {
     pub(super) fn report(&self, stats: NodeStats) -> NodeReport {
         let before = self.before.unwrap_or_default();
         // A node that died in the window leads no group at its end.
-        let after = self.after.unwrap_or(Reading { groups_led: 0, ..self.latest.unwrap_or(before) });
+        let after = self.after.unwrap_or(CounterSnapshot { groups_led: 0, ..self.latest.unwrap_or(before) });
         NodeReport { total: self.carried.stats.plus(stats), ..after.since(&before) }
     }
 }
@@ -220,7 +220,8 @@ mod tests {
     #[test]
     fn a_node_whose_first_turn_is_after_the_window_counts_no_work() {
         let counters = Counters { sent_bytes: 30, ..Counters::default() };
-        let reading = Reading { cpu_ns: 80 * MS, process_cpu_ns: 120 * MS, counters, ..Reading::default() };
+        let reading =
+            CounterSnapshot { cpu_ns: 80 * MS, process_cpu_ns: 120 * MS, counters, ..CounterSnapshot::default() };
         let before = reading.of_newborn(Nanos(1900 * MS), WINDOW, Nanos(2300 * MS));
         assert_eq!((before.cpu_ns, before.process_cpu_ns, before.counters.sent_bytes), (60 * MS, 90 * MS, 30));
         assert_eq!(report(Meter::born(Nanos(1900 * MS)), &[(2300, 30), (2400, 50)]).usage.counters.sent_bytes, 0);
@@ -264,7 +265,7 @@ mod tests {
     #[test]
     fn polling_before_a_sleep_is_left_out() {
         let counters = Counters { polling_cpu_ns: 30, polling_core_wait_ns: 60, ..Counters::default() };
-        let after = Reading { cpu_ns: 100, core_wait_ns: Some(50), counters, ..Reading::default() };
+        let after = CounterSnapshot { cpu_ns: 100, core_wait_ns: Some(50), counters, ..CounterSnapshot::default() };
         let usage = Meter { after: Some(after), ..Meter::default() }.report(NodeStats::default()).usage;
         assert_eq!((usage.cpu_ns, usage.busiest_cpu_ns, usage.counters.polling_cpu_ns), (70, 70, 30));
         assert_eq!((usage.core_wait_ns, usage.counters.polling_core_wait_ns), (Some(0), 50), "all that there was");

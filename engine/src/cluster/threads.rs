@@ -4,7 +4,7 @@ use std::io;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
-use super::build::{Lives, ReplicaWithLog};
+use super::build::{Incarnations, ReplicaWithLog};
 use super::control::{Begun, Control};
 use super::endpoint::{self, Endpoint, EndpointConfig};
 use super::event::EventKind;
@@ -47,8 +47,8 @@ struct ReplicaThread {
     running: Option<JoinHandle<io::Result<ReplicaEnd>>>,
     /// Remains of the replica while it is down.
     ended: Option<ReplicaEnd>,
-    lives: Lives,
-    /// Commands applied in earlier lives, if traces are kept. The restarted replica has forgotten them, but clients may have
+    incarnations: Incarnations,
+    /// Commands applied in earlier incarnations, if traces are kept. The restarted replica has forgotten them, but clients may have
     /// seen their effects, so they are verified too.
     past: Vec<ReplicaTrace>,
 }
@@ -77,8 +77,9 @@ impl Threads {
         };
         for (index, (&setup, (endpoint, config))) in setups.iter().zip(endpoints).enumerate() {
             if setup.is_replica(point) {
-                let lives = Lives::default();
-                let thread = ReplicaThread { setup, config, running: None, ended: None, lives, past: Vec::new() };
+                let incarnations = Incarnations::default();
+                let thread =
+                    ReplicaThread { setup, config, running: None, ended: None, incarnations, past: Vec::new() };
                 cluster.replicas.push(thread);
                 cluster.run_replica(index, None, Meter::default(), endpoint)?;
             } else {
@@ -97,12 +98,13 @@ impl Threads {
         meter: Meter,
         endpoint: Endpoint,
     ) -> Result<(), DriveError> {
-        let ReplicaThread { setup, ref lives, .. } = self.replicas[index];
-        let (point, run, lives, shared) = (self.point.clone(), self.run, lives.clone(), self.shared[index].clone());
+        let ReplicaThread { setup, ref incarnations, .. } = self.replicas[index];
+        let (point, run, incarnations, shared) =
+            (self.point.clone(), self.run, incarnations.clone(), self.shared[index].clone());
         let thread = self.spawn(setup, move || {
             let (replica, led) = match memory {
                 Some((replica, led)) => (ReplicaWithLog { replica, log: None }, led),
-                None => (ReplicaWithLog::make(setup, &point, run, &lives)?, false),
+                None => (ReplicaWithLog::make(setup, &point, run, &incarnations)?, false),
             };
             loops::run_replica(replica, meter, led, endpoint, setup.id(), &shared)
         })?;
@@ -195,7 +197,7 @@ impl FaultTarget for Threads {
             return self.run_replica(index, Some((replica, led)), meter, endpoint);
         }
         meter.carry_stats(replica.stats());
-        thread.lives.add(Some(&replica.applied_slots()));
+        thread.incarnations.add(Some(&replica.applied_slots()));
         thread.past.extend(replica.take_traces());
         self.run_replica(index, None, meter, endpoint)
     }

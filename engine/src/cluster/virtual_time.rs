@@ -12,7 +12,7 @@ use super::build;
 use super::control::{Begun, Control, Notice};
 use super::event::EventKind;
 use super::faults::{ActiveFaults, FaultTarget};
-use super::meter::Reading;
+use super::meter::CounterSnapshot;
 use super::orders::{Order, ReplicaStatus};
 use super::outcome::ClusterReport;
 use super::replica::Replica;
@@ -40,7 +40,7 @@ pub(super) struct World {
     network: Network,
     cost: Cost,
     /// Readings of all nodes when the window opened, and when it closed.
-    readings: [Vec<Reading>; 2],
+    readings: [Vec<CounterSnapshot>; 2],
     prng: Prng,
 }
 
@@ -56,7 +56,7 @@ struct Member {
     down: bool,
     faults: ActiveFaults,
     leads: bool,
-    reading: Reading,
+    reading: CounterSnapshot,
 }
 
 enum Actor {
@@ -340,15 +340,15 @@ impl Member {
             down: false,
             faults: ActiveFaults::default(),
             leads: false,
-            reading: Reading::default(),
+            reading: CounterSnapshot::default(),
         }
     }
 
-    fn read(&self) -> Reading {
+    fn read(&self) -> CounterSnapshot {
         let Actor::Replica(replica) = &self.actor else { return self.reading };
         // A replica that is down leads no group, whatever its memory says.
         let groups_led = if self.down { 0 } else { replica.groups_led() };
-        Reading { stats: replica.stats(), groups_led, ..self.reading }
+        CounterSnapshot { stats: replica.stats(), groups_led, ..self.reading }
     }
 }
 

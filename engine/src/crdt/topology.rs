@@ -39,12 +39,7 @@ pub(super) fn links_of_a_newcomer(crdt: &Crdt, nodes: usize, prng: &mut Prng) ->
         Topology::Ring => 2,
         Topology::Mesh | Topology::Random => crdt.degree,
     };
-    let mut all: Vec<_> = (0..nodes).collect();
-    for index in 0..count.min(nodes) {
-        all.swap(index, index + prng.below((nodes - index) as u64) as usize);
-    }
-    all.truncate(count);
-    all
+    prng.sample((0..nodes).collect(), count)
 }
 
 /// A ring in which each replica is linked to its `reach` nearest ones on each side.

@@ -73,10 +73,10 @@ pub(super) fn run<R: Replica>(plan: &Plan<'_, R>, prng: &Prng, go_on: &dyn Fn() 
     let replicas = (0..plan.nodes).map(replica).collect();
     let mut world = World::new(replicas, plan.replication, plan.begin, prng.fork(1));
     plan.links.iter().for_each(|&(one, other)| world.link(one, other));
-    let mut course = Course { plan, world, users: prng.fork(2), due: 0.0, go_on };
+    let mut course = RunningTrial { plan, world, users: prng.fork(2), due: 0.0, go_on };
     let mut trial = Trial::default();
     course.all(&mut trial, &replica).ok()?;
-    let Course { world, .. } = course;
+    let RunningTrial { world, .. } = course;
     trial.is_settled = world.agrees();
     trial.turns = (world.round - plan.begin) * plan.nodes as u64;
     trial.remains = (plan.remains)(&world.replicas);
@@ -87,7 +87,7 @@ pub(super) fn run<R: Replica>(plan: &Plan<'_, R>, prng: &Prng, go_on: &dyn Fn() 
 struct Stopped;
 
 /// A running trial.
-struct Course<'a, R: Replica> {
+struct RunningTrial<'a, R: Replica> {
     plan: &'a Plan<'a, R>,
     world: World<'a, R>,
     users: Prng,
@@ -96,7 +96,7 @@ struct Course<'a, R: Replica> {
     go_on: &'a dyn Fn() -> bool,
 }
 
-impl<R: Replica> Course<'_, R> {
+impl<R: Replica> RunningTrial<'_, R> {
     /// Runs all phases in turn, and stops after one without agreement.
     fn all(&mut self, trial: &mut Trial, replica: &dyn Fn(usize) -> R) -> Result<(), Stopped> {
         let rules = self.plan.replication;

@@ -13,12 +13,12 @@ use rustix::net::{
 };
 
 /// The kernel's limit for one message (`SCM_MAX_FD`). A run has at most as many nodes.
-const MOST: usize = 253;
+const MAX_DESCRIPTORS: usize = 253;
 
 /// Sends devices, with one byte, without which the kernel would send nothing.
 pub(super) fn send(stream: &UnixStream, devices: &[Tun]) -> io::Result<()> {
     let descriptors: Vec<_> = devices.iter().map(AsFd::as_fd).collect();
-    let mut space = [MaybeUninit::uninit(); cmsg_space!(ScmRights(MOST))];
+    let mut space = [MaybeUninit::uninit(); cmsg_space!(ScmRights(MAX_DESCRIPTORS))];
     let mut control = SendAncillaryBuffer::new(&mut space);
     assert!(control.push(SendAncillaryMessage::ScmRights(&descriptors)), "a run has no more nodes");
     sendmsg(stream, &[IoSlice::new(&[0])], &mut control, SendFlags::NOSIGNAL)?;
@@ -27,7 +27,7 @@ pub(super) fn send(stream: &UnixStream, devices: &[Tun]) -> io::Result<()> {
 
 /// Receives the devices of the first message; empty if it had none.
 pub(super) fn receive(stream: &UnixStream) -> io::Result<Vec<Tun>> {
-    let mut space = [MaybeUninit::uninit(); cmsg_space!(ScmRights(MOST))];
+    let mut space = [MaybeUninit::uninit(); cmsg_space!(ScmRights(MAX_DESCRIPTORS))];
     let (mut control, mut byte) = (RecvAncillaryBuffer::new(&mut space), [0]);
     recvmsg(stream, &mut [IoSliceMut::new(&mut byte)], &mut control, RecvFlags::CMSG_CLOEXEC)?;
     let devices = control.drain().filter_map(|message| match message {

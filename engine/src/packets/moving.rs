@@ -53,7 +53,8 @@ impl Moving {
         let assignment = Assignment { point: Cow::Borrowed(point), seed, epoch_ns: clock.epoch_ns() };
         moving.outlet.send(&ToMover::Assignment(Box::new(assignment)))?;
         let mut inlet = Inlet::new(stream);
-        moving.reader = Some(thread::Builder::new().name("ear for the mover".into()).spawn(move || inlet.receive())?);
+        moving.reader =
+            Some(thread::Builder::new().name("reader for the mover".into()).spawn(move || inlet.receive())?);
         Ok((namespaces, moving))
     }
 

@@ -70,7 +70,7 @@ impl Connection {
         let shared = Arc::<Shared>::default();
         let outlet = Outlet::new(stream);
         let (listening, beating, to_agent) = (Arc::clone(&shared), Arc::clone(&shared), outlet.clone());
-        thread::Builder::new().name(format!("ear for {name}")).spawn(move || listening.listen(inlet))?;
+        thread::Builder::new().name(format!("reader for {name}")).spawn(move || listening.listen(inlet))?;
         thread::Builder::new().name("heartbeat".into()).spawn(move || beating.beat(&to_agent))?;
         Ok(Arc::new(Self { name, outlet, shared, process: Mutex::new(process), hello }))
     }

@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value as Json};
 
-use super::PointRun;
+use super::job::PointRun;
 use crate::cluster::{self, FaultReport, LinkLine, Outcome, PacketsReport, Usage};
 use crate::host::disk::Disk;
 use crate::measure::Staleness;

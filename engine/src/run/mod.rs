@@ -17,62 +17,31 @@ use crate::host::fingerprint::{fingerprint_hash, fingerprint_of};
 use crate::progress::Planned;
 use crate::remote::{self, Hosts};
 use crate::results::{Ending, RunDir};
-use crate::spec::{Emulation, ExperimentKind, Mover, Placement, Point, ProtocolName, Run, Spec, question};
+use crate::spec::{Emulation, Mover, Placement, Point, ProtocolName, Run, Spec, question};
 use crate::text::json_text;
 
 pub(crate) mod cli;
-mod commands;
 pub(crate) mod external;
 mod figures;
 mod finished;
 pub(crate) mod hosts;
+mod job;
+mod kinds;
 mod notes;
 mod output;
 mod references;
 mod resume;
-mod trials;
 
 #[doc(hidden)]
 pub use crate::progress::NoObserver as Silence;
 pub use crate::progress::{NoObserver, Observer};
 pub use crate::results::store::ResumeError;
 pub use finished::{FailedPoint, Finished, RunError};
+pub use job::Experiment;
+use job::{Job, PointRun};
 pub(crate) use notes::notes;
-use references::References;
+use references::{References, without_protocol};
 pub use resume::StoppedRun;
-
-/// Experiment to run, and where to store its results.
-#[derive(Debug)]
-pub struct Experiment<'a> {
-    /// Config with the points.
-    pub spec: &'a Spec,
-    /// Path of the config, for the manifest.
-    pub config: &'a Path,
-    /// Folder in which the run's folder is created.
-    pub out: &'a Path,
-    /// Command line as typed, for the manifest.
-    pub command_line: Vec<String>,
-    /// True to verify each point after measuring it: see [`crate::check::witness`].
-    pub check: bool,
-}
-
-/// Repetition of a point, with its seed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct PointRun {
-    point: usize,
-    repetition: usize,
-    seed: u64,
-}
-
-/// Repetition of a point, with all that is needed to measure it.
-struct Job<'a> {
-    experiment: &'a Experiment<'a>,
-    point: &'a Point,
-    point_run: PointRun,
-    label: &'a str,
-    interrupted: &'a AtomicBool,
-    observer: &'a mut dyn Observer,
-}
 
 /// Runs every point. Points that cannot be measured are skipped and listed in [`Finished::failed`]. Setting
 /// `interrupted` ends the run after cleaning up; finished points stay on disk.
@@ -167,34 +136,9 @@ impl Sweep<'_> {
         observer: &mut dyn Observer,
     ) -> Result<(), RunError> {
         let Self { experiment, points, dir, finished, references, .. } = self;
-        let job = &mut Job { experiment, point: &points[point_run.point], point_run, label, interrupted, observer };
-        let failed = |source| RunError::of_point(label, source);
-        match job.point.cluster.protocol.experiment() {
-            ExperimentKind::Commands => {
-                let (result, outcome) = commands::measure(job, references)?;
-                dir.append(finished.count(), &result, label, &outcome.recording, outcome.window_closed)?;
-                observer.finished(&result);
-                finished.points.push(result);
-            }
-            ExperimentKind::Epidemics => {
-                let result = trials::epidemic(job).map_err(failed)?;
-                dir.append_epidemic(&result)?;
-                observer.spread(&result);
-                finished.epidemics.push(result);
-            }
-            ExperimentKind::Detection => {
-                let result = trials::detection(job).map_err(failed)?;
-                dir.append_detection(&result)?;
-                observer.detected(&result);
-                finished.detections.push(result);
-            }
-            ExperimentKind::Reconciliation => {
-                let result = trials::convergence(job).map_err(failed)?;
-                dir.append_convergence(&result)?;
-                observer.converged(&result);
-                finished.convergences.push(result);
-            }
-        }
+        let point = &points[point_run.point];
+        let job = Job { experiment, point, point_run, label, interrupted, observer, dir, finished, references };
+        kinds::of(point).run(job)?;
         Ok(dir.progress(finished.count())?)
     }
 
@@ -265,17 +209,6 @@ fn planned(point: &Point, run: Run) -> Planned {
 /// Returns the minimum duration of one repetition of a point.
 pub(crate) fn lasts(point: &Point, run: Run) -> Duration {
     point.estimate().unwrap_or(run.warmup + run.duration)
-}
-
-/// Returns the coordinates that a point shares with its floors, the baselines `echo` and `star`: all but the protocol
-/// and those that only some protocols have.
-fn without_protocol(point: &Point) -> String {
-    let mut axes = point.axes();
-    axes.remove("protocol");
-    for key in Spec::keys().iter().filter(|key| key.applies.asks_the_protocol()) {
-        axes.remove(key.coordinate);
-    }
-    Json::Object(axes).to_string()
 }
 
 /// Returns a point's coordinates on the axes that vary.

@@ -7,12 +7,11 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::{Finished, RunError};
+use super::{Finished, RunError, kinds};
 use crate::analysis::answer::{answer, partial};
 use crate::analysis::report::cli::{report_in, write};
-use crate::analysis::summary;
 use crate::remote;
-use crate::results::{PointResult, RUN_SCHEMA};
+use crate::results::RUN_SCHEMA;
 use crate::spec::Spec;
 use crate::text::console::{exit, note, print, say};
 use crate::text::terminal::{self, fill, wrap};
@@ -33,23 +32,9 @@ fn table_text(finished: &Finished, spec: &Spec, width: usize) -> String {
     if !answer.is_empty() {
         parts.push(answer.iter().map(|line| wrap(line, width, "  ")).collect::<Vec<_>>().join("\n"));
     }
-    // Measured and computed points have separate tables.
-    let (virtual_points, real): (Vec<_>, Vec<_>) = finished.points.iter().cloned().partition(PointResult::is_virtual);
-    for (points, title) in [(real, ""), (virtual_points, "In virtual time; not to be compared with real results:\n")] {
-        let rows = summary::rows(&points, spec);
-        if rows.is_empty() {
-            continue;
-        }
-        parts.push(format!("{title}{}", summary::commands(&rows, spec, width)));
-        parts.extend(summary::transactions(&rows, spec, width));
-        parts.extend(summary::faults(&rows, spec, width));
-    }
-    parts.extend(summary::epidemics(&finished.epidemics, spec, width));
-    parts.extend(summary::CONVERGENCES.text(&finished.convergences, spec, width));
-    parts.extend(summary::DETECTIONS.text(&finished.detections, spec, width));
+    parts.extend(kinds::ALL.iter().flat_map(|kind| kind.tables(finished, spec, width)));
     let doubts = finished.doubts.iter().map(|doubt| format!("during the run, {}", doubt.trim_start_matches("during.")));
-    let warnings = summary::epidemic_warnings(&finished.epidemics, spec)
-        + &summary::detection_warnings(&finished.detections, spec);
+    let warnings: String = kinds::ALL.iter().map(|kind| kind.warnings(finished, spec)).collect();
     let notes: Vec<String> = warnings.lines().map(str::to_owned).chain(doubts).collect();
     if !notes.is_empty() {
         parts.push(notes.iter().map(|note| wrap(&format!(" {note}"), width, "   ")).collect::<Vec<_>>().join("\n"));
@@ -158,7 +143,7 @@ fn object_text(object: &serde_json::Map<String, serde_json::Value>, width: usize
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::check::witness::{Applied, Breach};
+    use crate::check::witness::{Applied, Violation};
 
     fn nothing(failure: Option<RunError>) -> Finished {
         Finished { failure, ..Finished::new(Path::new("x"), 1) }
@@ -184,7 +169,7 @@ mod tests {
     #[test]
     fn a_run_that_was_not_safe_is_invalid() {
         let batch = Applied { slot: 7, sequence: 3, client: 4, commands: 64, content: 0 };
-        let breach = Breach::Twice { first: batch, second: Applied { slot: 9, ..batch } };
+        let breach = Violation::Twice { first: batch, second: Applied { slot: 9, ..batch } };
         let failure = RunError::Unsafe { label: "rate=10".into(), breach: Box::new(breach) };
         let said = "invalid: rate=10: at most once is violated: batch 3 of client 4 (64 commands, slot 7) was applied again in slot 9";
         assert_eq!(failure.to_string(), said);

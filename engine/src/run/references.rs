@@ -4,12 +4,12 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use super::{RunError, without_protocol};
+use super::finished::RunError;
 use crate::host::disk::Disk;
 use crate::remote;
 use crate::results::warnings::Warning;
 use crate::results::{self, Floor, Percentiles, PointResult};
-use crate::spec::{Durability, Point, ProtocolName};
+use crate::spec::{Durability, Point, ProtocolName, Spec};
 
 /// Reference measurements, made once and stored with each point.
 #[derive(Debug, Default)]
@@ -135,4 +135,15 @@ impl Figures {
 /// where chance weighs more.
 fn noise(commands: u64) -> f64 {
     (4.0 / (commands as f64).sqrt()).max(0.1)
+}
+
+/// Returns the coordinates that a point shares with its floors, the baselines `echo` and `star`: all but the protocol
+/// and those that only some protocols have.
+pub(super) fn without_protocol(point: &Point) -> String {
+    let mut axes = point.axes();
+    axes.remove("protocol");
+    for key in Spec::keys().iter().filter(|key| key.applies.asks_the_protocol()) {
+        axes.remove(key.coordinate);
+    }
+    serde_json::Value::Object(axes).to_string()
 }

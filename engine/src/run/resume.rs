@@ -9,13 +9,11 @@ use std::time::SystemTime;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
-use super::{Experiment, Finished, Observer, PointRun, References, ResumeError, Sweep, described, plan, watch};
+use super::{Experiment, Finished, Observer, PointRun, References, ResumeError, Sweep, described, kinds, plan, watch};
 use crate::analysis::compare::INTERLEAVED;
 use crate::host::doctor::{doubts, findings_of};
 use crate::host::fingerprint::differences_to;
-use crate::results::{
-    CONVERGENCE_SCHEMA, DETECTION_SCHEMA, EPIDEMIC_SCHEMA, PointResult, ReadError, RunDir, read_lines, read_manifest,
-};
+use crate::results::{ReadError, RunDir, read_lines, read_manifest};
 use crate::spec::{Point, Spec};
 
 /// Stored run that may be unfinished: [`open`](Self::open) it, see whether it is [finished](Self::finished), and
@@ -129,18 +127,9 @@ impl StoppedRun {
                     "this is no point of this run, so it cannot go on: was it edited? Begin a new run".into(),
                 ));
             };
-            let taken = match line["schema"].as_str() {
-                Some(EPIDEMIC_SCHEMA) => serde_json::from_value(line).map(|result| finished.epidemics.push(result)),
-                Some(CONVERGENCE_SCHEMA) => {
-                    serde_json::from_value(line).map(|result| finished.convergences.push(result))
-                }
-                Some(DETECTION_SCHEMA) => serde_json::from_value(line).map(|result| finished.detections.push(result)),
-                _ => serde_json::from_value(line).map(|result: PointResult| {
-                    references.remember(&points[point_run.point], &result);
-                    finished.points.push(result);
-                }),
-            };
-            taken.map_err(|error| wrong(error.to_string()))?;
+            let point = &points[point_run.point];
+            let restored = kinds::of(point).restore(point, line, &mut finished, &mut references);
+            restored.map_err(|error| wrong(error.to_string()))?;
         }
         plan.retain(|point_run| missing.contains_key(&point_run.seed));
         Ok(Restored { finished, plan, references })

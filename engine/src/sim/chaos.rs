@@ -3,10 +3,10 @@
 use quorumbench_protocols::mutant::Mutant;
 use quorumbench_protocols::{Nanos, NodeId, PeerSet};
 
+use super::checked_protocol::CheckedProtocol;
 use super::checks::Violation;
 use super::client::Client;
 use super::fault::Fault;
-use super::subject::Subject;
 use super::swarm::pick;
 use super::trace::What;
 use super::world::{Event, World};
@@ -32,7 +32,7 @@ const RECURRING: [Fault; 17] = [
     Fault::Deposed,
 ];
 
-impl<P: Subject> World<P> {
+impl<P: CheckedProtocol> World<P> {
     /// Plans the first occurrence of each recurring fault, and counts the faults that are present from the start.
     pub(super) fn plan_faults(&mut self) {
         for fault in [Fault::Drift, Fault::TinyWindow, Fault::SingleCommand] {
@@ -432,9 +432,7 @@ impl<P: Subject> World<P> {
     /// membership that may count, or more.
     fn choose_healthy(&mut self) -> (Vec<usize>, Vec<usize>) {
         let mut order: Vec<usize> = (0..self.replicas.len()).filter(|&at| !self.replicas[at].rotten).collect();
-        for at in (1..order.len()).rev() {
-            order.swap(at, self.prng.below(at as u64 + 1) as usize);
-        }
+        self.prng.shuffle(&mut order);
         let first = |many: usize| order[..many].iter().map(|&at| NodeId(at as u32)).collect();
         let suffice = |many: &usize| self.suffice(first(*many));
         let least = (1..=order.len()).find(suffice).expect("whoever is lost, majorities are left");

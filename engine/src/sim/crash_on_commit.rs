@@ -5,9 +5,9 @@
 
 use quorumbench_protocols::{NodeId, Slot};
 
+use super::checked_protocol::CheckedProtocol;
 use super::fault::Fault;
 use super::replica::Replica;
-use super::subject::Subject;
 use super::world::World;
 
 /// A planned crash of a node, as soon as a leader has committed `slot`. Dropped if the node crashes earlier.
@@ -18,7 +18,7 @@ pub(super) struct CrashOnCommit {
     slot: Slot,
 }
 
-impl<P: Subject> World<P> {
+impl<P: CheckedProtocol> World<P> {
     fn draws_overwrite(&mut self) -> bool {
         let in_four = u64::from(self.scenario.strengths[Fault::Overwrite]);
         self.faults_enabled && in_four > 0 && self.prng.below(4) < in_four

@@ -3,10 +3,10 @@
 
 use quorumbench_protocols::{Change, NodeId, PeerSet, Slot};
 
+use super::checked_protocol::{CheckedProtocol, Membership, View, has_majority};
 use super::checks::Violation;
 use super::fault::Fault;
 use super::replica::Replica;
-use super::subject::{Membership, Subject, View, has_majority};
 use super::swarm::pick;
 use super::trace::What;
 use super::world::World;
@@ -66,7 +66,7 @@ impl MembershipHistory {
     }
 }
 
-impl<P: Subject> World<P> {
+impl<P: CheckedProtocol> World<P> {
     /// Records the membership that `id` uses after a turn.
     pub(super) fn note_membership(&mut self, id: NodeId) {
         let Some(node) = &self.replicas[id.0 as usize].node else { return };

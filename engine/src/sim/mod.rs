@@ -12,7 +12,7 @@
 //! In some seeds members are added and removed, and spare nodes join. The healed nodes then include a majority of every
 //! membership that may still count, and in a joint configuration a majority of each half.
 //!
-//! To be simulated, a protocol implements [`Subject`], which is a few getters for the checkers. A simulated node has a
+//! To be simulated, a protocol implements [`CheckedProtocol`], which is a few getters for the checkers. A simulated node has a
 //! virtual clock (which drifts and leaps), a virtual disk (whose syncs are slow, out of order, or fail, and which a crash
 //! may leave torn) and virtual links. Its code is the real one.
 //!
@@ -35,6 +35,7 @@ pub mod shrink;
 pub mod swim;
 
 mod chaos;
+mod checked_protocol;
 mod client;
 mod clock;
 mod crash_on_commit;
@@ -42,15 +43,17 @@ mod machine;
 mod members;
 mod progress;
 mod replica;
-mod subject;
 mod swarm;
 mod trace;
 mod world;
 
+#[doc(hidden)]
+#[deprecated(note = "it is called CheckedProtocol")]
+pub use checked_protocol::CheckedProtocol as Subject;
+pub use checked_protocol::{Abilities, CheckedProtocol, Membership, Paper, Promised, View, Vote};
 pub use checks::Violation;
 pub use client::{ClientOptions, Command, Operation};
 pub use runner::{Failure, Outcome, Print};
-pub use subject::{Abilities, Membership, Paper, Promised, Subject, View, Vote};
 #[doc(hidden)]
 pub use swarm::ScenarioOverrides as Wishes;
 pub use swarm::{Cluster, Scenario, ScenarioOverrides};

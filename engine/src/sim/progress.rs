@@ -2,9 +2,9 @@
 
 use quorumbench_protocols::NodeId;
 
+use super::checked_protocol::CheckedProtocol;
 use super::checks::{Violation, property};
 use super::replica::Replica;
-use super::subject::Subject;
 use super::world::World;
 
 /// Number of election timeouts within which everything must be answered and delivered. A healthy cluster needs a few for an
@@ -16,7 +16,7 @@ use super::world::World;
 const BOUND: u64 = 200;
 const EXTENSIONS: u64 = 10;
 
-impl<P: Subject> World<P> {
+impl<P: CheckedProtocol> World<P> {
     /// Waits until all batches are answered, one healthy node leads (if the protocol has leaders) and has left any joint
     /// configuration, and all healthy members have delivered the same slots.
     pub(super) fn await_progress(&mut self) -> Result<(), Violation> {

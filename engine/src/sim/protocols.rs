@@ -13,8 +13,8 @@ use quorumbench_protocols::raft::{Raft, Role};
 use quorumbench_protocols::zab::{Standing, Zab, message as zab};
 use quorumbench_protocols::{DeliveryKind, Frame, Head, Payload, Record, Slot};
 
+use super::checked_protocol::{Abilities, Carried, CheckedProtocol, Membership, Paper, Promised, View, Vote};
 use super::runner::{self, Outcome, Print};
-use super::subject::{Abilities, Carried, Membership, Paper, Promised, Subject, View, Vote};
 use super::swarm::ScenarioOverrides;
 use crate::spec::{ProtocolName, ReadsMode};
 
@@ -60,7 +60,7 @@ macro_rules! shows_its_log {
     };
 }
 
-impl Subject for Raft {
+impl CheckedProtocol for Raft {
     const PAPER: Paper = Paper::Raft;
     const ABILITIES: Abilities = Abilities {
         members: true,
@@ -98,7 +98,7 @@ impl Subject for Raft {
     }
 }
 
-impl Subject for Paxos {
+impl CheckedProtocol for Paxos {
     const PAPER: Paper = Paper::Paxos;
     const ABILITIES: Abilities =
         Abilities { members: false, quorums: false, observers: false, reads: &[ReadsMode::Stale] };
@@ -134,7 +134,7 @@ impl Subject for Paxos {
     }
 }
 
-impl Subject for MultiPaxos {
+impl CheckedProtocol for MultiPaxos {
     const PAPER: Paper = Paper::Paxos;
     const ABILITIES: Abilities = Abilities {
         members: false,
@@ -176,7 +176,7 @@ impl Subject for MultiPaxos {
     }
 }
 
-impl Subject for Zab {
+impl CheckedProtocol for Zab {
     const PAPER: Paper = Paper::Zab;
     const ABILITIES: Abilities =
         Abilities { members: false, quorums: false, observers: true, reads: &[ReadsMode::Index, ReadsMode::Stale] };

@@ -2,9 +2,9 @@
 
 use quorumbench_protocols::{Config, Malformed, Nanos, NodeId, Prng, Protocol, Slot};
 
+use super::checked_protocol::{CheckedProtocol, Membership, Tap, View};
 use super::clock::Clock;
 use super::machine::Watched;
-use super::subject::{Membership, Subject, Tap, View};
 use super::swarm::Scenario;
 use crate::replica::node::{Node, SnapshotPolicy, Storage};
 use crate::virtual_time::disk::{Disk, Rotten};
@@ -57,7 +57,7 @@ pub(super) enum Lost {
 /// Maximum number of frames that wait for a node which takes no turns. Further ones are dropped.
 pub(super) const MAX_WAITING: usize = 4096;
 
-impl<P: Subject> Replica<P> {
+impl<P: CheckedProtocol> Replica<P> {
     pub(super) fn new(scenario: &Scenario, id: usize, root: &Prng) -> Self {
         let cluster = &scenario.cluster;
         let config = Config {

@@ -4,9 +4,9 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use super::checked_protocol::CheckedProtocol;
 use super::checks::{Violation, property};
 use super::history;
-use super::subject::Subject;
 use super::swarm::{Scenario, ScenarioOverrides};
 use super::world::{Stats, World};
 use crate::check::History;
@@ -39,7 +39,7 @@ pub struct Failure {
 }
 
 /// Runs the world that `seed` draws.
-pub fn run<P: Subject>(seed: u64, overrides: &ScenarioOverrides, print: Option<Print>) -> Outcome {
+pub fn run<P: CheckedProtocol>(seed: u64, overrides: &ScenarioOverrides, print: Option<Print>) -> Outcome {
     let scenario = Scenario::draw(seed, overrides, &P::ABILITIES);
     let mut world = World::<P>::new(scenario.clone(), print);
     // Protocols assert their own assumptions. A panic is therefore a finding like any other, with a seed to replay.

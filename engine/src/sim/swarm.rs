@@ -7,9 +7,9 @@ use quorumbench_protocols::mutant::Switch;
 use quorumbench_protocols::quorum::Quorums;
 use quorumbench_protocols::{NodeId, Prng};
 
+use super::checked_protocol::Abilities;
 use super::client::ClientOptions;
 use super::fault::{Fault, PerFault, Strength};
-use super::subject::Abilities;
 use crate::spec::ReadsMode;
 use crate::virtual_time::disk::DiskOptions;
 use crate::virtual_time::network::LinkOptions;

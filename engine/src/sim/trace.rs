@@ -4,9 +4,9 @@ use std::fmt::Write as _;
 
 use quorumbench_protocols::{Head, Lsn, Nanos, NodeId};
 
+use super::checked_protocol::{CheckedProtocol, View};
 use super::fault::Fault;
 use super::runner::Print;
-use super::subject::{Subject, View};
 use crate::load::request::Request;
 
 /// An event in the trace.
@@ -74,7 +74,7 @@ impl Trace {
         Self { ring: Vec::with_capacity(KEPT), next: 0, live }
     }
 
-    pub(super) fn note<P: Subject>(&mut self, line: Line) {
+    pub(super) fn note<P: CheckedProtocol>(&mut self, line: Line) {
         if let Some(print) = &mut self.live {
             print(&text::<P>(&line));
         }
@@ -87,12 +87,12 @@ impl Trace {
     }
 
     /// Returns the last events, oldest first.
-    pub(super) fn last<P: Subject>(&self) -> Vec<String> {
+    pub(super) fn last<P: CheckedProtocol>(&self) -> Vec<String> {
         self.ring[self.next..].iter().chain(&self.ring[..self.next]).map(text::<P>).collect()
     }
 }
 
-fn text<P: Subject>(line: &Line) -> String {
+fn text<P: CheckedProtocol>(line: &Line) -> String {
     let node = line.node;
     let at = line.at.0;
     let mut text = format!("{:>7}.{:06} {node} ", at / 1_000_000, at % 1_000_000);
@@ -126,7 +126,7 @@ pub(super) fn state(view: &View) -> String {
     format!("{role} t{term} v{vote} c{committed} l{last} -{trimmed}")
 }
 
-fn describe<P: Subject>(head: &Head) -> String {
+fn describe<P: CheckedProtocol>(head: &Head) -> String {
     match Request::read(head) {
         Some(Request::Submit) => format!("Submit {}", head.words[0]),
         Some(Request::Read { mode, .. }) => format!("Read {mode:?} {}", head.words[1]),

@@ -7,6 +7,7 @@
 use quorumbench_protocols::mutant::Mutant;
 use quorumbench_protocols::{Frame, Head, Lsn, Nanos, NodeId, Payload, PeerSet, Prng, Transmit};
 
+use super::checked_protocol::{CheckedProtocol, Paper};
 use super::checks::{Checks, Violation, property};
 use super::client::{Client, Command, Operation};
 use super::crash_on_commit::CrashOnCommit;
@@ -14,7 +15,6 @@ use super::fault::{Fault, Injected};
 use super::members::MembershipHistory;
 use super::replica::{Lost, MAX_WAITING, Replica};
 use super::runner::Print;
-use super::subject::{Paper, Subject};
 use super::swarm::Scenario;
 use super::trace::{Line, Trace, What, state};
 use crate::load::batch::BatchHead;
@@ -95,7 +95,7 @@ pub(super) enum Event {
     Deafen(NodeId),
 }
 
-impl<P: Subject> World<P> {
+impl<P: CheckedProtocol> World<P> {
     /// Creates a world in which nothing has happened yet. `print` receives every event.
     pub fn new(scenario: Scenario, print: Option<Print>) -> Self {
         let root = Prng::new(scenario.seed).fork(7);

@@ -52,7 +52,7 @@ impl<B: Bench> Search<'_, B> {
                 (Some(low), None) if low >= MAX_RATE => break,
                 (Some(low), None) => rounded((low * stride.min(MAX_STRIDE_UP)).min(MAX_RATE)),
                 (None, Some((high, _))) if *high <= guess / HOPELESS || *high * how.seconds < FEWEST => break,
-                (None, Some((high, _))) => rounded((high / stride).max(LEAST_RATE)),
+                (None, Some((high, _))) => rounded((high / stride).max(MIN_RATE)),
                 (None, None) => unreachable!("a rate was decided on"),
             };
             stride = (stride * stride).min(MAX_STRIDE_DOWN);
@@ -92,7 +92,7 @@ pub(super) fn rounded(rate: f64) -> f64 {
 
 /// Range of rates that a config allows, in commands per second.
 const MAX_RATE: f64 = 1e9;
-const LEAST_RATE: f64 = 0.001;
+const MIN_RATE: f64 = 0.001;
 /// The ramp gives up at the first estimate divided by this.
 const HOPELESS: f64 = 1024.0;
 /// Fewest commands in a run: the ramp gives up at a rate that sends less.

@@ -92,7 +92,7 @@ impl Space {
                 Goal::MaxThroughput => run.duration.as_secs_f64(),
                 Goal::MinTraffic => self.point().gossip.trials as f64,
             },
-            repetitions: run.repetitions.max(LEAST_REPETITIONS),
+            repetitions: run.repetitions.max(MIN_REPETITIONS),
             seed: run.seed,
         }
     }
@@ -150,7 +150,7 @@ impl Space {
 }
 
 /// Fewest confirming runs. With fewer, chance could pass for a difference, because three contenders are judged at once.
-const LEAST_REPETITIONS: usize = 5;
+const MIN_REPETITIONS: usize = 5;
 
 /// Returns the last part of the key that an override sets.
 fn name_of(set: &str) -> &str {

@@ -6,6 +6,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
+use crate::support::desk::{PROGRAM, program};
 use quorumbench::analysis::compare::{Comparison, Design, Metric, Terms, Verdict, judge};
 use quorumbench::results::StoredRun;
 use quorumbench_protocols::Prng;
@@ -208,8 +209,7 @@ fn run_folder(at: &Path, name: &str, cpu: &str, world: &str, p99s: &[f64]) -> Pa
 }
 
 fn compare(base: &Path, new: &Path, options: &[&str]) -> Output {
-    let program = env!("CARGO_BIN_EXE_quorumbench");
-    Command::new(program).arg("compare").args([base, new]).args(options).output().expect("it runs")
+    program().arg("compare").args([base, new]).args(options).output().expect("it runs")
 }
 
 /// Returns all output with single spaces between words, so that line breaks do not matter.
@@ -635,10 +635,9 @@ fn interleaved_runs_are_judged_by_pairs() {
 #[ignore = "long"]
 fn two_builds_are_measured_in_turn() {
     let at = tempfile::tempdir().expect("a folder");
-    let program = env!("CARGO_BIN_EXE_quorumbench");
     let config = Path::new(env!("CARGO_MANIFEST_DIR")).join("../bench-configs/smoke.toml");
-    let output = Command::new(program)
-        .args(["run", "--interleave", program, "--quiet", "--out"])
+    let output = program()
+        .args(["run", "--interleave", PROGRAM, "--quiet", "--out"])
         .args([at.path(), &config])
         .args(["--set", "repetitions=2", "--set", "protocol=echo", "--set", "transport=mem"])
         .args(["--set", "duration=500ms", "--set", "warmup=20ms", "--fail-on", "inconclusive"])
@@ -682,10 +681,7 @@ fn an_inconclusive_display_cost_does_not_pass() {
         store(&format!("{name}/base"), watched.map(|ratio| 1e6 * ratio));
         let judged = Command::new("bash")
             .args(["-c", &format!("set -euo pipefail\n{judges}")])
-            .envs([
-                ("program", env!("CARGO_BIN_EXE_quorumbench").into()),
-                ("run", at.path().join(name).into_os_string()),
-            ])
+            .envs([("program", PROGRAM.into()), ("run", at.path().join(name).into_os_string())])
             .output()
             .expect("bash");
         (judged.status.code(), said(&judged))

@@ -2,9 +2,9 @@
 
 use crate::support;
 
-use std::process::Command;
 use std::sync::atomic::AtomicBool;
 
+use crate::support::desk::program;
 use quorumbench::crdt::converge;
 use quorumbench::results::{CONVERGENCE_SCHEMA, Convergence, ConvergenceResult};
 use quorumbench::spec::{Point, Spec};
@@ -210,8 +210,7 @@ fn the_command_line_tells_convergence() {
         let config = concat!(env!("CARGO_MANIFEST_DIR"), "/../bench-configs/crdt.toml");
         let fixed =
             ["run", config, "--set", "type=[g-counter]", "--set", "updates=60", "--set", "replication.trials=2"];
-        let mut program = Command::new(env!("CARGO_BIN_EXE_quorumbench"));
-        let output = program.args(fixed).args(more).arg("--out").arg(out.path()).output().expect("it runs");
+        let output = program().args(fixed).args(more).arg("--out").arg(out.path()).output().expect("it runs");
         let texts = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).expect("UTF-8"));
         (output.status.code(), texts)
     };

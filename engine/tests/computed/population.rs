@@ -2,10 +2,10 @@
 
 use crate::support;
 
-use std::process::Command;
 use std::sync::atomic::AtomicBool;
 
-use quorumbench::gossip::population::{Population, SoFar, Trial, epidemic};
+use crate::support::desk::program;
+use quorumbench::gossip::population::{Population, Trial, TrialProgress, epidemic};
 use quorumbench::results::{EPIDEMIC_SCHEMA, Epidemic, EpidemicResult, Spread};
 use quorumbench::spec::{Point, Spec};
 use quorumbench_protocols::Prng;
@@ -499,7 +499,7 @@ fn an_overlay_in_parts_is_told() {
     assert!(row.warnings.len() == 1 && row.warnings[0].starts_with("split_view: in "), "{:?}", row.warnings);
     // A split view is reported with the first progress message, not only at the end of a long run.
     let (gossip, mut first) = (&spec.points()[0].gossip, None);
-    let hear = &mut |so_far: SoFar| first = first.or_else(|| (so_far.split > 0).then_some(so_far.finished));
+    let hear = &mut |so_far: TrialProgress| first = first.or_else(|| (so_far.split > 0).then_some(so_far.finished));
     epidemic(100, gossip, 1, 1, &AtomicBool::new(false), hear).expect("nobody interrupts");
     assert!(first.is_some_and(|first| first < gossip.trials), "{first:?} of {}", gossip.trials);
 }
@@ -532,8 +532,7 @@ fn the_command_line_tells_epidemics() {
     let run = |more: &[&str]| {
         let config = concat!(env!("CARGO_MANIFEST_DIR"), "/../bench-configs/gossip-scale.toml");
         let fixed = ["run", config, "--set", "nodes=[100,200]", "--set", "gossip.trials=3", "--out"];
-        let mut program = Command::new(env!("CARGO_BIN_EXE_quorumbench"));
-        let output = program.args(fixed).arg(out.path()).args(more).output().expect("it runs");
+        let output = program().args(fixed).arg(out.path()).args(more).output().expect("it runs");
         let texts = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).expect("UTF-8"));
         (output.status.code(), texts)
     };

@@ -4,8 +4,9 @@ use crate::support;
 
 use std::fs;
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Output;
 
+use crate::support::desk::{all_text, program};
 use quorumbench::analysis::report::Report;
 use quorumbench::analysis::report::document::{Chart, Figure, Section};
 use serde_json::{Value as Json, json};
@@ -245,7 +246,7 @@ fn charts_of_an_earlier_report_do_not_stay() {
     let at = tempfile::tempdir().expect("a folder");
     let draw = |ran: &Path| {
         let output = quorumbench(&["report", ran.to_str().expect("UTF-8"), "--svg", "charts", "--json"], at.path());
-        assert!(output.status.success(), "{}", said(&output));
+        assert!(output.status.success(), "{}", all_text(&output));
         let document: Json = serde_json::from_slice(&output.stdout).expect("one document");
         ["charts", "removed"].map(|key| serde_json::from_value::<Vec<String>>(document[key].clone()).expect("paths"))
     };
@@ -363,11 +364,7 @@ fn every_chart_is_an_svg_with_its_lines() {
 }
 
 fn quorumbench(arguments: &[&str], folder: &Path) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_quorumbench")).args(arguments).current_dir(folder).output().expect("it runs")
-}
-
-fn said(output: &Output) -> String {
-    String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr)
+    program().args(arguments).current_dir(folder).output().expect("it runs")
 }
 
 #[test]
@@ -377,7 +374,7 @@ fn it_says_where_everything_is() {
     let dir = ran.finished.dir.to_str().expect("UTF-8");
     let at = ran.out.path();
     let output = quorumbench(&["report", dir, "--out", "page.html", "--svg", "charts/new", "--json"], at);
-    assert!(output.status.success(), "{}", said(&output));
+    assert!(output.status.success(), "{}", all_text(&output));
     let document: Json = serde_json::from_slice(&output.stdout).expect("one document");
     assert_eq!(document["page"], "page.html");
     let charts = document["charts"].as_array().expect("charts");
@@ -403,8 +400,8 @@ fn a_failed_report_names_the_cause_and_keeps_existing_files() {
     let at = ran.out.path();
     let fails = |arguments: &[&str], why: &str| {
         let output = quorumbench(arguments, at);
-        assert_eq!(output.status.code(), Some(1), "{}", said(&output));
-        assert!(said(&output).contains(why), "{}", said(&output));
+        assert_eq!(output.status.code(), Some(1), "{}", all_text(&output));
+        assert!(all_text(&output).contains(why), "{}", all_text(&output));
     };
     fails(&["report", "nowhere"], "give it the folder of a run");
     fails(&["report", dir, "--out", "no/such/folder/page.html"], "choose another place with --out");
@@ -424,7 +421,7 @@ fn a_run_leaves_its_report_beside_its_results() {
                 load = { arrival = \"closed\", outstanding = 2 }\nrun = { warmup = \"1ms\", duration = \"20ms\" }\n";
     fs::write(&config, text).expect("it can be written");
     let output = quorumbench(&["run", "question.toml", "--quiet"], at.path());
-    assert!(output.status.success(), "{}", said(&output));
+    assert!(output.status.success(), "{}", all_text(&output));
     let run =
         fs::read_dir(at.path().join("results")).expect("results").next().expect("a run").expect("readable").path();
     let page = inside(&fs::read_to_string(run.join("report.html")).expect("a report"));

@@ -2,17 +2,18 @@
 #![expect(clippy::disallowed_types, reason = "a protocol to break")]
 
 use std::collections::BTreeSet;
-use std::process::{Command, Output};
+use std::process::Output;
 use std::sync::{Arc, Mutex};
 
+use crate::support::desk::program;
 use quorumbench::check::History;
 use quorumbench::check::history::{Op, Operation, Outcome as Known};
 use quorumbench::sim::checks::property;
 use quorumbench::sim::history::judge;
 use quorumbench::sim::runner::{run, run_many};
 use quorumbench::sim::{
-    Abilities, Cluster, Fault, Injected, Membership, Outcome, Paper, PerMode, Print, ScenarioOverrides, Subject, View,
-    protocols, report, shrink,
+    Abilities, CheckedProtocol, Cluster, Fault, Injected, Membership, Outcome, Paper, PerMode, Print,
+    ScenarioOverrides, View, protocols, report, shrink,
 };
 use quorumbench::spec::{ProtocolName, ReadsMode};
 use quorumbench_protocols::paxos::Paxos;
@@ -75,10 +76,10 @@ fn raft_survives_and_every_fault_is_injected() {
 #[test]
 #[ignore = "long"]
 fn abandoned_commands_have_unknown_outcomes_and_some_take_effect() {
-    let wishes = ScenarioOverrides { strong: vec![Fault::ClientGivesUp], ..ScenarioOverrides::default() };
+    let overrides = ScenarioOverrides { strong: vec![Fault::ClientGivesUp], ..ScenarioOverrides::default() };
     for protocol in [ProtocolName::Raft, ProtocolName::MultiPaxos, ProtocolName::Zab, ProtocolName::Paxos] {
         let (mut unknown, mut happened) = (0, 0);
-        let run = |seed| protocols::run(protocol, seed, &wishes, None).expect("no floor");
+        let run = |seed| protocols::run(protocol, seed, &overrides, None).expect("no floor");
         run_many(1, 20, 2, run, &mut |outcome| {
             if let Some(failure) = &outcome.failure {
                 panic!("{protocol}: {}", report::failure(&outcome, failure, ""));
@@ -132,13 +133,13 @@ fn overridden_settings_are_not_drawn_at_random() {
         heartbeat_ns: 5_000_000,
         quorums: Quorums::majorities(5),
     };
-    let wishes = ScenarioOverrides {
+    let overrides = ScenarioOverrides {
         cluster: Some(cluster),
         without: Fault::ALL.to_vec(),
         length: Some(10),
         ..ScenarioOverrides::default()
     };
-    let outcome = run::<Raft>(9, &wishes, None);
+    let outcome = run::<Raft>(9, &overrides, None);
     assert_eq!((outcome.scenario.cluster, outcome.failure), (cluster, None));
     assert_eq!((outcome.stats.injected, outcome.stats.leaders), (Injected::default(), 1), "nothing happened");
 }
@@ -256,7 +257,7 @@ impl<const FLAW: u8> Protocol for Broken<FLAW> {
     }
 }
 
-impl<const FLAW: u8> Subject for Broken<FLAW> {
+impl<const FLAW: u8> CheckedProtocol for Broken<FLAW> {
     const PAPER: Paper = Paper::Raft;
     const ABILITIES: Abilities = Raft::ABILITIES;
 
@@ -265,7 +266,7 @@ impl<const FLAW: u8> Subject for Broken<FLAW> {
     }
 
     fn stamp(&self, slot: Slot) -> Option<u64> {
-        Subject::stamp(&self.raft, slot)
+        CheckedProtocol::stamp(&self.raft, slot)
     }
 
     fn entry(&self, slot: Slot) -> Option<(DeliveryKind, &Payload)> {
@@ -273,7 +274,7 @@ impl<const FLAW: u8> Subject for Broken<FLAW> {
     }
 
     fn members(&self) -> Option<Membership> {
-        let members = Subject::members(&self.raft)?;
+        let members = CheckedProtocol::members(&self.raft)?;
         let outgoing = if FLAW == flaw::STAYS_JOINT { members.voters } else { members.outgoing };
         Some(Membership { outgoing, ..members })
     }
@@ -285,8 +286,8 @@ impl<const FLAW: u8> Subject for Broken<FLAW> {
 
 /// Returns the first run that detects the flaw.
 fn found<const FLAW: u8>(within: u64) -> Outcome {
-    let wishes = ScenarioOverrides::default();
-    let outcome = (1..=within).map(|seed| run::<Broken<FLAW>>(seed, &wishes, None)).find(|it| it.failure.is_some());
+    let overrides = ScenarioOverrides::default();
+    let outcome = (1..=within).map(|seed| run::<Broken<FLAW>>(seed, &overrides, None)).find(|it| it.failure.is_some());
     println!("flaw {FLAW}: seed {:?}", outcome.as_ref().map(|outcome| outcome.scenario.seed));
     outcome.unwrap_or_else(|| panic!("flaw {FLAW} survives {within} seeds"))
 }
@@ -349,9 +350,9 @@ fn a_cluster_that_works_off_abandoned_batches_is_live() {
 fn reads_are_held_to_what_their_mode_promises() {
     assert_eq!(named(&found::<{ flaw::READS_AT_ONCE }>(20)), property::LINEARIZABLE_READS);
     // The same answers are correct for stale reads.
-    let wishes = ScenarioOverrides { reads: Some(ReadsMode::Stale), ..ScenarioOverrides::default() };
+    let overrides = ScenarioOverrides { reads: Some(ReadsMode::Stale), ..ScenarioOverrides::default() };
     for seed in 1..=20 {
-        assert_eq!(run::<Broken<{ flaw::READS_AT_ONCE }>>(seed, &wishes, None).failure, None);
+        assert_eq!(run::<Broken<{ flaw::READS_AT_ONCE }>>(seed, &overrides, None).failure, None);
     }
 }
 
@@ -359,9 +360,9 @@ fn reads_are_held_to_what_their_mode_promises() {
 #[ignore = "long"]
 fn every_way_to_read_survives_and_is_counted() {
     for (at, &mode) in ReadsMode::ALL.iter().enumerate() {
-        let wishes = ScenarioOverrides { reads: Some(mode), ..ScenarioOverrides::default() };
+        let overrides = ScenarioOverrides { reads: Some(mode), ..ScenarioOverrides::default() };
         let (mut reads, mut noted) = (PerMode::default(), 0);
-        run_many(1, 60, 2, |seed| run::<Raft>(seed, &wishes, None), &mut |outcome| {
+        run_many(1, 60, 2, |seed| run::<Raft>(seed, &overrides, None), &mut |outcome| {
             if let Some(failure) = &outcome.failure {
                 panic!("{}", report::failure(&outcome, failure, ""));
             }
@@ -423,13 +424,13 @@ fn histories_with_impossible_reads_are_not_linearizable() {
 #[test]
 #[ignore = "long"]
 fn a_failing_seed_says_all_that_is_known_and_shrinks() {
-    let try_out = |seed, wishes: &ScenarioOverrides| run::<Broken<{ flaw::HASTY }>>(seed, wishes, None);
+    let try_out = |seed, overrides: &ScenarioOverrides| run::<Broken<{ flaw::HASTY }>>(seed, overrides, None);
     let mut failing =
         (1..200).map(|seed| try_out(seed, &ScenarioOverrides::default())).filter(|it| it.failure.is_some());
     let never_alone = |it: &Outcome| it.scenario.cluster.replicas > 1 && it.scenario.spares == 0;
     let outcome = failing.find(never_alone).expect("the flaw is found");
     let seed = outcome.scenario.seed;
-    let run = |wishes: &ScenarioOverrides| try_out(seed, wishes);
+    let run = |overrides: &ScenarioOverrides| try_out(seed, overrides);
     assert_eq!(run(&ScenarioOverrides::default()), outcome, "it replays");
 
     let text = report::failure(&outcome, outcome.failure.as_ref().expect("it failed"), "THE COMMAND");
@@ -446,8 +447,7 @@ fn a_failing_seed_says_all_that_is_known_and_shrinks() {
 }
 
 fn sim(arguments: &str) -> Output {
-    let mut program = Command::new(env!("CARGO_BIN_EXE_quorumbench"));
-    program.arg("sim").args(arguments.split_whitespace()).output().expect("the program runs")
+    program().arg("sim").args(arguments.split_whitespace()).output().expect("the program runs")
 }
 
 fn stdout(output: &Output) -> String {

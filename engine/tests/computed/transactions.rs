@@ -4,7 +4,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use quorumbench::check::transactions;
-use quorumbench::check::witness::{Breach, Claim};
+use quorumbench::check::witness::{Claim, Violation};
 use quorumbench::cluster::{self, Fault, FaultKind, Outcome, Target};
 use quorumbench::results::TransactionResult;
 use quorumbench::spec::{Point, Spec};
@@ -28,7 +28,7 @@ struct Ran {
     point: Point,
     outcome: Outcome,
     result: TransactionResult,
-    history: Result<History, Breach>,
+    history: Result<History, Violation>,
 }
 
 impl Ran {

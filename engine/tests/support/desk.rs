@@ -14,6 +14,18 @@ pub const PROGRAM: &str = env!("CARGO_BIN_EXE_quorumbench");
 /// The longest time for a program to finish on a busy machine.
 pub const PATIENCE: Duration = Duration::from_secs(60);
 
+/// Returns a command that starts the program, with its output captured.
+pub fn program() -> Command {
+    let mut command = Command::new(PROGRAM);
+    command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    command
+}
+
+/// Returns the standard output, followed by the standard error.
+pub fn all_text(output: &Output) -> String {
+    String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr)
+}
+
 /// A folder with a config, in which the program runs.
 pub struct Desk {
     pub folder: TempDir,
@@ -40,9 +52,8 @@ impl Desk {
     }
 
     pub fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new(PROGRAM);
-        command.args(arguments).current_dir(&self.folder).stdin(Stdio::null());
-        command.stdout(Stdio::piped()).stderr(Stdio::piped());
+        let mut command = program();
+        command.args(arguments).current_dir(&self.folder);
         command
     }
 

@@ -18,7 +18,7 @@ use quorumbench_protocols::{
 const COMMAND: usize = 16;
 
 /// A protocol whose peers can be played.
-pub trait Subject: Protocol {
+pub trait Benched: Protocol {
     const NAME: &'static str;
     /// Returns node 0 as the leader, and the next slot.
     fn leading() -> (Node<Self>, u64);
@@ -75,7 +75,7 @@ impl<P: Protocol> Node<P> {
     }
 }
 
-impl Subject for Raft {
+impl Benched for Raft {
     const NAME: &'static str = "raft";
 
     fn leading() -> (Node<Self>, u64) {
@@ -124,7 +124,7 @@ impl Subject for Raft {
 
 const BALLOT: Ballot = Ballot { round: 1, node: NodeId(0) };
 
-impl Subject for MultiPaxos {
+impl Benched for MultiPaxos {
     const NAME: &'static str = "multipaxos";
 
     fn leading() -> (Node<Self>, u64) {
@@ -178,7 +178,7 @@ impl Subject for MultiPaxos {
     }
 }
 
-impl Subject for Zab {
+impl Benched for Zab {
     const NAME: &'static str = "zab";
 
     fn leading() -> (Node<Self>, u64) {
@@ -274,7 +274,7 @@ fn start(session: u64) -> zab::Point {
     zab::Point { epoch: 1, session, slot: Slot::ZERO, zxid: Zxid::ZERO }
 }
 
-impl Subject for Star {
+impl Benched for Star {
     const NAME: &'static str = "star";
 
     fn leading() -> (Node<Self>, u64) {
@@ -298,7 +298,7 @@ impl Subject for Star {
 }
 
 /// Runs two turns of a leader: in the first it takes batches, in the second its disk and both followers answer.
-pub fn lead<P: Subject>(node: &mut Node<P>, next: &mut u64, turn: u64, body: &Payload) {
+pub fn lead<P: Benched>(node: &mut Node<P>, next: &mut u64, turn: u64, body: &Payload) {
     for _ in 0..turn {
         node.step(Input::Submit(body));
     }
@@ -311,7 +311,7 @@ pub fn lead<P: Subject>(node: &mut Node<P>, next: &mut u64, turn: u64, body: &Pa
 }
 
 /// Runs two turns of a follower: in the first it takes appends, in the second its disk answers.
-pub fn follow<P: Subject>(node: &mut Node<P>, next: &mut u64, turn: u64, body: &Payload) {
+pub fn follow<P: Benched>(node: &mut Node<P>, next: &mut u64, turn: u64, body: &Payload) {
     for slot in *next..*next + turn {
         node.hear(0, P::append(slot), body);
     }
@@ -325,7 +325,7 @@ pub fn follow<P: Subject>(node: &mut Node<P>, next: &mut u64, turn: u64, body: &
 }
 
 /// Runs a leader and two followers without played peers: their transmits become frames.
-pub fn all<P: Subject>(nodes: &mut [Node<P>; 3], frames: &mut Vec<(Recipients, Frame)>, turn: u64, body: &Payload) {
+pub fn all<P: Benched>(nodes: &mut [Node<P>; 3], frames: &mut Vec<(Recipients, Frame)>, turn: u64, body: &Payload) {
     let collect = |node: &mut Node<P>, frames: &mut Vec<(Recipients, Frame)>| {
         node.protocol.flush(node.now, &mut node.out);
         let taken = node.out.transmits.drain(..);
@@ -363,7 +363,7 @@ pub fn all<P: Subject>(nodes: &mut [Node<P>; 3], frames: &mut Vec<(Recipients, F
 }
 
 /// Returns three nodes, of which node 0 leads.
-pub fn cluster<P: Subject>() -> [Node<P>; 3] {
+pub fn cluster<P: Benched>() -> [Node<P>; 3] {
     let (leader, next) = P::leading();
     let mut nodes = [leader, P::joined(1), P::joined(2)];
     for slot in 1..next {

@@ -178,7 +178,7 @@ impl Leader {
         }
         self.heartbeat_at = now.later(replica.heartbeat);
         self.ping_due = true;
-        self.nurse(replica, now);
+        self.resume_snapshots(replica, now);
         if self.phase > Phase::Discovery && !self.hears_quorum(replica, now) {
             self.resigns = true;
         }

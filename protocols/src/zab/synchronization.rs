@@ -99,7 +99,7 @@ impl Leader {
     }
 
     /// Resumes snapshot transfers, and closes connections that are silent for long, so that nothing is kept for them.
-    pub(super) fn nurse(&mut self, replica: &Replica, now: Nanos) {
+    pub(super) fn resume_snapshots(&mut self, replica: &Replica, now: Nanos) {
         for id in self.syncing.iter() {
             let channel = self.channel(id);
             if now.saturating_since(channel.heard_at) > 2 * replica.patience {

@@ -3,7 +3,7 @@
 use quorumbench_protocols::raft::{Raft, Role};
 use quorumbench_protocols::{Config, Delivery, Frame, Input, Malformed, Nanos, NodeId, Outbox, Protocol, Record, Slot};
 
-use crate::support::cluster::Subject;
+use crate::support::cluster::Scripted;
 use crate::world::{Bounds, Case, Checked, Disks, Prelude};
 use crate::{breaks, check, fine};
 
@@ -162,7 +162,7 @@ impl Protocol for Hasty {
     }
 }
 
-impl Subject for Hasty {
+impl Scripted for Hasty {
     fn describe(frame: &Frame) -> String {
         Raft::describe(frame)
     }

@@ -16,10 +16,10 @@ use quorumbench_protocols::{
 };
 
 use crate::print::{Printed, print};
-use crate::support::cluster::Subject;
+use crate::support::cluster::Scripted;
 
 /// A protocol that can be checked here.
-pub trait Checked: Subject + Clone + Debug + Send + Sync + 'static {
+pub trait Checked: Scripted + Clone + Debug + Send + Sync + 'static {
     /// The term, ballot or epoch that the node leads, if any. No other node may ever lead the same one.
     fn leads(&self) -> Option<u64>;
 }

@@ -7,7 +7,7 @@ mod zab;
 
 use std::fmt::Debug;
 
-use crate::support::cluster::{Cluster, Event, Subject};
+use crate::support::cluster::{Cluster, Event, Scripted};
 use bytes::Bytes;
 use quorumbench_protocols::floors::{Echo, Star};
 use quorumbench_protocols::raft::message::{Accept, Append, Candidacy, Message, Probe, Received, Reject};
@@ -57,7 +57,7 @@ impl<P: Protocol + Debug> Victim<P> {
     /// Takes node `id` from a cluster that the test has prepared.
     fn of(mut cluster: Cluster<P>, id: usize) -> Self
     where
-        P: Subject,
+        P: Scripted,
     {
         Self::new(cluster.nodes.swap_remove(id).protocol, cluster.now)
     }
@@ -176,14 +176,14 @@ fn nudge<P: Protocol + Clone + Debug>(make: impl Fn() -> Victim<P>, heads: &[Hea
 }
 
 /// Returns a cluster of `replicas` nodes that node 0 leads.
-fn elected<P: Subject>(replicas: usize) -> Cluster<P> {
+fn elected<P: Scripted>(replicas: usize) -> Cluster<P> {
     let mut cluster = Cluster::new(replicas);
     cluster.elect(0);
     cluster
 }
 
 /// Lets `leader` commit two slots, and write two more that reach nobody.
-fn cut_off<P: Subject>(mut cluster: Cluster<P>, leader: u32) -> Cluster<P> {
+fn cut_off<P: Scripted>(mut cluster: Cluster<P>, leader: u32) -> Cluster<P> {
     cluster.submit(leader, &["one", "two"]);
     cluster.settle();
     cluster.split(&[&[0], &[1], &[2]]);
@@ -192,7 +192,7 @@ fn cut_off<P: Subject>(mut cluster: Cluster<P>, leader: u32) -> Cluster<P> {
 }
 
 /// Cuts `to` off, and lets `from` take a snapshot of slots that `to` lacks.
-fn left_behind<P: Subject>(mut cluster: Cluster<P>, from: u32, to: u32) -> Cluster<P> {
+fn left_behind<P: Scripted>(mut cluster: Cluster<P>, from: u32, to: u32) -> Cluster<P> {
     cluster.split(&[&[1, from], &[to]]);
     for _ in 0..4 {
         cluster.submit(from, &["something that takes a few parts to travel"]);
@@ -202,7 +202,7 @@ fn left_behind<P: Subject>(mut cluster: Cluster<P>, from: u32, to: u32) -> Clust
     cluster
 }
 
-fn handing_over<P: Subject>(mut cluster: Cluster<P>) -> Cluster<P> {
+fn handing_over<P: Scripted>(mut cluster: Cluster<P>) -> Cluster<P> {
     cluster.turn(NodeId(0), &[Event::Transfer(NodeId(2))]);
     cluster
 }

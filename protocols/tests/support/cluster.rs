@@ -19,7 +19,7 @@ use quorumbench_protocols::{
 };
 
 /// A protocol that can describe its messages and its state as text.
-pub trait Subject: Protocol {
+pub trait Scripted: Protocol {
     fn describe(frame: &Frame) -> String;
     fn standing(&self) -> String;
     fn summary(&self) -> String;
@@ -32,7 +32,7 @@ pub trait Subject: Protocol {
     }
 }
 
-impl Subject for Raft {
+impl Scripted for Raft {
     fn describe(frame: &Frame) -> String {
         Message::read(frame).map_or_else(|error| error.to_string(), |message| message.to_string())
     }
@@ -56,7 +56,7 @@ impl Subject for Raft {
     }
 }
 
-impl Subject for Paxos {
+impl Scripted for Paxos {
     fn describe(frame: &Frame) -> String {
         paxos::message::Message::read(frame).map_or_else(|error| error.to_string(), |message| message.to_string())
     }
@@ -77,7 +77,7 @@ impl Subject for Paxos {
     }
 }
 
-impl Subject for Zab {
+impl Scripted for Zab {
     fn describe(frame: &Frame) -> String {
         ZabMessage::read(frame).map_or_else(|error| error.to_string(), |message| message.to_string())
     }
@@ -94,7 +94,7 @@ impl Subject for Zab {
     }
 
     fn summary(&self) -> String {
-        format!("{}, committed {}, {}", Subject::standing(self), self.committed(), slots(self.log(), Zxid))
+        format!("{}, committed {}, {}", Scripted::standing(self), self.committed(), slots(self.log(), Zxid))
     }
 
     /// A single transaction of epoch 1, without a record of an accepted epoch. The next leader therefore leads epoch 1 and
@@ -107,7 +107,7 @@ impl Subject for Zab {
     }
 }
 
-impl Subject for MultiPaxos {
+impl Scripted for MultiPaxos {
     fn describe(frame: &Frame) -> String {
         let read = multipaxos::message::Message::read(frame);
         read.map_or_else(|error| error.to_string(), |message| message.to_string())
@@ -153,7 +153,7 @@ fn ballot(stamp: u64) -> Ballot {
     Ballot::read(stamp).expect("a stamp is a ballot")
 }
 
-impl Subject for Star {
+impl Scripted for Star {
     fn describe(frame: &Frame) -> String {
         let [slot, commit, ..] = frame.head.words;
         match frame.head.kind {
@@ -172,7 +172,7 @@ impl Subject for Star {
     }
 }
 
-impl Subject for Echo {
+impl Scripted for Echo {
     fn describe(frame: &Frame) -> String {
         format!("{:?}", frame.head)
     }
@@ -253,7 +253,7 @@ pub struct Cluster<P> {
     cut: BTreeSet<(NodeId, NodeId)>,
 }
 
-impl<P: Subject> Cluster<P> {
+impl<P: Scripted> Cluster<P> {
     pub fn new(replicas: usize) -> Self {
         Self::with(replicas, |_| {})
     }

@@ -39,13 +39,13 @@ use std::{env, fs};
 use quorumbench_protocols::quorum::Quorums;
 use quorumbench_protocols::{Change, Nanos, NodeId, ReadMode};
 
-use super::cluster::{Cluster, Event, Subject};
+use super::cluster::{Cluster, Event, Scripted};
 
 /// Runs every script in a folder of `tests/data`.
 ///
 /// # Panics
 /// If the results differ from those in a script.
-pub fn run_all<P: Subject>(folder: &str) {
+pub fn run_all<P: Scripted>(folder: &str) {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data").join(folder);
     let mut paths: Vec<_> = fs::read_dir(&folder)
         .unwrap_or_else(|error| panic!("{}: {error}", folder.display()))
@@ -59,7 +59,7 @@ pub fn run_all<P: Subject>(folder: &str) {
     }
 }
 
-fn run<P: Subject>(path: &Path) {
+fn run<P: Scripted>(path: &Path) {
     let expected = fs::read_to_string(path).expect("a script is text");
     let actual = Script::<P>::default().play(&expected);
     if env::var_os("UPDATE").is_some() {
@@ -83,7 +83,7 @@ impl<P> Default for Script<P> {
     }
 }
 
-impl<P: Subject> Script<P> {
+impl<P: Scripted> Script<P> {
     /// Plays the script, and returns it with the actual results in place of the expected ones.
     fn play(&mut self, text: &str) -> String {
         let mut actual = String::new();
@@ -122,7 +122,7 @@ impl<P: Subject> Script<P> {
     }
 }
 
-fn cluster<P: Subject>(words: &[&str]) -> Cluster<P> {
+fn cluster<P: Scripted>(words: &[&str]) -> Cluster<P> {
     let replicas = words[0].parse().expect("how many replicas");
     let option = |name: &str| {
         words.iter().find_map(|word| word.strip_prefix(name)).map(|number| number.parse().expect("a number"))
@@ -146,7 +146,7 @@ fn cluster<P: Subject>(words: &[&str]) -> Cluster<P> {
     cluster
 }
 
-fn obey<P: Subject>(cluster: &mut Cluster<P>, command: &str, words: &[&str]) {
+fn obey<P: Scripted>(cluster: &mut Cluster<P>, command: &str, words: &[&str]) {
     match command {
         "timeout" => cluster.timeout(node(words[0])),
         "until" => cluster.until(node(words[0])),
@@ -212,7 +212,7 @@ fn obey<P: Subject>(cluster: &mut Cluster<P>, command: &str, words: &[&str]) {
     }
 }
 
-fn show<P: Subject>(cluster: &mut Cluster<P>, what: impl Fn(&Cluster<P>, u32) -> String) {
+fn show<P: Scripted>(cluster: &mut Cluster<P>, what: impl Fn(&Cluster<P>, u32) -> String) {
     for id in cluster.ids() {
         let text = what(cluster, id.0);
         writeln!(cluster.trace, "{}", format!("{id}: {text}").trim_end()).expect("a String takes all");

@@ -42,7 +42,7 @@ const WINDOW_BYTES: usize = 4 << 20;
 /// Frames before a measurement, so that windows and buffers have grown.
 pub(crate) const WARM_UP_FRAMES: u64 = 50_000;
 const WARM_UP_BYTES: u64 = 64 << 20;
-pub(crate) const LEAST_BATCHES: u64 = 4000;
+pub(crate) const MIN_BATCHES: u64 = 4000;
 const STOP: u64 = u64::MAX;
 const PATIENCE_NS: u64 = 5_000_000_000;
 

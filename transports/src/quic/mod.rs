@@ -40,12 +40,12 @@ use crate::storage::{FileWrite, FileWritten, Writer};
 use crate::{Clock, Counters, Mesh, Options, Transport, Wait};
 
 mod bell;
+mod connection;
 mod credentials;
-mod line;
-mod lives;
 mod options;
 mod outgoing;
 mod port;
+mod resets;
 mod streams;
 mod tls;
 mod turns;
@@ -54,7 +54,7 @@ pub use credentials::{Authority, Credentials, name};
 pub use options::{Cipher, Congestion, QuicOptions, Streams};
 
 use bell::Bell;
-use line::{PeerConnection, Progress};
+use connection::{PeerConnection, Progress};
 use port::Port;
 use tls::Tls;
 use turns::turns;
@@ -88,7 +88,7 @@ pub struct Quic {
     port: Port,
     endpoint: Endpoint,
     /// Indexed by quinn's connection number, which `peers` uses too.
-    lines: Vec<Option<PeerConnection>>,
+    connections: Vec<Option<PeerConnection>>,
     /// The first connection that was skipped in the last round because the kernel was full.
     left_out: Option<usize>,
     scratch: Scratch,
@@ -131,7 +131,7 @@ impl Quic {
         let tls = Tls::new(&credentials, &mesh.options)?;
         let server = mesh.listener.is_some().then(|| tls.server.clone());
         let port = Port::open(&mut mesh)?;
-        let config = lives::endpoint(&credentials.secret, server.is_some());
+        let config = resets::endpoint(&credentials.secret, server.is_some());
         let bell = Bell::new()?;
         Ok(Self {
             clock: mesh.clock,
@@ -141,7 +141,7 @@ impl Quic {
             tls,
             endpoint: Endpoint::new(Arc::new(config), server, port.keeps_datagrams_whole(), None),
             port,
-            lines: Vec::new(),
+            connections: Vec::new(),
             left_out: None,
             scratch: Scratch { packets: Vec::new(), rooms: outgoing::rooms() },
             starved: false,
@@ -171,8 +171,8 @@ impl Quic {
                 self.scratch.packets.clear();
                 match self.endpoint.handle(now, from, None, ecn, datagram, &mut self.scratch.packets) {
                     Some(DatagramEvent::ConnectionEvent(handle, event)) => {
-                        if let Some(Some(line)) = self.lines.get_mut(handle.0) {
-                            line.handle(event);
+                        if let Some(Some(connection)) = self.connections.get_mut(handle.0) {
+                            connection.handle(event);
                         }
                     }
                     Some(DatagramEvent::NewConnection(incoming)) => self.accept(incoming, now),
@@ -184,7 +184,7 @@ impl Quic {
         self.calm = batches < 2;
         self.dial(now);
         self.starved = self.port.is_starved();
-        for at in 0..self.lines.len() {
+        for at in 0..self.connections.len() {
             self.go_on(at, now, inbox);
         }
         Ok(())
@@ -204,9 +204,10 @@ impl Quic {
         self.scratch.packets.clear();
         match self.endpoint.accept(incoming, now, &mut self.scratch.packets, None) {
             Ok((handle, connection)) => {
-                let silent = self.lines.iter().enumerate().filter_map(|(at, line)| {
-                    let line = line.as_ref().filter(|line| line.origin() == Origin::Accepted)?;
-                    Some((line.until()?, at))
+                let silent = self.connections.iter().enumerate().filter_map(|(at, connection)| {
+                    let connection =
+                        connection.as_ref().filter(|connection| connection.origin() == Origin::Accepted)?;
+                    Some((connection.until()?, at))
                 });
                 if let Some(oldest) = makes_room(silent) {
                     self.close(oldest, End::Lost);
@@ -223,11 +224,11 @@ impl Quic {
     }
 
     fn enter(&mut self, handle: ConnectionHandle, connection: quinn_proto::Connection, origin: Origin) {
-        if self.lines.len() <= handle.0 {
-            self.lines.resize_with(handle.0 + 1, || None);
+        if self.connections.len() <= handle.0 {
+            self.connections.resize_with(handle.0 + 1, || None);
         }
         let now = self.clock.now();
-        self.lines[handle.0] = Some(PeerConnection::new(handle, connection, origin, now, self.options.max_body));
+        self.connections[handle.0] = Some(PeerConnection::new(handle, connection, origin, now, self.options.max_body));
     }
 
     /// Sends a packet of the endpoint itself, unless the kernel is full: nothing depends on it.
@@ -239,21 +240,21 @@ impl Quic {
 
     fn go_on(&mut self, at: usize, now: Instant, inbox: &mut Vec<Frame>) {
         let Self { endpoint, peers, counters, starved, .. } = self;
-        let Some(line) = &mut self.lines[at] else { return };
-        line.pass_time(now);
-        let late = line.until().is_some_and(|until| until <= self.clock.now());
-        if !line.is_stirred() && !late {
+        let Some(connection) = &mut self.connections[at] else { return };
+        connection.pass_time(now);
+        let late = connection.until().is_some_and(|until| until <= self.clock.now());
+        if !connection.is_stirred() && !late {
             return;
         }
-        match line.go_on(endpoint, peers, !*starved, inbox, counters) {
+        match connection.go_on(endpoint, peers, !*starved, inbox, counters) {
             Progress::Going if late => self.close(at, End::Lost),
             Progress::Going => {}
             Progress::Known(hello) => {
-                line.welcome(hello, peers.hello());
+                connection.welcome(hello, peers.hello());
                 self.welcome(at, hello, now, inbox);
             }
             Progress::Stranger => {
-                self.counters.strangers += u64::from(line.origin() != Origin::Accepted);
+                self.counters.strangers += u64::from(connection.origin() != Origin::Accepted);
                 self.close(at, End::Lost);
             }
             Progress::Over(end) => self.close(at, end),
@@ -270,28 +271,32 @@ impl Quic {
     }
 
     fn close(&mut self, at: usize, end: End) {
-        let Some(line) = self.lines[at].take() else { return };
-        match line.peer() {
+        let Some(connection) = self.connections[at].take() else { return };
+        match connection.peer() {
             Some(peer) => {
                 self.counters.malformed += u64::from(end == End::Malformed);
                 self.counters.lost_connections += 1;
                 self.peers.disconnect(peer, at);
             }
-            None => self.counters.strangers += u64::from(line.origin() == Origin::Accepted),
+            None => self.counters.strangers += u64::from(connection.origin() == Origin::Accepted),
         }
-        if let Origin::Dialled(peer) = line.origin() {
+        if let Origin::Dialled(peer) = connection.origin() {
             self.dials.failed(peer, self.clock.now());
         }
-        let lost = line.close(&mut self.endpoint, &mut self.port, &mut self.scratch, &mut self.counters);
+        let lost = connection.close(&mut self.endpoint, &mut self.port, &mut self.scratch, &mut self.counters);
         self.counters.dropped_frames += lost as u64;
     }
 
     /// Sends pending packets. A `busy` node, which only polls, holds back those that can wait for more frames.
     fn flush(&mut self, busy: bool) {
         let now = Instant::now();
-        for (at, whom) in turns(self.left_out.take(), self.lines.len()) {
-            let Some(line) = self.lines[at].as_mut().filter(|line| whom.is(line.is_client())) else { continue };
-            if !(busy && line.waits()) && line.flush(now, &mut self.port, &mut self.scratch.packets, &mut self.counters)
+        for (at, whom) in turns(self.left_out.take(), self.connections.len()) {
+            let Some(connection) = self.connections[at].as_mut().filter(|connection| whom.is(connection.is_client()))
+            else {
+                continue;
+            };
+            if !(busy && connection.waits())
+                && connection.flush(now, &mut self.port, &mut self.scratch.packets, &mut self.counters)
             {
                 self.left_out.get_or_insert(at);
             }
@@ -301,12 +306,14 @@ impl Quic {
     /// Returns the time until something is due even if no datagram comes.
     fn patience_ns(&self, deadline: Nanos) -> u64 {
         let now = self.clock.now();
-        let lines = || self.lines.iter().flatten();
+        let connections = || self.connections.iter().flatten();
         let starved = self.starved.then(|| now + STARVED_NS);
-        let due =
-            lines().filter_map(PeerConnection::until).chain(starved).fold(self.dials.due().min(deadline), Nanos::min);
+        let due = connections()
+            .filter_map(PeerConnection::until)
+            .chain(starved)
+            .fold(self.dials.due().min(deadline), Nanos::min);
         let patience = due.saturating_since(now);
-        let quinn = lines().filter_map(PeerConnection::due).min();
+        let quinn = connections().filter_map(PeerConnection::due).min();
         quinn.map_or(patience, |due| {
             patience.min(due.saturating_duration_since(Instant::now()).as_nanos().min(u64::MAX.into()) as u64)
         })
@@ -333,8 +340,10 @@ impl Transport for Quic {
     fn send(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
         for Transmit { to, head, body } in transmits.drain(..) {
             for peer in to.iter() {
-                match self.peers.reach(peer).and_then(|at| self.lines[at].as_mut()) {
-                    Some(line) => line.push(&head, &body, &self.options, &mut self.scratch.rooms, &mut self.counters),
+                match self.peers.reach(peer).and_then(|at| self.connections[at].as_mut()) {
+                    Some(connection) => {
+                        connection.push(&head, &body, &self.options, &mut self.scratch.rooms, &mut self.counters);
+                    }
                     None => self.counters.dropped_frames += 1,
                 }
             }
@@ -381,8 +390,8 @@ impl Drop for Quic {
     /// Makes one attempt to send the remaining frames and close the connections.
     fn drop(&mut self) {
         self.flush(false);
-        for line in self.lines.drain(..).flatten() {
-            line.close(&mut self.endpoint, &mut self.port, &mut self.scratch, &mut self.counters);
+        for connection in self.connections.drain(..).flatten() {
+            connection.close(&mut self.endpoint, &mut self.port, &mut self.scratch, &mut self.counters);
         }
     }
 }

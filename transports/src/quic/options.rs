@@ -127,7 +127,7 @@ impl Default for QuicOptions {
 }
 
 /// The smallest datagram that every path of QUIC carries (RFC 9000, section 14).
-pub(super) const LEAST_MTU: u16 = 1200;
+pub(super) const MIN_MTU: u16 = 1200;
 /// The most bytes that fit a UDP datagram over IPv4.
 pub(super) const MAX_MTU: u16 = 65_507;
 
@@ -147,14 +147,14 @@ pub(super) fn transport(options: &Options) -> TransportConfig {
     let QuicOptions { mtu, window, congestion, ack_every, datagrams, idle_timeout, .. } = options.quic;
     let window = window.min(super::port::chunk_bytes(options).saturating_mul(options.chunks) / 4).max(1 << 16);
     let window = VarInt::try_from(window as u64).unwrap_or(VarInt::MAX);
-    let mtu = mtu.clamp(LEAST_MTU, MAX_MTU);
+    let mtu = mtu.clamp(MIN_MTU, MAX_MTU);
     let congestion = congestion.controller(INITIAL_BYTES.min(INITIAL_DATAGRAMS * u64::from(mtu)));
     let mut acks = AckFrequencyConfig::default();
     acks.ack_eliciting_threshold(ack_every.saturating_sub(1).into()).max_ack_delay(Some(MAX_ACK_DELAY));
     let mut discovery = MtuDiscoveryConfig::default();
     // Both ends of every connection parse each byte of a probe's padding, so there are only two probes: halfway, and
     // full size.
-    discovery.upper_bound(mtu).minimum_change(((mtu - LEAST_MTU) / 3).max(1));
+    discovery.upper_bound(mtu).minimum_change(((mtu - MIN_MTU) / 3).max(1));
     let mut transport = TransportConfig::default();
     transport
         // Each end opens its own.

@@ -34,7 +34,7 @@ struct Block {
 
 /// Shorter pieces are copied next to their heads, whatever the threshold: a walk past thousands of blocks
 /// for each packet costs more. (At 1 KiB a payload, 2068 ns a frame for both ends by handle.)
-const LEAST_BLOCK: usize = 16 << 10;
+const MIN_BLOCK: usize = 16 << 10;
 /// The size of the chunks that heads and small payloads are staged in.
 const ROOM_BYTES: usize = 64 << 10;
 
@@ -64,7 +64,7 @@ impl Outgoing {
         if !body.is_empty() {
             counters.copied_bytes += body.len() as u64;
             for piece in body.pieces() {
-                if piece.len() < gather_threshold.clamp(LEAST_BLOCK, ROOM_BYTES) {
+                if piece.len() < gather_threshold.clamp(MIN_BLOCK, ROOM_BYTES) {
                     counters.copied_bytes += piece.len() as u64;
                     self.append(piece, rooms);
                 } else {
@@ -200,7 +200,7 @@ mod tests {
     #[test]
     fn frames_go_in_order_in_few_blocks() {
         let (mut outgoing, mut rooms, mut counters) = (Outgoing::default(), rooms(), Counters::default());
-        let lengths = [0, 5, 1000, LEAST_BLOCK - 1, LEAST_BLOCK, 70, 70_000];
+        let lengths = [0, 5, 1000, MIN_BLOCK - 1, MIN_BLOCK, 70, 70_000];
         for len in lengths {
             push(&mut outgoing, len, &mut rooms, &mut counters);
         }
@@ -215,7 +215,7 @@ mod tests {
         let expected = lengths.iter().flat_map(|&len| [vec![0; Head::BYTES], vec![len as u8; len]].concat());
         assert_eq!(taken, expected.collect::<Vec<u8>>());
         assert!(blocks <= 5, "two by handle, and what is between them: {blocks}");
-        let small: usize = lengths.iter().filter(|&&len| len < LEAST_BLOCK).sum();
+        let small: usize = lengths.iter().filter(|&&len| len < MIN_BLOCK).sum();
         assert_eq!(counters.copied_bytes as usize, lengths.iter().sum::<usize>() + small);
         assert!(outgoing.is_empty() && outgoing.frames() == 0);
     }

@@ -44,13 +44,13 @@ pub(super) struct Batch {
 /// The most bytes that one system call receives.
 const MAX_BYTES: usize = 64 << 10;
 /// The smallest chunk, which holds several receives.
-const LEAST_CHUNK_BYTES: usize = 4 * MAX_BYTES;
+const MIN_CHUNK_BYTES: usize = 4 * MAX_BYTES;
 /// The requested size of the socket's buffers; the kernel may give less.
 const SOCKET_BYTES: usize = 8 << 20;
 
 /// The size of a receive chunk: that of `options`, if what the kernel hands over at once fits it.
 pub(super) fn chunk_bytes(options: &Options) -> usize {
-    options.chunk_bytes.max(LEAST_CHUNK_BYTES)
+    options.chunk_bytes.max(MIN_CHUNK_BYTES)
 }
 
 impl Port {

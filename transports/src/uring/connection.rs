@@ -233,7 +233,7 @@ impl Inbound {
                 Ok(())
             }
             Received::Starved => {
-                self.wanted = (2 * self.wanted).min(Buffers::MOST);
+                self.wanted = (2 * self.wanted).min(Buffers::MAX_CHUNKS);
                 Ok(())
             }
         }

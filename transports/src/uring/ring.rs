@@ -485,14 +485,14 @@ pub(super) struct Buffers {
 struct Provided {
     entries: NonNull<BufRingEntry>,
     /// By position in the ring.
-    chunks: [Option<BytesMut>; Buffers::MOST],
+    chunks: [Option<BytesMut>; Buffers::MAX_CHUNKS],
 }
 
 impl Buffers {
     /// The largest number of chunks that can be offered at once.
-    pub(super) const MOST: usize = 16;
+    pub(super) const MAX_CHUNKS: usize = 16;
     /// The kernel wants whole pages; this is the largest there is.
-    const LAYOUT: Layout = match Layout::from_size_align(Self::MOST * size_of::<BufRingEntry>(), 64 << 10) {
+    const LAYOUT: Layout = match Layout::from_size_align(Self::MAX_CHUNKS * size_of::<BufRingEntry>(), 64 << 10) {
         Ok(layout) => layout,
         Err(_) => unreachable!(),
     };
@@ -502,26 +502,26 @@ impl Buffers {
         // SAFETY: the layout is not empty.
         let entries = NonNull::new(unsafe { alloc_zeroed(Self::LAYOUT) }.cast());
         let entries = entries.unwrap_or_else(|| handle_alloc_error(Self::LAYOUT));
-        let provided = KernelOwned::new(Provided { entries, chunks: [const { None }; Self::MOST] });
+        let provided = KernelOwned::new(Provided { entries, chunks: [const { None }; Self::MAX_CHUNKS] });
         let flags = if incremental { IOU_PBUF_RING_INC as u16 } else { 0 };
         let address = entries.as_ptr() as u64;
         // SAFETY: the memory is `provided`'s. It is freed after `unregister`, or with a ring that no
         // receive uses: only `receive` starts one, and while it is under way the memory is out.
-        unsafe { ring.submitter.register_buf_ring_with_flags(address, Self::MOST as u16, tag.slot, flags) }?;
+        unsafe { ring.submitter.register_buf_ring_with_flags(address, Self::MAX_CHUNKS as u16, tag.slot, flags) }?;
         Ok(Self { tag, incremental, provided, offered: 0, tail: 0 })
     }
 
     /// Takes the ring away from the kernel and gives back the chunks. No receive may be under way.
-    pub(super) fn unregister(mut self, ring: &mut Ring) -> [Option<BytesMut>; Self::MOST] {
+    pub(super) fn unregister(mut self, ring: &mut Ring) -> [Option<BytesMut>; Self::MAX_CHUNKS] {
         assert!(!self.provided.out, "a receive is under way");
         // Fails only if the ring is not registered.
         let _ = ring.submitter.unregister_buf_ring(self.tag.slot);
-        std::mem::replace(&mut self.provided.value.chunks, [const { None }; Self::MOST])
+        std::mem::replace(&mut self.provided.value.chunks, [const { None }; Self::MAX_CHUNKS])
     }
 
-    /// Offers a chunk's spare capacity to the kernel; at most [`MOST`](Self::MOST) at a time.
+    /// Offers a chunk's spare capacity to the kernel; at most [`MAX_CHUNKS`](Self::MAX_CHUNKS) at a time.
     pub(super) fn offer(&mut self, mut chunk: BytesMut) {
-        let position = self.tail as usize % Self::MOST;
+        let position = self.tail as usize % Self::MAX_CHUNKS;
         let Provided { entries, chunks } = &mut *self.provided.value;
         assert!(chunks[position].is_none(), "the ring of buffers is full");
         let spare = chunk.spare_capacity_mut();

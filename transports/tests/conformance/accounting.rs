@@ -5,9 +5,9 @@ use std::io::ErrorKind;
 use quorumbench_protocols::{Head, NodeId, Payload, PeerSet, Prng, Recipients, Transmit};
 use quorumbench_transports::{Clock, Counters, Options};
 
-use crate::harness::{Cluster, OverSockets, Socketed, Subject, listener, mesh, payload, transmit, until};
+use crate::harness::{Cluster, OverSockets, Socketed, UnderTest, listener, mesh, payload, transmit, until};
 
-pub(crate) fn sent_and_received_counts_match<S: Subject>() {
+pub(crate) fn sent_and_received_counts_match<S: UnderTest>() {
     let (counters, bytes) = after_1000_frames::<S>();
     let Counters { sent_frames, sent_bytes, received_frames, received_bytes, .. } = counters;
     assert_eq!((sent_frames, received_frames), (1000, 1000));
@@ -18,13 +18,13 @@ pub(crate) fn sent_and_received_counts_match<S: Subject>() {
 }
 
 /// Without framing of its own, a transport counts exactly the bytes of the frames.
-pub(crate) fn bytes_are_those_of_frames<S: Subject>() {
+pub(crate) fn bytes_are_those_of_frames<S: UnderTest>() {
     let (counters, bytes) = after_1000_frames::<S>();
     assert_eq!((counters.sent_bytes, counters.received_bytes), (bytes, bytes));
 }
 
 /// Sends 1000 frames among three nodes: what they counted, and how many bytes these frames had.
-fn after_1000_frames<S: Subject>() -> (Counters, u64) {
+fn after_1000_frames<S: UnderTest>() -> (Counters, u64) {
     let mut cluster = Cluster::new::<S>(3, &Options::default());
     let (mut prng, mut expected) = (Prng::new(3), vec![0; 3]);
     let mut bytes = 0;
@@ -44,7 +44,7 @@ fn after_1000_frames<S: Subject>() -> (Counters, u64) {
 }
 
 /// An unknown node, an id far beyond any table, and the node itself.
-pub(crate) fn frames_to_nobody_are_dropped_and_counted<S: Subject>() {
+pub(crate) fn frames_to_nobody_are_dropped_and_counted<S: UnderTest>() {
     let mut cluster = Cluster::new::<S>(2, &Options::default());
     cluster.send(0, [7, u32::MAX, 0].map(|to| transmit(0, to, 1, payload(1, 100))));
     let Transmit { head, body, .. } = transmit(0, 0, 2, payload(2, 10));

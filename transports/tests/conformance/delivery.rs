@@ -7,9 +7,9 @@ use std::thread;
 use quorumbench_protocols::{Frame, Head, NodeId, Payload, PeerSet, Prng, Recipients, Transmit};
 use quorumbench_transports::{Clock, Options, Transport};
 
-use crate::harness::{Cluster, Subject, is_payload, payload, transmit, until};
+use crate::harness::{Cluster, UnderTest, is_payload, payload, transmit, until};
 
-pub(crate) fn frames_arrive_once_and_in_order<S: Subject>() {
+pub(crate) fn frames_arrive_once_and_in_order<S: UnderTest>() {
     const EACH: usize = 3000;
     let mut cluster = Cluster::new::<S>(3, &Options::default());
     let mut prng = Prng::new(1);
@@ -40,7 +40,7 @@ pub(crate) fn frames_arrive_once_and_in_order<S: Subject>() {
 }
 
 /// All nodes send to each other and block in the kernel, each on its own thread.
-pub(crate) fn each_node_may_have_a_thread_of_its_own<S: Subject>() {
+pub(crate) fn each_node_may_have_a_thread_of_its_own<S: UnderTest>() {
     let clock = Clock::start();
     let done = Arc::new(AtomicU32::new(0));
     let threads: Vec<_> = (0..)
@@ -86,7 +86,7 @@ fn talk(id: u32, mut node: impl Transport, clock: Clock, done: &AtomicU32) {
     });
 }
 
-pub(crate) fn heads_arrive_as_they_were_sent<S: Subject>() {
+pub(crate) fn heads_arrive_as_they_were_sent<S: UnderTest>() {
     let mut cluster = Cluster::new::<S>(2, &Options::default());
     let words = [1, u64::MAX, 3, 4, 5, 6];
     let body = payload(0, 9);
@@ -96,7 +96,7 @@ pub(crate) fn heads_arrive_as_they_were_sent<S: Subject>() {
     assert_eq!(cluster.inboxes[0][0].head, head);
 }
 
-pub(crate) fn payloads_of_any_length_arrive<S: Subject>() {
+pub(crate) fn payloads_of_any_length_arrive<S: UnderTest>() {
     let mut cluster = Cluster::new::<S>(2, &Options::default());
     let lengths = [0, 1, 63, 64, 65, 511, 512, 513, 4096, 65_536, 262_144 - 64, 262_144, 1_000_001, 5 << 20, 0, 7];
     let frame = |(number, &len): (u64, &usize)| transmit(0, 1, number, payload(number, len));
@@ -108,7 +108,7 @@ pub(crate) fn payloads_of_any_length_arrive<S: Subject>() {
     }
 }
 
-pub(crate) fn frames_may_straddle_chunks<S: Subject>() {
+pub(crate) fn frames_may_straddle_chunks<S: UnderTest>() {
     let options = Options { max_body: 10_000, chunk_bytes: 1000, chunks: 10_000, ..Options::default() };
     let mut cluster = Cluster::new::<S>(2, &options);
     let length = |number: u64| [10_000, 40, 937, 0, 1000, 300][number as usize % 6];
@@ -116,13 +116,13 @@ pub(crate) fn frames_may_straddle_chunks<S: Subject>() {
     cluster.pump_until(1, 600);
     for (number, frame) in (0..).zip(&cluster.inboxes[1]) {
         assert!(is_payload(&frame.body, number, length(number)), "frame {number}");
-        if S::SOCKETS && S::LEAST_CHUNK_BYTES <= 1000 && length(number) == 10_000 {
+        if S::SOCKETS && S::MIN_CHUNK_BYTES <= 1000 && length(number) == 10_000 {
             assert!(frame.body.pieces().len() >= 10, "nothing was moved to make it whole");
         }
     }
 }
 
-pub(crate) fn a_broadcast_shares_one_payload<S: Subject>() {
+pub(crate) fn a_broadcast_shares_one_payload<S: UnderTest>() {
     let mut cluster = Cluster::new::<S>(4, &Options::default());
     let body = payload(5, 100_000);
     let sent = body.pieces()[0].as_ptr();
@@ -140,7 +140,7 @@ pub(crate) fn a_broadcast_shares_one_payload<S: Subject>() {
 
 /// In memory, the receiver has the sender's very bytes. Over sockets, it has them where the kernel
 /// put them: frames follow each other in one chunk, and payloads are slices of it.
-pub(crate) fn payloads_are_not_copied<S: Subject>() {
+pub(crate) fn payloads_are_not_copied<S: UnderTest>() {
     const LEN: usize = 600;
     let options = Options { gather_threshold: LEN, ..Options::default() };
     let mut cluster = Cluster::new::<S>(2, &options);

@@ -15,7 +15,7 @@ use quorumbench_transports::{Counters, Options, Transport, Wait};
 use rustix::fs::OFlags;
 use rustix::io::Errno;
 
-use crate::harness::{Cluster, Subject, transmit, until};
+use crate::harness::{Cluster, UnderTest, transmit, until};
 
 const WAIT_NS: u64 = 30_000_000_000;
 const BLOCK: usize = AlignedBuffer::ALIGNMENT;
@@ -87,11 +87,11 @@ fn one<T: Transport>(cluster: &mut Cluster<T>, write: FileWrite) -> FileWritten 
     wait_for(cluster, 1).remove(0)
 }
 
-fn cluster<S: Subject>(wait: Wait) -> Cluster<S::Node> {
+fn cluster<S: UnderTest>(wait: Wait) -> Cluster<S::Node> {
     Cluster::new::<S>(2, &Options { wait, ..Options::default() })
 }
 
-pub(crate) fn written_bytes_are_in_the_file<S: Subject>() {
+pub(crate) fn written_bytes_are_in_the_file<S: UnderTest>() {
     let (mut cluster, scratch) = (cluster::<S>(Wait::Block), Scratch::new());
     let mut all = Vec::new();
     // The last has more runs than one system call takes.
@@ -110,7 +110,7 @@ pub(crate) fn written_bytes_are_in_the_file<S: Subject>() {
     assert_eq!((file_writes, file_bytes, file_syncs), (4, all.len() as u64, 3));
 }
 
-pub(crate) fn an_aligned_block_is_written_directly<S: Subject>() {
+pub(crate) fn an_aligned_block_is_written_directly<S: UnderTest>() {
     let direct = match Scratch::open(OFlags::DIRECT) {
         Ok(direct) => direct,
         Err(error) => return println!("not tested: no O_DIRECT here: {error}"),
@@ -129,7 +129,7 @@ pub(crate) fn an_aligned_block_is_written_directly<S: Subject>() {
     assert!(error.is_ok() || Errno::from_io_error(error.expect_err("it is one").source()) == Some(Errno::INVAL));
 }
 
-pub(crate) fn thousands_of_writes_are_each_over_once<S: Subject>() {
+pub(crate) fn thousands_of_writes_are_each_over_once<S: UnderTest>() {
     const WRITES: u64 = 5000;
     for wait in [Wait::Block, Wait::Spin, Wait::Yield] {
         let (mut cluster, files) = (cluster::<S>(wait), [Scratch::new(), Scratch::new()]);
@@ -159,7 +159,7 @@ pub(crate) fn thousands_of_writes_are_each_over_once<S: Subject>() {
 }
 
 /// No frame comes, and `recv` would wait for half a minute.
-pub(crate) fn a_write_that_is_over_ends_the_wait<S: Subject>() {
+pub(crate) fn a_write_that_is_over_ends_the_wait<S: UnderTest>() {
     for wait in [Wait::Block, Wait::Spin, Wait::Yield] {
         let (mut cluster, scratch) = (cluster::<S>(wait), Scratch::new());
         for id in 0..20 {
@@ -179,7 +179,7 @@ pub(crate) fn a_write_that_is_over_ends_the_wait<S: Subject>() {
 }
 
 /// Finished writes keep `recv` from waiting until they are taken.
-pub(crate) fn finished_writes_wait_to_be_taken<S: Subject>() {
+pub(crate) fn finished_writes_wait_to_be_taken<S: UnderTest>() {
     let (mut cluster, scratch) = (cluster::<S>(Wait::Block), Scratch::new());
     cluster.nodes[0].write_file(scratch.write(1, 0, gathered(1, 1, 100), true)).expect("it begins");
     for _ in 0..3 {
@@ -196,12 +196,12 @@ pub(crate) fn finished_writes_wait_to_be_taken<S: Subject>() {
     assert!(calls < 10, "it waits again: {calls} calls");
 }
 
-pub(crate) fn frames_go_on_while_a_slow_write_is_under_way<S: Subject>() {
+pub(crate) fn frames_go_on_while_a_slow_write_is_under_way<S: UnderTest>() {
     // A write may end while this thread stalls. With a transport that waits for the disk, each one ends first.
     until("frames go back and forth while the disk works", frames_overtake_a_write::<S>);
 }
 
-fn frames_overtake_a_write<S: Subject>() -> bool {
+fn frames_overtake_a_write<S: UnderTest>() -> bool {
     const ROUNDS: u64 = 10;
     let (mut cluster, scratch) = (cluster::<S>(Wait::Block), Scratch::new());
     let (mut gather, part) = (Gather::default(), Payload::from(Bytes::from(vec![7; 1 << 20])));
@@ -231,7 +231,7 @@ fn frames_overtake_a_write<S: Subject>() -> bool {
     rounds > ROUNDS
 }
 
-pub(crate) fn an_error_is_told_of_its_write_and_no_other<S: Subject>() {
+pub(crate) fn an_error_is_told_of_its_write_and_no_other<S: UnderTest>() {
     let (mut cluster, scratch) = (cluster::<S>(Wait::Block), Scratch::new());
     let read_only = Arc::new(File::open(&scratch.path).expect("it is there"));
     let full = Arc::new(OpenOptions::new().write(true).open("/dev/full").expect("it is there"));
@@ -253,7 +253,7 @@ pub(crate) fn an_error_is_told_of_its_write_and_no_other<S: Subject>() {
     assert_eq!(scratch.contents()[..10], flat(&gathered(99, 1, 10)));
 }
 
-pub(crate) fn a_node_may_leave_with_writes_under_way<S: Subject>() {
+pub(crate) fn a_node_may_leave_with_writes_under_way<S: UnderTest>() {
     for begun in [false, true] {
         let (mut cluster, scratch) = (cluster::<S>(Wait::Block), Scratch::new());
         for id in 0..200 {

@@ -17,7 +17,7 @@ use quorumbench_transports::{Clock, Counters, MAX_LOOKS, Mesh, Options, Role, Tr
 use crate::raw::Raw;
 
 /// A transport, as the suite makes its nodes.
-pub(crate) trait Subject: 'static {
+pub(crate) trait UnderTest: 'static {
     /// A node. It need not be `Send`.
     type Node: Transport;
     /// The settings from which a thread makes its node.
@@ -27,7 +27,7 @@ pub(crate) trait Subject: 'static {
     /// Copies of a payload on its way, unless it is small.
     const COPIES: u64 = 0;
     /// Minimum size of a chunk, whatever the options say.
-    const LEAST_CHUNK_BYTES: usize = 1;
+    const MIN_CHUNK_BYTES: usize = 1;
 
     /// Seats for nodes `0..nodes`.
     fn seats(nodes: usize, clock: Clock, options: &Options) -> Vec<Self::Seat>;
@@ -40,10 +40,10 @@ pub(crate) trait Subject: 'static {
 pub(crate) trait Socketed: Transport + Sized + 'static {
     /// A bare connection to one of its nodes.
     type Raw: Raw;
-    /// See [`Subject`].
+    /// See [`UnderTest`].
     const COPIES: u64;
-    /// See [`Subject`].
-    const LEAST_CHUNK_BYTES: usize;
+    /// See [`UnderTest`].
+    const MIN_CHUNK_BYTES: usize;
     /// Joins a run.
     fn join(mesh: Mesh) -> io::Result<Self>;
     /// Returns the number of receive chunks in use outside the pool.
@@ -53,12 +53,12 @@ pub(crate) trait Socketed: Transport + Sized + 'static {
 /// Any [`Socketed`] transport as a subject.
 pub(crate) struct OverSockets<T>(PhantomData<T>);
 
-impl<T: Socketed> Subject for OverSockets<T> {
+impl<T: Socketed> UnderTest for OverSockets<T> {
     type Node = T;
     type Seat = Mesh;
     const SOCKETS: bool = true;
     const COPIES: u64 = T::COPIES;
-    const LEAST_CHUNK_BYTES: usize = T::LEAST_CHUNK_BYTES;
+    const MIN_CHUNK_BYTES: usize = T::MIN_CHUNK_BYTES;
 
     fn seats(nodes: usize, clock: Clock, options: &Options) -> Vec<Mesh> {
         let listeners: Vec<TcpListener> = (0..nodes).map(|_| listener()).collect();
@@ -75,7 +75,7 @@ impl<T: Socketed> Subject for OverSockets<T> {
 /// The rings.
 pub(crate) struct InMemory;
 
-impl Subject for InMemory {
+impl UnderTest for InMemory {
     type Node = crate::Mem;
     type Seat = crate::Mem;
     const SOCKETS: bool = false;
@@ -185,7 +185,7 @@ pub(crate) struct Cluster<N> {
 
 impl<N: Transport> Cluster<N> {
     /// Nodes `0..count`, connected.
-    pub(crate) fn new<S: Subject<Node = N>>(count: usize, options: &Options) -> Self {
+    pub(crate) fn new<S: UnderTest<Node = N>>(count: usize, options: &Options) -> Self {
         let clock = Clock::start();
         let nodes = S::seats(count, clock, options).into_iter().map(S::sit).collect();
         Self::of(nodes, clock)

@@ -184,7 +184,7 @@ pub(crate) fn many_silent_connections_do_not_keep_peers_out<T: Socketed>() {
         scene.peers.counters(0).strangers == SILENT
     });
     // QUIC limits the bytes sent to an unvalidated address (RFC 9000, section 8.1).
-    assert!(T::LEAST_CHUNK_BYTES > 1 || silent.iter_mut().all(T::Raw::is_closed));
+    assert!(T::MIN_CHUNK_BYTES > 1 || silent.iter_mut().all(T::Raw::is_closed));
     scene.ends_well();
 }
 

@@ -102,11 +102,11 @@ macro_rules! over_sockets {
             fn missing() -> Option<String> {
                 $missing
             }
-            type Subject = crate::OverSockets<$transport>;
+            type UnderTest = crate::OverSockets<$transport>;
             impl crate::harness::Socketed for $transport {
                 type Raw = $raw;
                 const COPIES: u64 = $copies;
-                const LEAST_CHUNK_BYTES: usize = $least_chunk;
+                const MIN_CHUNK_BYTES: usize = $least_chunk;
                 fn join(mesh: crate::Mesh) -> std::io::Result<Self> {
                     // The type's own method, which goes before this trait's.
                     <$transport>::join(mesh)
@@ -115,9 +115,9 @@ macro_rules! over_sockets {
                     <$transport>::chunks_out(self)
                 }
             }
-            every_transport! { Subject }
-            at_once! { Subject }
-            $($group! { Subject, $transport })*
+            every_transport! { UnderTest }
+            at_once! { UnderTest }
+            $($group! { UnderTest, $transport })*
             tests! { $transport:
                 #[ignore = "long"]
                 stream::it_arrives_intact_and_in_order,
@@ -217,10 +217,10 @@ mod mem {
     fn missing() -> Option<String> {
         None
     }
-    type Subject = crate::InMemory;
-    every_transport! { Subject }
-    at_once! { Subject }
-    in_place! { Subject }
+    type UnderTest = crate::InMemory;
+    every_transport! { UnderTest }
+    at_once! { UnderTest }
+    in_place! { UnderTest }
 }
 
 over_sockets! { tokio_tcp, crate::TokioTcp, missing: None, in_place }
@@ -238,8 +238,8 @@ macro_rules! shaped {
             fn missing() -> Option<String> {
                 $missing
             }
-            type Subject = crate::Shaped<$subject>;
-            every_transport! { Subject }
+            type UnderTest = crate::Shaped<$subject>;
+            every_transport! { UnderTest }
             #[test]
             fn nothing_is_early() {
                 crate::bounded(missing(), crate::shaped::nothing_is_early::<$subject>);

@@ -6,9 +6,9 @@ use std::time::Duration;
 use quorumbench_protocols::{Head, Payload};
 use quorumbench_transports::Options;
 
-use crate::harness::{Cluster, OverSockets, Socketed, Subject, is_payload, payload, transmit, until};
+use crate::harness::{Cluster, OverSockets, Socketed, UnderTest, is_payload, payload, transmit, until};
 
-pub(crate) fn a_receiver_that_does_not_read_holds_up_nobody<S: Subject>() {
+pub(crate) fn a_receiver_that_does_not_read_holds_up_nobody<S: UnderTest>() {
     const LEN: usize = 64 << 10;
     let options = Options { link_bytes: 1 << 20, ..Options::default() };
     let mut cluster = Cluster::new::<S>(3, &options);
@@ -41,7 +41,7 @@ pub(crate) fn a_receiver_that_does_not_read_holds_up_nobody<S: Subject>() {
 }
 
 /// Checks that a peer's frame arrives while another sends more than is read, all the time.
-pub(crate) fn a_peer_that_never_stops_does_not_drown_the_others<S: Subject>() {
+pub(crate) fn a_peer_that_never_stops_does_not_drown_the_others<S: UnderTest>() {
     let options = Options { link_bytes: 4 << 20, ..Options::default() };
     let mut cluster = Cluster::new::<S>(3, &options);
     let body = payload(0, 64 << 10);
@@ -90,7 +90,7 @@ const CHUNKS: usize = 4;
 
 /// Returns how many payloads of 1000 bytes, without their heads, that many chunks of 4096 bytes hold.
 fn frames_that_fit<T: Socketed>() -> usize {
-    CHUNKS * T::LEAST_CHUNK_BYTES.max(4096) / 1000
+    CHUNKS * T::MIN_CHUNK_BYTES.max(4096) / 1000
 }
 
 /// Sends until node 1 receives nothing more, because its frames hold all its chunks.

@@ -6,19 +6,19 @@ use std::time::Duration;
 use quorumbench_transports::shape::{LinkModel, LinkState, Shape};
 use quorumbench_transports::{Clock, Options};
 
-use crate::harness::{Cluster, Subject, payload, transmit, until};
+use crate::harness::{Cluster, UnderTest, payload, transmit, until};
 
 /// Any subject, on links with delay and jitter.
 pub(crate) struct Shaped<S>(PhantomData<S>);
 
 const DELAY: Duration = Duration::from_micros(100);
 
-impl<S: Subject> Subject for Shaped<S> {
+impl<S: UnderTest> UnderTest for Shaped<S> {
     type Node = Shape<S::Node>;
     type Seat = (u64, S::Seat, Clock, Options);
     const SOCKETS: bool = S::SOCKETS;
     const COPIES: u64 = S::COPIES;
-    const LEAST_CHUNK_BYTES: usize = S::LEAST_CHUNK_BYTES;
+    const MIN_CHUNK_BYTES: usize = S::MIN_CHUNK_BYTES;
 
     fn seats(nodes: usize, clock: Clock, options: &Options) -> Vec<Self::Seat> {
         let seats = S::seats(nodes, clock, options);
@@ -34,7 +34,7 @@ impl<S: Subject> Subject for Shaped<S> {
 }
 
 /// Both ways, small frames and large ones; and in the order sent.
-pub(crate) fn nothing_is_early<S: Subject>() {
+pub(crate) fn nothing_is_early<S: UnderTest>() {
     const EACH: usize = 500;
     let mut cluster = Cluster::new::<Shaped<S>>(2, &Options::default());
     let (mut sent, mut come) = ([const { Vec::new() }; 2], [0; 2]);

@@ -5,7 +5,7 @@ use std::thread;
 use quorumbench_protocols::{Head, Payload, Prng};
 use quorumbench_transports::{Clock, Options, Transport, Wait};
 
-use crate::harness::{OverSockets, Socketed, Subject, is_payload, payload, transmit, until};
+use crate::harness::{OverSockets, Socketed, UnderTest, is_payload, payload, transmit, until};
 
 /// Maximum bytes sent and not acknowledged.
 const AHEAD: usize = 8 << 20;

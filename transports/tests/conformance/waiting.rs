@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use quorumbench_protocols::{Nanos, Payload};
 use quorumbench_transports::{Clock, Options, Transport, Wait};
 
-use crate::harness::{Cluster, Subject, transmit, until};
+use crate::harness::{Cluster, UnderTest, transmit, until};
 
 const ALL: [Wait; 3] = [Wait::Block, Wait::Spin, Wait::Yield];
 /// A deadline that the protocols set.
@@ -19,7 +19,7 @@ fn options(wait: Wait) -> Options {
     Options { wait, ..Options::default() }
 }
 
-pub(crate) fn without_frames_it_waits_for_the_deadline<S: Subject>() {
+pub(crate) fn without_frames_it_waits_for_the_deadline<S: UnderTest>() {
     for wait in ALL {
         let Cluster { mut nodes, clock, .. } = Cluster::new::<S>(2, &options(wait));
         for wait_ns in [1, 100_000, 30_000_000] {
@@ -35,7 +35,7 @@ pub(crate) fn without_frames_it_waits_for_the_deadline<S: Subject>() {
     }
 }
 
-pub(crate) fn a_deadline_in_the_past_only_looks<S: Subject>() {
+pub(crate) fn a_deadline_in_the_past_only_looks<S: UnderTest>() {
     for wait in ALL {
         let mut cluster = Cluster::new::<S>(2, &options(wait));
         let start = Instant::now();
@@ -53,7 +53,7 @@ pub(crate) fn a_deadline_in_the_past_only_looks<S: Subject>() {
 }
 
 /// Node 1 sends once node 0 has been waiting for a while; node 0 would wait for half a minute.
-pub(crate) fn a_frame_ends_the_wait<S: Subject>() {
+pub(crate) fn a_frame_ends_the_wait<S: UnderTest>() {
     for wait in ALL {
         let clock = Clock::start();
         let mut seats = S::seats(2, clock, &options(wait));
@@ -97,7 +97,7 @@ pub(crate) fn a_frame_ends_the_wait<S: Subject>() {
     }
 }
 
-pub(crate) fn short_deadlines_are_kept<S: Subject>() {
+pub(crate) fn short_deadlines_are_kept<S: UnderTest>() {
     let Cluster { mut nodes, clock, .. } = Cluster::new::<S>(2, &options(Wait::Block));
     until("a short deadline is kept", || {
         let median = median(|| {
@@ -111,7 +111,7 @@ pub(crate) fn short_deadlines_are_kept<S: Subject>() {
 }
 
 /// Two nodes that answer each other and have a deadline every 200 us, as protocols do.
-pub(crate) fn a_ping_pong_under_short_deadlines_does_not_wait_for_them<S: Subject>() {
+pub(crate) fn a_ping_pong_under_short_deadlines_does_not_wait_for_them<S: UnderTest>() {
     /// The deadlines of both nodes after an even ping, and after an odd one, which shows the speed of this machine.
     const WAITS_NS: [u64; 2] = [SHORT_NS, 100_000_000];
     let clock = Clock::start();

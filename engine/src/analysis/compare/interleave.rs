@@ -95,7 +95,7 @@ pub fn interleave(
 ) -> Result<[PathBuf; 2], InterleaveError> {
     let paths = SIDES.map(|side| out.join(side));
     let mut sides = paths.clone().map(Side::new);
-    let mut heard = Heard::default();
+    let mut heard = StderrLines::default();
     let measured = measure(plan, out, &mut sides, &mut heard, interrupted, progress);
     heard.lines().iter().for_each(|line| note(line));
     let (ending, why) = match &measured {
@@ -114,7 +114,7 @@ fn measure(
     plan: &Interleaving<'_>,
     out: &Path,
     sides: &mut [Side; 2],
-    heard: &mut Heard,
+    heard: &mut StderrLines,
     interrupted: &AtomicBool,
     progress: &mut dyn FnMut(usize, usize),
 ) -> Result<(), InterleaveError> {
@@ -234,12 +234,12 @@ fn failure(path: &Path, source: io::Error) -> InterleaveError {
 
 /// Collected standard error of the builds: notes that each run repeats, and the cause of a failure.
 #[derive(Debug, Default)]
-struct Heard {
+struct StderrLines {
     /// Lines, with the number of runs that printed them.
     counts: Vec<(String, usize)>,
 }
 
-impl Heard {
+impl StderrLines {
     fn listen(&mut self, stderr: impl io::Read) {
         for line in io::BufReader::new(stderr).split(b'\n').map_while(Result::ok) {
             let line = String::from_utf8_lossy(&line).into_owned();
@@ -261,7 +261,7 @@ impl Heard {
 }
 
 /// Runs a program to its end and collects its standard error in `heard`.
-fn hear(command: &mut Command, heard: &mut Heard, interrupted: &AtomicBool) -> io::Result<ExitStatus> {
+fn hear(command: &mut Command, heard: &mut StderrLines, interrupted: &AtomicBool) -> io::Result<ExitStatus> {
     let mut child = command.stderr(Stdio::piped()).spawn()?;
     let stderr = child.stderr.take();
     thread::scope(|scope| {
@@ -301,7 +301,7 @@ mod tests {
 
     #[test]
     fn repeated_messages_of_runs_are_printed_once_with_a_count() {
-        let mut heard = Heard::default();
+        let mut heard = StderrLines::default();
         for port in 0..240 {
             heard.listen(format!("note: port {port} is taken\n\n").as_bytes());
         }

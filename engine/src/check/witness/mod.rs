@@ -47,10 +47,13 @@ use crate::load::batch::{BatchHead, Commands, Writer};
 use crate::replica::machine::{Kv, Machine, Null};
 use crate::spec::{Fault, MachineName, Point, ProtocolName, fewest_voters};
 
-mod breach;
+mod violation;
 
 pub use crate::replica::trace::{Applied, ReplicaTrace, Skipped, Stored, content, digest};
-pub use breach::Breach;
+pub use violation::Violation;
+#[doc(hidden)]
+#[deprecated(note = "it is called Violation")]
+pub use violation::Violation as Breach;
 
 /// A batch as its client saw it. Its sequence is its index in [`ClientTrace::asked`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -182,8 +185,8 @@ impl Trace {
     /// Verifies the run against its own logs, group by group, by replaying it over `machine`.
     ///
     /// # Errors
-    /// The first [`Breach`], in the order of the table above.
-    pub fn verify(&self, machine: MachineName) -> Result<Verified, Breach> {
+    /// The first [`Violation`], in the order of the table above.
+    pub fn verify(&self, machine: MachineName) -> Result<Verified, Violation> {
         self.verify_groups(machine, None)
     }
 
@@ -192,16 +195,16 @@ impl Trace {
     ///
     /// # Errors
     /// As [`verify`](Self::verify).
-    pub fn verify_claim(&self, machine: MachineName, claim: Claim) -> Result<Verified, Breach> {
+    pub fn verify_claim(&self, machine: MachineName, claim: Claim) -> Result<Verified, Violation> {
         let verified = self.verify_groups(machine, Some(claim))?;
         if verified.commands < claim.answered {
-            return Err(Breach::Unrecorded { answered: claim.answered, recorded: verified.commands });
+            return Err(Violation::Unrecorded { answered: claim.answered, recorded: verified.commands });
         }
         Ok(verified)
     }
 
     /// Returns each group's batches in the order of its log, with what their clients saw.
-    pub(super) fn logs(&self) -> Result<BTreeMap<u16, Vec<(Applied, Asked)>>, Breach> {
+    pub(super) fn logs(&self) -> Result<BTreeMap<u16, Vec<(Applied, Asked)>>, Violation> {
         let log = |(group, trace): (u16, GroupTrace<'_>)| {
             let order = trace.agreed_order()?;
             trace.exactly_once(&order)?;
@@ -217,12 +220,14 @@ impl Trace {
         groups
     }
 
-    fn verify_groups(&self, machine: MachineName, claim: Option<Claim>) -> Result<Verified, Breach> {
+    fn verify_groups(&self, machine: MachineName, claim: Option<Claim>) -> Result<Verified, Violation> {
         let groups = self.groups();
         let several = groups.len() > 1;
         let mut sum = Verified::default();
         for (group, trace) in groups {
-            let in_group = |breach| if several { Breach::InGroup { group, breach: Box::new(breach) } } else { breach };
+            let in_group = |violation| {
+                if several { Violation::InGroup { group, breach: Box::new(violation) } } else { violation }
+            };
             let Verified { batches, commands } = trace.verify(machine, claim).map_err(in_group)?;
             sum = Verified { batches: sum.batches + batches, commands: sum.commands + commands };
         }
@@ -238,7 +243,7 @@ struct GroupTrace<'a> {
 }
 
 impl GroupTrace<'_> {
-    fn verify(&self, machine: MachineName, claim: Option<Claim>) -> Result<Verified, Breach> {
+    fn verify(&self, machine: MachineName, claim: Option<Claim>) -> Result<Verified, Violation> {
         let order = self.agreed_order()?;
         self.exactly_once(&order)?;
         if let Some(claim) = claim {
@@ -284,7 +289,7 @@ impl GroupTrace<'_> {
 
     /// Merges what the replicas applied into one order. For each slot, every replica must have applied the same batch, or
     /// have it in a snapshot.
-    fn agreed_order(&self) -> Result<Vec<Applied>, Breach> {
+    fn agreed_order(&self) -> Result<Vec<Applied>, Violation> {
         let longest = self.replicas.iter().map(|replica| replica.applied.len()).max();
         let mut order: Vec<Applied> = Vec::with_capacity(longest.unwrap_or_default());
         let mut at = vec![0; self.replicas.len()];
@@ -298,7 +303,7 @@ impl GroupTrace<'_> {
                 match next(&at, replica) {
                     Some(other) if other == batch => at[replica] += 1,
                     Some(other) if other.slot == slot || !self.replicas[replica].skips(slot) => {
-                        return Err(Breach::Diverged {
+                        return Err(Violation::Diverged {
                             replicas: [first, replica].map(|index| self.replicas[index].replica),
                             applied: [batch, other],
                         });
@@ -309,24 +314,24 @@ impl GroupTrace<'_> {
             order.push(batch);
         }
         match order.windows(2).find(|pair| pair[0].slot >= pair[1].slot) {
-            Some(pair) => Err(Breach::SlotsOutOfOrder { earlier: pair[0], later: pair[1] }),
+            Some(pair) => Err(Violation::SlotsOutOfOrder { earlier: pair[0], later: pair[1] }),
             None => Ok(order),
         }
     }
 
     /// Checks that every applied batch was sent, that none was applied twice, and that every answered one was applied.
-    fn exactly_once(&self, order: &[Applied]) -> Result<(), Breach> {
+    fn exactly_once(&self, order: &[Applied]) -> Result<(), Violation> {
         let mut applied: Vec<Vec<bool>> = self.clients.iter().map(|client| vec![false; client.asked.len()]).collect();
         for batch in order {
             let index = self.index(batch.client).filter(|&client| {
                 let asked = self.clients[client].asked.get(batch.sequence as usize);
                 asked.is_some_and(|asked| asked.commands == batch.commands)
             });
-            let Some(index) = index else { return Err(Breach::Invented(*batch)) };
+            let Some(index) = index else { return Err(Violation::Invented(*batch)) };
             if std::mem::replace(&mut applied[index][batch.sequence as usize], true) {
                 let same = |other: &&Applied| (other.client, other.sequence) == (batch.client, batch.sequence);
                 let first = *order.iter().find(same).expect("it was applied before");
-                return Err(Breach::Twice { first, second: *batch });
+                return Err(Violation::Twice { first, second: *batch });
             }
         }
         for (client, mut applied) in self.clients.iter().zip(applied) {
@@ -335,12 +340,12 @@ impl GroupTrace<'_> {
                 // A batch of reads is either in the log or bypassed it, and answered once.
                 let &Served { sequence, slot } = read;
                 let batch = Applied { slot, sequence, client: client.client, commands: 0, content: 0 };
-                *place.ok_or(Breach::Invented(batch))? = true;
+                *place.ok_or(Violation::Invented(batch))? = true;
             }
             let lost = |(asked, applied): (&Asked, bool)| asked.answered_ns != Asked::UNANSWERED && !applied;
             if let Some(sequence) = client.asked.iter().zip(applied).position(lost) {
                 let asked = client.asked[sequence];
-                return Err(Breach::Lost { client: client.client, sequence: sequence as u64, asked });
+                return Err(Violation::Lost { client: client.client, sequence: sequence as u64, asked });
             }
         }
         Ok(())
@@ -348,7 +353,7 @@ impl GroupTrace<'_> {
 
     /// Checks that a quorum had every answered batch of the log in their logs. A batch that a replica applied or received in
     /// a snapshot also counts as stored there, since the log may have been truncated, or its last records not reported.
-    fn stored_by_quorum(&self, order: &[Applied], claim: Claim) -> Result<(), Breach> {
+    fn stored_by_quorum(&self, order: &[Applied], claim: Claim) -> Result<(), Violation> {
         let mut holders: Vec<Vec<PeerSet>> =
             self.clients.iter().map(|client| vec![PeerSet::EMPTY; client.asked.len()]).collect();
         for replica in self.replicas.iter().filter(|replica| (replica.replica as usize) < claim.voters) {
@@ -373,7 +378,7 @@ impl GroupTrace<'_> {
                 asked.answered_ns != Asked::UNANSWERED && holders.len() < claim.quorum
             };
             if let Some(at) = client.asked.iter().zip(&holders).position(lacks) {
-                return Err(Breach::StoredByFew {
+                return Err(Violation::StoredByFew {
                     client: client.client,
                     sequence: at as u64,
                     asked: client.asked[at],
@@ -387,12 +392,12 @@ impl GroupTrace<'_> {
 
     /// Checks that no batch comes after one that was sent when it was already answered: the latest send time so far must not
     /// exceed the batch's answer time. Equal times are allowed.
-    fn real_time(&self, whole: &[Step]) -> Result<(), Breach> {
+    fn real_time(&self, whole: &[Step]) -> Result<(), Violation> {
         let mut latest: Option<(Applied, Asked)> = None;
         for Step { batch, .. } in whole.iter().filter(|step| step.kind != Kind::StaleRead) {
             let asked = self.asked(batch);
             if let Some(earlier) = latest.filter(|(_, latest)| latest.sent_ns > asked.answered_ns) {
-                return Err(Breach::OutOfTime { earlier, later: (*batch, asked) });
+                return Err(Violation::OutOfTime { earlier, later: (*batch, asked) });
             }
             if latest.is_none_or(|(_, latest)| asked.sent_ns > latest.sent_ns) {
                 latest = Some((*batch, asked));
@@ -403,14 +408,14 @@ impl GroupTrace<'_> {
 
     /// Checks the same for each client's own batches, by their sequences instead of the clock: the highest sequence so far
     /// must overlap this batch.
-    fn program_order(&self, whole: &[Step]) -> Result<(), Breach> {
+    fn program_order(&self, whole: &[Step]) -> Result<(), Violation> {
         let mut latest: Vec<Option<Applied>> = vec![None; self.clients.len()];
         for Step { batch, .. } in whole {
             let client = self.index(batch.client).expect("whoever sent a batch is known by now");
             let overlapping = u64::from(self.clients[client].asked[batch.sequence as usize].overlapping);
             let knows = |latest: &Applied| overlapping > 0 && latest.sequence >= batch.sequence + overlapping;
             if let Some(earlier) = latest[client].filter(knows) {
-                return Err(Breach::OutOfProgramOrder { earlier, later: *batch });
+                return Err(Violation::OutOfProgramOrder { earlier, later: *batch });
             }
             if latest[client].is_none_or(|latest| batch.sequence > latest.sequence) {
                 latest[client] = Some(*batch);
@@ -421,7 +426,7 @@ impl GroupTrace<'_> {
 
     /// Replays the order and compares the results. Without `rewrite` the machine ignores the commands, so they are not
     /// generated again.
-    fn replay<M: Machine>(&self, whole: &[Step], rewrite: bool) -> Result<(), Breach> {
+    fn replay<M: Machine>(&self, whole: &[Step], rewrite: bool) -> Result<(), Violation> {
         let mut machine = M::default();
         let mut results = BytesMut::new();
         let mut writers: Vec<Rewriter<'_>> = self.clients.iter().map(|client| Rewriter::new(client)).collect();
@@ -430,7 +435,7 @@ impl GroupTrace<'_> {
             let head = BatchHead { commands: batch.commands, ..BatchHead::default() };
             let body = if rewrite { writers[client].batch(batch.sequence) } else { Payload::EMPTY };
             if rewrite && *kind == Kind::Write && batch.content != content(&body) {
-                return Err(Breach::Invented(*batch));
+                return Err(Violation::Invented(*batch));
             }
             let commands = Commands::new(&head, &body);
             match kind {
@@ -440,7 +445,7 @@ impl GroupTrace<'_> {
             let replayed = digest(&results.split().freeze().into());
             let asked = self.asked(batch);
             if asked.answered_ns != Asked::UNANSWERED && asked.told != replayed {
-                return Err(Breach::ToldOtherwise { batch: *batch, asked, replayed });
+                return Err(Violation::ToldOtherwise { batch: *batch, asked, replayed });
             }
         }
         Ok(())

@@ -74,8 +74,8 @@ fn kv() -> Trace {
     honest::<Kv>(7, 300, KV)
 }
 
-/// Returns the breach that `mutate` causes in a correct run.
-fn after(mutate: impl FnOnce(&mut Trace)) -> Breach {
+/// Returns the violation that `mutate` causes in a correct run.
+fn after(mutate: impl FnOnce(&mut Trace)) -> Violation {
     let mut trace = kv();
     mutate(&mut trace);
     trace.verify(MachineName::Kv).expect_err("it no longer holds")
@@ -85,7 +85,7 @@ fn after(mutate: impl FnOnce(&mut Trace)) -> Breach {
 fn an_honest_run_holds() {
     for seed in 0..50 {
         let trace = honest::<Kv>(seed, 300, KV);
-        let verified = trace.verify(MachineName::Kv).unwrap_or_else(|breach| panic!("seed {seed}: {breach}"));
+        let verified = trace.verify(MachineName::Kv).unwrap_or_else(|violation| panic!("seed {seed}: {violation}"));
         assert_eq!(verified.batches, 300);
         assert!(verified.commands > 300);
         let trace = honest::<Null>(seed, 300, Mix::Opaque { payload: 16 });
@@ -96,16 +96,19 @@ fn an_honest_run_holds() {
 
 #[test]
 fn replicas_that_diverge_are_found() {
-    let breach = after(|trace| trace.replicas[0].applied.swap(10, 11));
-    let Breach::Diverged { replicas: [1, 0], applied } = breach else { panic!("{breach}") };
+    let violation = after(|trace| trace.replicas[0].applied.swap(10, 11));
+    let Violation::Diverged { replicas: [1, 0], applied } = violation else { panic!("{violation}") };
     assert_ne!(applied[0], applied[1]);
-    assert!(breach.to_string().starts_with("state machine safety is violated: replica 1 applied batch "), "{breach}");
-    let breach = after(|trace| trace.replicas[0].applied[20].slot += 1);
-    assert!(matches!(breach, Breach::Diverged { .. }), "the same batch, in another slot: {breach}");
-    let breach = after(|trace| {
+    assert!(
+        violation.to_string().starts_with("state machine safety is violated: replica 1 applied batch "),
+        "{violation}"
+    );
+    let violation = after(|trace| trace.replicas[0].applied[20].slot += 1);
+    assert!(matches!(violation, Violation::Diverged { .. }), "the same batch, in another slot: {violation}");
+    let violation = after(|trace| {
         trace.replicas[0].applied.remove(20);
     });
-    assert!(matches!(breach, Breach::Diverged { .. }), "a batch was left out: {breach}");
+    assert!(matches!(violation, Violation::Diverged { .. }), "a batch was left out: {violation}");
 }
 
 /// Replaces `count` batches in a replica's trace, after the first `from`, by a snapshot.
@@ -123,7 +126,7 @@ fn a_snapshot_stands_for_the_slots_in_it_and_no_others() {
     assert!(honest.verify(MachineName::Kv).is_ok());
     // Each replica lacks batches that the other applied, and none has all of them.
     sent_a_snapshot(&mut honest, 1, 100, 40);
-    let verified = honest.verify(MachineName::Kv).unwrap_or_else(|breach| panic!("{breach}"));
+    let verified = honest.verify(MachineName::Kv).unwrap_or_else(|violation| panic!("{violation}"));
     assert_eq!(verified.batches, 300);
     for mutate in [
         |replica: &mut ReplicaTrace| replica.skipped[0].upto -= 1,
@@ -134,8 +137,8 @@ fn a_snapshot_stands_for_the_slots_in_it_and_no_others() {
     ] {
         let mut trace = honest.clone();
         mutate(&mut trace.replicas[0]);
-        let breach = trace.verify(MachineName::Kv).expect_err("a slot is left out, or another");
-        assert_eq!(breach.property(), "state machine safety", "{breach}");
+        let violation = trace.verify(MachineName::Kv).expect_err("a slot is left out, or another");
+        assert_eq!(violation.property(), "state machine safety", "{violation}");
     }
 }
 
@@ -148,8 +151,8 @@ fn all_agree(trace: &mut Trace, mutate: impl FnOnce(&mut Vec<Applied>)) {
 
 #[test]
 fn slots_that_go_back_are_found() {
-    let breach = after(|trace| all_agree(trace, |order| order[8].slot = order[7].slot));
-    assert_eq!(breach.property(), "slot order", "{breach}");
+    let violation = after(|trace| all_agree(trace, |order| order[8].slot = order[7].slot));
+    assert_eq!(violation.property(), "slot order", "{violation}");
 }
 
 #[test]
@@ -159,15 +162,15 @@ fn a_batch_from_nowhere_is_found() {
         |batch: &mut Applied| batch.sequence = 1 << 40,
         |batch: &mut Applied| batch.commands += 1,
     ] {
-        let breach = after(|trace| all_agree(trace, |order| mutate(&mut order[50])));
-        assert_eq!(breach.property(), "no invention", "{breach}");
+        let violation = after(|trace| all_agree(trace, |order| mutate(&mut order[50])));
+        assert_eq!(violation.property(), "no invention", "{violation}");
     }
 }
 
 #[test]
 fn commands_that_no_client_sent_are_found() {
-    let breach = after(|trace| trace.clients[0].commands = CommandStream::new(KV, 1234));
-    assert_eq!(breach.property(), "no invention", "{breach}");
+    let violation = after(|trace| trace.clients[0].commands = CommandStream::new(KV, 1234));
+    assert_eq!(violation.property(), "no invention", "{violation}");
 }
 
 #[test]
@@ -175,11 +178,11 @@ fn a_replica_that_applied_other_commands_under_a_batchs_name_is_found() {
     for machine in [MachineName::Null, MachineName::Kv] {
         let mut trace = kv();
         trace.replicas[0].applied[40].content ^= 1;
-        let breach = trace.verify(machine).expect_err("one bit is another");
-        let Breach::Diverged { replicas: [0, 1], .. } = breach else { panic!("{breach}") };
+        let violation = trace.verify(machine).expect_err("one bit is another");
+        let Violation::Diverged { replicas: [0, 1], .. } = violation else { panic!("{violation}") };
         assert!(
-            breach.to_string().contains("replica 0 and replica 1 applied different commands as batch "),
-            "{breach}"
+            violation.to_string().contains("replica 0 and replica 1 applied different commands as batch "),
+            "{violation}"
         );
     }
 }
@@ -196,18 +199,18 @@ fn a_breach_names_the_replica_whatever_its_lives() {
     trace.add_replica(NodeId(2), [whole.into()]);
     assert!(trace.verify(MachineName::Kv).is_ok());
     trace.replicas[3].applied.swap(10, 11);
-    let breach = trace.verify(MachineName::Kv).expect_err("another order");
-    assert!(matches!(breach, Breach::Diverged { replicas: [0, 2], .. }), "{breach}");
+    let violation = trace.verify(MachineName::Kv).expect_err("another order");
+    assert!(matches!(violation, Violation::Diverged { replicas: [0, 2], .. }), "{violation}");
 }
 
 #[test]
 fn a_trace_that_lacks_what_clients_saw_answered_vouches_for_nothing() {
     let claim = |answered| Claim { answered, voters: REPLICAS, quorum: 1 };
-    let verified = kv().verify_claim(MachineName::Kv, claim(1)).unwrap_or_else(|breach| panic!("{breach}"));
+    let verified = kv().verify_claim(MachineName::Kv, claim(1)).unwrap_or_else(|violation| panic!("{violation}"));
     assert!(kv().verify_claim(MachineName::Kv, claim(verified.commands)).is_ok());
     for (trace, answered) in [(kv(), verified.commands + 1), (Trace::default(), 1)] {
-        let breach = trace.verify_claim(MachineName::Kv, claim(answered)).expect_err("more were answered");
-        assert_eq!(breach.property(), "whole trace", "{breach}");
+        let violation = trace.verify_claim(MachineName::Kv, claim(answered)).expect_err("more were answered");
+        assert_eq!(violation.property(), "whole trace", "{violation}");
     }
 }
 
@@ -217,9 +220,9 @@ fn an_answered_batch_that_a_quorum_never_had_is_found() {
     let mut trace = kv();
     let upto = trace.replicas[1].applied.last().expect("300 batches").slot;
     let found = |trace: &Trace, voters| trace.verify_claim(MachineName::Kv, claim(voters)).map(drop);
-    let breach = found(&trace, 3).expect_err("the last three batches were applied by one replica");
-    assert_eq!(breach.property(), "nothing acknowledged is lost", "{breach}");
-    assert!(matches!(&breach, Breach::StoredByFew { replicas, .. } if *replicas == [1]), "{breach}");
+    let violation = found(&trace, 3).expect_err("the last three batches were applied by one replica");
+    assert_eq!(violation.property(), "nothing acknowledged is lost", "{violation}");
+    assert!(matches!(&violation, Violation::StoredByFew { replicas, .. } if *replicas == [1]), "{violation}");
     let store = |trace: &mut Trace, replica: usize| {
         let batches = trace.replicas[1].applied.iter().map(|batch| (batch.client, batch.sequence));
         trace.replicas[replica].stored = batches.map(|(client, sequence)| Stored { sequence, client }).collect();
@@ -239,15 +242,15 @@ fn a_batch_that_is_applied_twice_is_found() {
         let slot = order.last().expect("300 batches").slot + 1;
         order.push(Applied { slot, ..order[40] });
     };
-    let breach = after(|trace| all_agree(trace, twice));
-    let Breach::Twice { first, second } = breach else { panic!("{breach}") };
+    let violation = after(|trace| all_agree(trace, twice));
+    let Violation::Twice { first, second } = violation else { panic!("{violation}") };
     assert_eq!((first.client, first.sequence), (second.client, second.sequence));
     assert!(first.slot < second.slot);
 }
 
 #[test]
 fn an_answered_batch_that_is_nowhere_is_found() {
-    let breach = after(|trace| {
+    let violation = after(|trace| {
         let answered = |batch: &Applied| {
             trace.clients[batch.client as usize - 3].asked[batch.sequence as usize].answered_ns != Asked::UNANSWERED
         };
@@ -256,7 +259,7 @@ fn an_answered_batch_that_is_nowhere_is_found() {
             order.remove(at);
         });
     });
-    assert_eq!(breach.property(), "nothing acknowledged is lost", "{breach}");
+    assert_eq!(violation.property(), "nothing acknowledged is lost", "{violation}");
 }
 
 #[test]
@@ -278,9 +281,9 @@ fn swap(order: &mut [Applied], one: usize, other: usize) {
 #[test]
 fn an_order_that_real_time_forbids_is_found() {
     // The two are far enough apart for the first to be answered before the second is sent.
-    let breach = after(|trace| all_agree(trace, |order| swap(order, 30, 90)));
-    let Breach::OutOfTime { earlier, later } = breach else { panic!("{breach}") };
-    assert!(earlier.0.slot < later.0.slot && later.1.answered_ns < earlier.1.sent_ns, "{breach}");
+    let violation = after(|trace| all_agree(trace, |order| swap(order, 30, 90)));
+    let Violation::OutOfTime { earlier, later } = violation else { panic!("{violation}") };
+    assert!(earlier.0.slot < later.0.slot && later.1.answered_ns < earlier.1.sent_ns, "{violation}");
     // Batches overlap if one is answered in the very nanosecond in which the other is sent.
     let asked = |sent_ns, answered_ns| Asked { sent_ns, answered_ns, told: 0, commands: 1, overlapping: 2 };
     let commands = CommandStream::new(Mix::Opaque { payload: 1 }, 1);
@@ -295,15 +298,15 @@ fn an_order_that_real_time_forbids_is_found() {
 
 #[test]
 fn results_that_the_order_does_not_give_are_found() {
-    let breach = after(|trace| {
+    let violation = after(|trace| {
         let asked = trace.clients[0].asked.iter_mut().find(|asked| asked.told != 0).expect("a batch with results");
         asked.told ^= 1;
     });
-    assert_eq!(breach.property(), "results", "{breach}");
+    assert_eq!(violation.property(), "results", "{violation}");
     let mut trace = honest::<Null>(1, 100, Mix::Opaque { payload: 16 });
     trace.clients[1].asked[0] = Asked { answered_ns: 1 << 40, told: 5, ..trace.clients[1].asked[0] };
-    let breach = trace.verify(MachineName::Null).expect_err("a machine that says nothing");
-    assert_eq!(breach.property(), "results", "{breach}");
+    let violation = trace.verify(MachineName::Null).expect_err("a machine that says nothing");
+    assert_eq!(violation.property(), "results", "{violation}");
 }
 
 /// Neighbours may be swapped as far as real time allows. Only the results reveal it, if both use the same key.
@@ -315,11 +318,11 @@ fn an_order_that_only_the_results_forbid_is_found() {
         let mut trace = kv();
         all_agree(&mut trace, |order| swap(order, at, at + 1));
         match trace.verify(MachineName::Kv) {
-            Err(Breach::ToldOtherwise { batch, .. }) => {
+            Err(Violation::ToldOtherwise { batch, .. }) => {
                 assert!(batch.slot >= trace.replicas[1].applied[at].slot, "not before the swap");
                 told += 1;
             }
-            Err(breach) => assert_eq!(breach.property(), "real-time order", "{breach}"),
+            Err(violation) => assert_eq!(violation.property(), "real-time order", "{violation}"),
             Ok(_) => {}
         }
     }
@@ -380,7 +383,7 @@ fn written_twice(stale: bool, reads: &[Beside]) -> Trace {
 
 /// Returns the property that these reads violate; empty if they violate none.
 fn broken_by(stale: bool, reads: &[Beside]) -> &'static str {
-    written_twice(stale, reads).verify(MachineName::Kv).err().map_or("", |breach| breach.property())
+    written_twice(stale, reads).verify(MachineName::Kv).err().map_or("", |violation| violation.property())
 }
 
 #[test]
@@ -451,7 +454,7 @@ fn a_client_with_stale_reads_sees_what_it_wrote_and_never_goes_back() {
         };
         let applied = |slot, sequence| Applied { slot, sequence, client: 3, commands: 1, content: 0 };
         let trace = Trace { clients: vec![client], replicas: vec![vec![applied(10, 0), applied(20, 3)].into()] };
-        let broken = trace.verify(MachineName::Null).err().map(|breach| breach.property());
+        let broken = trace.verify(MachineName::Null).err().map(|violation| violation.property());
         assert_eq!(broken, (!holds).then_some("sequential consistency"), "{overlapping:?} {served:?}");
     }
 }
@@ -462,12 +465,12 @@ fn a_read_is_in_the_log_or_beside_it_and_answered_once() {
     assert_eq!(trace.verify(MachineName::Kv), Ok(Verified { batches: 3, commands: 3 }));
     let again = trace.clients[1].served[0];
     trace.clients[1].served.push(again);
-    assert_eq!(trace.verify(MachineName::Kv).map_err(|breach| breach.property()), Err("no invention"));
+    assert_eq!(trace.verify(MachineName::Kv).map_err(|violation| violation.property()), Err("no invention"));
     trace.clients[1].served = vec![Served { sequence: 7, slot: 10 }];
-    assert_eq!(trace.verify(MachineName::Kv).map_err(|breach| breach.property()), Err("no invention"));
+    assert_eq!(trace.verify(MachineName::Kv).map_err(|violation| violation.property()), Err("no invention"));
     trace.clients[1].served.clear();
     assert_eq!(
-        trace.verify(MachineName::Kv).map_err(|breach| breach.property()),
+        trace.verify(MachineName::Kv).map_err(|violation| violation.property()),
         Err("nothing acknowledged is lost"),
         "answered, and nobody says how"
     );

@@ -347,7 +347,7 @@ pub struct SplitReport {
     pub large: Side,
 }
 
-/// One side of a split. Commands count if they were first sent while it lasted.
+/// A side of a split. Commands count if they were first sent while it lasted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Side {
     /// Voters on this side.

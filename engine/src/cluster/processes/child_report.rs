@@ -163,11 +163,14 @@ mod tests {
     }
 
     /// Returns the report on a replica after these lives.
-    fn ended(lives: Vec<ChildReport>) -> NodeReport {
-        let spec = Spec::parse("name = 'lives'", "lives.toml", &[]).expect("a valid config");
+    fn ended(incarnations: Vec<ChildReport>) -> NodeReport {
+        let spec = Spec::parse("name = 'incarnations'", "incarnations.toml", &[]).expect("a valid config");
         let point = &spec.points()[0];
         let setup = NodeSetup::all(point, 1, RecordOptions::default())[0];
-        lives.into_iter().fold(None, |earlier, life| Some(life.into_report(earlier, setup, point))).expect("it lived")
+        incarnations
+            .into_iter()
+            .fold(None, |earlier, life| Some(life.into_report(earlier, setup, point)))
+            .expect("it lived")
     }
 
     #[test]

@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use serde::{Deserialize, Serialize};
 
 use crate::check::witness::{Applied, Asked, Served, Skipped, Stored};
-use crate::cluster::build::Lives;
+use crate::cluster::build::Incarnations;
 use crate::cluster::control::{Begun, Conductor, Notice};
 use crate::cluster::endpoint::EndpointConfig;
 use crate::cluster::node_report::NodeReport;
@@ -43,7 +43,7 @@ pub(super) struct Assignment<'a> {
     pub(super) point: Cow<'a, Point>,
     pub(super) setup: NodeSetup,
     pub(super) endpoint: EndpointConfig,
-    pub(super) lives: Lives,
+    pub(super) incarnations: Incarnations,
     pub(super) epoch_ns: u64,
     /// Address on which a replica listens; `None` for a client.
     pub(super) address: Option<SocketAddr>,

@@ -20,7 +20,7 @@ use std::time::{Duration, Instant};
 use quorumbench_protocols::NodeId;
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::build::Lives;
+use super::build::Incarnations;
 use super::control::{Begun, Control};
 use super::endpoint::{self, EndpointConfig};
 use super::event::EventKind;
@@ -83,8 +83,8 @@ struct Node {
     shown: Arc<Shown>,
     /// Thread that reads the child's messages; `None` once it has been joined.
     reader: Option<JoinHandle<ChildReport>>,
-    /// Lives that were ended by a kill, and their reports as far as they arrived.
-    lives: Lives,
+    /// Incarnations that were ended by a kill, and their reports as far as they arrived.
+    incarnations: Incarnations,
     past: Option<NodeReport>,
 }
 
@@ -122,12 +122,12 @@ impl Processes {
             hosts,
         };
         for &setup in setups {
-            cluster.nodes.push(cluster.spawn(setup, Lives::default())?);
+            cluster.nodes.push(cluster.spawn(setup, Incarnations::default())?);
         }
         Ok(cluster)
     }
 
-    fn spawn(&self, mut setup: NodeSetup, lives: Lives) -> Result<Node, DriveError> {
+    fn spawn(&self, mut setup: NodeSetup, incarnations: Incarnations) -> Result<Node, DriveError> {
         let (mut name, index) = (setup.name(&self.point), setup.id().0 as usize);
         let (mut point, mut epoch_ns) = (Cow::Borrowed(&self.point), self.control.clock().epoch_ns());
         if let Some(hosts) = &self.hosts {
@@ -137,7 +137,7 @@ impl Processes {
         }
         let endpoint = self.endpoints[index].clone();
         let address = self.listen.get(index).copied();
-        let assignment = Assignment { point, setup, endpoint, lives, epoch_ns, address };
+        let assignment = Assignment { point, setup, endpoint, incarnations, epoch_ns, address };
         let start = || Process::start(index, self.hosts.as_ref());
         let spawned = self.network.at(setup.id(), start).flatten();
         let spawned = spawned.and_then(|process| Node::spawn(process, name.clone(), assignment, &self.control));
@@ -222,7 +222,7 @@ impl FaultTarget for Processes {
             return node.wait().map(drop);
         }
         if let Some(heard) = node.kill() {
-            node.lives.add(heard.applied_slots.as_ref());
+            node.incarnations.add(heard.applied_slots.as_ref());
             node.past = Some(heard.into_report(node.past.take(), node.setup, &self.point));
         }
         self.control.note(EventKind::Killed, node.setup.id());
@@ -235,8 +235,8 @@ impl FaultTarget for Processes {
         }
         self.control.note(EventKind::Restarted, NodeId(index as u32));
         let node = &mut self.nodes[index];
-        let (setup, lives, past) = (node.setup, node.lives.clone(), node.past.take());
-        self.nodes[index] = Node { past, ..self.spawn(setup, lives)? };
+        let (setup, incarnations, past) = (node.setup, node.incarnations.clone(), node.past.take());
+        self.nodes[index] = Node { past, ..self.spawn(setup, incarnations)? };
         self.nodes[index].tell(&ToNode::Join);
         if let Some(begun) = self.control.begun() {
             self.nodes[index].tell(&ToNode::Begin(begun));
@@ -283,11 +283,11 @@ impl Node {
         let reader = {
             let (control, shown) = (control.clone(), Arc::clone(&shown));
             let body = move || ChildReport::all(inlet, &control, &shown);
-            thread::Builder::new().name(format!("ear for {name}")).spawn(body)
+            thread::Builder::new().name(format!("reader for {name}")).spawn(body)
         };
         let reader = Some(reader.inspect_err(|_| _ = process.kill())?);
-        let lives = assignment.lives.clone();
-        let node = Self { setup: assignment.setup, name, process, outlet, shown, reader, lives, past: None };
+        let incarnations = assignment.incarnations.clone();
+        let node = Self { setup: assignment.setup, name, process, outlet, shown, reader, incarnations, past: None };
         node.tell(&ToNode::Assignment(Box::new(assignment)));
         Ok(node)
     }

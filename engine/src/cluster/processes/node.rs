@@ -51,9 +51,9 @@ pub fn node() -> Result<(), ChildError> {
 
 /// Runs the node from listening to its final report.
 fn serve(assignment: Assignment<'_>, outlet: &Outlet, mut inlet: Inlet) -> Result<(), Failure> {
-    let Assignment { point, setup, endpoint: config, lives, epoch_ns, address } = assignment;
+    let Assignment { point, setup, endpoint: config, incarnations, epoch_ns, address } = assignment;
     let point = point.into_owned();
-    let listener = address.map(if lives.count == 0 { ports::bind } else { ports::bind_again }).transpose()?;
+    let listener = address.map(if incarnations.count == 0 { ports::bind } else { ports::bind_again }).transpose()?;
     if listener.is_some() {
         outlet.send(&ToConductor::Listening)?;
     }
@@ -69,10 +69,10 @@ fn serve(assignment: Assignment<'_>, outlet: &Outlet, mut inlet: Inlet) -> Resul
         if setup.record.timeline {
             publish(SHOW, outlet.clone(), status_of(shared.clone()))?;
         }
-        let meter = if lives.count == 0 { Meter::default() } else { Meter::born(clock.now()) };
+        let meter = if incarnations.count == 0 { Meter::default() } else { Meter::born(clock.now()) };
         let (outlet, shared) = (outlet.clone(), shared.clone());
         let body = move || {
-            let replica = ReplicaWithLog::make(setup, &point, config.run, &lives)?;
+            let replica = ReplicaWithLog::make(setup, &point, config.run, &incarnations)?;
             outlet.send(&ToConductor::Begins)?;
             loops::run_replica(replica, meter, false, endpoint, setup.id(), &shared)
         };

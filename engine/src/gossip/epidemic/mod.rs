@@ -13,7 +13,7 @@ use std::sync::atomic::AtomicBool;
 use quorumbench_protocols::gossip::{self, Backup, Config, Mongering};
 use quorumbench_protocols::{Nanos, NodeId, Prng};
 
-use crate::gossip::population::{SoFar, epidemic_of, places, stages};
+use crate::gossip::population::{TrialProgress, epidemic_of, places, stages};
 use crate::results::Epidemic;
 use crate::spec::{Gossip, Judging, PartnerChoice, Rounds, Style};
 
@@ -29,7 +29,7 @@ pub fn epidemic(
     seed: u64,
     threads: usize,
     interrupted: &AtomicBool,
-    progress: &mut dyn FnMut(SoFar),
+    progress: &mut dyn FnMut(TrialProgress),
 ) -> Option<Epidemic> {
     epidemic_of(nodes, gossip, seed, threads, interrupted, progress, &|| {
         let mut world = VirtualTime::new(nodes, gossip);

@@ -27,7 +27,7 @@ use crate::cluster::control::Control;
 use crate::cluster::endpoint::{self, NodeEndpoint};
 use crate::cluster::{DriveError, PATIENCE, loops, tcp_congestion};
 use crate::gossip::links::Passed;
-use crate::gossip::population::{SoFar, Tally};
+use crate::gossip::population::{Tally, TrialProgress};
 use crate::gossip::swim::Tally as SwimTally;
 use crate::host::process_cpu_ns;
 use crate::host::{CoreTimes, Root, core_ids};
@@ -50,7 +50,7 @@ pub fn measure(
     point: &Point,
     seed: u64,
     interrupted: &AtomicBool,
-    progress: &mut dyn FnMut(SoFar),
+    progress: &mut dyn FnMut(TrialProgress),
 ) -> Result<(Epidemic, Real), DriveError> {
     let mut tally = Tally::new(point.cluster.nodes, &point.gossip);
     let body: Body = |id, point, stage, seed, transport| Host::new(id, point, stage, seed).run(transport);
@@ -58,7 +58,7 @@ pub fn measure(
         if let Some(record) = record {
             tally.add(index, &record.trial);
         } else {
-            progress(SoFar { finished: index, split: tally.split() });
+            progress(TrialProgress { finished: index, split: tally.split() });
             stage.look();
         }
     })?;

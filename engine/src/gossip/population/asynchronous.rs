@@ -8,8 +8,8 @@
 
 use quorumbench_protocols::gossip::other;
 
-use super::Trial;
 use super::spread::Spread;
+use super::trial::Trial;
 use super::trips::Trips;
 use super::wheel::{TICKS, Wheel};
 use crate::spec::Exchange;

@@ -4,10 +4,10 @@
 use quorumbench_protocols::Prng;
 use quorumbench_protocols::gossip::{Stages, other};
 
-use super::Trial;
 use super::history::History;
 use super::partners::Partners;
 use super::spread::ORIGIN;
+use super::trial::Trial;
 use crate::spec::Gossip;
 
 /// Nodes among which one update spreads.

@@ -2,8 +2,8 @@
 
 use quorumbench_protocols::Prng;
 
-use super::Trial;
 use super::bits::{Bits, for_each_of};
+use super::trial::Trial;
 use super::views::Views;
 use crate::spec::Gossip;
 

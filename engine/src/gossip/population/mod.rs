@@ -35,6 +35,7 @@ mod places;
 mod plumtree;
 mod spread;
 mod theory;
+mod trial;
 mod trials;
 mod trips;
 mod update;
@@ -52,8 +53,13 @@ pub(crate) use asynchronous::PARTS;
 pub(crate) use median::stages;
 pub(crate) use members::Members;
 pub(crate) use places::places;
-pub use trials::{SoFar, epidemic};
+pub use trial::Trial;
 pub(crate) use trials::{Tally, add_each, epidemic_of};
+pub use trials::{TrialProgress, epidemic};
+
+/// See [`TrialProgress`].
+#[deprecated(note = "it is called TrialProgress")]
+pub type SoFar = TrialProgress;
 
 /// Nodes that run one epidemic after the other.
 #[derive(Clone, Debug)]
@@ -70,66 +76,6 @@ enum Kind<'a> {
     Contacts(Spread<'a>),
     Median(Median<'a>),
     Tree(Tree<'a>),
-}
-
-/// Result of one epidemic.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Trial {
-    /// Nodes that got the update in each round, or in each of its [`parts`](Self::parts), from the first round on. The
-    /// origin, which had it from the start, is not counted.
-    pub arrivals: Vec<u64>,
-    /// Parts of a round in which arrivals are counted: 1 if rounds are synchronous.
-    pub parts: u64,
-    /// Nodes that knew the update and crashed, by round; empty without crashes.
-    pub departures: Vec<u64>,
-    /// Nodes that are down at the end.
-    pub down: u64,
-    /// Updates sent, with those that were lost.
-    pub sent: u64,
-    /// Contacts that might have carried the update.
-    pub contacts: u64,
-    /// Messages that carry no update, but say where updates are or should go.
-    pub control: u64,
-    /// Digests of anti-entropy sent to nodes that are up. All updates share them, and [`others`](Self::others) count none.
-    pub digests: u64,
-    /// Index into [`arrivals`](Self::arrivals) for each newcomer that got the update.
-    pub newcomer_arrivals: Vec<usize>,
-    /// Set if the graph of possible partners was in several parts, at the start or at the end; `None` if every node may talk
-    /// to every other.
-    pub is_split: Option<bool>,
-    /// Results of the other updates that spread over the same contacts.
-    pub others: Vec<Self>,
-}
-
-impl Default for Trial {
-    /// Returns the result of an epidemic that has not begun.
-    fn default() -> Self {
-        Self {
-            arrivals: Vec::new(),
-            parts: 1,
-            departures: Vec::new(),
-            down: 0,
-            sent: 0,
-            contacts: 0,
-            control: 0,
-            digests: 0,
-            newcomer_arrivals: Vec::new(),
-            is_split: None,
-            others: Vec::new(),
-        }
-    }
-}
-
-impl Trial {
-    /// Returns how many nodes know the update at the end, the origin included.
-    pub fn reached(&self) -> u64 {
-        1 + self.arrivals.iter().sum::<u64>() - self.departures.iter().sum::<u64>()
-    }
-
-    /// Returns the round of the last arrival, or the part of a round, counted from 1; 0 without arrivals.
-    pub fn last(&self) -> u64 {
-        self.arrivals.iter().rposition(|&arrived| arrived > 0).map_or(0, |index| index as u64 + 1)
-    }
 }
 
 impl<'a> Population<'a> {

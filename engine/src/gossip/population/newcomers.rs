@@ -1,6 +1,6 @@
 //! Figures of newcomers, apart from those of the nodes that were there from the start.
 
-use super::Trial;
+use super::trial::Trial;
 use crate::results::{Newcomers, Spread};
 use crate::spec::Gossip;
 

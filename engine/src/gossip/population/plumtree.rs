@@ -1,11 +1,12 @@
 //! Plumtree: Leitão, Pereira, Rodrigues, *Epidemic Broadcast Trees* (SRDS 2007), algorithms 1 and 2.
 
 use quorumbench_protocols::Prng;
+use quorumbench_protocols::gossip::tree_rules::{Missing, Reaction, TreeMessage};
 
-use super::Trial;
 use super::bits::Bits;
 use super::members::Members;
 use super::spread::ORIGIN;
+use super::trial::Trial;
 use super::views::Views;
 use crate::spec::Gossip;
 
@@ -17,12 +18,10 @@ pub(super) struct Tree<'a> {
     known: Bits,
     /// Updates received in this cycle, with their senders.
     fresh: Vec<Message>,
-    /// Peers that announced the update to each node that lacks it, in order.
-    announced: Vec<Vec<u32>>,
-    /// Nodes with a running timer, and the cycle in which it ends.
-    timers: Vec<(u32, u64)>,
-    /// Nodes with a running timer, as a set.
-    waiting: Bits,
+    /// Announcements to each node that lacks the update.
+    missing: Vec<Missing>,
+    /// Nodes with a running timer.
+    waiting: Vec<u32>,
     /// Messages for the next cycle: updates that were asked for, and PRUNE.
     asked: Vec<Message>,
     prunes: Vec<Message>,
@@ -44,9 +43,6 @@ struct Sent {
     grafts: Vec<Message>,
 }
 
-/// Cycles for a graft and its answer: the second timer (section 3.6).
-const ROUND_TRIP: u64 = 2;
-
 impl<'a> Tree<'a> {
     pub(super) fn new(nodes: usize, gossip: &'a Gossip) -> Self {
         Self {
@@ -54,9 +50,8 @@ impl<'a> Tree<'a> {
             members: Members::new(nodes, gossip),
             known: Bits::new(nodes),
             fresh: Vec::new(),
-            announced: vec![Vec::new(); nodes],
-            timers: Vec::new(),
-            waiting: Bits::new(nodes),
+            missing: vec![Missing::default(); nodes],
+            waiting: Vec::new(),
             asked: Vec::new(),
             prunes: Vec::new(),
             prng: Prng::new(0),
@@ -78,10 +73,9 @@ impl<'a> Tree<'a> {
     fn broadcast(&mut self, go_on: &dyn Fn() -> bool) -> Option<Trial> {
         let mut trial = Trial::default();
         self.known.clear();
-        self.announced.iter_mut().for_each(Vec::clear);
+        self.missing.iter_mut().for_each(Missing::clear);
         self.asked.clear();
         self.prunes.clear();
-        self.timers.clear();
         self.waiting.clear();
         self.known.add(ORIGIN);
         self.fresh = vec![Message { from: ORIGIN, to: ORIGIN }];
@@ -101,7 +95,7 @@ impl<'a> Tree<'a> {
 
     /// Returns whether nothing is under way or awaited.
     fn is_over(&self) -> bool {
-        self.fresh.is_empty() && self.asked.is_empty() && self.prunes.is_empty() && self.timers.is_empty()
+        self.fresh.is_empty() && self.asked.is_empty() && self.prunes.is_empty() && self.waiting.is_empty()
     }
 
     fn apply_churn(&mut self, trial: &mut Trial) {
@@ -113,11 +107,10 @@ impl<'a> Tree<'a> {
         for &node in &self.members.gone {
             knew += u64::from(self.known.has(node));
             self.known.drop(node);
-            self.announced[node as usize].clear();
+            self.missing[node as usize].clear();
         }
         let members = &self.members;
-        self.members.gone.iter().for_each(|&node| self.waiting.drop(node));
-        self.timers.retain(|&(node, _)| members.is_up(node));
+        self.waiting.retain(|&node| members.is_up(node));
         // A node that got the update sends it on, even if its sender has crashed.
         self.fresh.retain(|message| members.is_up(message.to));
         for queue in [&mut self.asked, &mut self.prunes] {
@@ -150,25 +143,12 @@ impl<'a> Tree<'a> {
     /// Returns the grafts of nodes whose timer expired without the update. Their timers start again, to wait for the answer.
     fn graft(&mut self, cycle: u64) -> Vec<Message> {
         let mut grafts = Vec::new();
-        let mut timers = std::mem::take(&mut self.timers);
-        timers.retain_mut(|(node, end)| {
-            if self.known.has(*node) || *end > cycle {
-                return !self.known.has(*node);
-            }
-            let announced = &mut self.announced[*node as usize];
-            while !announced.is_empty() {
-                let peer = announced.remove(0);
-                // Skips a node that is no longer a peer (NeighborDown).
-                if self.members.views().is_some_and(|views| views.active(*node).contains(&peer)) {
-                    grafts.push(Message { from: *node, to: peer });
-                    *end = cycle + ROUND_TRIP;
-                    return true;
-                }
-            }
-            self.waiting.drop(*node);
-            false
+        self.waiting.retain(|&from| {
+            let missing = &mut self.missing[from as usize];
+            let is_peer = |peer| self.members.views().is_some_and(|views| views.active(from).contains(&peer));
+            grafts.extend(missing.graft(cycle, is_peer).map(|to| Message { from, to }));
+            missing.is_waiting()
         });
-        self.timers = timers;
         for &Message { from, to } in &grafts {
             self.views_mut().make_lazy(from, to, false);
         }
@@ -179,43 +159,40 @@ impl<'a> Tree<'a> {
     fn receive(&mut self, mut sent: Sent, cycle: u64) {
         self.prng.shuffle(&mut sent.updates);
         for message in sent.updates {
-            self.hear(message);
+            let is_lost = self.gossip.loss > 0.0 && self.prng.unit() < self.gossip.loss;
+            if !is_lost && self.members.is_up(message.to) {
+                self.handle(TreeMessage::Update, message, cycle);
+            }
         }
-        for Message { from, to } in sent.prunes {
-            self.views_mut().make_lazy(to, from, true);
-        }
+        sent.prunes.into_iter().for_each(|message| self.handle(TreeMessage::Prune, message, cycle));
         self.prng.shuffle(&mut sent.announcements);
-        for Message { from, to } in sent.announcements.into_iter().filter(|message| !self.known.has(message.to)) {
-            self.announced[to as usize].push(from);
-            if !self.waiting.has(to) {
-                self.waiting.add(to);
-                self.timers.push((to, cycle + self.gossip.graft_timeout as u64));
-            }
-        }
-        for Message { from, to } in sent.grafts {
-            self.views_mut().make_lazy(to, from, false);
-            if self.known.has(to) {
-                self.asked.push(Message { from: to, to: from });
-            }
-        }
-        let known = &self.known;
-        self.timers.retain(|&(node, _)| !known.has(node));
+        sent.announcements.into_iter().for_each(|message| self.handle(TreeMessage::IHave, message, cycle));
+        sent.grafts.into_iter().for_each(|message| self.handle(TreeMessage::Graft, message, cycle));
+        self.waiting.retain(|&node| !self.known.has(node));
     }
 
-    /// Handles an update. Its link joins the tree if the update is new, and leaves the tree otherwise.
-    fn hear(&mut self, Message { from, to }: Message) {
-        let is_lost = self.gossip.loss > 0.0 && self.prng.unit() < self.gossip.loss;
-        if is_lost || !self.members.is_up(to) {
-            return;
+    #[inline(always)]
+    fn handle(&mut self, kind: TreeMessage, Message { from, to }: Message, cycle: u64) {
+        let knew = self.known.has(to);
+        if let Some(is_lazy) = kind.makes_lazy(knew) {
+            self.views_mut().make_lazy(to, from, is_lazy);
         }
-        let is_new = !self.known.has(to);
-        if is_new {
-            self.known.add(to);
-            self.fresh.push(Message { from, to });
-        } else {
-            self.prunes.push(Message { from: to, to: from });
+        match kind.reaction(knew) {
+            Some(Reaction::Forward) => {
+                self.known.add(to);
+                self.fresh.push(Message { from, to });
+            }
+            Some(Reaction::Prune) => self.prunes.push(Message { from: to, to: from }),
+            Some(Reaction::Wait) => {
+                let missing = &mut self.missing[to as usize];
+                if !missing.is_waiting() {
+                    self.waiting.push(to);
+                }
+                missing.on_announcement(from, cycle + self.gossip.graft_timeout as u64);
+            }
+            Some(Reaction::Resend) => self.asked.push(Message { from: to, to: from }),
+            None => {}
         }
-        self.views_mut().make_lazy(to, from, !is_new);
     }
 
     fn views(&self) -> &Views {

@@ -3,9 +3,9 @@
 use quorumbench_protocols::Prng;
 use quorumbench_protocols::gossip::other;
 
-use super::Trial;
 use super::bits::for_each_of;
 use super::partners::Partners;
+use super::trial::Trial;
 use super::update::Update;
 use crate::spec::{Acts, Exchange, Gossip, Rounds, Style};
 

@@ -13,7 +13,7 @@ use crate::virtual_time::trials;
 
 /// Progress of a point's trials.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct SoFar {
+pub struct TrialProgress {
     /// Finished trials.
     pub finished: usize,
     /// Finished trials in which the graph of possible partners was in several parts.
@@ -30,7 +30,7 @@ pub fn epidemic(
     seed: u64,
     threads: usize,
     interrupted: &AtomicBool,
-    progress: &mut dyn FnMut(SoFar),
+    progress: &mut dyn FnMut(TrialProgress),
 ) -> Option<Epidemic> {
     epidemic_of(nodes, gossip, seed, threads, interrupted, progress, &|| {
         let mut population = Population::new(nodes, gossip);
@@ -46,7 +46,7 @@ pub(crate) fn epidemic_of<T: FnMut(Prng, &dyn Fn() -> bool) -> Option<Trial>>(
     seed: u64,
     threads: usize,
     interrupted: &AtomicBool,
-    progress: &mut dyn FnMut(SoFar),
+    progress: &mut dyn FnMut(TrialProgress),
     world: &(dyn Fn() -> T + Sync),
 ) -> Option<Epidemic> {
     let seeds = Prng::new(seed);
@@ -60,7 +60,7 @@ pub(crate) fn epidemic_of<T: FnMut(Prng, &dyn Fn() -> bool) -> Option<Trial>>(
         tally.add(index, &trial);
         split.set(tally.split());
     };
-    let told = &mut |finished| progress(SoFar { finished, split: split.get() });
+    let told = &mut |finished| progress(TrialProgress { finished, split: split.get() });
     trials::run(gossip.trials, threads, interrupted, told, &numbered, take).then(|| tally.epidemic())
 }
 

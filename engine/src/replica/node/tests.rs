@@ -2,7 +2,7 @@
 
 use super::service::spoiled;
 use super::*;
-use crate::check::witness::{Breach, Trace};
+use crate::check::witness::{Trace, Violation};
 use crate::load::batch::Writer;
 use crate::replica::machine::Null;
 use crate::spec::{MachineName, SnapshotBasis};
@@ -282,5 +282,5 @@ fn a_follower_that_applies_other_bytes_under_a_batchs_name_is_found_in_the_trace
     assert_eq!(applied, [(1, 1); 3]);
     assert_eq!(honest.replicas[0].applied, honest.replicas[2].applied);
     let Err(breach) = traces(true).verify(MachineName::Null) else { panic!("replica 2 applied something else") };
-    assert!(matches!(breach, Breach::Diverged { replicas: [0, 2], .. }), "{breach}");
+    assert!(matches!(breach, Violation::Diverged { replicas: [0, 2], .. }), "{breach}");
 }

@@ -48,10 +48,10 @@ mod batch;
 mod directory;
 mod error;
 pub(crate) mod format;
-mod keeper;
 mod open;
 mod reader;
 mod recovery;
+mod segment_thread;
 mod stats;
 #[cfg(test)]
 mod tests;

@@ -13,8 +13,8 @@ use zerocopy::IntoBytes;
 use super::directory::{self, Entry, Image, MARK, OnDisk, Pieces as _, segment_name};
 use super::error::{Problem, WalError};
 use super::format::{BLOCK, DIRECT_BLOCK, Mark, SegmentHeader};
-use super::keeper::{FileOptions, Segment};
 use super::recovery::{Heed, Recovered, Scan, scan};
+use super::segment_thread::{FileOptions, Segment};
 use super::writer::{Closed, Marks, Start, Wal};
 use super::{Durability, Identity, Options};
 

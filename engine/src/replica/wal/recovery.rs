@@ -101,7 +101,7 @@ pub(super) fn scan<F: Pieces>(image: &Image<F>, identity: &Identity, heed: Heed)
 }
 
 /// The largest valid number of a segment or record.
-const MOST: u64 = 1 << 62;
+const MAX_NUMBER: u64 = 1 << 62;
 
 /// The state of a segment, by its first block.
 #[derive(Clone, Copy, Debug)]
@@ -177,7 +177,7 @@ fn opening<F: Pieces>(image: &Image<F>, identity: &Identity, index: usize) -> Re
             format!("it is {len} bytes long, and was {}", header.size),
         ));
     }
-    if header.first == 0 || header.first.max(*sequence) > MOST {
+    if header.first == 0 || header.first.max(*sequence) > MAX_NUMBER {
         return Err(WalError::corrupt(&path(), 0, "its number, or that of its first record, is none that a log has"));
     }
     Ok(Opening::Begun(header))

@@ -14,7 +14,7 @@ use super::batch::{Extent, Fill as _, Waiting, snapshot_file};
 use super::directory::{MARK, segment_name};
 use super::error::WalError;
 use super::format::{BatchHeader, Mark, SegmentHeader, SnapshotHeader};
-use super::keeper::{Done, FileOptions, Segment, SegmentTask, SegmentThread};
+use super::segment_thread::{Done, FileOptions, Segment, SegmentTask, SegmentThread};
 use super::stats::WalStats;
 use super::{Durability, Identity, Options};
 
@@ -27,7 +27,7 @@ pub struct Wal {
     options: Options,
     identity: Identity,
     block: u32,
-    keeper: SegmentThread,
+    segment_thread: SegmentThread,
     waiting: Waiting,
     /// The last record appended.
     last: Lsn,
@@ -64,7 +64,7 @@ pub struct Wal {
 #[derive(Debug)]
 struct Release {
     requested: Lsn,
-    /// As the last batch has it.
+    /// The value in the last written batch.
     written: Lsn,
     /// The value in the last durable batch.
     durable: Lsn,
@@ -126,12 +126,12 @@ const MARK_NS: u64 = 1_000_000;
 impl Wal {
     pub(super) fn start(options: Options, identity: Identity, start: Start) -> Result<Self, WalError> {
         let Start { file_options, block, current, closed, last, release, snapshots, marks } = start;
-        let keeper = SegmentThread::start(file_options)?;
+        let segment_thread = SegmentThread::start(file_options)?;
         let mut wal = Self {
             options,
             identity,
             block,
-            keeper,
+            segment_thread,
             waiting: Waiting::default(),
             last,
             current,
@@ -266,7 +266,7 @@ impl Wal {
 
     /// Counters since the log was opened.
     pub fn stats(&self) -> WalStats {
-        WalStats { prepared_bytes: self.keeper.written(), ..self.stats }
+        WalStats { prepared_bytes: self.segment_thread.written(), ..self.stats }
     }
 
     pub(super) fn waits_for_keeper(&self) -> bool {
@@ -330,7 +330,7 @@ impl Wal {
             }
             Some(next) => {
                 let from = Some(self.options.dir.join(segment_name(next.sequence)));
-                self.keeper.leave(SegmentTask::Prepare { sequence: next.sequence, bytes: needed, from });
+                self.segment_thread.leave(SegmentTask::Prepare { sequence: next.sequence, bytes: needed, from });
             }
             None => {}
         }
@@ -340,11 +340,11 @@ impl Wal {
 
     fn prepare_next(&mut self) {
         let (sequence, bytes) = (self.current.sequence + 1, self.options.least_segment(self.block));
-        self.keeper.leave(SegmentTask::Prepare { sequence, bytes, from: self.released.pop_front() });
+        self.segment_thread.leave(SegmentTask::Prepare { sequence, bytes, from: self.released.pop_front() });
     }
 
     fn take_done(&mut self) -> Result<(), WalError> {
-        while let Some(done) = self.keeper.done().map_err(|error| self.fail(error))? {
+        while let Some(done) = self.segment_thread.done().map_err(|error| self.fail(error))? {
             match done {
                 Done::Prepared(segment) => {
                     self.next = Some(segment);
@@ -381,7 +381,7 @@ impl Wal {
                 let snapshot = SnapshotHeader::new(&self.identity, record.lsn, record.body.pieces());
                 bytes.push_stub(&record, &snapshot);
                 self.aside.push_back(record.lsn);
-                self.keeper.leave(SegmentTask::SetAside(record.lsn, snapshot_file(&record, &snapshot)));
+                self.segment_thread.leave(SegmentTask::SetAside(record.lsn, snapshot_file(&record, &snapshot)));
             } else {
                 bytes.push_record(&record);
             }
@@ -458,12 +458,12 @@ impl Wal {
         // The log will need as many segments again until its next snapshot, and a new one must first be filled with zeros.
         let freed = self.released.len() - unused;
         while freed > 0 && self.released.len() > freed + 1 {
-            self.released.pop_front().into_iter().for_each(|path| self.keeper.leave(SegmentTask::Remove(path)));
+            self.released.pop_front().into_iter().for_each(|path| self.segment_thread.leave(SegmentTask::Remove(path)));
         }
         let gone: Vec<_> = self.snapshots.iter().copied().filter(|&lsn| lsn < release).collect();
         if !gone.is_empty() {
             self.snapshots.retain(|&lsn| lsn >= release);
-            self.keeper.leave(SegmentTask::Forget(gone));
+            self.segment_thread.leave(SegmentTask::Forget(gone));
         }
     }
 

@@ -9,7 +9,7 @@ use clap::Args;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::{ExternalError, Subject};
+use super::{ExternalError, MeasuredProgram};
 use crate::analysis::answer::answer;
 use crate::analysis::compare::cli::{FailOn, THRESHOLD, gate, metric, percent};
 use crate::analysis::compare::{INTERLEAVED, Metric, SIDES};
@@ -102,7 +102,7 @@ impl MeasureArgs {
             if self.base.is_some() {
                 manifest[INTERLEAVED] = out.file_name().unwrap_or_default().to_string_lossy().into();
             }
-            Subject::new(program, folder.clone(), manifest).map_err(|error| ExternalError::File(folder, error))
+            MeasuredProgram::new(program, folder.clone(), manifest).map_err(|error| ExternalError::File(folder, error))
         };
         let commit = self.commit.clone().or_else(host::measured_commit);
         let program = Path::new(&self.program[0]);

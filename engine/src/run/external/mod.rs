@@ -87,14 +87,14 @@ enum ExternalError {
 const EXAMPLE: &str = r#"{"window_ns": 1000000000, "response_ns": [211000, 187000]}"#;
 
 /// Program that is measured repeatedly, with the run's folder for its results.
-struct Subject {
+struct MeasuredProgram {
     program: PathBuf,
     folder: PathBuf,
     manifest: Json,
     lines: usize,
 }
 
-impl Subject {
+impl MeasuredProgram {
     /// Creates the folder, and adds program, time and host to the manifest.
     fn new(program: &Path, folder: PathBuf, mut manifest: Json) -> io::Result<Self> {
         fs::create_dir_all(&folder)?;

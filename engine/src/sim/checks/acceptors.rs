@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, VecDeque};
 use quorumbench_protocols::{Lsn, Payload, Slot};
 
 use super::logs::same;
-use super::{Violation, property};
-use crate::sim::subject::{Promised, Vote};
+use super::property;
+use super::violation::Violation;
+use crate::sim::checked_protocol::{Promised, Vote};
 
 /// Checks the rules for acceptors in the Paxos papers (*Paxos Made Simple*, sections 2.1 and 2.2).
 ///

@@ -3,8 +3,9 @@
 use quorumbench_protocols::{Delivery, DeliveryKind, Payload, Slot};
 
 use super::logs::{Logs, same};
-use super::{Violation, property};
-use crate::sim::subject::{Paper, View};
+use super::property;
+use super::violation::Violation;
+use crate::sim::checked_protocol::{Paper, View};
 
 /// Checks "committed slots never change", "state machine safety", and "delivery in slot order, once".
 #[derive(Debug)]

@@ -6,9 +6,11 @@ use quorumbench_protocols::{Nanos, NodeId, Payload, PeerSet, ReadMode, Slot};
 use rustc_hash::FxHasher;
 
 use super::model::Model;
-use super::{Membership, Violation, property};
+use super::property;
+use super::violation::Violation;
 use crate::load::batch::{BatchHead, Commands};
-use crate::sim::subject::has_majority;
+use crate::sim::checked_protocol::Membership;
+use crate::sim::checked_protocol::has_majority;
 
 /// Checks "applied at most once", "nothing acknowledged is lost", "replies do not contradict", "real-time order", "client
 /// order", "linearizable reads" and "stale reads were once true".

@@ -6,8 +6,9 @@ use quorumbench_protocols::NodeId;
 
 use super::agreement::Chosen;
 use super::logs::Logs;
-use super::{Violation, property};
-use crate::sim::subject::View;
+use super::property;
+use super::violation::Violation;
+use crate::sim::checked_protocol::View;
 
 /// Checks Raft's election safety and leader completeness (paper, figure 3).
 #[derive(Debug)]

@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use quorumbench_protocols::{DeliveryKind, Payload, Slot};
 
 use super::agreement::Chosen;
-use super::{Violation, property};
-use crate::sim::subject::{Paper, View};
+use super::property;
+use super::violation::Violation;
+use crate::sim::checked_protocol::{Paper, View};
 
 /// Checks Raft's leader append-only and log matching (paper, figure 3).
 ///

@@ -43,11 +43,10 @@
 //! of a seed, the clients' history is also searched without this witness, and without stale reads: "linearizability".
 
 use std::collections::VecDeque;
-use std::fmt;
 
 use quorumbench_protocols::{Delivery, DeliveryKind, Frame, Lsn, Nanos, NodeId, PeerSet, Record, Slot, Transmit};
 
-use super::subject::{Membership, Paper, Subject, View};
+use super::checked_protocol::{CheckedProtocol, Membership, Paper, View};
 use crate::load::batch::BatchHead;
 
 pub mod acceptors;
@@ -57,7 +56,9 @@ pub mod elections;
 pub mod logs;
 mod model;
 pub mod primary;
+pub mod property;
 pub mod streams;
+mod violation;
 
 use acceptors::Acceptors;
 use agreement::Agreement;
@@ -67,89 +68,7 @@ use elections::Elections;
 use logs::Logs;
 use primary::Primaries;
 use streams::Streams;
-
-/// A violated property.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Violation {
-    /// Name of the property: one of [`property`].
-    pub property: &'static str,
-    /// Description of the violation.
-    pub detail: String,
-}
-
-impl Violation {
-    pub(super) fn new(property: &'static str, detail: impl Into<String>) -> Self {
-        Self { property, detail: detail.into() }
-    }
-}
-
-impl fmt::Display for Violation {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.property, self.detail)
-    }
-}
-
-/// Names of the properties.
-pub mod property {
-    /// A term has at most one leader.
-    pub const ELECTION_SAFETY: &str = "election safety";
-    /// A leader has everything that was committed in earlier terms.
-    pub const LEADER_COMPLETENESS: &str = "leader completeness";
-    /// A learner never leads.
-    pub const LEARNERS_ONLY_LEARN: &str = "learners only learn";
-    /// A leader only appends.
-    pub const LEADER_APPEND_ONLY: &str = "leader append-only";
-    /// Slots with the same index and term have the same log up to there.
-    pub const LOG_MATCHING: &str = "log matching";
-    /// Every accepted value is a client's batch or a no-op.
-    pub const CHOSEN_IS_PROPOSED: &str = "only a proposed value is chosen";
-    /// A slot has at most one chosen value.
-    pub const CHOSEN_ONCE: &str = "only one value is chosen";
-    /// Nodes learn no value that is not chosen.
-    pub const LEARNED_IS_CHOSEN: &str = "only what is chosen is learned";
-    /// Acceptors keep their promises.
-    pub const PROMISES_KEPT: &str = "promises are kept";
-    /// A proposer uses no ballot twice.
-    pub const ONE_VALUE_PER_BALLOT: &str = "one value per ballot";
-    /// Slots that a node considers committed stay as they are.
-    pub const COMMITTED_NEVER_CHANGES: &str = "committed slots never change";
-    /// All nodes apply the same at a slot.
-    pub const STATE_MACHINE_SAFETY: &str = "state machine safety";
-    /// Every slot is delivered once, in order.
-    pub const DELIVERY_IN_ORDER: &str = "delivery in slot order, once";
-    /// A primary's transactions come in the order in which it broadcast them, without a gap.
-    pub const LOCAL_PRIMARY_ORDER: &str = "local primary order";
-    /// Transactions come in the order of their primaries.
-    pub const GLOBAL_PRIMARY_ORDER: &str = "global primary order";
-    /// A primary broadcasts only once it has every delivered transaction of earlier ones.
-    pub const PRIMARY_INTEGRITY: &str = "primary integrity";
-    /// A leader proposes every transaction to each follower, and each after those before it.
-    pub const NO_GAPS: &str = "proposals leave no gap";
-    /// Each batch changes the state at most once.
-    pub const APPLIED_AT_MOST_ONCE: &str = "applied at most once";
-    /// A client's batches are chosen in the order in which it sent them.
-    pub const CLIENT_ORDER: &str = "client order";
-    /// Answered batches are committed, and stay so.
-    pub const ACKNOWLEDGED_IS_KEPT: &str = "nothing acknowledged is lost";
-    /// Replies are those of a single map.
-    pub const REPLIES_AGREE: &str = "replies do not contradict";
-    /// A batch answered before another was sent comes before it.
-    pub const REAL_TIME_ORDER: &str = "real-time order";
-    /// A read that bypasses the log is at least as new as everything known when it was sent.
-    pub const LINEARIZABLE_READS: &str = "linearizable reads";
-    /// A stale read returns the map's state at a committed slot, no older than what its client was told before.
-    pub const STALE_READS: &str = "stale reads were once true";
-    /// Some linearization explains all results of the clients.
-    pub const LINEARIZABILITY: &str = "linearizability";
-    /// The search for a linearization came to a verdict.
-    pub const UNDECIDED: &str = "linearizability is decided";
-    /// Correct nodes accept each other's frames and their own records.
-    pub const WELL_FORMED: &str = "correct nodes are well-formed";
-    /// A healed majority makes progress.
-    pub const LIVENESS: &str = "liveness";
-    /// No code of a protocol panics.
-    pub const NO_PANIC: &str = "no panic";
-}
+pub use violation::Violation;
 
 /// All checkers, with their state.
 #[derive(Debug)]
@@ -196,7 +115,7 @@ impl Checks {
 
     /// Checks a node after its turn, with the slots that it delivered and the input that its state machine was given. Clears
     /// both vectors.
-    pub fn after_turn<P: Subject>(
+    pub fn after_turn<P: CheckedProtocol>(
         &mut self,
         node: usize,
         protocol: &P,
@@ -247,7 +166,7 @@ impl Checks {
     }
 
     /// Checks records that a node writes.
-    pub fn on_records<P: Subject>(&mut self, node: usize, records: &[Record]) -> Result<(), Violation> {
+    pub fn on_records<P: CheckedProtocol>(&mut self, node: usize, records: &[Record]) -> Result<(), Violation> {
         for (lsn, vote) in records.iter().filter_map(|record| Some((record.lsn, P::vote(record)?))) {
             if !self.ledger.was_asked(vote.body) {
                 let detail = format!("n{node} accepts in slot {} what no client asked for", vote.slot);
@@ -260,7 +179,7 @@ impl Checks {
     }
 
     /// Checks frames that a node sends.
-    pub fn on_transmits<P: Subject>(&mut self, node: usize, transmits: &[Transmit]) -> Result<(), Violation> {
+    pub fn on_transmits<P: CheckedProtocol>(&mut self, node: usize, transmits: &[Transmit]) -> Result<(), Violation> {
         for transmit in transmits {
             let Some(carried) = P::carried(&Frame { head: transmit.head, body: transmit.body.clone() }) else {
                 continue;
@@ -280,13 +199,18 @@ impl Checks {
     }
 
     /// Records that everything a node has written is durable, so that others may rely on its promises from now on.
-    pub fn on_promise(&mut self, node: usize, protocol: &impl Subject) {
+    pub fn on_promise(&mut self, node: usize, protocol: &impl CheckedProtocol) {
         self.elections.on_promise(node, &protocol.view());
         self.acceptors.on_promise(node, protocol.promised());
     }
 
     /// Checks a node that has restarted with these records of its journal, and without its memory.
-    pub fn on_restart<P: Subject>(&mut self, node: usize, protocol: &P, records: &[Record]) -> Result<(), Violation> {
+    pub fn on_restart<P: CheckedProtocol>(
+        &mut self,
+        node: usize,
+        protocol: &P,
+        records: &[Record],
+    ) -> Result<(), Violation> {
         self.unsynced[node].clear();
         batches::<P>(records).for_each(|(_, head)| self.ledger.on_stored(node, head.client, head.sequence));
         let (votes, accepted) = (records.iter().filter_map(P::vote), |slot| protocol.accepted(slot));
@@ -342,7 +266,7 @@ impl Checks {
 }
 
 /// Returns the batches in these records.
-fn batches<P: Subject>(records: &[Record]) -> impl Iterator<Item = (Lsn, BatchHead)> {
+fn batches<P: CheckedProtocol>(records: &[Record]) -> impl Iterator<Item = (Lsn, BatchHead)> {
     let records = records.iter().filter(|record| Some(record.head.kind) != P::SNAPSHOT_RECORD);
     records.filter_map(|record| Some((record.lsn, BatchHead::read(&record.body)?)))
 }

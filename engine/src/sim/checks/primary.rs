@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use quorumbench_protocols::Slot;
 
 use super::agreement::Chosen;
-use super::{Violation, property};
-use crate::sim::subject::View;
+use super::property;
+use super::violation::Violation;
+use crate::sim::checked_protocol::View;
 
 /// Checks local and global primary order, and primary integrity (Junqueira, Reed & Serafini, *Zab*, DSN 2011, section II.B).
 /// Stamps must have the epoch in the high half and its primary's counter in the low half.

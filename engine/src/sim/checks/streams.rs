@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 
 use quorumbench_protocols::{NodeId, Slot};
 
-use super::{Violation, property};
-use crate::sim::subject::Carried;
+use super::property;
+use super::violation::Violation;
+use crate::sim::checked_protocol::Carried;
 
 /// Progress of each channel, from leader to follower.
 ///

@@ -223,14 +223,9 @@ impl Database {
         let Deletion::Dormant { sites, .. } = self.options.deletion else { return Vec::new() };
         let mut all = self.peers.clone();
         all.push(self.id);
-        let count = sites.min(all.len());
-        for index in 0..count {
-            let other = index as u64 + self.prng.below((all.len() - index) as u64);
-            all.swap(index, other as usize);
-        }
-        all.truncate(count);
-        all.sort_unstable();
-        all
+        let mut chosen = self.prng.sample(all, sites);
+        chosen.sort_unstable();
+        chosen
     }
 }
 

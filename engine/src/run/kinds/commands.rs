@@ -1,17 +1,68 @@
-//! Measures a point whose clients send commands.
+//! Consensus, stores and transactions: clients send commands to a cluster.
 
-use super::{Job, References, RunError, figures};
+use serde_json::Value as Json;
+
+use super::kind::Kind;
+use crate::analysis::summary;
 use crate::check::transactions;
 use crate::check::witness::Claim;
 use crate::cluster::{self, Extras, Outcome, Phase};
 use crate::host;
 use crate::results::PointResult;
 use crate::results::warnings::warnings;
-use crate::spec::Placement;
+use crate::run::figures;
+use crate::run::finished::{Finished, RunError};
+use crate::run::job::Job;
+use crate::run::references::References;
+use crate::spec::{Placement, Point, Spec};
+
+pub(super) struct Commands;
+
+impl Kind for Commands {
+    fn run(&self, mut job: Job<'_>) -> Result<(), RunError> {
+        let (result, outcome) = measure(&mut job)?;
+        job.dir.append(job.finished.count(), &result, job.label, &outcome.recording, outcome.window_closed)?;
+        job.observer.finished(&result);
+        job.finished.points.push(result);
+        Ok(())
+    }
+
+    fn restore(
+        &self,
+        point: &Point,
+        line: Json,
+        finished: &mut Finished,
+        references: &mut References,
+    ) -> serde_json::Result<()> {
+        let result = serde_json::from_value(line)?;
+        references.remember(point, &result);
+        finished.points.push(result);
+        Ok(())
+    }
+
+    fn tables(&self, finished: &Finished, spec: &Spec, width: usize) -> Vec<String> {
+        let mut tables = Vec::new();
+        // Measured and computed points have separate tables.
+        let (virtual_points, real): (Vec<_>, Vec<_>) =
+            finished.points.iter().cloned().partition(PointResult::is_virtual);
+        for (points, title) in
+            [(real, ""), (virtual_points, "In virtual time; not to be compared with real results:\n")]
+        {
+            let rows = summary::rows(&points, spec);
+            if rows.is_empty() {
+                continue;
+            }
+            tables.push(format!("{title}{}", summary::commands(&rows, spec, width)));
+            tables.extend(summary::transactions(&rows, spec, width));
+            tables.extend(summary::faults(&rows, spec, width));
+        }
+        tables
+    }
+}
 
 /// Runs a fresh cluster under load, and checks the run if the experiment asks for it.
-pub(super) fn measure(job: &mut Job<'_>, references: &mut References) -> Result<(PointResult, Outcome), RunError> {
-    let Job { experiment, point, point_run, label, interrupted, ref mut observer } = *job;
+fn measure(job: &mut Job<'_>) -> Result<(PointResult, Outcome), RunError> {
+    let Job { experiment, point, point_run, label, interrupted, ref mut observer, ref mut references, .. } = *job;
     let failed = |source| RunError::of_point(label, source);
     let violated = |breach| RunError::Unsafe { label: label.into(), breach: Box::new(breach) };
     let disk = references.disk_under(point)?;

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use quorumbench_protocols::commit::Violation;
+use quorumbench_protocols::commit;
 
 use super::{Applied, Asked};
 
@@ -10,7 +10,7 @@ use super::{Applied, Asked};
 /// log; clients and replicas are node ids.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[allow(missing_docs)]
-pub enum Breach {
+pub enum Violation {
     /// Two replicas applied different batches in the same place.
     Diverged { replicas: [u32; 2], applied: [Applied; 2] },
     /// A slot was delivered after a later one, or twice.
@@ -33,12 +33,12 @@ pub enum Breach {
     /// A client received other results than replaying the order gives; `replayed` is their digest.
     ToldOtherwise { batch: Applied, asked: Asked, replayed: u64 },
     /// Transactions over the groups lack a property.
-    Transaction(Violation),
-    /// A breach in one consensus group of several.
-    InGroup { group: u16, breach: Box<Breach> },
+    Transaction(commit::Violation),
+    /// A violation in one consensus group of several.
+    InGroup { group: u16, breach: Box<Violation> },
 }
 
-impl Breach {
+impl Violation {
     /// Returns the name of the violated property.
     pub fn property(&self) -> &'static str {
         match self {
@@ -64,17 +64,17 @@ impl fmt::Display for Applied {
     }
 }
 
-impl fmt::Display for Breach {
+impl fmt::Display for Violation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} is violated: ", self.property())?;
         self.details(f)
     }
 }
 
-impl Breach {
+impl Violation {
     fn details(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Transaction(Violation { property, txn }) => {
+            Self::Transaction(commit::Violation { property, txn }) => {
                 write!(f, "it requires that {}", property.purpose())?;
                 txn.map_or(Ok(()), |txn| write!(f, "; see {txn}"))
             }
@@ -129,4 +129,4 @@ impl Breach {
     }
 }
 
-impl std::error::Error for Breach {}
+impl std::error::Error for Violation {}

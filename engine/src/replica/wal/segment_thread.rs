@@ -85,7 +85,7 @@ impl SegmentThread {
                 }
             }
         };
-        let thread = std::thread::Builder::new().name("wal-keeper".to_owned()).spawn(work);
+        let thread = std::thread::Builder::new().name("wal-segments".to_owned()).spawn(work);
         let thread = thread.map_err(WalError::io(&dir, "starting the thread that prepares segments"))?;
         Ok(Self { tasks: Some(tasks), done, thread: Some(thread), written })
     }

@@ -11,7 +11,7 @@ use crate::spec::ReadsMode;
 ///
 /// The methods are only getters. Checkers trust them about *state* (a log, a commit, a role); whether that state is allowed
 /// is decided by code that is independent of the protocol.
-pub trait Subject: Protocol + Send + 'static {
+pub trait CheckedProtocol: Protocol + Send + 'static {
     /// Paper whose properties are checked, besides those of every ordered protocol.
     const PAPER: Paper;
     /// Optional features of the protocol.

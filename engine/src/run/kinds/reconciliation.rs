@@ -1,0 +1,48 @@
+//! CRDTs and databases: trials in which replicas reconcile. Computed trials use all cores.
+
+use serde_json::Value as Json;
+
+use super::kind::Kind;
+use crate::analysis::summary;
+use crate::cluster::DriveError;
+use crate::crdt::converge;
+use crate::host::cores;
+use crate::results::{CONVERGENCE_SCHEMA, ConvergenceResult};
+use crate::run::finished::{Finished, RunError};
+use crate::run::job::{Job, PointRun};
+use crate::run::references::References;
+use crate::spec::{Point, Spec};
+
+pub(super) struct Reconciliation;
+
+impl Kind for Reconciliation {
+    fn run(&self, mut job: Job<'_>) -> Result<(), RunError> {
+        let result = measure(&mut job).map_err(|source| RunError::of_point(job.label, source))?;
+        job.dir.append_convergence(&result)?;
+        job.observer.converged(&result);
+        job.finished.convergences.push(result);
+        Ok(())
+    }
+
+    fn restore(&self, _: &Point, line: Json, finished: &mut Finished, _: &mut References) -> serde_json::Result<()> {
+        serde_json::from_value(line).map(|result| finished.convergences.push(result))
+    }
+
+    fn tables(&self, finished: &Finished, spec: &Spec, width: usize) -> Vec<String> {
+        summary::CONVERGENCES.text(&finished.convergences, spec, width).into_iter().collect()
+    }
+}
+
+fn measure(job: &mut Job<'_>) -> Result<ConvergenceResult, DriveError> {
+    let Job { point, point_run: PointRun { seed, repetition, .. }, interrupted, .. } = *job;
+    let progress = &mut |finished| job.observer.trials(finished, point.replication.trials);
+    Ok(ConvergenceResult {
+        schema: CONVERGENCE_SCHEMA.into(),
+        name: job.experiment.spec.name().into(),
+        repetition,
+        world: "virtual".into(),
+        seed,
+        axes: point.axes(),
+        convergence: converge(point, seed, cores(), interrupted, progress).ok_or(DriveError::Interrupted)?,
+    })
+}
