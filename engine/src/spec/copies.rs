@@ -2,7 +2,7 @@
 
 use quorumbench_protocols::{NodeId, PeerSet};
 
-use super::expand::{Conflict, excluded};
+use super::conflict::{Conflict, excluded};
 use super::keys::{COPIES, ENTRY, FOLLOWERS, GROUPS, LEADER, OBSERVERS, PHASE1, PHASE2, PROTOCOL, REPLICAS};
 use super::point::Point;
 

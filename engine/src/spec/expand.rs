@@ -6,20 +6,22 @@ use std::time::Duration;
 use quorumbench_protocols::Head;
 use quorumbench_transports::peers::HELLO_PATIENCE_NS;
 
-use super::applies::{Rule, listed};
+use super::conflict::{Conflict, excluded};
 use super::copies;
 use super::gossip;
+use super::key::{BATCH_BYTES, Draft, Key};
 use super::keys::{
-    self, ARRIVAL, BASE_PORT, BATCH_BYTES, BIND, BYTES, CLIENT_DELAY, CLIENTS, DELAY, DISK_BANDWIDTH, DURABILITY,
-    Draft, ELECTION_TIMEOUT, EMULATION, GROUPS, HEARTBEAT, KEYS, Key, LOSS, MODE, OBSERVERS, PAYLOAD, PHASE1, PHASE2,
-    PLACEMENT, PROPOSERS, PROTOCOL, REORDER, REPLICAS, SYNC, TABLE, TRANSPORT, TURN,
+    self, ARRIVAL, BASE_PORT, BIND, BYTES, CLIENT_DELAY, CLIENTS, DELAY, DISK_BANDWIDTH, DURABILITY, ELECTION_TIMEOUT,
+    EMULATION, GROUPS, HEARTBEAT, KEYS, LOSS, MODE, OBSERVERS, PAYLOAD, PHASE1, PHASE2, PLACEMENT, PROPOSERS, PROTOCOL,
+    REORDER, REPLICAS, SYNC, TABLE, TRANSPORT, TURN,
 };
 use super::leader;
+use super::links::lost_from_streams;
 use super::names::{Durability, Emulation, MachineName, Placement, ProtocolName, ReadsMode, TransportName};
 use super::netem;
-use super::parse;
 use super::point::{Batch, Point};
 use super::replication;
+use super::rules::{Rule, listed};
 use super::swim;
 use super::tcp;
 use super::transactions;
@@ -36,7 +38,7 @@ pub(super) const MAX_POINTS: usize = 10_000;
 pub(super) fn expand(settings: &[Vec<Value>]) -> Option<Vec<Draft>> {
     let mut drafts = vec![Draft::blank()];
     for (&key, values) in TABLE.iter().zip(tcp::settled(settings).iter()) {
-        let default = parse::default(key);
+        let default = key.default_value();
         let branches = drafts.into_iter().flat_map(|draft| branch(draft, key, values, default.as_ref()));
         drafts = branches.take(MAX_POINTS + 1).collect();
         if drafts.len() > MAX_POINTS {
@@ -71,15 +73,6 @@ fn branch<'a>(
     })
 }
 
-/// Two settings that exclude each other.
-#[derive(Clone, Debug)]
-pub(super) struct Conflict {
-    /// The two keys; errors point at the first.
-    pub(super) keys: [&'static Key; 2],
-    pub(super) message: String,
-    pub(super) help: String,
-}
-
 /// Finds two settings of a point that exclude each other.
 pub(super) fn conflict(point: &Point) -> Option<Conflict> {
     gossip::conflict(point)
@@ -104,13 +97,6 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
         .or_else(|| packets_connect(point))
         .or_else(|| packets_have_addresses(point))
         .or_else(|| netem::conflict(point))
-}
-
-/// Refuses the first of these axes that differs from its default, because of the setting of `by` that `why` describes.
-pub(super) fn excluded(point: &Point, axes: &[&'static Key], by: &'static Key, why: &str) -> Option<Conflict> {
-    let is_set = |key: &Key| point.coordinate(key).is_some_and(|value| Some(value) != parse::default(key).as_ref());
-    let key = axes.iter().copied().find(|key| is_set(key))?;
-    Some(Conflict { keys: [key, by], message: format!("{key} with {why}"), help: "leave it out".into() })
 }
 
 fn payload_fits(point: &Point) -> Option<Conflict> {
@@ -304,21 +290,6 @@ fn shape_keeps_streams(point: &Point) -> Option<Conflict> {
     lost_from_streams(point, point.network.usual.loss, point.network.usual.reorder, [&LOSS, &REORDER])
 }
 
-/// Refuses the same for links with these shares of loss and reordering, which the two keys set.
-pub(super) fn lost_from_streams(point: &Point, loss: f64, reorder: f64, of: [&'static Key; 2]) -> Option<Conflict> {
-    let (key, share) = if loss > 0.0 { (of[0], loss) } else { (of[1], reorder) };
-    let is_shaped = point.network.emulation == Emulation::Shape;
-    (point.cluster.protocol.orders() && is_shaped && share > 0.0).then(|| Conflict {
-        keys: [key, &EMULATION],
-        message: format!(
-            "{key} {share} with {EMULATION} \"{}\", which cannot touch a TCP segment, nor one of QUIC's packets, \
-             beneath the transport",
-            Emulation::Shape
-        ),
-        help: format!("use {EMULATION} = \"{}\"", Emulation::Packets),
-    })
-}
-
 /// Refuses a bind address with emulated packets, where each node has a network and an address of its own.
 fn packets_have_addresses(point: &Point) -> Option<Conflict> {
     let (emulation, bind) = (point.network.emulation, point.cluster.bind);
@@ -369,7 +340,7 @@ pub(super) fn idle(settings: &[Vec<Value>], is_overridden: impl Fn(&Key) -> bool
     TABLE.iter().zip(settings).find_map(|(&key, values)| {
         let rules = hindrance(key, settings)?;
         let decides = rules.last()?.key;
-        let unset = parse::default(key).is_some_and(|default| *values == [default]);
+        let unset = key.default_value().is_some_and(|default| *values == [default]);
         let passed_over = !is_overridden(key) && rules.iter().any(|rule| is_overridden(rule.key));
         (!passed_over && !unset).then(|| {
             let with = rules.iter().map(|rule| format!("{} {}", rule.key, listed(chosen(rule, settings))));

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::error::Complaint;
-use super::keys::{self, DAY, Key, MINUTE};
+use super::key::{self, DAY, Key, MINUTE};
 use super::names::names;
 use super::tables::{List, Row, keys_of_list};
 use super::value::{Kind, Value, from_value};
@@ -230,24 +230,24 @@ const ANY: &str = "any";
 const MILLISECOND: Duration = Duration::from_millis(1);
 
 keys_of_list! { "faults":
-    AT = key("at", keys::duration(Duration::ZERO, DAY), "5s",
+    AT = key("at", key::duration(Duration::ZERO, DAY), "5s",
         "the time, from the start of the measured window");
     KIND = key("kind", Kind::Choice(FaultName::CHOICES), "kill",
         "the kind of fault");
     TARGET = key("target", Kind::Target(&[LEADER, FOLLOWER, ANY, CLIENT]), LEADER,
         "the replica, or the first client");
-    FOR = key("for", keys::duration(MILLISECOND, DAY), "3s",
+    FOR = key("for", key::duration(MILLISECOND, DAY), "3s",
         "the duration, after which the fault is undone");
-    EXTRA = key("extra", keys::duration(Duration::from_micros(1), MINUTE), "10ms",
+    EXTRA = key("extra", key::duration(Duration::from_micros(1), MINUTE), "10ms",
         "additional delay of a disk or a link");
-    FACTOR = key("factor", keys::count(2, 1000), "10",
+    FACTOR = key("factor", key::count(2, 1000), "10",
         "the factor by which a node gets slower");
-    REPLICAS = key("replicas", keys::count(1, 62), "2",
+    REPLICAS = key("replicas", key::count(1, 62), "2",
         "replicas on the target's side of a split (the largest minority), or added, removed or replaced (one)");
     JOINT = key("joint", Kind::Switch, "true",
         "change all voters at once, by joint consensus, instead of one at a time");
-    EVERY = key("every", keys::duration(MILLISECOND, DAY), "5s",
+    EVERY = key("every", key::duration(MILLISECOND, DAY), "5s",
         "the interval between repetitions, from start to start");
-    TIMES = key("times", keys::count(2, 1000), "3",
+    TIMES = key("times", key::count(2, 1000), "3",
         "the number of repetitions");
 }

@@ -3,80 +3,20 @@
 //! To add a key, add a row and a field for it. Parsing, defaults, errors, coordinates, the written-out config and the
 //! documentation all follow the table, in its order.
 
-use std::fmt;
 use std::time::Duration;
 
-use super::applies::{Applies, Rule};
+use serde_json::{Map, Value as Json};
+
+use super::applies::Applies;
+use super::key::{BATCH_BYTES, DAY, HOUR, Key, MINUTE, SECOND, axis, count, duration, key, size, table};
 use super::names::{
     ArrivalName, Cipher, Durability, Emulation, EntryName, JitterDistribution, MachineName, Mover, Pin, Placement,
-    ProtocolName, QuicCongestion, QuicStreams, ReadsMode, SnapshotBasis, Wait,
+    ProtocolName, QuicCongestion, QuicStreams, ReadsMode, SnapshotBasis, TRANSPORTS, Wait,
 };
-use super::parse;
-use super::point::{Arrival, Point, Run, blank};
-use super::tcp;
+use super::point::{Arrival, Point};
 use super::value::{Kind, Value};
 
-/// A key of the config.
-#[derive(Debug)]
-pub struct Key {
-    /// Section of the config; empty for top-level keys.
-    pub section: &'static str,
-    /// Name within the section.
-    pub name: &'static str,
-    /// Unique name among a point's coordinates: [`name`](Self::name), unless another key has it already.
-    pub coordinate: &'static str,
-    /// Type and range of the values.
-    pub kind: Kind,
-    /// Default, without quotes; `None` for a required key.
-    pub default: Option<&'static str>,
-    /// Allows a list of values, which makes the key an axis of the experiment.
-    pub axis: bool,
-    /// Condition under which the key has an effect.
-    pub applies: Applies,
-    /// Documentation, in one line.
-    pub doc: &'static str,
-    /// Stores a value in the field that the engine reads.
-    apply: fn(&mut Draft, &Value),
-}
-
 impl Key {
-    /// Returns the name with its section: `batch.commands`.
-    pub fn full(&self) -> String {
-        if self.section.is_empty() { self.name.to_owned() } else { format!("{}.{}", self.section, self.name) }
-    }
-
-    /// Returns the default; `None` for a required key.
-    pub fn default_value(&self) -> Option<Value> {
-        parse::default(self)
-    }
-
-    /// Conditions under which the key has an effect: each clause needs at least one rule that holds.
-    pub(super) fn clauses(&self) -> impl Iterator<Item = Vec<Rule>> {
-        let orders = if self.needs_commands() { Applies::Ordered } else { Applies::Always };
-        let mut clauses: Vec<Applies> = std::iter::successors(Some(self.applies), |applies| Some(applies.also()))
-            .take_while(|&applies| applies != Applies::Always)
-            .chain([orders])
-            .collect();
-        clauses.reverse();
-        clauses.into_iter().map(Applies::rules).filter(|any| !any.is_empty())
-    }
-
-    /// Returns whether the key has an effect at this point, whose earlier keys are set.
-    pub(super) fn applies_to(&self, point: &Point) -> bool {
-        let holds = |rule: &Rule| point.coordinate(rule.key).is_some_and(|value| rule.allows(value));
-        self.clauses().all(|any| any.iter().any(holds))
-    }
-
-    /// Returns whether the key is only for protocols that order commands, whatever its own condition.
-    fn needs_commands(&self) -> bool {
-        match self.section {
-            "" | "gossip" | "swim" | "crdt" | "database" | "replication" => false,
-            "cluster" => !["protocol", "transport", "nodes", "hosts"].contains(&self.name),
-            "run" => !["repetitions", "seed"].contains(&self.name),
-            _ => !self.applies.asks_for_links(),
-        }
-    }
-
     /// Resolves a value that is left to the program, at a point whose earlier keys are set.
     pub(super) fn settled(&self, value: &Value, point: &Point) -> Value {
         if !is_open_window(self.coordinate, value) {
@@ -91,94 +31,22 @@ impl Key {
         let default = self.default_value()?;
         Some(if is_open_window(self.coordinate, &default) { Value::Count(MIN_AUTO_WINDOW) } else { default })
     }
+}
 
-    pub(super) fn apply(&self, draft: &mut Draft, value: &Value) {
-        (self.apply)(draft, value);
+impl Point {
+    /// All coordinates, varied or not, by coordinate name and in the shortest form of a config: `"64B"`, `64`, `"poisson"`.
+    ///
+    /// Axes that do not apply (the rate of a closed loop) are absent. So are a window or a pinning left to the program: its
+    /// [choice](crate::results::PointResult::chosen) does not make two experiments different.
+    pub fn axes(&self) -> Map<String, Json> {
+        let chosen_here = |(name, value): &&(&str, Value)| !is_left_open(name, value);
+        let given = self.coordinates.iter().filter(chosen_here);
+        given.map(|(name, value)| ((*name).to_owned(), value.to_json())).collect()
     }
-
-    const fn when(self, applies: Applies) -> Self {
-        Self { applies, ..self }
-    }
-
-    const fn known_as(self, coordinate: &'static str) -> Self {
-        Self { coordinate, ..self }
-    }
-
-    /// Sets the function that stores a value, where that is not one field of the point.
-    const fn applied_by(self, apply: fn(&mut Draft, &Value)) -> Self {
-        Self { apply, ..self }
-    }
-
-    const fn required(self) -> Self {
-        Self { default: None, ..self }
-    }
-}
-
-impl fmt::Display for Key {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "`{}`", self.full())
-    }
-}
-
-/// State that the keys are applied to, in the table's order.
-#[derive(Clone, Debug)]
-pub(super) struct Draft {
-    pub(super) name: String,
-    pub(super) run: Run,
-    pub(super) point: Point,
-}
-
-impl Draft {
-    pub(super) fn blank() -> Self {
-        Self { name: String::new(), run: blank(), point: blank() }
-    }
-}
-
-/// Creates a key that takes one value.
-const fn key(name: &'static str, kind: Kind, default: &'static str) -> Key {
-    Key {
-        section: "",
-        name,
-        coordinate: name,
-        kind,
-        default: Some(default),
-        axis: false,
-        applies: Applies::Always,
-        doc: "",
-        apply: |_, _| (),
-    }
-}
-
-/// Creates a key that may have a list of values.
-const fn axis(name: &'static str, kind: Kind, default: &'static str) -> Key {
-    Key { axis: true, ..key(name, kind, default) }
-}
-
-/// Creates a key for the tables of a [list](super::tables), whose values are read by name instead of applied.
-pub(super) const fn listed(
-    list: &'static str,
-    name: &'static str,
-    kind: Kind,
-    example: &'static str,
-    doc: &'static str,
-) -> Key {
-    Key { section: list, doc, ..key(name, kind, example) }
-}
-
-pub(super) const fn count(min: u64, max: u64) -> Kind {
-    Kind::Count { min, max }
-}
-
-pub(super) const fn duration(min: Duration, max: Duration) -> Kind {
-    Kind::Duration { min, max }
-}
-
-const fn size(min: u64, max: u64) -> Kind {
-    Kind::Size { min, max }
 }
 
 /// Returns whether this value of a coordinate leaves the choice to the program.
-pub(super) fn is_left_open(coordinate: &str, value: &Value) -> bool {
+fn is_left_open(coordinate: &str, value: &Value) -> bool {
     is_open_window(coordinate, value) || coordinate == PIN.coordinate && *value == Value::Choice(Pin::Auto.name())
 }
 
@@ -191,33 +59,12 @@ const WINDOW_COMMANDS: u64 = 2048;
 /// Fewest slots of an automatic window. In an open loop, batches fill while the window is full, so more slots make smaller
 /// batches.
 const MIN_AUTO_WINDOW: u64 = 32;
-/// Largest batch in bytes: far above any useful size, and small enough that a full window fits in memory.
-pub(super) const BATCH_BYTES: u64 = 64 << 20;
 
 /// Most commands in flight. Each takes a slot of memory in its client.
 const IN_FLIGHT: u64 = 1 << 24;
 
 /// Most consensus groups. Each is a protocol node on every replica, and a session of every client.
 const MAX_GROUPS: u64 = 256;
-
-const SECOND: Duration = Duration::from_secs(1);
-pub(super) const MINUTE: Duration = Duration::from_secs(60);
-const HOUR: Duration = Duration::from_secs(60 * 60);
-pub(super) const DAY: Duration = Duration::from_secs(24 * 60 * 60);
-
-/// Declares the keys and collects them in `ROWS`. A row has the description for users, the key, and the point's field.
-macro_rules! table {
-    ($($section:literal { $(#[doc = $doc:literal] $id:ident = $key:expr $(=> $($field:ident).+)?;)+ })+) => {
-        $($(pub(in crate::spec) static $id: Key = Key {
-            section: $section,
-            doc: $doc.trim_ascii_start(),
-            $(apply: |to, value| to.point.$($field).+ = value.get(),)?
-            ..$key
-        };)+)+
-        /// All keys of this table, section by section.
-        pub(super) const ROWS: &[&Key] = &[$($(&$id),+),+];
-    };
-}
 
 /// Axes that a search may change, by full name or coordinate name. Not in the table, because it is no property of a point.
 pub(super) static TUNE: Key =
@@ -252,7 +99,7 @@ table! {
         /// replicas of each group, placed in turn over all replicas; 0 for all
         COPIES = axis("copies", count(0, 63), "0").when(Applies::ManyGroups) => cluster.copies;
         /// the transport between nodes
-        TRANSPORT = axis("transport", Kind::Choice(tcp::CHOICES), "tcp") => cluster.transport;
+        TRANSPORT = axis("transport", Kind::Choice(TRANSPORTS), "tcp") => cluster.transport;
         /// threads that nodes share, each with an endpoint of the transport; 0 for as many as cores, and at least 2
         HOSTS = axis("hosts", count(0, 63), "0").when(Applies::Hosts) => cluster.hosts;
         /// the state machine that commands are applied to
@@ -486,16 +333,6 @@ pub(super) fn position(key: &Key) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_key_comes_after_the_keys_that_it_depends_on() {
-        for (index, key) in TABLE.iter().enumerate() {
-            for rule in key.applies.rules() {
-                assert!(position(rule.key) < index && rule.key.axis, "{key}");
-                assert!(!rule.allowed().is_empty() && key.default.is_some(), "{key}");
-            }
-        }
-    }
 
     #[test]
     fn coordinates_are_unique() {

@@ -3,35 +3,12 @@
 use std::time::Duration;
 
 use quorumbench_protocols::quorum::Quorums;
-use serde::{Deserialize, Serialize};
 
-use super::expand::Conflict;
+use super::conflict::Conflict;
 use super::keys::{DELAY, ELECTION_TIMEOUT, LEADER, REPLICAS, RESEND, ROUND_TRIPS};
 use super::names::ProtocolName;
-use super::point::Point;
+use super::point::{FirstLeader, Point};
 use super::units::duration_text;
-use super::value::{FromValue, Value};
-
-/// `cluster.leader`: the first leader.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum FirstLeader {
-    /// Replica 0; with several consensus groups, each voter in turn.
-    Auto,
-    /// This replica, for every group.
-    Replica(usize),
-    /// The first replica in this region, for every group.
-    Region(String),
-}
-
-impl FromValue for FirstLeader {
-    fn from_value(value: &Value) -> Option<Self> {
-        match value {
-            Value::Auto => Some(Self::Auto),
-            Value::Label(region) => Some(Self::Region(region.clone())),
-            _ => usize::from_value(value).map(Self::Replica),
-        }
-    }
-}
 
 impl Point {
     /// Number of voters, which are the first replicas.

@@ -4,75 +4,18 @@ use std::time::Duration;
 
 use quorumbench_protocols::Prng;
 use quorumbench_transports::shape::{LinkModel, LinkState};
-use serde::{Deserialize, Serialize};
 
+use super::conflict::Conflict;
 use super::error::{Complaint, SpecError};
-use super::expand::{Conflict, lost_from_streams};
-use super::keys::{self, Draft, Key};
-use super::names::{Emulation, JitterDistribution};
+use super::key::{Draft, Key};
+use super::keys::{self, EMULATION};
+use super::names::Emulation;
 use super::netem;
-use super::point::{Network, Point};
+use super::network::{Link, LinkEnd, Network, Way};
+use super::point::Point;
+use super::regions::Regions;
 use super::tables::{Given, List, Row, keys_of_list};
 use super::value::{Kind, Value};
-
-/// Overrides from one table, for the links that it selects. Absent fields come from `[network]` or an earlier table.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Link {
-    /// Sending nodes.
-    pub from: LinkEnd,
-    /// Receiving nodes.
-    pub to: LinkEnd,
-    /// Replaces [`Way::delay`], whatever the regions of the two ends.
-    pub delay: Option<Duration>,
-    /// Replaces [`Way::jitter`].
-    pub jitter: Option<Duration>,
-    /// Replaces [`Way::jitter_distribution`].
-    pub jitter_distribution: Option<JitterDistribution>,
-    /// Replaces [`Way::loss`].
-    pub loss: Option<f64>,
-    /// Replaces [`Way::loss_burst`].
-    pub loss_burst: Option<f64>,
-    /// Replaces [`Way::reorder`].
-    pub reorder: Option<f64>,
-    /// Replaces [`Way::reorder_delay`].
-    pub reorder_delay: Option<Duration>,
-    /// Replaces [`Way::bandwidth`]; `Some(None)` removes the limit.
-    pub bandwidth: Option<Option<usize>>,
-}
-
-/// Nodes at one end of the selected links.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum LinkEnd {
-    /// Every node.
-    Any,
-    /// Every replica.
-    Replicas,
-    /// Every client.
-    Clients,
-    /// A single replica, by its id.
-    Replica(u32),
-}
-
-/// Properties of one directed link.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Way {
-    /// Delay in one direction.
-    pub delay: Duration,
-    /// Mean of the random delay added to it.
-    pub jitter: Duration,
-    /// Distribution of the jitter.
-    pub jitter_distribution: JitterDistribution,
-    /// Share of packets lost; of frames, where the transport has no packets.
-    pub loss: f64,
-    /// Mean length of a run of losses, relative to independent losses.
-    pub loss_burst: f64,
-    /// Share that is held back and overtaken by later traffic.
-    pub reorder: f64,
-    /// Time for which reordered traffic is held back.
-    pub reorder_delay: Duration,
-    /// Bytes a second; `None` for unlimited.
-    pub bandwidth: Option<usize>,
-}
 
 impl Point {
     /// Properties of the link between two nodes; replicas are numbered before clients.
@@ -110,6 +53,47 @@ impl Point {
         }
     }
 
+    /// Delay from one node to another, with replicas numbered before clients: half of the round-trip time between their
+    /// regions, or the configured delay within one region.
+    fn distance(&self, from: usize, to: usize) -> Duration {
+        let (network, replicas) = (&self.network, self.placed());
+        let within = if from.max(to) >= replicas { network.client_delay } else { network.usual.delay };
+        let across = network.round_trips.as_ref().map(|regions| {
+            let region = |node: usize| if node < replicas { regions.of_replica(node) } else { 0 };
+            regions.round_trip(region(from), region(to)) / 2
+        });
+        across.filter(|across| !across.is_zero()).unwrap_or(within)
+    }
+
+    /// The shortest non-zero delay between nodes that communicate; zero if there is none.
+    pub fn shortest_way(&self) -> Duration {
+        self.ways().filter(|way| !way.is_zero()).min().unwrap_or_default()
+    }
+
+    /// The longest delay between nodes that communicate.
+    pub fn longest_way(&self) -> Duration {
+        self.ways().max().unwrap_or_default()
+    }
+
+    /// Number of nodes that are placed in the regions in turn: the replicas, or every node that gossips.
+    fn placed(&self) -> usize {
+        if self.cluster.protocol.shares_hosts() { usize::MAX } else { self.cluster.replicas }
+    }
+
+    /// Number of regions, at least one.
+    pub(crate) fn regions(&self) -> usize {
+        self.network.round_trips.as_ref().map_or(1, Regions::count)
+    }
+
+    /// Every distinct delay, at least once. With gossip, two nodes in each region cover all of them.
+    fn ways(&self) -> impl Iterator<Item = Duration> {
+        let last = self.cluster.nodes.min(2 * self.regions());
+        let among_all = (0..last).flat_map(move |a| (a + 1..last).map(move |b| (a, b)));
+        let is_gossip = self.cluster.protocol.shares_hosts();
+        let pairs = among_all.filter(move |_| is_gossip).chain(self.pairs().filter(move |_| !is_gossip));
+        pairs.map(|(from, to)| self.way(from, to).delay)
+    }
+
     /// Directed links between all replicas, and between them and one client: every kind of link occurs at least once.
     pub(super) fn pairs(&self) -> impl Iterator<Item = (usize, usize)> {
         let nodes = self.cluster.replicas + 1;
@@ -141,35 +125,6 @@ impl Link {
             reorder: row.get(&REORDER),
             reorder_delay: row.get(&REORDER_DELAY),
             bandwidth: row.get(&BANDWIDTH),
-        }
-    }
-
-    fn is_about(&self, from: usize, to: usize, replicas: usize) -> bool {
-        self.from.is(from, replicas) && self.to.is(to, replicas)
-    }
-
-    /// Applies the overrides to `way`.
-    fn over(&self, way: Way) -> Way {
-        Way {
-            delay: self.delay.unwrap_or(way.delay),
-            jitter: self.jitter.unwrap_or(way.jitter),
-            jitter_distribution: self.jitter_distribution.unwrap_or(way.jitter_distribution),
-            loss: self.loss.unwrap_or(way.loss),
-            loss_burst: self.loss_burst.unwrap_or(way.loss_burst),
-            reorder: self.reorder.unwrap_or(way.reorder),
-            reorder_delay: self.reorder_delay.unwrap_or(way.reorder_delay),
-            bandwidth: self.bandwidth.unwrap_or(way.bandwidth),
-        }
-    }
-}
-
-impl LinkEnd {
-    fn is(self, node: usize, replicas: usize) -> bool {
-        match self {
-            Self::Any => true,
-            Self::Replicas => node < replicas,
-            Self::Clients => node >= replicas,
-            Self::Replica(id) => node == id as usize && node < replicas,
         }
     }
 }
@@ -346,6 +301,21 @@ fn otherwise(tables: &[Table<'_>], point: &Point) -> Option<SpecError> {
     })
 }
 
+/// Refuses these shares of loss and reordering, which the two keys set, above a stream transport.
+pub(super) fn lost_from_streams(point: &Point, loss: f64, reorder: f64, of: [&'static Key; 2]) -> Option<Conflict> {
+    let (key, share) = if loss > 0.0 { (of[0], loss) } else { (of[1], reorder) };
+    let is_shaped = point.network.emulation == Emulation::Shape;
+    (point.cluster.protocol.orders() && is_shaped && share > 0.0).then(|| Conflict {
+        keys: [key, &EMULATION],
+        message: format!(
+            "{key} {share} with {EMULATION} \"{}\", which cannot touch a TCP segment, nor one of QUIC's packets, \
+             beneath the transport",
+            Emulation::Shape
+        ),
+        help: format!("use {EMULATION} = \"{}\"", Emulation::Packets),
+    })
+}
+
 /// Finds a key of `[network]` that has no effect, because every link overrides it.
 pub(super) fn idle(drafts: &[Draft], is_set: impl Fn(&Key) -> bool) -> Option<Conflict> {
     type Change = fn(&mut Network);
@@ -389,3 +359,25 @@ fn queue(bandwidth: usize) -> u64 {
 
 /// Room for several initial bursts of ten segments of a new connection (RFC 6928).
 const MIN_QUEUE: u64 = 64 << 10;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::spec::Spec;
+
+    #[test]
+    fn replicas_are_placed_in_turn_and_clients_in_the_first() {
+        let set = ["transport=sim", "replicas=3", "clients=2", "network.delay=2ms", "client_delay=1ms"];
+        let set: Vec<String> = set.iter().map(ToString::to_string).collect();
+        let one = Spec::parse("name = 'x'", "x", &set).expect("a config").points().remove(0);
+        let ms = Duration::from_millis;
+        assert_eq!(
+            [one.distance(0, 2), one.distance(3, 0), one.distance(1, 4), one.shortest_way()],
+            [2, 1, 1, 1].map(ms)
+        );
+        let far = [&set[..], &["round_trips=a-b 20ms".into()]].concat();
+        let far = Spec::parse("name = 'x'", "x", &far).expect("a config").points().remove(0);
+        assert_eq!([far.distance(0, 1), far.distance(2, 1), far.distance(0, 2)], [10, 10, 2].map(ms));
+        assert_eq!([far.distance(4, 1), far.distance(4, 2), far.shortest_way()], [10, 1, 1].map(ms));
+    }
+}

@@ -45,33 +45,50 @@
 //! # Ok::<(), quorumbench::spec::SpecError>(())
 //! ```
 
+// Values and typed settings. Each group of modules imports only from itself and the groups before it.
 mod any_path;
-mod applies;
-mod copies;
 mod distribution;
 mod error;
-mod expand;
-mod fault;
-mod gossip;
-mod keys;
-mod leader;
-mod links;
 mod names;
-mod netem;
-mod overrides;
-mod parse;
+mod network;
 mod point;
 mod regions;
+mod units;
+mod unordered;
+mod value;
+
+// The type of a key, and the parsing of its values.
+mod applies;
+mod key;
+mod scalar;
+mod tables;
+
+// The table of keys, and the rules under which each has an effect.
+mod keys;
+mod rules;
+mod tcp;
+
+// Properties derived from a point, and checks that name its keys.
+mod conflict;
+mod copies;
+mod estimate;
+mod fault;
+mod gossip;
+mod leader;
+mod links;
+mod netem;
 mod replication;
+mod swim;
+mod transactions;
+
+// Whole configs: expansion, parsing and schema.
+mod document;
+mod expand;
+mod overrides;
+mod parse;
 mod resolved;
 mod schema;
-mod swim;
-mod tables;
-mod tcp;
-mod transactions;
 mod tune;
-mod units;
-mod value;
 
 use std::path::Path;
 
@@ -87,25 +104,23 @@ pub use error::SpecError;
 pub(crate) use error::nearest;
 pub(crate) use fault::fewest_voters;
 pub use fault::{Fault, FaultKind, FaultName, Target};
-pub use gossip::Gossip;
-pub use keys::Key;
-pub use leader::FirstLeader;
-pub use links::{Link, LinkEnd, Way};
+pub use key::Key;
+pub(crate) use names::TRANSPORTS;
 pub use names::{
     Acts, ArrivalName, Choice, Cipher, Durability, Emulation, EntryName, Exchange, ExperimentKind, Interest,
     JitterDistribution, Judging, MachineName, Mover, PartnerChoice, Pin, Placement, ProtocolName, Pulls,
     QuicCongestion, QuicStreams, ReadsMode, Rounds, SnapshotBasis, Stop, Style, Toss, TransportName, View, Wait,
 };
 pub use names::{CrdtType, DeletionName, DigestName, SyncName, Topology};
-pub use point::{Arrival, Batch, Cluster, Cost, Load, Network, Point, Reads, Run, Storage, TransportOptions};
+pub use network::{Link, LinkEnd, Network, Way};
+pub use point::{
+    Arrival, Batch, Cluster, Cost, FirstLeader, Load, Point, Reads, Run, Storage, Transactions, TransportOptions,
+};
 pub use regions::Regions;
-pub use replication::{Crdt, Database, Replication};
 pub use schema::config_schema;
-pub use swim::Swim;
-pub(crate) use tcp::CHOICES as TRANSPORTS;
-pub use transactions::Transactions;
 pub(crate) use units::duration_ns;
 pub use units::{duration_text, size_text};
+pub use unordered::{Crdt, Database, Gossip, Replication, Swim};
 pub use value::{Kind, Value};
 
 /// An experiment: a value or a list of values for every key.
@@ -248,7 +263,7 @@ impl Spec {
         if !tcp::is_among(self.values(&keys::TRANSPORT)) || !self.points.iter().any(is_fallback) {
             return None;
         }
-        let (why, tcp) = (tcp::missing(&self.settings)?, Value::Choice(tcp::TCP.name).to_toml());
+        let (why, tcp) = (tcp::missing(&self.settings)?, Value::Choice(names::TCP.name).to_toml());
         Some(format!("{why}, and is what {} {tcp} is here", keys::TRANSPORT))
     }
 

@@ -430,6 +430,28 @@ names! {
     }
 }
 
+/// The choice `tcp`, which leaves the implementation to the program.
+pub(super) const TCP: Choice = Choice {
+    name: "tcp",
+    purpose: "TCP, as fast as this machine has it: uring where io_uring can be had, else tokio-tcp",
+};
+
+/// Choices of `cluster.transport`: `tcp` and every transport.
+pub(crate) const TRANSPORTS: &[Choice] = &{
+    let mut choices = [TCP; TransportName::CHOICES.len() + 1];
+    let mut index = 1;
+    while index < choices.len() {
+        choices[index] = TransportName::CHOICES[index - 1];
+        index += 1;
+    }
+    choices
+};
+
+/// Returns the transport of this name; `tcp` counts as [`TransportName::Uring`].
+pub(super) fn transport_named(name: &str) -> Option<TransportName> {
+    if name == TCP.name { Some(TransportName::Uring) } else { TransportName::named(name) }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

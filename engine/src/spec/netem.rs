@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
-use super::expand::Conflict;
+use super::conflict::Conflict;
+use super::key::Key;
 use super::keys::{
-    BANDWIDTH, CLIENT_DELAY, DELAY, JITTER, JITTER_DISTRIBUTION, Key, LOSS, LOSS_BURST, MOVER, REORDER, ROUND_TRIPS,
+    BANDWIDTH, CLIENT_DELAY, DELAY, JITTER, JITTER_DISTRIBUTION, LOSS, LOSS_BURST, MOVER, REORDER, ROUND_TRIPS,
 };
-use super::links::Way;
 use super::names::{Emulation, JitterDistribution, Mover};
-use super::point::{Network, Point};
+use super::network::{Network, Way};
+use super::point::Point;
 use super::units::{duration_text, size_text};
 
 /// Longest jitter that `netem` draws evenly. It reduces a 32-bit random number modulo the jitter's range in nanoseconds; up

@@ -9,9 +9,11 @@ use std::ops::Range;
 
 use toml::de::DeValue;
 
+use super::document::{Written, keys_of, syntax, unknown_key};
 use super::error::{Complaint, Source, SpecError};
-use super::keys::{self, Key};
-use super::parse::{Written, keys_of, syntax, unknown_key};
+use super::key::Key;
+use super::keys;
+use super::scalar::scalar;
 use super::value::Kind;
 
 /// Wraps an override as a source; errors name it as it was typed.
@@ -50,11 +52,6 @@ pub(super) fn read<'a>(source: &'a Source<'a>) -> Result<Written<'a>, SpecError>
         }
         Err(bad) => bare_list(key, source, at.clone()).ok_or_else(|| syntax(source, at.start, Some(key), &bad)),
     }
-}
-
-/// Parses a single value as TOML, or else takes it as a string.
-pub(super) fn scalar(text: &str) -> DeValue<'_> {
-    DeValue::parse(text).map_or(DeValue::String(Cow::Borrowed(text)), toml::Spanned::into_inner)
 }
 
 /// Parses a list whose quotes the shell removed, such as `[raft,echo]`. `None` if it contains quotes or further brackets.

@@ -3,49 +3,20 @@
 use std::collections::HashSet;
 use std::ops::Range;
 
-use toml::de::{DeTable, DeValue};
-
 use super::Spec;
-use super::error::{Complaint, Source, SpecError, brief, nearest};
-use super::expand::{self, Conflict, MAX_POINTS};
+use super::conflict::Conflict;
+use super::document::{Document, Written, read_document};
+use super::error::{Complaint, Source, SpecError};
+use super::expand::{self, MAX_POINTS};
 use super::fault;
-use super::keys::{self, Draft, Key, TABLE};
+use super::key::{Draft, Key};
+use super::keys::{self, TABLE};
 use super::links;
 use super::overrides;
 use super::point::Point;
-use super::tables::{self, List};
+use super::tables;
 use super::tune;
-use super::value::{Value, described};
-
-/// Value of a key as written: a scalar, or a list of scalars.
-#[derive(Debug)]
-pub(super) struct Written<'a> {
-    pub(super) key: &'static Key,
-    pub(super) source: &'a Source<'a>,
-    /// Place of the whole value.
-    pub(super) at: Range<usize>,
-    pub(super) list: bool,
-    pub(super) items: Vec<(DeValue<'a>, Range<usize>)>,
-}
-
-impl<'a> Written<'a> {
-    pub(super) fn new(key: &'static Key, source: &'a Source<'a>, value: DeValue<'a>, at: Range<usize>) -> Self {
-        let list = value.is_array();
-        let items = match value {
-            DeValue::Array(items) => items.into_iter().map(|item| (item.span(), item.into_inner())).collect(),
-            scalar => vec![(at.clone(), scalar)],
-        };
-        let items = items.into_iter().map(|(at, item)| (item, at)).collect();
-        Self { key, source, at, list, items }
-    }
-}
-
-impl Source<'_> {
-    /// Creates the error for a complaint that continues a sentence which begins with `key`.
-    pub(super) fn error_of(&self, key: &Key, at: &Range<usize>, complaint: Complaint) -> SpecError {
-        self.error(at, Some(key.full()), Complaint { message: format!("{key} {}", complaint.message), ..complaint })
-    }
-}
+use super::value::Value;
 
 /// Valid values of a key, with the place of each.
 #[derive(Debug)]
@@ -74,7 +45,7 @@ pub(super) fn read(document: &Source<'_>, overrides: &[Source<'_>], is_resolved:
     }
     let settings = TABLE.iter().zip(&given).map(|(key, given)| match given {
         Some(given) => Ok(given.values.clone()),
-        None => default(key).map(|value| vec![value]).ok_or_else(|| missing(key, document)),
+        None => key.default_value().map(|value| vec![value]).ok_or_else(|| missing(key, document)),
     });
     let mut settings = settings.collect::<Result<Vec<_>, _>>()?;
     if is_resolved {
@@ -95,126 +66,8 @@ pub(super) fn read(document: &Source<'_>, overrides: &[Source<'_>], is_resolved:
 /// Resets keys without effect to their defaults, because an override had disabled them.
 fn reset_idle(settings: &mut [Vec<Value>]) {
     while let Some(Conflict { keys: [key, _], .. }) = expand::idle(settings, |_| false) {
-        settings[keys::position(key)] = default(key).into_iter().collect();
+        settings[keys::position(key)] = key.default_value().into_iter().collect();
     }
-}
-
-/// Parses the default of a key, which the table has as text.
-pub(super) fn default(key: &Key) -> Option<Value> {
-    let text = key.default?;
-    Some(Value::read(&overrides::scalar(text), key).expect("the table's defaults are in range"))
-}
-
-/// Settings of a document in their order, and its lists of tables.
-struct Document<'a> {
-    written: Vec<Written<'a>>,
-    links: Vec<tables::Given<'a>>,
-    faults: Vec<tables::Given<'a>>,
-}
-
-fn read_document<'a>(source: &'a Source<'a>) -> Result<Document<'a>, SpecError> {
-    let table = DeTable::parse(source.text).map_err(|bad| syntax(source, 0, None, &bad))?.into_inner();
-    let (mut read, mut links, mut faults) = (Vec::new(), Vec::new(), Vec::new());
-    let mut entries: Vec<_> = table.into_iter().collect();
-    entries.sort_by_key(|(name, _)| name.span().start);
-    for (name, value) in entries {
-        let (name_at, value_at) = (name.span(), value.span());
-        let (name, value) = (name.into_inner(), value.into_inner());
-        if let Some(list) = LISTS.into_iter().find(|list| list.name == name) {
-            let to = if list.name == links::LIST.name { &mut links } else { &mut faults };
-            *to = list.read(source, value, &value_at)?;
-            continue;
-        }
-        if !keys::sections().contains(&&*name) {
-            let unknown = if value.is_table() { unknown_section(&name) } else { unknown_key("", &name) };
-            let key = find("", &name).ok_or_else(|| source.error(&name_at, Some(brief(&name)), unknown))?;
-            read.push(Written::new(key, source, value, value_at));
-            continue;
-        }
-        let DeValue::Table(section) = value else {
-            return Err(source.error(&value_at, Some(name.to_string()), no_section(&name, &value)));
-        };
-        let mut entries: Vec<_> = section.into_iter().collect();
-        entries.sort_by_key(|(name, _)| name.span().start);
-        for (last, value) in entries {
-            let full = || format!("{name}.{}", brief(last.get_ref()));
-            let unknown = || source.error(&last.span(), Some(full()), unknown_key(&name, last.get_ref()));
-            let key = find(&name, last.get_ref()).ok_or_else(unknown)?;
-            let at = value.span();
-            read.push(Written::new(key, source, value.into_inner(), at));
-        }
-    }
-    Ok(Document { written: read, links, faults })
-}
-
-/// Converts an error of the TOML parser, whose input started `offset` bytes into the source.
-pub(super) fn syntax(source: &Source<'_>, offset: usize, key: Option<&Key>, bad: &toml::de::Error) -> SpecError {
-    let at = bad.span().unwrap_or(0..0);
-    let complaint = Complaint::new(format!("not valid TOML: {}", brief(bad.message())));
-    source.error(&(at.start + offset..at.end + offset), key.map(Key::full), complaint)
-}
-
-/// All lists of tables that a config may have.
-static LISTS: [&List; 2] = [&links::LIST, &fault::LIST];
-
-/// Finds the list whose name `name` probably misspells, unless one of `others` is closer.
-fn nearest_list<'a>(name: &str, others: impl Iterator<Item = &'a str>) -> Option<&'static List> {
-    let nearest = nearest(name, others.chain(LISTS.map(|list| list.name)))?;
-    LISTS.into_iter().find(|list| list.name == nearest)
-}
-
-fn find(section: &str, name: &str) -> Option<&'static Key> {
-    keys::all().find(|key| key.section == section && key.name == name)
-}
-
-fn unknown_section(name: &str) -> Complaint {
-    let sections = keys::sections();
-    let complaint = Complaint::new(format!("unknown section `[{}]`", brief(name)));
-    if let Some(list) = nearest_list(name, sections.iter().copied()) {
-        return complaint.help(format!("did you mean `[[{}]]`?", list.name));
-    }
-    match nearest(name, sections.iter().copied()) {
-        Some(section) => complaint.help(format!("did you mean `[{section}]`?")),
-        None => complaint.help(format!("sections are {}", sections.join(", "))),
-    }
-}
-
-/// The complaint about a value in place of a section. Suggests a key of the same name in another section.
-fn no_section(name: &str, value: &DeValue<'_>) -> Complaint {
-    let complaint = Complaint::new(format!("`{name}` is a section, not {}", described(value)));
-    match TABLE.iter().find(|key| key.name == name) {
-        Some(key) => complaint.help(format!("did you mean {key}?")),
-        None => complaint.help(format!("write it as `[{name}]`; {}", keys_of(name))),
-    }
-}
-
-/// The complaint about an unknown key. Suggests a similar key in the section, then in other sections.
-pub(super) fn unknown_key(section: &str, name: &str) -> Complaint {
-    let full = if section.is_empty() { brief(name) } else { format!("{}.{}", brief(section), brief(name)) };
-    let complaint = Complaint::new(format!("unknown key `{full}`"));
-    let here = keys::all().filter(|key| key.section == section).map(|key| key.name);
-    let anywhere = || TABLE.iter().map(|key| key.name);
-    if let Some(List { name, .. }) = LISTS.into_iter().find(|list| list.name == section) {
-        return complaint.help(format!("{name} are written in the config, each below its own `[[{name}]]`"));
-    }
-    if let Some(list) = nearest_list(name, anywhere()).filter(|_| section.is_empty()) {
-        return complaint.help(format!("did you mean `[[{}]]`?", list.name));
-    }
-    let slip = nearest(name, here).or_else(|| nearest(name, anywhere()));
-    if let Some(key) = keys::all().find(|key| Some(key.name) == slip) {
-        return complaint.help(format!("did you mean {key}?"));
-    }
-    if section.is_empty() {
-        complaint.help(format!("sections are {}", keys::sections().join(", ")))
-    } else {
-        complaint.help(keys_of(section))
-    }
-}
-
-/// Lists the keys of a section, for a message.
-pub(super) fn keys_of(section: &str) -> String {
-    let names: Vec<_> = keys::all().filter(|key| key.section == section).map(|key| key.name).collect();
-    format!("keys of [{section}] are {}", names.join(", "))
 }
 
 fn missing(key: &Key, document: &Source<'_>) -> SpecError {
@@ -269,7 +122,7 @@ fn validate(
         }
     }
     links::check(links, &drafts, is_overridden)?;
-    let is_set = |key: &Key| default(key).is_none_or(|default| settings[keys::position(key)] != [default]);
+    let is_set = |key: &Key| key.default_value().is_none_or(|default| settings[keys::position(key)] != [default]);
     if let Some(conflict) = links::idle(&drafts, is_set) {
         return Err(conflicting(conflict, None, given, document));
     }

@@ -4,25 +4,19 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use quorumbench_protocols::commit::Rules;
 use quorumbench_protocols::quorum::{self, Quorums};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value as Json};
 
 use super::distribution::Keys;
-use super::gossip::Gossip;
-use super::keys::{self, Key};
-use super::leader::FirstLeader;
-use super::links::{Link, Way};
 use super::names::{
-    ArrivalName, Cipher, Durability, Emulation, EntryName, MachineName, Mover, Pin, Placement, ProtocolName,
-    QuicCongestion, QuicStreams, ReadsMode, SnapshotBasis, TransportName, Wait,
+    ArrivalName, Cipher, Durability, Emulation, EntryName, MachineName, Pin, Placement, ProtocolName, QuicCongestion,
+    QuicStreams, ReadsMode, SnapshotBasis, TransportName, Wait,
 };
-use super::regions::Regions;
-use super::replication::{self, Crdt, Database, Replication};
-use super::swim::{self, Swim};
-use super::transactions::Transactions;
-use super::value::Value;
+use super::network::Network;
+use super::unordered::{Crdt, Database, Gossip, Replication, Swim};
+use super::value::{FromValue, Value};
 
 /// A combination of the values that a config lists.
 ///
@@ -62,28 +56,13 @@ pub struct Point {
     pub replication: Replication,
     /// Value of each axis that applies to this point, in the table's order.
     #[serde(skip)]
-    coordinates: Vec<(&'static str, Value)>,
+    pub(super) coordinates: Vec<(&'static str, Value)>,
 }
 
 impl Point {
     /// Number of nodes on the transport: replicas, which come first, and clients. Gossip has [`Cluster::nodes`] instead.
     pub const fn nodes(&self) -> usize {
         self.cluster.replicas + self.load.clients
-    }
-
-    /// All coordinates, varied or not, by coordinate name and in the shortest form of a config: `"64B"`, `64`, `"poisson"`.
-    ///
-    /// Axes that do not apply (the rate of a closed loop) are absent. So are a window or a pinning left to the program: its
-    /// [choice](crate::results::PointResult::chosen) does not make two experiments different.
-    pub fn axes(&self) -> Map<String, Json> {
-        let chosen_here = |(name, value): &&(&str, Value)| !keys::is_left_open(name, value);
-        let given = self.coordinates.iter().filter(chosen_here);
-        given.map(|(name, value)| ((*name).to_owned(), value.to_json())).collect()
-    }
-
-    /// Returns this point's value of an axis, if the axis applies.
-    pub fn coordinate(&self, axis: &Key) -> Option<&Value> {
-        self.coordinates.iter().find(|(name, _)| *name == axis.coordinate).map(|(_, value)| value)
     }
 
     /// Returns whether the point runs in virtual time. Its results never compare with those of real time.
@@ -96,16 +75,9 @@ impl Point {
         !self.cluster.transport.is_real() || self.cluster.protocol.reconciles()
     }
 
-    /// Estimates the time that all trials take on one core; `None` for protocols that order commands, which run for a set
-    /// time.
-    pub fn estimate(&self) -> Option<Duration> {
-        let protocol = self.cluster.protocol;
-        let trials = match protocol {
-            ProtocolName::Swim => swim::estimate(self),
-            _ if protocol.is_gossip() => self.gossip.takes(self),
-            _ => replication::estimate(self),
-        };
-        (!protocol.orders()).then_some(trials)
+    /// Returns whether clients run transactions instead of single commands.
+    pub fn has_transactions(&self) -> bool {
+        self.cluster.machine == MachineName::Bank
     }
 
     /// The basis of a replica's next snapshot, with [`SnapshotBasis::Auto`] resolved.
@@ -155,10 +127,6 @@ impl Point {
     /// Returns whether replicas and clients communicate through the memory of one process.
     pub(super) fn shares_memory(&self) -> bool {
         self.cluster.protocol.orders() && self.cluster.transport == TransportName::Mem
-    }
-
-    pub(super) fn add_coordinate(&mut self, axis: &Key, value: Value) {
-        self.coordinates.push((axis.coordinate, value));
     }
 }
 
@@ -213,6 +181,27 @@ pub struct Cluster {
     pub proposers: usize,
     /// Mean back-off of a proposer that is overtaken for the first time, in a leaderless protocol.
     pub backoff: Duration,
+}
+
+/// `cluster.leader`: the first leader.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum FirstLeader {
+    /// Replica 0; with several consensus groups, each voter in turn.
+    Auto,
+    /// This replica, for every group.
+    Replica(usize),
+    /// The first replica in this region, for every group.
+    Region(String),
+}
+
+impl FromValue for FirstLeader {
+    fn from_value(value: &Value) -> Option<Self> {
+        match value {
+            Value::Auto => Some(Self::Auto),
+            Value::Label(region) => Some(Self::Region(region.clone())),
+            _ => usize::from_value(value).map(Self::Replica),
+        }
+    }
 }
 
 /// `[batch]`: limits of a batch, which fills one slot.
@@ -398,26 +387,6 @@ pub struct TransportOptions {
     pub idle_timeout: Duration,
 }
 
-/// `[network]`: links of the virtual network, or emulated on the real one. Each link delivers in order, as a connection
-/// does, except for frames that are deliberately reordered.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Network {
-    /// Emulation of slower or lossy links on a real transport.
-    pub emulation: Emulation,
-    /// Component that forwards the packets of an emulated link.
-    pub mover: Mover,
-    /// Longest packet on an emulated link, IP header included.
-    pub mtu: usize,
-    /// Link between two replicas of one region, without overrides.
-    pub usual: Way,
-    /// Delay between a client and a replica of its region, in one direction.
-    pub client_delay: Duration,
-    /// Round-trip times between regions; `None` for a single region.
-    pub round_trips: Option<Regions>,
-    /// Overrides for single links; the later one wins.
-    pub links: Vec<Link>,
-}
-
 /// `[cost]`: virtual time that a simulated node's work takes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cost {
@@ -432,6 +401,39 @@ pub struct Cost {
     pub sync: Duration,
     /// Disk bandwidth in bytes a second, on top of each sync; `None` for unlimited.
     pub disk_bandwidth: Option<usize>,
+}
+
+/// Transactions over the consensus groups, with the machine `bank`. `docs/transactions.md` has the rules.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Transactions {
+    /// The scheme and its variants.
+    pub rules: Rules,
+    /// Share of transfers over several participants.
+    pub cross: f64,
+    /// Participants of such a transfer.
+    pub participants: u16,
+    /// Accounts over all groups.
+    pub accounts: u32,
+    /// Share of transactions that are audits.
+    pub audits: f64,
+    /// Share of transactions that the application rolls back.
+    pub rollback: f64,
+    /// Time from its start after which a coordinator stops waiting for votes.
+    pub vote_timeout: Duration,
+    /// Age at which any client completes an undecided transaction.
+    pub recheck: Duration,
+    /// Mean pause of a user after the first refusal.
+    pub retry: Duration,
+}
+
+impl Transactions {
+    /// The most bytes of a command to a participant.
+    pub(crate) const MAX_COMMAND_BYTES: usize = 72;
+
+    /// The number of customers. Each has two accounts in every group.
+    pub(crate) fn customers(&self, groups: u16) -> u32 {
+        self.accounts / 2 / u32::from(groups)
+    }
 }
 
 /// `[run]`: duration, repetitions and seed.

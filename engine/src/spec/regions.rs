@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::point::Point;
 use super::units::{self, DURATIONS, duration_text};
 
 /// Regions and the round-trip times between them, written `virginia-ireland 68ms, virginia-tokyo 145ms, ireland-tokyo
@@ -103,49 +102,6 @@ impl fmt::Display for Regions {
     }
 }
 
-impl Point {
-    /// Delay from one node to another, with replicas numbered before clients: half of the round-trip time between their
-    /// regions, or the configured delay within one region.
-    pub(super) fn distance(&self, from: usize, to: usize) -> Duration {
-        let (network, replicas) = (&self.network, self.placed());
-        let within = if from.max(to) >= replicas { network.client_delay } else { network.usual.delay };
-        let across = network.round_trips.as_ref().map(|regions| {
-            let region = |node: usize| if node < replicas { regions.of_replica(node) } else { 0 };
-            regions.round_trip(region(from), region(to)) / 2
-        });
-        across.filter(|across| !across.is_zero()).unwrap_or(within)
-    }
-
-    /// The shortest non-zero delay between nodes that communicate; zero if there is none.
-    pub fn shortest_way(&self) -> Duration {
-        self.ways().filter(|way| !way.is_zero()).min().unwrap_or_default()
-    }
-
-    /// The longest delay between nodes that communicate.
-    pub fn longest_way(&self) -> Duration {
-        self.ways().max().unwrap_or_default()
-    }
-
-    /// Number of nodes that are placed in the regions in turn: the replicas, or every node that gossips.
-    fn placed(&self) -> usize {
-        if self.cluster.protocol.shares_hosts() { usize::MAX } else { self.cluster.replicas }
-    }
-
-    /// Number of regions, at least one.
-    pub(crate) fn regions(&self) -> usize {
-        self.network.round_trips.as_ref().map_or(1, Regions::count)
-    }
-
-    /// Every distinct delay, at least once. With gossip, two nodes in each region cover all of them.
-    fn ways(&self) -> impl Iterator<Item = Duration> {
-        let last = self.cluster.nodes.min(2 * self.regions());
-        let among_all = (0..last).flat_map(move |a| (a + 1..last).map(move |b| (a, b)));
-        let is_gossip = self.cluster.protocol.shares_hosts();
-        let pairs = among_all.filter(move |_| is_gossip).chain(self.pairs().filter(move |_| !is_gossip));
-        pairs.map(|(from, to)| self.way(from, to).delay)
-    }
-}
-
 /// Errors in a list of regions.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum BadRegions {
@@ -165,7 +121,6 @@ const LONGEST: Duration = Duration::from_secs(60);
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::spec::Spec;
 
     #[test]
     fn reads_and_writes() {
@@ -174,22 +129,6 @@ mod tests {
         assert_eq!((regions.count(), regions.to_string().as_str()), (3, text));
         assert_eq!(regions.round_trip(2, 1), Duration::from_millis(205));
         assert_eq!(regions.round_trip(1, 1), Duration::ZERO);
-    }
-
-    #[test]
-    fn replicas_are_placed_in_turn_and_clients_in_the_first() {
-        let set = ["transport=sim", "replicas=3", "clients=2", "network.delay=2ms", "client_delay=1ms"];
-        let set: Vec<String> = set.iter().map(ToString::to_string).collect();
-        let one = Spec::parse("name = 'x'", "x", &set).expect("a config").points().remove(0);
-        let ms = Duration::from_millis;
-        assert_eq!(
-            [one.distance(0, 2), one.distance(3, 0), one.distance(1, 4), one.shortest_way()],
-            [2, 1, 1, 1].map(ms)
-        );
-        let far = [&set[..], &["round_trips=a-b 20ms".into()]].concat();
-        let far = Spec::parse("name = 'x'", "x", &far).expect("a config").points().remove(0);
-        assert_eq!([far.distance(0, 1), far.distance(2, 1), far.distance(0, 2)], [10, 10, 2].map(ms));
-        assert_eq!([far.distance(4, 1), far.distance(4, 2), far.shortest_way()], [10, 1, 1].map(ms));
     }
 
     #[test]

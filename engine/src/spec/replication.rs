@@ -1,101 +1,12 @@
-//! `[crdt]`, `[database]` and `[replication]`: the replicated data, its synchronisation, and the workload and faults.
+//! `[crdt]`, `[database]` and `[replication]`: the cost of trials, and combinations of settings that are refused.
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
-
-use super::expand::Conflict;
+use super::conflict::Conflict;
 use super::keys::{DEGREE, ELEMENTS, NODES, PROTOCOL, REPLICATION_TRIALS, SITES, TOPOLOGY, TRANSPORT, UPDATES};
 use super::names::{CrdtType, DeletionName, DigestName, ProtocolName, SyncName, Topology, TransportName};
 use super::point::Point;
 use super::units::duration_text;
-
-/// A replicated data type and its synchronisation. `docs/crdt.md` has the rules.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Crdt {
-    /// Replicated data type.
-    pub data: CrdtType,
-    /// Content of the messages between replicas.
-    pub sync: SyncName,
-    /// Deltas are not sent back to the replica that they came from.
-    pub avoid_back_propagation: bool,
-    /// Only the new part of a received delta is forwarded.
-    pub remove_redundant: bool,
-    /// Deltas kept for neighbours that have not acknowledged them; `None` for unlimited.
-    pub buffer: Option<usize>,
-    /// Graph of the replicas' neighbours.
-    pub topology: Topology,
-    /// Number of neighbours of each replica.
-    pub degree: usize,
-}
-
-/// A replicated database, and how its replicas resolve differences.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Database {
-    /// Method by which two replicas find their differences.
-    pub digest: DigestName,
-    /// Rounds for which an update is recent.
-    pub window: usize,
-    /// Entries in each message of the peel-back method.
-    pub peel: usize,
-    /// Trace that a deleted item leaves.
-    pub deletion: DeletionName,
-    /// Number of deleted items.
-    pub deletions: usize,
-    /// Rounds for which every replica keeps a death certificate.
-    pub retention: usize,
-    /// Further rounds for which its sites keep a dormant death certificate.
-    pub dormant: usize,
-    /// Sites that keep each dormant death certificate.
-    pub sites: usize,
-}
-
-/// Workload and faults of both: updates, lost messages, a partition, a newcomer.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Replication {
-    /// Updates, over all replicas.
-    pub updates: usize,
-    /// Updates in a round, over all replicas.
-    pub update_rate: f64,
-    /// Distinct elements or keys that updates choose from.
-    pub elements: usize,
-    /// Bytes of an element or a value.
-    pub payload: usize,
-    /// Share of updates that remove or decrement.
-    pub removals: f64,
-    /// Share of messages that are lost.
-    pub loss: f64,
-    /// Share of messages that are delivered twice.
-    pub duplication: f64,
-    /// Share of messages that are some rounds late.
-    pub reorder: f64,
-    /// Rounds for which the network is partitioned.
-    pub partition: usize,
-    /// Share of the replicas on the smaller side of the partition.
-    pub cut_off: f64,
-    /// A new replica joins at the end.
-    pub newcomer: bool,
-    /// Trials of each point.
-    pub trials: usize,
-}
-
-impl Crdt {
-    /// Mean number of neighbours in a cluster of this size.
-    fn neighbours(&self, nodes: usize) -> usize {
-        match self.topology {
-            Topology::Ring | Topology::Tree => 2,
-            Topology::Mesh | Topology::Random => self.degree,
-            Topology::Full => nodes - 1,
-        }
-    }
-}
-
-impl Replication {
-    /// Number of replicas that the partition cuts off, in a cluster of this size.
-    pub fn cut_off_of(&self, nodes: usize) -> usize {
-        ((nodes as f64 * self.cut_off) as usize).clamp(1, nodes - 1)
-    }
-}
 
 /// Estimates the time for all trials of a point on one core, to the order of magnitude.
 pub(super) fn estimate(point: &Point) -> Duration {

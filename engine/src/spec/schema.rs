@@ -3,7 +3,8 @@
 use serde_json::{Map, Value as Json, json};
 
 use super::fault;
-use super::keys::{self, Key, TABLE};
+use super::key::Key;
+use super::keys::{self, TABLE};
 use super::links;
 use super::value::Kind;
 

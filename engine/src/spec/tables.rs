@@ -5,9 +5,9 @@ use std::ops::Range;
 use toml::de::{DeTable, DeValue};
 
 use super::error::{Complaint, Source, SpecError, brief, nearest};
-use super::keys::Key;
-use super::parse::default;
-use super::value::{FromValue, Value, described};
+use super::key::Key;
+use super::scalar::described;
+use super::value::{FromValue, Value};
 
 /// A kind of list that a config may have.
 #[derive(Debug)]
@@ -74,8 +74,8 @@ impl Given<'_> {
 /// Declares the keys of a list's tables, each with an example instead of a default, and collects them in `KEYS`.
 macro_rules! keys_of_list {
     ($list:literal: $($id:ident = key($name:expr, $kind:expr, $example:expr, $doc:expr);)+) => {
-        $(static $id: $crate::spec::Key = $crate::spec::keys::listed($list, $name, $kind, $example, $doc);)+
-        static KEYS: &[&$crate::spec::Key] = &[$(&$id),+];
+        $(static $id: $crate::spec::key::Key = $crate::spec::key::listed($list, $name, $kind, $example, $doc);)+
+        static KEYS: &[&$crate::spec::key::Key] = &[$(&$id),+];
     };
 }
 
@@ -115,7 +115,7 @@ impl List {
         entries.sort_by_key(|(name, _)| name.span().start);
         let mut places: Vec<(&Key, Range<usize>)> = Vec::new();
         let is_assumed = |key: &Key| self.assumed.iter().any(|each| each.name == key.name);
-        let mut values: Vec<_> = self.keys.iter().map(|key| default(key).filter(|_| is_assumed(key))).collect();
+        let mut values: Vec<_> = self.keys.iter().map(|key| key.default_value().filter(|_| is_assumed(key))).collect();
         for (name, value) in entries {
             let full = || format!("{}.{}", self.name, brief(name.get_ref()));
             let unknown = || source.error(&name.span(), Some(full()), self.unknown(name.get_ref()));
@@ -129,7 +129,7 @@ impl List {
         let has = |key: &Key| places.iter().any(|(each, _)| each.name == key.name);
         if let Some(key) = self.required.iter().find(|key| !has(key)) {
             let complaint = Complaint::new(format!("{key} is missing: {}", key.doc));
-            let example = default(key).expect("it is in range").to_toml();
+            let example = key.default_value().expect("it is in range").to_toml();
             let complaint = complaint.help(format!("for example `{} = {example}`", key.name));
             return Err(source.error(&at, Some(key.full()), complaint));
         }

@@ -9,31 +9,8 @@ use parking_lot::Mutex;
 use quorumbench_transports::uring;
 
 use super::keys;
-use super::names::{Choice, TransportName};
-use super::parse;
+use super::names::{TCP, TransportName};
 use super::value::Value;
-
-/// The choice `tcp`, which leaves the implementation to the program.
-pub(super) const TCP: Choice = Choice {
-    name: "tcp",
-    purpose: "TCP, as fast as this machine has it: uring where io_uring can be had, else tokio-tcp",
-};
-
-/// Choices of `cluster.transport`: `tcp` and every transport.
-pub(crate) const CHOICES: &[Choice] = &{
-    let mut choices = [TCP; TransportName::CHOICES.len() + 1];
-    let mut index = 1;
-    while index < choices.len() {
-        choices[index] = TransportName::CHOICES[index - 1];
-        index += 1;
-    }
-    choices
-};
-
-/// Returns the transport of this name; `tcp` counts as [`TransportName::Uring`].
-pub(super) fn named(name: &str) -> Option<TransportName> {
-    if name == TCP.name { Some(TransportName::Uring) } else { TransportName::named(name) }
-}
 
 /// Returns the settings (parallel to the table) with `tcp` replaced by the transport it stands for, without duplicates.
 pub(super) fn settled(settings: &[Vec<Value>]) -> Cow<'_, [Vec<Value>]> {
@@ -70,7 +47,7 @@ pub(super) fn missing(settings: &[Vec<Value>]) -> Option<String> {
 /// Resolves `tcp`. A config that sets an option which only `io_uring` has gets `io_uring`, available or not.
 fn transport(settings: &[Vec<Value>]) -> TransportName {
     let key = &keys::ZERO_COPY_THRESHOLD;
-    let needs_ring = parse::default(key).is_some_and(|default| settings[keys::position(key)] != [default]);
+    let needs_ring = key.default_value().is_some_and(|default| settings[keys::position(key)] != [default]);
     if needs_ring || missing(settings).is_none() { TransportName::Uring } else { TransportName::TokioTcp }
 }
 

@@ -1,55 +1,15 @@
-//! `[transactions]`: the scheme of atomic commit, and the transfers that clients ask for.
+//! `[transactions]`: combinations of settings that are refused.
 
 use std::time::Duration;
 
-use quorumbench_protocols::commit::{Members, Rules, Scheme, Work};
-use serde::{Deserialize, Serialize};
+use quorumbench_protocols::commit::{Members, Scheme, Work};
 
-use super::expand::{Conflict, excluded};
-use super::keys::{self, Key};
+use super::conflict::{Conflict, excluded};
+use super::key::Key;
+use super::keys;
 use super::names::MachineName;
-use super::point::{Batch, Point};
+use super::point::{Batch, Point, Transactions};
 use super::units::duration_text;
-
-/// Transactions over the consensus groups, with the machine `bank`. `docs/transactions.md` has the rules.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Transactions {
-    /// The scheme and its variants.
-    pub rules: Rules,
-    /// Share of transfers over several participants.
-    pub cross: f64,
-    /// Participants of such a transfer.
-    pub participants: u16,
-    /// Accounts over all groups.
-    pub accounts: u32,
-    /// Share of transactions that are audits.
-    pub audits: f64,
-    /// Share of transactions that the application rolls back.
-    pub rollback: f64,
-    /// Time from its start after which a coordinator stops waiting for votes.
-    pub vote_timeout: Duration,
-    /// Age at which any client completes an undecided transaction.
-    pub recheck: Duration,
-    /// Mean pause of a user after the first refusal.
-    pub retry: Duration,
-}
-
-impl Transactions {
-    /// The most bytes of a command to a participant.
-    pub(crate) const MAX_COMMAND_BYTES: usize = 72;
-
-    /// The number of customers. Each has two accounts in every group.
-    pub(crate) fn customers(&self, groups: u16) -> u32 {
-        self.accounts / 2 / u32::from(groups)
-    }
-}
-
-impl Point {
-    /// Returns whether clients run transactions instead of single commands.
-    pub fn has_transactions(&self) -> bool {
-        self.cluster.machine == MachineName::Bank
-    }
-}
 
 /// Finds a setting that transactions cannot have.
 pub(super) fn conflict(point: &Point) -> Option<Conflict> {

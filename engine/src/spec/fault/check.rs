@@ -2,16 +2,14 @@
 
 use std::time::Duration;
 
-use super::members;
-use super::shards;
 use super::{
     AT, EVERY, EXTRA, FACTOR, FOR, Fault, FaultName, JOINT, KIND, LEADER, REPLICAS, Setting, TARGET, TIMES, Target,
-    Wrong,
+    Wrong, members, shards,
 };
 use crate::spec::error::{Complaint, SpecError};
-use crate::spec::keys::{self, CRASHES, DURABILITY, DURATION, Draft, Key, PLACEMENT, PROTOCOL, SLOW_NODES, SYNC};
+use crate::spec::key::{Draft, Key};
+use crate::spec::keys::{self, CRASHES, DURABILITY, DURATION, PLACEMENT, PROTOCOL, SLOW_NODES, SYNC};
 use crate::spec::names::{Durability, Placement, ProtocolName};
-use crate::spec::parse::default;
 use crate::spec::point::{Point, Run};
 use crate::spec::tables::Given;
 use crate::spec::units::duration_text;
@@ -44,7 +42,7 @@ fn by_itself(setting: &Setting) -> Option<Wrong> {
     let with = |key: &'static Key, why: &str| Complaint::new(format!("{key} with {KIND} \"{kind}\", which {why}"));
     let without = |key: &'static Key| {
         let complaint = Complaint::new(format!("{KIND} \"{kind}\" without {key}: {}", key.doc));
-        let example = default(key).expect("it is in range").to_toml();
+        let example = key.default_value().expect("it is in range").to_toml();
         complaint.help(format!("for example `{} = {example}`", key.name))
     };
     let reconfigures = matches!(kind, FaultName::Add | FaultName::Remove | FaultName::Replace);

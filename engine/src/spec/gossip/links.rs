@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorumbench_protocols::Head;
 
-use crate::spec::expand::Conflict;
+use crate::spec::conflict::Conflict;
 use crate::spec::keys::{CONNECTION_LIMIT, EMULATION, GOSSIP_LOSS, INTERVAL, LOSS, PROTOCOL, REORDER, STYLE};
 use crate::spec::names::{Emulation, Style};
 use crate::spec::point::Point;

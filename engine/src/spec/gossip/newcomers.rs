@@ -1,9 +1,10 @@
 //! Newcomers, and anti-entropy beside rumors: settings that they exclude.
 
-use super::super::expand::Conflict;
-use super::super::keys::{self, Key};
-use super::super::names::TransportName;
-use super::super::point::Point;
+use crate::spec::conflict::Conflict;
+use crate::spec::key::Key;
+use crate::spec::keys;
+use crate::spec::names::TransportName;
+use crate::spec::point::Point;
 
 pub(super) fn conflict(point: &Point) -> Option<Conflict> {
     let gossip = &point.gossip;

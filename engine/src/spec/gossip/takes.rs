@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
-use super::super::expand::Conflict;
-use super::super::keys::{self, Key};
-use super::super::names::{Acts, Interest, PartnerChoice, Rounds, Style, TransportName};
-use super::super::point::Point;
-use super::super::units::duration_text;
-use super::Gossip;
+use crate::spec::conflict::Conflict;
+use crate::spec::key::Key;
+use crate::spec::keys;
+use crate::spec::names::{Acts, Interest, PartnerChoice, Rounds, Style, TransportName};
+use crate::spec::point::Point;
+use crate::spec::units::duration_text;
+use crate::spec::unordered::Gossip;
 
 impl Gossip {
     /// Estimates the time for all trials, to the order of magnitude.

@@ -1,11 +1,11 @@
 //! Delayed messages: how many are in flight, and which settings exclude them.
 
-use super::Gossip;
-use crate::spec::expand::Conflict;
+use crate::spec::conflict::Conflict;
 use crate::spec::keys::{FANOUT, INTERVAL, LATENCY, MINIMIZE, NODES, RUMORS};
 use crate::spec::names::{Exchange, Interest, Style, TransportName};
 use crate::spec::point::Point;
 use crate::spec::units::duration_text;
+use crate::spec::unordered::Gossip;
 
 impl Gossip {
     /// Mean delay of a message in ticks, for a cycle of this many ticks.

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use super::{BATCH_BYTES, HOUR, Key, axis, count, duration, key, size};
 use crate::spec::applies::Applies;
+use crate::spec::key::{BATCH_BYTES, HOUR, Key, axis, count, duration, key, size, table};
 use crate::spec::names::{Acts, Exchange, Interest, Judging, PartnerChoice, Pulls, Rounds, Stop, Style, Toss, View};
 use crate::spec::value::Kind;
 

@@ -1,7 +1,7 @@
 //! Keys of `[crdt]`, `[database]` and `[replication]`.
 
-use super::{Key, axis, count, key, size};
 use crate::spec::applies::Applies;
+use crate::spec::key::{Key, axis, count, key, size, table};
 use crate::spec::names::{CrdtType, DeletionName, DigestName, SyncName, Topology};
 use crate::spec::value::Kind;
 

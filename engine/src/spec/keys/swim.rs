@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use quorumbench_protocols::swim::Targets;
 
-use super::{HOUR, Key, axis, count, duration, key};
 use crate::spec::applies::Applies;
+use crate::spec::key::{HOUR, Key, axis, count, duration, key, table};
 use crate::spec::names::Rounds;
 use crate::spec::value::Kind;
 

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use quorumbench_protocols::commit::{Decider, Members, Scheme, Termination, Work};
 
-use super::{Key, MINUTE, axis, count, duration};
 use crate::spec::applies::Applies;
+use crate::spec::key::{Key, MINUTE, axis, count, duration, table};
 use crate::spec::value::Kind;
 
 const SHARE: Kind = Kind::Number { min: 0.0, max: 1.0 };

@@ -1,0 +1,165 @@
+//! The type of a key, and the means to declare keys.
+
+use std::fmt;
+use std::ops::Range;
+use std::time::Duration;
+
+use super::applies::Applies;
+use super::error::{Complaint, Source, SpecError};
+use super::point::{Point, Run, blank};
+use super::value::{Kind, Value};
+
+/// A key of the config.
+#[derive(Debug)]
+pub struct Key {
+    /// Section of the config; empty for top-level keys.
+    pub section: &'static str,
+    /// Name within the section.
+    pub name: &'static str,
+    /// Unique name among a point's coordinates: [`name`](Self::name), unless another key has it already.
+    pub coordinate: &'static str,
+    /// Type and range of the values.
+    pub kind: Kind,
+    /// Default, without quotes; `None` for a required key.
+    pub default: Option<&'static str>,
+    /// Allows a list of values, which makes the key an axis of the experiment.
+    pub axis: bool,
+    /// Condition under which the key has an effect.
+    pub applies: Applies,
+    /// Documentation, in one line.
+    pub doc: &'static str,
+    /// Stores a value in the field that the engine reads.
+    pub(super) apply: fn(&mut Draft, &Value),
+}
+
+impl Key {
+    /// Returns the name with its section: `batch.commands`.
+    pub fn full(&self) -> String {
+        if self.section.is_empty() { self.name.to_owned() } else { format!("{}.{}", self.section, self.name) }
+    }
+
+    pub(super) fn apply(&self, draft: &mut Draft, value: &Value) {
+        (self.apply)(draft, value);
+    }
+
+    pub(super) const fn when(self, applies: Applies) -> Self {
+        Self { applies, ..self }
+    }
+
+    pub(super) const fn known_as(self, coordinate: &'static str) -> Self {
+        Self { coordinate, ..self }
+    }
+
+    /// Sets the function that stores a value, where that is not one field of the point.
+    pub(super) const fn applied_by(self, apply: fn(&mut Draft, &Value)) -> Self {
+        Self { apply, ..self }
+    }
+
+    pub(super) const fn required(self) -> Self {
+        Self { default: None, ..self }
+    }
+}
+
+impl fmt::Display for Key {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "`{}`", self.full())
+    }
+}
+
+impl Point {
+    /// Returns this point's value of an axis, if the axis applies.
+    pub fn coordinate(&self, axis: &Key) -> Option<&Value> {
+        self.coordinates.iter().find(|(name, _)| *name == axis.coordinate).map(|(_, value)| value)
+    }
+
+    pub(super) fn add_coordinate(&mut self, axis: &Key, value: Value) {
+        self.coordinates.push((axis.coordinate, value));
+    }
+}
+
+impl Source<'_> {
+    /// Creates the error for a complaint that continues a sentence which begins with `key`.
+    pub(super) fn error_of(&self, key: &Key, at: &Range<usize>, complaint: Complaint) -> SpecError {
+        self.error(at, Some(key.full()), Complaint { message: format!("{key} {}", complaint.message), ..complaint })
+    }
+}
+
+/// State that the keys are applied to, in the table's order.
+#[derive(Clone, Debug)]
+pub(super) struct Draft {
+    pub(super) name: String,
+    pub(super) run: Run,
+    pub(super) point: Point,
+}
+
+impl Draft {
+    pub(super) fn blank() -> Self {
+        Self { name: String::new(), run: blank(), point: blank() }
+    }
+}
+
+/// Creates a key that takes one value.
+pub(super) const fn key(name: &'static str, kind: Kind, default: &'static str) -> Key {
+    Key {
+        section: "",
+        name,
+        coordinate: name,
+        kind,
+        default: Some(default),
+        axis: false,
+        applies: Applies::Always,
+        doc: "",
+        apply: |_, _| (),
+    }
+}
+
+/// Creates a key that may have a list of values.
+pub(super) const fn axis(name: &'static str, kind: Kind, default: &'static str) -> Key {
+    Key { axis: true, ..key(name, kind, default) }
+}
+
+/// Creates a key for the tables of a [list](super::tables), whose values are read by name instead of applied.
+pub(super) const fn listed(
+    list: &'static str,
+    name: &'static str,
+    kind: Kind,
+    example: &'static str,
+    doc: &'static str,
+) -> Key {
+    Key { section: list, doc, ..key(name, kind, example) }
+}
+
+pub(super) const fn count(min: u64, max: u64) -> Kind {
+    Kind::Count { min, max }
+}
+
+pub(super) const fn duration(min: Duration, max: Duration) -> Kind {
+    Kind::Duration { min, max }
+}
+
+pub(super) const fn size(min: u64, max: u64) -> Kind {
+    Kind::Size { min, max }
+}
+
+/// Declares the keys and collects them in `ROWS`. A row has the description for users, the key, and the point's field.
+macro_rules! table {
+    ($($section:literal { $(#[doc = $doc:literal] $id:ident = $key:expr $(=> $($field:ident).+)?;)+ })+) => {
+        $($(pub(in crate::spec) static $id: Key = Key {
+            section: $section,
+            doc: $doc.trim_ascii_start(),
+            $(apply: |to, value| to.point.$($field).+ = value.get(),)?
+            ..$key
+        };)+)+
+        /// All keys of this table, section by section.
+        pub(super) const ROWS: &[&Key] = &[$($(&$id),+),+];
+    };
+}
+pub(super) use table;
+
+/// Largest batch in bytes: far above any useful size, and small enough that a full window fits in memory.
+pub(super) const BATCH_BYTES: u64 = 64 << 20;
+
+pub(super) const SECOND: Duration = Duration::from_secs(1);
+pub(super) const MINUTE: Duration = Duration::from_secs(60);
+pub(super) const HOUR: Duration = Duration::from_secs(60 * 60);
+pub(super) const DAY: Duration = Duration::from_secs(24 * 60 * 60);

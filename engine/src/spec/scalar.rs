@@ -1,0 +1,245 @@
+//! Parsing of a single value of a key, as a config or the key's default writes it.
+
+use std::borrow::Cow;
+use std::fmt;
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use quorumbench_protocols::names::Choice;
+use toml::de::DeValue;
+
+use super::distribution::Keys;
+use super::error::{Complaint, brief, nearest};
+use super::key::Key;
+use super::regions::Regions;
+use super::units::{self, BadAmount, Unit};
+use super::value::{AUTO, EXACT, Kind, MAJORITY, MAX_PATH, OFF, UNLIMITED, Value};
+
+impl Key {
+    /// Returns the default; `None` for a required key.
+    pub fn default_value(&self) -> Option<Value> {
+        Some(Value::read(&scalar(self.default?), self).expect("the table's defaults are in range"))
+    }
+}
+
+impl Value {
+    /// Parses a written value of `key`. The complaint continues a sentence that begins with the key.
+    pub(super) fn read(written: &DeValue<'_>, key: &Key) -> Result<Self, Complaint> {
+        let kind = key.kind;
+        let refused = || Complaint::new(format!("must be {kind}, not {}", described(written)));
+        let value = match (kind, written) {
+            (Kind::Label { max }, DeValue::String(text)) => label(text, max),
+            (Kind::Choice(choices), DeValue::String(text)) => {
+                return chosen(text, choices).ok_or_else(|| {
+                    let names = choices.iter().map(|choice| choice.name);
+                    let help = nearest(text, names).map(|name| format!("did you mean `{name}`?"));
+                    Complaint { help, ..refused() }
+                });
+            }
+            (Kind::Quorum { .. }, DeValue::String(text)) if is_word(text, MAJORITY) => Some(Self::Majority),
+            (Kind::Limit { .. }, DeValue::String(text)) if is_word(text, UNLIMITED) => Some(Self::Unlimited),
+            (Kind::Count { min, max } | Kind::Limit { min, max }, _) => {
+                let help = || written.as_str().and_then(written_out);
+                return whole(written, min..=max).ok_or_else(|| Complaint { help: help(), ..refused() });
+            }
+            (Kind::Quorum { max }, _) => whole(written, 1..=max),
+            (Kind::Target(_) | Kind::Leader, DeValue::Integer(_)) => whole(written, 0..=u64::from(u32::MAX)),
+            (Kind::Target(names), DeValue::String(text)) => {
+                names.iter().find(|name| *name == text).map(|name| Self::Choice(name))
+            }
+            (Kind::Number { min, max }, _) => {
+                // Adding zero turns -0 into 0: they are equal and should look the same.
+                number(written, max)
+                    .filter(|number| (min..=max).contains(number))
+                    .map(|number| Self::Number(number + 0.0))
+            }
+            (Kind::SizeOrOff { .. } | Kind::Regions, DeValue::String(text)) if is_word(text, OFF) => Some(Self::Off),
+            (Kind::Duration { .. }, _) => return amount(written, units::DURATIONS, key).map(Self::duration_of_ns),
+            (Kind::Size { .. } | Kind::SizeOrOff { .. }, _) => {
+                let units = if key.name.ends_with("bandwidth") { units::BANDWIDTHS } else { units::SIZES };
+                return amount(written, units, key).map(Self::Size);
+            }
+            (Kind::Switch, DeValue::Boolean(on)) => Some(Self::Switch(*on)),
+            (Kind::Switch, DeValue::String(text)) => switch(text).map(Self::Switch),
+            (Kind::Folder | Kind::Leader, DeValue::String(text)) if is_word(text, AUTO) => Some(Self::Auto),
+            (Kind::Leader, DeValue::String(text)) => Regions::is_name(text).then(|| Self::Label(text.to_string())),
+            (Kind::Folder, DeValue::String(text)) => folder(text),
+            (Kind::Address, DeValue::String(text)) => text.parse().ok().map(Self::Address),
+            (Kind::Keys, DeValue::String(text)) => {
+                return Keys::parse(text).map(Self::Keys).map_err(|problem| unfit(written, kind, &problem));
+            }
+            (Kind::Regions, DeValue::String(text)) => {
+                return Regions::parse(text).map(Self::Regions).map_err(|problem| unfit(written, kind, &problem));
+            }
+            _ => None,
+        };
+        value.ok_or_else(refused)
+    }
+
+    fn duration_of_ns(ns: u64) -> Self {
+        Self::Duration(Duration::from_nanos(ns))
+    }
+}
+
+/// Parses a single value as TOML, or else takes it as a string.
+pub(super) fn scalar(text: &str) -> DeValue<'_> {
+    DeValue::parse(text).map_or(DeValue::String(Cow::Borrowed(text)), toml::Spanned::into_inner)
+}
+
+fn unfit(written: &DeValue<'_>, kind: Kind, problem: &dyn fmt::Display) -> Complaint {
+    Complaint::new(format!("cannot be {}: {problem}", described(written))).help(format!("it must be {kind}"))
+}
+
+/// Describes a written value in an error message.
+pub(super) fn described(written: &DeValue<'_>) -> String {
+    match written {
+        DeValue::String(text) => format!("{:?}", brief(text)),
+        DeValue::Integer(integer) => brief(&integer.to_string()),
+        DeValue::Float(float) => brief(float.as_str()),
+        DeValue::Boolean(boolean) => boolean.to_string(),
+        DeValue::Datetime(_) => "a date".into(),
+        DeValue::Array(_) => "a list".into(),
+        DeValue::Table(_) => "a table".into(),
+    }
+}
+
+/// Parses a whole number in range, however it is written: `64`, `"64"`, `1e6`.
+fn whole(written: &DeValue<'_>, range: RangeInclusive<u64>) -> Option<Value> {
+    let count = match written {
+        DeValue::Integer(integer) => u64::from_str_radix(integer.as_str(), integer.radix()).ok(),
+        DeValue::Float(float) => whole_text(float.as_str()),
+        DeValue::String(text) => whole_text(text),
+        _ => None,
+    };
+    count.filter(|count| range.contains(count)).map(Value::Count)
+}
+
+fn whole_text(text: &str) -> Option<u64> {
+    let digits = plain(text)?;
+    let exact = |number: &f64| number.fract() == 0.0 && (0.0..EXACT).contains(number);
+    digits.parse().ok().or_else(|| digits.parse().ok().filter(exact).map(|number| number as u64))
+}
+
+/// Strips spaces and `_` from the number in a string; `None` for a word.
+fn plain(text: &str) -> Option<String> {
+    let text = text.trim();
+    text.starts_with(|c: char| c.is_ascii_digit()).then(|| text.replace('_', ""))
+}
+
+/// Suggests both readings of an ambiguous count such as `4k`.
+fn written_out(text: &str) -> Option<String> {
+    let (digits, power) = match text.trim().split_at_checked(text.trim().len().checked_sub(1)?)? {
+        (digits, "k" | "K") => (digits, 1),
+        (digits, "M") => (digits, 2),
+        _ => return None,
+    };
+    let [decimal, binary] = [1000_u64, 1024].map(|base| whole_text(digits)?.checked_mul(base.pow(power)));
+    Some(format!("write `{}` or `{}`", decimal?, binary?))
+}
+
+fn is_word(text: &str, word: &str) -> bool {
+    text.trim().eq_ignore_ascii_case(word)
+}
+
+fn switch(text: &str) -> Option<bool> {
+    let is_any = |words: [&str; 3]| words.iter().any(|word| is_word(text, word));
+    if is_any(["true", "yes", "on"]) { Some(true) } else { is_any(["false", "no", "off"]).then_some(false) }
+}
+
+fn label(text: &str, max: usize) -> Option<Value> {
+    let fits = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
+    ((1..=max).contains(&text.len()) && text.chars().all(fits)).then(|| Value::Label(text.into()))
+}
+
+fn folder(text: &str) -> Option<Value> {
+    let plain = |c: char| !c.is_control() && c != '"' && c != '\\';
+    ((1..=MAX_PATH).contains(&text.len()) && text.chars().all(plain)).then(|| Value::Folder(text.into()))
+}
+
+/// Finds the choice of this name, ignoring letter case and hyphens.
+fn chosen(text: &str, choices: &[Choice]) -> Option<Value> {
+    let folded = |name: &str| name.to_lowercase().replace(['-', '_', ' '], "");
+    let typed = folded(text);
+    choices.iter().find(|choice| folded(choice.name) == typed).map(|choice| Value::Choice(choice.name))
+}
+
+/// Parses a number for a key with this maximum. Shares may be in percent, other numbers in thousands or millions.
+fn number(written: &DeValue<'_>, max: f64) -> Option<f64> {
+    match written {
+        DeValue::Integer(integer) if integer.radix() == 10 => integer.as_str().parse().ok(),
+        DeValue::Integer(integer) => u64::from_str_radix(integer.as_str(), integer.radix()).ok().map(|n| n as f64),
+        DeValue::Float(float) => float.as_str().parse().ok(),
+        DeValue::String(text) => {
+            let suffixes: &[_] = if max <= 1.0 { &[("%", "e-2")] } else { &[("k", "e3"), ("K", "e3"), ("M", "e6")] };
+            let text = text.trim();
+            let scaled = suffixes.iter().find_map(|(suffix, power)| Some((text.strip_suffix(suffix)?, *power)));
+            let (digits, power) = scaled.unwrap_or((text, ""));
+            // Digits and power are parsed together, so that 1 % is exactly 0.01.
+            format!("{}{power}", plain(digits)?).parse().ok()
+        }
+        _ => None,
+    }
+}
+
+/// Parses an amount with a unit into base units. Zero needs no unit.
+fn amount(written: &DeValue<'_>, units: &[Unit], key: &Key) -> Result<u64, Complaint> {
+    let kind = key.kind;
+    let found = described(written);
+    let refused = || Complaint::new(format!("must be {kind}, not {found}"));
+    let amount = match written {
+        _ if whole(written, 0..=0).is_some() => 0,
+        DeValue::String(text) => units::parse(text, units).map_err(|bad| match bad {
+            BadAmount::NoUnit => no_unit(written, units, key),
+            BadAmount::UnknownUnit(",") => refused().help("write a fraction with a point, such as 1.5"),
+            BadAmount::UnknownUnit(unit) => unknown_unit(text, unit, units),
+            BadAmount::TooFine => {
+                Complaint::new(format!("cannot be {found}: that is no whole number of {}", units::names(units)[0]))
+            }
+            BadAmount::NoNumber | BadAmount::TooLarge => refused(),
+        })?,
+        DeValue::Integer(_) | DeValue::Float(_) => return Err(no_unit(written, units, key)),
+        _ => return Err(refused()),
+    };
+    let range = match kind {
+        Kind::Duration { min, max } => min.as_nanos()..=max.as_nanos(),
+        Kind::Size { min, max } | Kind::SizeOrOff { min, max } => min.into()..=max.into(),
+        _ => unreachable!("{kind:?} has no unit"),
+    };
+    if range.contains(&amount.into()) { Ok(amount) } else { Err(refused()) }
+}
+
+/// The complaint about an amount without a unit. Only a size can be assumed to be in bytes, and gets an example.
+fn no_unit(written: &DeValue<'_>, units: &[Unit], key: &Key) -> Complaint {
+    let found = described(written);
+    let complaint = Complaint::new(format!("needs a unit, and {found} has none"));
+    let default = key.default.unwrap_or_default();
+    if let Kind::Duration { .. } = key.kind {
+        return complaint.help(format!(
+            "units are {}, as in `{} = \"{default}\"`",
+            units::names(units).join(", "),
+            key.name
+        ));
+    }
+    let bytes = format!("{}B", found.trim_matches('"'));
+    let example =
+        Value::read(&DeValue::String(bytes.into()), key).map_or_else(|_| default.to_owned(), |value| value.to_string());
+    complaint.help(format!("for example `{} = \"{example}\"`", key.name))
+}
+
+/// The complaint about an unknown or ambiguous unit. The hint lists every reading instead of picking one.
+fn unknown_unit(text: &str, unit: &str, units: &[Unit]) -> Complaint {
+    let names = units::names(units);
+    let initial = |name: &str| name.chars().next().filter(|_| name != "B").map(|c| c.to_ascii_lowercase());
+    let may_be: Vec<_> = names.iter().filter(|name| initial(name) == initial(unit)).collect();
+    // Matches `k` and `Gb`, but not `Gbps`.
+    let is_short = names.contains(&"KiB") && unit.len() <= 2;
+    match text.trim().strip_suffix(unit).map(str::trim_end) {
+        Some(number) if is_short && !may_be.is_empty() => {
+            let forms: Vec<_> = may_be.iter().map(|name| format!("`{}{name}`", brief(number))).collect();
+            Complaint::new(format!("has the unit `{}`, which has several meanings", brief(unit)))
+                .help(format!("write {}", forms.join(" or ")))
+        }
+        _ => Complaint::new(format!("has an unknown unit `{}`", brief(unit)))
+            .help(format!("units are {}", names.join(", "))),
+    }
+}
