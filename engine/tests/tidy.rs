@@ -1,11 +1,17 @@
 //! Rules of style that the compiler does not check, so that reviewers need not.
 
+mod support;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use quorumbench::spec::question;
+use support::desk::PROGRAM;
 
 const MAX_LINES: usize = 600;
+/// Most files that may import each other, directly or through others.
+const MAX_CIRCLE: usize = 5;
 /// The files that may contain `unsafe` code, because they call the kernel directly.
 const KERNEL: [&str; 2] = ["transports/src/tun.rs", "transports/src/uring/ring.rs"];
 
@@ -155,6 +161,97 @@ fn each_folder_imports_only_from_those_below() {
     }
 }
 
+/// A path in the code, such as `super::keys::Key`.
+struct Import {
+    path: String,
+    /// The name that a `use` gives it; `None` for a path elsewhere.
+    name: Option<String>,
+}
+
+/// Returns the paths in a file outside its tests, with the braces of each `use` expanded.
+fn imports(text: &str) -> Vec<Import> {
+    let is_separator = |c: char| !c.is_alphanumeric() && !"_:".contains(c);
+    let lines = text.split("mod tests {").next().unwrap_or_default().lines();
+    let mut imports: Vec<Import> = Vec::new();
+    let mut prefixes = Vec::new();
+    let mut in_use = false;
+    let mut previous = "";
+    for piece in lines.flat_map(|line| code_of(line).split_inclusive(is_separator)) {
+        let word = piece.trim_end_matches(is_separator);
+        let path = prefixes.concat() + word;
+        let is_visibility = previous == "in" && piece.ends_with(')');
+        if piece.ends_with("::{") {
+            prefixes.push(word);
+        } else if let Some(renamed) = imports.last_mut().filter(|_| in_use && previous == "as") {
+            renamed.name = Some(word.to_owned());
+        } else if path.contains("::") && !["", "as"].contains(&word) && !is_visibility {
+            let name = path.rsplit("::").find(|name| in_use && *name != "self").map(str::to_owned);
+            imports.push(Import { path, name });
+        }
+        if piece.ends_with('}') {
+            prefixes.pop();
+        }
+        in_use = (in_use || word == "use") && !piece.ends_with([';', '"']);
+        previous = word;
+    }
+    imports
+}
+
+/// Returns the module that defines what `path` names in `module`, following re-exports other than `*`.
+fn definer<'a>(modules: &'a BTreeMap<String, Vec<Import>>, mut module: &'a str, path: &str) -> &'a str {
+    for name in path.split("::").filter(|name| !["", "self"].contains(name)) {
+        let binds = |import: &&Import| import.name.as_deref() == Some(name) && import.path != path;
+        module = if name == "crate" {
+            "crate"
+        } else if name == "super" {
+            module.rsplit_once('/').map_or(module, |(parent, _)| parent)
+        } else if let Some((child, _)) = modules.get_key_value(&format!("{module}/{name}")) {
+            child
+        } else if let Some(import) = modules[module].iter().find(binds) {
+            definer(modules, module, &import.path)
+        } else {
+            break;
+        };
+        // Variants and methods follow a type, but no modules.
+        if name.starts_with(char::is_uppercase) {
+            break;
+        }
+    }
+    module
+}
+
+#[test]
+fn no_circle_of_imports_has_more_than_five_files() {
+    let mut files = BTreeMap::new();
+    let mut modules = BTreeMap::new();
+    for (path, text) in sources() {
+        let Some(inside) = path.strip_prefix("engine/src").filter(|inside| !inside.contains("/tests")) else {
+            continue;
+        };
+        let module = format!("crate{}", inside.replace("/mod.rs", "").replace("/lib.rs", "").replace(".rs", ""));
+        modules.insert(module.clone(), imports(&text));
+        files.insert(module, path);
+    }
+    let mut reached: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    for (module, imports) in &modules {
+        reached.insert(module, imports.iter().map(|import| definer(&modules, module, &import.path)).collect());
+    }
+    // Warshall's transitive closure.
+    for via in modules.keys().map(String::as_str) {
+        let further = reached[via].clone();
+        for others in reached.values_mut().filter(|others| others.contains(via)) {
+            others.extend(&further);
+        }
+    }
+    let mut circles: BTreeSet<Vec<&String>> = BTreeSet::new();
+    for (module, others) in &reached {
+        let circle = others.iter().filter(|&other| reached[other].contains(module));
+        circles.insert(circle.map(|&other| &files[other]).collect());
+    }
+    circles.retain(|circle| circle.len() > MAX_CIRCLE);
+    assert!(circles.is_empty(), "these files import each other; move what they share below them: {circles:#?}");
+}
+
 /// Returns the names under `[dependencies]`, including those of a single platform. Optional dependencies are left out.
 fn dependencies(package: &str) -> Vec<String> {
     let text = std::fs::read_to_string(root().join(package).join("Cargo.toml")).expect("a manifest");
@@ -209,7 +306,7 @@ fn try_out(command: &str) -> Result<(), String> {
     let words: Vec<&str> = command.split_whitespace().map(|word| word.trim_matches(['"', '\''])).collect();
     match &words[..] {
         ["cargo", "run", "--release", "--", arguments @ ..] | ["quorumbench", arguments @ ..] => {
-            let mut program = Command::new(env!("CARGO_BIN_EXE_quorumbench"));
+            let mut program = Command::new(PROGRAM);
             let few = |at: usize| at > 0 && arguments[at - 1] == "--seeds";
             let arguments: Vec<_> = (0..arguments.len()).map(|at| if few(at) { "2" } else { arguments[at] }).collect();
             program.args(&arguments).current_dir(root());
