@@ -75,6 +75,7 @@ impl Raw for RawTcp {
             match self.stream.read(&mut bytes) {
                 Ok(0) => return true,
                 Ok(bytes) => self.unheeded += bytes,
+                Err(error) if error.kind() == ErrorKind::Interrupted => {}
                 Err(error) => return !matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut),
             }
         }
