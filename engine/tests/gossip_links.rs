@@ -99,7 +99,7 @@ fn the_longer_the_way_the_later_is_the_last() {
     // A request and its answer take six cycles, so no node hears of the update before the seventh. With many nodes, it takes
     // several generations to reach all of them.
     assert!(far.curve[..6].iter().all(|&share| share < 1.5 / 60.0), "{far:?}");
-    assert!(far.rounds_last.mean > near.rounds_last.mean + 6.0, "{near:?} {far:?}");
+    assert!(far.rounds_last.p50 > near.rounds_last.p50 + 6.0, "{near:?} {far:?}");
 }
 
 #[test]
@@ -167,10 +167,10 @@ fn datagrams_over_quic_may_be_lost_by_links_too() {
 fn a_trial_waits_for_what_is_under_way() {
     let gossip = "style = 'rumor', exchange = 'push', interest = 'blind', stop = 'counter', k = 1, interval = '10ms', \
                   trials = 2";
-    let (epidemic, real, link) = run("transport = 'mem', nodes = 2, hosts = 2", "delay = '400ms'", gossip);
+    let (epidemic, real, link) = run("transport = 'mem', nodes = 2, hosts = 2", "delay = '2500ms'", gossip);
     // The origin tells the other node once and loses interest. The other node then tells the origin.
     assert!((epidemic.coverage.mean, link.frames, link.late_ns.count) == (1.0, 4, 4), "{epidemic:?} {link:?}");
-    assert!(real.last_ns.p50 >= 400e6 && real.strays == 0, "{real:?}");
+    assert!(real.last_ns.p50 >= 2500e6 && real.strays == 0, "{real:?}");
 }
 
 #[test]

@@ -110,7 +110,10 @@ fn read(stream: &mut TcpStream, piece: &mut [u8], until: Instant) -> io::Result<
         return Ok(0);
     }
     stream.set_read_timeout(Some(left))?;
-    stream.read(piece)
+    match stream.read(piece) {
+        Err(error) if error.kind() == io::ErrorKind::Interrupted => read(stream, piece, until),
+        result => result,
+    }
 }
 
 /// Returns the answer to a complete or invalid request; `None` if more of it is to come.

@@ -12,7 +12,7 @@ use crate::gossip::epidemic::together;
 use crate::gossip::links::Passed;
 use crate::gossip::population::Trial;
 use crate::gossip::swim::Observed;
-use crate::spec::{Gossip, Point};
+use crate::spec::{Gossip, Point, TransportName};
 
 /// State shared by the hosts and the conductor.
 #[derive(Debug)]
@@ -22,6 +22,8 @@ pub(super) struct Stage {
     nodes: usize,
     gossip: Gossip,
     interval: u64,
+    /// An update under way for longer than this, and for longer than a cycle, counts as lost.
+    patience_ns: u64,
     plan: Mutex<Option<Plan>>,
     /// Number of the plan, readable without the lock.
     number: AtomicU64,
@@ -135,8 +137,10 @@ const LEAD_NS: u64 = 4 * LOOK_NS;
 const NODE_NS: u64 = 2_000;
 /// Time added for the view of each node; every host builds all views.
 const VIEW_NS: u64 = 60_000;
-/// An update under way for longer than this, and for longer than a cycle, counts as lost.
-const PATIENCE_NS: u64 = 100_000_000;
+/// Least time after which an update in a QUIC datagram counts as lost.
+const DATAGRAM_PATIENCE_NS: u64 = 100_000_000;
+/// The same over transports that lose nothing unless they are full. There a late update means that its receiver stands still.
+const PATIENCE_NS: u64 = 2_000_000_000;
 
 impl Stage {
     pub(super) fn new(point: &Point, control: &Control) -> Self {
@@ -145,6 +149,11 @@ impl Stage {
             hosts: point.cluster.replicas,
             nodes: point.cluster.nodes,
             gossip: point.gossip.clone(),
+            patience_ns: if point.cluster.transport == TransportName::Quic {
+                DATAGRAM_PATIENCE_NS
+            } else {
+                PATIENCE_NS
+            },
             interval: point.gossip.interval.as_nanos() as u64,
             plan: Mutex::new(None),
             number: AtomicU64::new(0),
@@ -248,7 +257,7 @@ impl Stage {
         if awaited.0 != under_way || spreading > 0 {
             *awaited = (under_way, now);
         }
-        spreading <= 0 && (under_way == 0 || now.saturating_since(awaited.1) > self.interval.max(PATIENCE_NS))
+        spreading <= 0 && (under_way == 0 || now.saturating_since(awaited.1) > self.interval.max(self.patience_ns))
     }
 
     pub(super) fn ends_at(&self) -> Nanos {

@@ -125,7 +125,7 @@ impl Lab {
             let now = self.now;
             let durable = self.wal().submit(now, &mut writes).expect("a log that works");
             self.acknowledge(durable);
-            if !self.wal().waits_for_keeper() {
+            if !self.wal().waits_for_segment() {
                 break;
             }
             std::thread::yield_now();

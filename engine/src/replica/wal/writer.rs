@@ -235,7 +235,7 @@ impl Wal {
             Some(since) if self.flights.len() < self.most_flights() && !self.stalled => self.due_at(since),
             _ => Nanos::NEVER,
         };
-        let poll = if self.waits_for_keeper() { self.polled.later(POLL_NS) } else { Nanos::NEVER };
+        let poll = if self.waits_for_segment() { self.polled.later(POLL_NS) } else { Nanos::NEVER };
         mark.min(batch).min(poll)
     }
 
@@ -269,7 +269,7 @@ impl Wal {
         WalStats { prepared_bytes: self.segment_thread.written(), ..self.stats }
     }
 
-    pub(super) fn waits_for_keeper(&self) -> bool {
+    pub(super) fn waits_for_segment(&self) -> bool {
         self.stalled || !self.aside.is_empty()
     }
 
