@@ -84,6 +84,6 @@ fn builds_in_turn_and_processes_take_a_bundled_config() {
     let desk = Desk::new("");
     let processes = ["--set", "placement=processes", "--set", "transport=tokio-tcp", "--point", "1"];
     let said = desk
-        .run(&[&["run", "quickstart", "--quiet"], &SHORT[2..], &processes, &["--set", "run.duration=600ms"]].concat());
+        .run(&[&["run", "quickstart", "--quiet"], &SHORT[2..], &processes, &["--set", "run.duration=1200ms"]].concat());
     assert_eq!(said.code, Some(0), "{said:?}");
 }

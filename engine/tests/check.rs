@@ -15,7 +15,7 @@ use support::points_on_disk;
 fn leader_dies(transport: &str, down_for_ms: u64, more: &[&str]) -> (Outcome, Trace) {
     let fault = Fault::new(Duration::from_millis(200), FaultKind::Kill).lasting(Duration::from_millis(down_for_ms));
     let transport = format!("transport={transport}");
-    let (outcome, trace) = checked(&[&[&*transport, "duration=1500ms"], more].concat(), &[fault]);
+    let (outcome, trace) = checked(&[&[&*transport, "duration=3s"], more].concat(), &[fault]);
     assert!(outcome.events.iter().any(|event| event.kind == EventKind::Restarted), "{:?}", outcome.events);
     let replicated = trace.replicas.iter().filter(|replica| !replica.applied.is_empty()).count();
     assert_eq!(replicated, 3, "the trace of a replica outlives its thread");
@@ -36,7 +36,7 @@ fn a_leader_that_dies_and_returns_breaks_nothing() {
 fn a_leader_that_returns_to_a_shorter_log_is_sent_a_snapshot() {
     for machine in [NULL, &[]] {
         let (outcome, trace) =
-            leader_dies("mem", 2000, &[machine, &["snapshot_slots=64", "window=32", "duration=3s"]].concat());
+            leader_dies("mem", 2000, &[machine, &["snapshot_slots=64", "window=32", "duration=5s"]].concat());
         let totals = &outcome.totals;
         assert!(totals.iter().any(|stats| stats.restored > 0), "{totals:?}");
         assert!(totals.iter().map(|stats| stats.snapshots).sum::<u64>() > 1, "{totals:?}");

@@ -21,7 +21,7 @@ use support::desk::{Desk, PATIENCE, PROGRAM, Said, end, fails, one_server, signa
 use support::{manifest, points_on_disk};
 
 fn five_points() -> String {
-    one_server("five", &[1000, 1100, 1200, 1300, 1400], "10ms", "500ms")
+    one_server("five", &[1000, 1100, 1200, 1300, 1400], "10ms", "1s")
 }
 
 #[test]

@@ -401,7 +401,7 @@ transport = 'mem'
 arrival = 'closed'
 [run]
 warmup = '10ms'
-duration = '500ms'
+duration = '1200ms'
 ";
 
 #[test]

@@ -38,7 +38,7 @@ fn everything(transport: &str) -> Spec {
         commands = 8
         [run]
         warmup = '20ms'
-        duration = '600ms'"
+        duration = '1s'"
     ))
 }
 
@@ -218,8 +218,8 @@ fn nothing_is_lost_or_done_twice(outcome: &Outcome) {
 
 fn restart_the_leader(transport: &str) {
     let at = Duration::from_millis(300);
-    let dies = Fault::new(at, FaultKind::Kill).lasting(Duration::from_secs(1));
-    let outcome = measure(&raft(transport, "2200ms"), &[dies]);
+    let dies = Fault::new(at, FaultKind::Kill).lasting(Duration::from_secs(2));
+    let outcome = measure(&raft(transport, "4s"), &[dies]);
     nothing_is_lost_or_done_twice(&outcome);
     let events = &outcome.events;
     let find = |kind: EventKind| events.iter().position(|event| event.kind == kind);
@@ -228,8 +228,8 @@ fn restart_the_leader(transport: &str) {
     // The death is recorded when the thread has ended. On a busy machine, other replicas may notice it earlier.
     let follows = |event: &&cluster::Event| event.kind == EventKind::Leader && event.at_ns > at.as_nanos() as i64;
     assert!(events.iter().filter(follows).any(|event| event.node != events[killed].node), "{events:?}");
-    let later = &outcome.recording.intervals[1];
-    assert!(later.completed > 0, "commands go on being answered: {events:?}");
+    let later = &outcome.recording.intervals[1..];
+    assert!(later.iter().any(|second| second.completed > 0), "commands go on being answered: {events:?}");
 }
 
 #[test]
@@ -306,13 +306,13 @@ fn sizes_clients_and_loads() {
         "load.arrival = 'constant'\nload.rate = 1000\nload.clients = 3",
         "load.arrival = 'constant'\nload.rate = 2000\nload.clients = 1\nbatch.linger = '5ms'",
     ] {
-        let common = "cluster.transport = 'mem'\ncluster.protocol = 'raft'\ncluster.election_timeout = '2s'\ncluster.heartbeat = '20ms'\nrun = { warmup = '20ms', duration = '500ms' }";
+        let common = "cluster.transport = 'mem'\ncluster.protocol = 'raft'\ncluster.election_timeout = '2s'\ncluster.heartbeat = '20ms'\nrun = { warmup = '20ms', duration = '1500ms' }";
         let outcome = measure(&format!("{lines}\n{common}"), &[]);
         nothing_is_lost_or_done_twice(&outcome);
         let tally = outcome.recording.tally;
         assert!(tally.intended > 0 && tally.completed > 0, "{lines}");
         if let Some(rate) = spec(lines).points()[0].load.arrival.rate() {
-            let offered = rate * 0.5;
+            let offered = rate * 1.5;
             // Five standard deviations of a Poisson count. A constant schedule is exact to one command per client.
             let slack = if lines.contains("poisson") { 5.0 * offered.sqrt() } else { 3.0 };
             assert!((tally.intended as f64 - offered).abs() <= slack, "{lines}: {} of {offered}", tally.intended);

@@ -32,7 +32,7 @@ fn config(transport: &str, faults: &str) -> Spec {
         commands = 4
         [run]
         warmup = '50ms'
-        duration = '4s'
+        duration = '5s'
         {faults}"
     );
     Spec::parse(&text, "faults.toml", &[]).unwrap_or_else(|error| panic!("{error}"))
@@ -61,7 +61,7 @@ fn each(faults: &str, see: impl Fn(&FaultLine, &PointResult)) {
         let point = ran(&config(transport, &format!("[[faults]]\nat = '400ms'\n{faults}")));
         let [fault] = &point.faults[..] else { panic!("one fault: {:?}", point.faults) };
         assert!(fault.at_ns.is_some_and(|at| at >= (400 * MS).cast_signed()), "{fault:?}");
-        assert!(fault.gap_ns.is_some_and(|gap| gap < 4000 * MS) && fault.unknown <= fault.resent, "{fault:?}");
+        assert!(fault.gap_ns.is_some_and(|gap| gap < 5000 * MS) && fault.unknown <= fault.resent, "{fault:?}");
         see(fault, &point);
     }
 }

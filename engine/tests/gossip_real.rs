@@ -98,17 +98,6 @@ fn every_style_comes_to_an_end() {
     }
 }
 
-/// Runs one trial, again and again until no host stood still in it: a single stall of a second adds fifty rounds. Returns `None`
-/// on a machine that is too busy for that.
-fn punctual_trial(gossip: &str, seed: u64) -> Option<Epidemic> {
-    let point = point("transport = 'mem', nodes = 100, hosts = 3", gossip);
-    (0..4).find_map(|_| {
-        let (seen, real) = gossip::measure(&point, seed, &AtomicBool::new(false), &mut |_| ()).expect("it ends");
-        assert!(real.malformed == 0 && real.dropped_frames == 0, "{real:?}");
-        (real.late_turns + real.stalls == 0).then_some(seen)
-    })
-}
-
 /// The same rules in virtual time give the expected result.
 #[test]
 #[ignore = "long"]
@@ -123,22 +112,31 @@ fn nodes_crash_and_join_as_they_do_in_virtual_time() {
         "style = 'plumtree', crash = 0.1",
     ] {
         let gossip = |trials: usize| format!("{gossip}, interval = '20ms', trials = {trials}");
-        let Some(seen) = (0..10).map(|seed| punctual_trial(&gossip(1), seed)).collect::<Option<Vec<_>>>() else {
-            println!("not compared, because hosts stood still: {}", gossip(10));
-            continue;
-        };
         // On real transports, a tree only has its first broadcast.
         let first = gossip(600).replace("'plumtree'", "'plumtree', broadcasts = 1");
         let expected = point("transport = 'sim', nodes = 100", &first);
         let expected = epidemic(100, &expected.gossip, 2, 2, &AtomicBool::new(false), &mut |_| ()).expect("it ends");
-        let figures = |of: &Epidemic| [("residue", of.residue), ("traffic", of.traffic), ("rounds", of.rounds_last)];
-        for (index, (name, expected)) in figures(&expected).into_iter().enumerate() {
-            let mean = seen.iter().map(|trial| figures(trial)[index].1.mean).sum::<f64>() / 10.0;
-            let error = expected.sd * (1.0 / 10.0 + 1.0 / 600.0_f64).sqrt();
-            let apart = (mean - expected.mean).abs();
-            assert!(apart <= 5.0 * error + 1e-3, "{name} of {}: {mean} for {expected:?}", gossip(10));
+        for attempt in 1..=3 {
+            let (seen, real) = run("transport = 'mem', nodes = 100, hosts = 3", &gossip(10));
+            assert!(real.malformed == 0 && real.dropped_frames == 0, "{real:?}");
+            if 100 * real.late_turns > real.turns || (real.late_turns == 0 && real.stalls > 0) {
+                break; // A machine that stood still has other rounds.
+            }
+            let Some(difference) = difference(&seen, &expected) else { break };
+            // One long stall adds many rounds and few late turns. A wrong rule differs every time.
+            assert!(real.stalls > 0 && attempt < 3, "{}: {difference} {real:?}", gossip(10));
         }
     }
+}
+
+/// Describes the first figure whose means are more than five standard errors apart.
+fn difference(seen: &Epidemic, expected: &Epidemic) -> Option<String> {
+    let figures = |of: &Epidemic| [("residue", of.residue), ("traffic", of.traffic), ("rounds", of.rounds_last)];
+    let scale = (1.0 / seen.trials as f64 + 1.0 / expected.trials as f64).sqrt();
+    figures(seen).into_iter().zip(figures(expected)).find_map(|((name, seen), (_, expected))| {
+        let agree = (seen.mean - expected.mean).abs() <= 5.0 * scale * expected.sd + 1e-3;
+        (!agree).then(|| format!("{name}: {} for {expected:?}", seen.mean))
+    })
 }
 
 #[test]

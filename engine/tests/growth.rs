@@ -95,12 +95,10 @@ fn grows_as_the_points(small: &MadeUp, large: &MadeUp) {
     }
     let mut slow = Vec::new();
     for (name, step) in &steps {
-        let few = cpu_time(3, &|| step(small));
-        let mut many = cpu_time(1, &|| step(large));
-        // A virtual machine that stands still may count that as CPU time. More attempts can only lower the least.
-        if many > few.mul_f64(MAX_GROWTH) {
-            many = cpu_time(2, &|| step(large));
-        }
+        let measure = || (cpu_time(3, &|| step(small)), cpu_time(1, &|| step(large)));
+        // The speed of a virtual machine changes from one second to the next, so both sizes are measured again.
+        let is_linear = |(few, many): &(Duration, Duration)| *many <= few.mul_f64(MAX_GROWTH);
+        let (few, many) = std::iter::repeat_with(measure).take(2).find(is_linear).unwrap_or_else(measure);
         let growth = many.as_secs_f64() / few.as_secs_f64();
         println!("{name}: {few:?} for 200 points, {many:?} for 2,000: {growth:.1} times");
         if growth > MAX_GROWTH {

@@ -23,7 +23,7 @@ reads = 0.5
 keys = 'uniform:50'
 [run]
 warmup = '100ms'
-duration = '500ms'
+duration = '1200ms'
 ";
 
 /// Shell functions for the scripts.

@@ -22,7 +22,7 @@ const ONE_AT_A_TIME: &str = "[batch]\ncommands = 1\n[load]\narrival = 'closed'\n
 fn shaped(cluster: &str, network: &str, more: &str) -> String {
     format!(
         "[cluster]\nelection_timeout = '1s'\nheartbeat = '100ms'\n{cluster}\n[network]\nemulation = 'shape'\n{network}\n\
-         {more}\n[run]\nwarmup = '300ms'\nduration = '800ms'"
+         {more}\n[run]\nwarmup = '300ms'\nduration = '1500ms'"
     )
 }
 
@@ -104,7 +104,7 @@ fn a_narrow_link_is_the_limit() {
     let outcome = measure(&shaped("transport = 'mem'\nprotocol = 'echo'", network, load), &[]);
     // The link from client to server carries 200 kB per second, plus the 64 commands under way when the window began.
     let bytes = 64 + 24 + 4 + 936;
-    let most = (200_000 * 8 / 10) / bytes + 1 + 64;
+    let most = (200_000 * 15 / 10) / bytes + 1 + 64;
     assert!((1..=most).contains(&outcome.recording.tally.completed), "{} of {most}", outcome.recording.tally.completed);
     assert_eq!(outcome.clients.counters.dropped_frames, 0, "within what a link holds");
 }
@@ -136,7 +136,7 @@ fn faults_stand_on_top() {
         "[load]\narrival = 'closed'\noutstanding = 8\nresend = '100ms'",
     );
     let config =
-        config.replace("'1s'", "'60ms'").replace("'100ms'\ntransport", "'10ms'\ntransport").replace("800ms", "1200ms");
+        config.replace("'1s'", "'60ms'").replace("'100ms'\ntransport", "'10ms'\ntransport").replace("1500ms", "3s");
     let outcome = measure(&config, &[slow, kill]);
     let seen = |kind| outcome.events.iter().any(|event| event.kind == kind);
     assert!([EventKind::Slowed, EventKind::Recovered, EventKind::Killed, EventKind::Restarted].into_iter().all(seen));

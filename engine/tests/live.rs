@@ -18,7 +18,7 @@ use support::spec;
 /// The clients' live counters match their recorded results.
 #[test]
 fn live_figures_match_the_recording() {
-    let closed = "[cluster]\nprotocol = 'echo'\nreplicas = 1\nTRANSPORT\n[load]\narrival = 'closed'\noutstanding = 8\nclients = 2\n[run]\nwarmup = '1ms'\nduration = '1s'";
+    let closed = "[cluster]\nprotocol = 'echo'\nreplicas = 1\nTRANSPORT\n[load]\narrival = 'closed'\noutstanding = 8\nclients = 2\n[run]\nwarmup = '1ms'\nduration = '2s'";
     for transport in ["transport = 'mem'", "transport = 'tokio-tcp'\nplacement = 'processes'"] {
         cluster::set_program(support::desk::PROGRAM);
         let spec = spec(&closed.replace("TRANSPORT", transport));

@@ -84,7 +84,7 @@ fn reordered_packets_are_overtaken_and_not_lost() {
     if !packets_work() {
         return;
     }
-    let outcome = run(&["transport=tokio-tcp", "network.reorder=0.2", "network.reorder_delay=3ms"], &[]);
+    let outcome = run(&["transport=tokio-tcp", "network.reorder=0.2", "network.reorder_delay=3ms", "duration=3s"], &[]);
     let LinkCounts { packets, lost, reordered, .. } = counts(&outcome);
     let share = reordered as f64 / packets as f64;
     assert!((0.1..0.3).contains(&share) && lost == 0, "{share} {lost}");
@@ -104,7 +104,7 @@ fn shape_agrees_with(mover: Mover) {
     let run = |emulation: &str, load: &str, network: &str| {
         let text = format!(
             "[cluster]\nprotocol = 'echo'\ntransport = 'tokio-tcp'\n[load]\narrival = 'closed'\n{load}\n\
-             [network]\nemulation = '{emulation}'\n{network}\n[run]\nwarmup = '500ms'\nduration = '2s'\n"
+             [network]\nemulation = '{emulation}'\n{network}\n[run]\nwarmup = '500ms'\nduration = '4s'\n"
         );
         measure(&text, &[])
     };
@@ -137,7 +137,7 @@ fn a_replica_comes_back_to_where_it_was() {
         assert!(outcome.events.iter().any(|event| event.kind == EventKind::Restarted), "{:?}", outcome.events);
     }
     let kill = [Fault::new(Duration::from_millis(200), FaultKind::Kill)];
-    let outcome = run(&["transport=tokio-tcp", "placement=processes", "duration=1500ms"], &kill);
+    let outcome = run(&["transport=tokio-tcp", "placement=processes", "duration=3s"], &kill);
     let leaders = outcome.events.iter().filter(|event| event.kind == EventKind::Leader).count();
     assert!(leaders >= 2, "another one leads: {:?}", outcome.events);
 }

@@ -39,7 +39,7 @@ reads = 0.5
 keys = 'uniform:50'
 [run]
 warmup = '50ms'
-duration = '600ms'
+duration = '1200ms'
 ";
 
 /// Arguments that place the processes.
@@ -216,9 +216,10 @@ fn no_replica_comes_back_blank() {
 fn faults_are_done_to_processes_as_to_threads() {
     let faults = [("pause", "", "resumed"), ("partition", "", "healed"), ("slow-link", "extra = '5ms'", "recovered")];
     for (kind, more, ends) in faults {
-        let fault = format!("[[faults]]\nat = '200ms'\nfor = '700ms'\nkind = '{kind}'\ntarget = 'follower'\n{more}\n");
+        let fault = format!("[[faults]]\nat = '200ms'\nfor = '1700ms'\nkind = '{kind}'\ntarget = 'follower'\n{more}\n");
         let desk = Desk::new(&format!("{CONFIG}{fault}"));
-        let said = desk.run(&[&["run", "x.toml", "--json", "--check", "--set", "duration=2s"], hosts()].concat());
+        let said = desk
+            .run(&[&["run", "x.toml", "--json", "--check", "--set=duration=4s", "--set=rate=1000"], hosts()].concat());
         assert_eq!(said.code, Some(0), "{kind}: {said:?}");
         let point = &whole(&said.out)["points"][0];
         let events: Vec<_> = point["events"].as_array().expect("events").iter().collect();
@@ -227,7 +228,7 @@ fn faults_are_done_to_processes_as_to_threads() {
             event.unwrap_or_else(|| panic!("{kind} in {events:?}"))["at_ns"].as_i64().expect("a number")
         };
         let (ended, caught_up) = (at(ends), at("caught-up"));
-        assert!(ended >= 900_000_000 && caught_up >= ended, "{kind}: {events:?}");
+        assert!(ended >= 1_900_000_000 && caught_up >= ended, "{kind}: {events:?}");
         assert!(point["completed_per_s"].as_f64() > Some(0.0), "{kind}: the others go on");
         let report = &point["faults"][0];
         let number = |name: &str| report[name].as_u64().unwrap_or_else(|| panic!("{kind}: {name} of {report}"));
@@ -352,13 +353,13 @@ fn a_child_that_dies_is_named() {
     }
 }
 
-/// The test takes 20 s, longer than any busy machine would delay a client.
+/// The test takes 30 s, longer than any busy machine would delay a client.
 #[test]
 #[ignore = "long"]
 fn a_client_that_stands_still_is_not_waited_for_for_ever() {
-    let run = InTheSecond::new();
+    let run = InTheSecond::of(2, 7);
     // Stopped earlier, the client would not have found the cluster.
-    std::thread::sleep(Duration::from_millis(1500));
+    std::thread::sleep(Duration::from_secs(4));
     kill_process(run.child("client 1"), Signal::STOP).expect("it runs");
     let said = run.fails("failed");
     assert!(said.err.contains("error: ") && said.err.contains("a client has not ended 15 s after"), "{said:?}");

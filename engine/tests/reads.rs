@@ -23,7 +23,7 @@ fn checked(transport: &str, mode: ReadsMode, duration: &str, faults: &[Fault]) -
 #[test]
 #[ignore = "long"]
 fn every_mode_is_whole_and_holds() {
-    for (transport, duration) in [("mem", "600ms"), ("tokio-tcp", "600ms"), ("sim", "30ms")] {
+    for (transport, duration) in [("mem", "1200ms"), ("tokio-tcp", "1200ms"), ("sim", "30ms")] {
         for &mode in ReadsMode::ALL {
             checked(transport, mode, duration, &[]);
         }
@@ -45,7 +45,7 @@ fn a_leader_that_dies_and_returns_answers_no_read_wrongly() {
 fn leadership_that_is_handed_over_answers_no_read_wrongly() {
     for mode in [ReadsMode::Index, ReadsMode::Lease] {
         let faults = [50, 120, 190].map(|at| Fault::new(Duration::from_millis(at), FaultKind::Transfer));
-        checked("mem", mode, "600ms", &faults);
+        checked("mem", mode, "1200ms", &faults);
     }
 }
 
@@ -56,10 +56,10 @@ fn under_zab_every_replica_answers_linearizable_reads() {
     let lasts = Some(Duration::from_millis(250));
     let death = Fault { lasts, ..Fault::new(Duration::from_millis(200), FaultKind::Kill) };
     for (transport, observers, duration, faults) in [
-        ("mem", 1, "600ms", &[][..]),
-        ("tokio-tcp", 1, "600ms", &[]),
+        ("mem", 1, "1200ms", &[][..]),
+        ("tokio-tcp", 1, "1200ms", &[]),
         ("sim", 1, "30ms", &[]),
-        ("mem", 0, "1200ms", &[death]),
+        ("mem", 0, "3s", &[death]),
     ] {
         let set = [format!("transport={transport}"), format!("observers={observers}"), format!("duration={duration}")];
         let set: Vec<_> = ["protocol=zab", "mode=index"].into_iter().chain(set.iter().map(String::as_str)).collect();

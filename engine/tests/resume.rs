@@ -53,7 +53,7 @@ repetitions = 2
 
 /// Three points in real time.
 fn real() -> String {
-    one_server("real", &[1000, 1100, 1200], "10ms", "500ms")
+    one_server("real", &[1000, 1100, 1200], "10ms", "1s")
 }
 
 fn text(path: &Path) -> String {
@@ -312,7 +312,7 @@ fn a_point_that_cannot_run_ends_nothing() {
 #[ignore = "long"]
 fn a_run_whose_folder_is_removed_says_so() {
     let desk = Desk::new(&real());
-    let mut child = desk.command(&["run", "x.toml", "--set", "run.duration=500ms"]).spawn().expect("run");
+    let mut child = desk.command(&["run", "x.toml", "--set", "run.duration=1s"]).spawn().expect("run");
     let mut lines = String::new();
     let mut err = BufReader::new(child.stderr.take().expect("piped"));
     while !lines.contains("commands/s") {

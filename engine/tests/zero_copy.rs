@@ -113,7 +113,7 @@ fn less_than_a_hundredth_of_the_payload_is_copied() {
         }
         let config = format!(
             "name = 'x'\ncluster.transport = '{transport}'\nload = {{ arrival = 'closed', outstanding = 1024 }}
-            run = {{ warmup = '50ms', duration = '500ms' }}"
+            run = {{ warmup = '50ms', duration = '1200ms' }}"
         );
         let spec = quorumbench::spec::Spec::parse(&config, "x.toml", &[]).expect("a valid config");
         let stop = std::sync::atomic::AtomicBool::new(false);

@@ -31,7 +31,7 @@ pub const CONFIG: &str = "name = 'checked'
 pub const NULL: &[&str] = &["machine=null", "reads=0"];
 
 /// Settings with which a stalled thread neither deposes a leader nor misses the whole window.
-pub const PATIENT: &[&str] = &["election_timeout=2s", "duration=600ms"];
+pub const PATIENT: &[&str] = &["election_timeout=2s", "duration=1200ms"];
 
 /// Returns the config with the given settings.
 pub fn spec(set: &[&str]) -> Spec {

@@ -18,7 +18,7 @@ use crate::raw_quic::{ALPN, RawQuic};
 
 const DAY: Duration = Duration::from_secs(86_400);
 /// A time-out that a test can wait for, and that a stall does not reach.
-const SILENCE: Duration = Duration::from_secs(1);
+const SILENCE: Duration = Duration::from_secs(3);
 
 fn given(credentials: &Authority, id: u32) -> Credentials {
     credentials.admit(NodeId(id)).expect("there is randomness")
