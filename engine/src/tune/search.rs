@@ -7,7 +7,28 @@ use super::halving;
 use super::outcome::Outcome;
 use super::rates::How;
 use super::slo::Verdict;
-use super::{Bench, Goal, Load, Observation, Phase, Plan, Settings, Trial};
+use super::{Bench, Goal, Load, Observation, Phase, Settings, Slo, Trial};
+
+/// Input of a search.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Plan {
+    /// Goal of the search.
+    pub goal: Goal,
+    /// Conditions that have to hold.
+    pub slo: Slo,
+    /// Precision of the highest rate, as a share of it, and the difference that a comparison ignores.
+    pub tolerance: f64,
+    /// Settings of the config without tuning.
+    pub default: Settings,
+    /// Settings to try, the default among them.
+    pub candidates: Vec<Settings>,
+    /// Full length of a run: seconds, or for gossip epidemics.
+    pub full: f64,
+    /// Confirming runs of each finalist.
+    pub repetitions: usize,
+    /// Seed of all randomness.
+    pub seed: u64,
+}
 
 /// Candidates that are left after halving.
 pub(super) const FINALISTS: usize = 3;

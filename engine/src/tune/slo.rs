@@ -1,11 +1,53 @@
-//! Service level objectives, such as `p99<5ms` or `rounds_p99<12,residue<1e-4`.
+//! Goals of a search, and service level objectives, such as `p99<5ms` or `rounds_p99<12,residue<1e-4`.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Goal, Observation};
+use super::Observation;
 use crate::spec::{duration_ns, nearest};
+
+/// Goal of a search.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Goal {
+    /// The highest rate of an open loop.
+    MaxThroughput,
+    /// The least traffic of gossip.
+    MinTraffic,
+}
+
+impl Goal {
+    /// All goals.
+    pub const ALL: [Self; 2] = [Self::MaxThroughput, Self::MinTraffic];
+
+    /// Returns the name that `--goal` takes.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::MaxThroughput => "max-throughput",
+            Self::MinTraffic => "min-traffic",
+        }
+    }
+
+    /// Returns the goal with this name.
+    pub fn named(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|goal| goal.name() == name)
+    }
+
+    /// Returns the figure to optimise in a run, and the delay that comes with it.
+    pub(super) fn value_and_delay(self, seen: &Observation) -> (f64, f64) {
+        match self {
+            Self::MaxThroughput => (seen.throughput, seen.figure("p99")),
+            Self::MinTraffic => (seen.figure("traffic"), seen.figure("rounds_mean")),
+        }
+    }
+}
+
+impl fmt::Display for Goal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}
 
 /// Conditions that all have to hold.
 #[derive(Clone, Debug, PartialEq)]

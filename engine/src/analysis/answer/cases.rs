@@ -220,6 +220,24 @@ pub(super) fn extent(values: &[f64]) -> [f64; 2] {
     if values.len() < MANY { bounds(values.iter().copied()) } else { median_interval(values) }
 }
 
+/// Returns the cases with the highest loss if it varies: the question is how well protocols tolerate losses.
+pub(super) fn lossiest<'c, 'a>(cases: &[&'c Point<'a>], axes: &[Axis]) -> Vec<&'c Point<'a>> {
+    let highest = axes.iter().find(|axis| axis.name == "loss").and_then(|axis| axis.values.last());
+    highest.map_or_else(|| cases.to_vec(), |loss| having(cases, "loss", loss))
+}
+
+/// Returns cases with the same leader for all values of `axis`, if figures depend on the leader; `None` if chance
+/// gave them different ones.
+pub(super) fn led_alike<'c, 'a>(cases: &[&'c Point<'a>], axis: &Axis) -> Option<Vec<&'c Point<'a>>> {
+    let leaders: BTreeSet<&str> = cases.iter().map(|case| case.at(LED_BY)).collect();
+    if leaders.len() < 2 {
+        return Some(cases.to_vec());
+    }
+    let candidates = leaders.iter().filter(|leader| !leader.is_empty()).map(|leader| having(cases, LED_BY, leader));
+    let has_all = |cases: &Vec<_>| axis.values.iter().all(|value| !having(cases, &axis.name, value).is_empty());
+    candidates.filter(has_all).max_by_key(Vec::len)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,8 +1,7 @@
 //! Answers for closed loops: the highest throughput.
 
-use super::cases::{self, Axis, Difference, NOISE, Point, amount, difference, extent, having};
-use super::words::{and, name, percent, place, spread, time, times, with};
-use super::{by_axis, doubts_about_echo, led_alike, lossiest, tie};
+use super::cases::{self, Axis, Difference, NOISE, Point, amount, difference, extent, having, led_alike, lossiest};
+use super::words::{and, by_axis, doubts_about_echo, name, percent, place, spread, tie, time, times, with};
 use crate::analysis::lists::listed;
 use crate::text::thousands;
 

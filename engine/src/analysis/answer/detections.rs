@@ -1,8 +1,7 @@
 //! Answers for failure detection: periods until a crash is known, false alarms, and messages.
 
-use super::by_axis;
 use super::cases::{Axis, Case, along, axes};
-use super::words::{count, figure, percent, place, with};
+use super::words::{by_axis, count, figure, percent, place, with};
 use crate::results::{Detection, DetectionResult};
 
 type Point<'a> = Case<'a, DetectionResult>;

@@ -2,9 +2,8 @@
 
 use std::cmp::Ordering;
 
-use super::by_axis;
 use super::cases::{Axis, Point, along, having};
-use super::words::{count, figure, place, spread, with};
+use super::words::{by_axis, count, figure, place, spread, with};
 
 /// Returns the answer by number of proposers, each at its best; `None` if their number does not vary, or no messages
 /// were counted.

@@ -2,9 +2,8 @@
 
 use std::cmp::Ordering;
 
-use super::by_axis;
 use super::cases::{Axis, Case, along, axes};
-use super::words::{and, count, figure, percent, place, with};
+use super::words::{and, by_axis, count, figure, percent, place, with};
 use crate::results::{Epidemic, EpidemicResult};
 
 type Point<'a> = Case<'a, EpidemicResult>;

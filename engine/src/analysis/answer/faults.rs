@@ -4,8 +4,7 @@ use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
 use super::cases::{Axis, Difference, Point, along, difference};
-use super::words::{and, capitalized, spread, time, title};
-use super::{MAX_LINES, by_axis};
+use super::words::{MAX_LINES, and, by_axis, capitalized, spread, time, title};
 use crate::analysis::lists;
 use crate::cluster::VotersUp;
 use crate::results::{FaultLine, PointResult};

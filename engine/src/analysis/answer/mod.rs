@@ -3,8 +3,6 @@
 //! The axes that vary determine the question: protocols are ranked, a log on a disk has a cost, a fault causes an
 //! outage, an epidemic takes rounds. The first sentence answers it; at most three more give details.
 
-use std::collections::BTreeSet;
-
 use crate::analysis::summary::{LED_BY, Row};
 use crate::results::{ConvergenceResult, DetectionResult, EpidemicResult, PointResult, named};
 use crate::spec::ProtocolName;
@@ -29,10 +27,8 @@ mod words;
 #[cfg(test)]
 mod tests;
 
-use cases::{Axis, Case, Point, axes, cases, having};
-
-/// Largest number of sentences in an answer.
-const MAX_LINES: usize = 4;
+use cases::{Point, axes, cases};
+use words::MAX_LINES;
 
 /// Returns the answer of a run, one sentence in each line, the most important first; empty without results.
 pub(crate) fn answer<'a>(
@@ -142,64 +138,4 @@ pub(crate) fn importance(axis: &str, is_quantity: bool) -> usize {
     let first = FIRST.iter().position(|each| *each == axis);
     let last = LAST.iter().position(|each| *each == axis).map(|place| FIRST.len() + 2 + place);
     first.or(last).unwrap_or(FIRST.len() + usize::from(is_quantity))
-}
-
-/// Returns the end of a sentence that compares a point with `echo`; empty unless the figures of `echo` are doubtful.
-fn doubts_about_echo(case: &Point<'_>) -> &'static str {
-    let is_doubtful = case.runs.iter().any(|run| run.floor.as_ref().is_some_and(|floor| floor.echo_doubtful));
-    if is_doubtful { ", whose own figures are doubtful" } else { "" }
-}
-
-/// Returns the cases with the highest loss if it varies: the question is how well protocols tolerate losses.
-fn lossiest<'c, 'a>(cases: &[&'c Point<'a>], axes: &[Axis]) -> Vec<&'c Point<'a>> {
-    let highest = axes.iter().find(|axis| axis.name == "loss").and_then(|axis| axis.values.last());
-    highest.map_or_else(|| cases.to_vec(), |loss| having(cases, "loss", loss))
-}
-
-/// Returns cases with the same leader for all values of `axis`, if figures depend on the leader; `None` if chance
-/// gave them different ones.
-fn led_alike<'c, 'a>(cases: &[&'c Point<'a>], axis: &Axis) -> Option<Vec<&'c Point<'a>>> {
-    let leaders: BTreeSet<&str> = cases.iter().map(|case| case.at(LED_BY)).collect();
-    if leaders.len() < 2 {
-        return Some(cases.to_vec());
-    }
-    let candidates = leaders.iter().filter(|leader| !leader.is_empty()).map(|leader| having(cases, LED_BY, leader));
-    let has_all = |cases: &Vec<_>| axis.values.iter().all(|value| !having(cases, &axis.name, value).is_empty());
-    candidates.filter(has_all).max_by_key(Vec::len)
-}
-
-/// Returns the beginning of a sentence about cases without a clear difference, such as `raft and zab tie`.
-fn tie(cases: &[&Point<'_>], axis: &Axis) -> String {
-    let names: Vec<String> = cases.iter().map(|case| words::name(&axis.name, case.at(&axis.name))).collect();
-    let is_untold = cases.iter().any(|case| case.runs.len() < 2);
-    let why = if is_untold { "cannot be told apart from one repetition" } else { "tie" };
-    format!("{} {why}", words::and(&names))
-}
-
-/// Lists the figure of each case that has it, by their values on an axis.
-fn by_axis<R>(
-    figure: &str,
-    axis: &Axis,
-    cases: &[&Case<'_, R>],
-    of: impl Fn(&Case<'_, R>) -> Option<String>,
-) -> Option<String> {
-    let figures = cases.iter().filter_map(|case| Some((case.at(&axis.name).to_owned(), of(case)?)));
-    by_value(figure, axis, &figures.collect::<Vec<_>>())
-}
-
-/// Returns a sentence such as `Commands/s by transport: 412,000 with mem, 200,000 with tcp.`, shortened to a few values.
-fn by_value(figure: &str, axis: &Axis, figures: &[(String, String)]) -> Option<String> {
-    const MAX_VALUES: usize = 6;
-    let last = figures.len().checked_sub(1).filter(|&last| last > 0)?;
-    let step = figures.len().div_ceil(MAX_VALUES);
-    let shown = figures.iter().enumerate().filter(|(place, _)| place % step == 0 || *place == last);
-    let said: Vec<String> =
-        shown.map(|(_, (value, figure))| format!("{figure} with {}", words::value(value))).collect();
-    let title = match axis.name.as_str() {
-        "commands" => "batch size".to_owned(),
-        "outstanding" => "commands in flight".to_owned(),
-        "reads" => "share of reads".to_owned(),
-        name => name.replace('_', " "),
-    };
-    Some(format!("{figure} by {title}: {}.", said.join(", ")))
 }

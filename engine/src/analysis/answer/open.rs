@@ -1,9 +1,8 @@
 //! Answers for open loops: the highest sustained rate, and its response times.
 
-use super::cases::{Axis, Difference, Point, along, difference, having};
+use super::cases::{Axis, Difference, Point, along, difference, having, led_alike, lossiest};
 use super::closed::fastest;
-use super::words::{and, name, place, spread, time, value, with};
-use super::{by_axis, by_value, doubts_about_echo, led_alike, lossiest, tie};
+use super::words::{and, by_axis, by_value, doubts_about_echo, name, place, spread, tie, time, value, with};
 use crate::analysis::lists::{listed, median};
 use crate::analysis::summary::LED_BY;
 use crate::results::{Percentiles, PointResult};

@@ -1,8 +1,7 @@
 //! Answers for replicas that reconcile: bytes and rounds until all agree, and deleted items that come back.
 
 use super::cases::{Axis, Case, along, axes, having};
-use super::words::{count, figure, one, percent, place};
-use super::{by_axis, by_value};
+use super::words::{by_axis, by_value, count, figure, one, percent, place};
 use crate::analysis::lists::median;
 use crate::results::ConvergenceResult;
 

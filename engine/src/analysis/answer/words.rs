@@ -1,11 +1,14 @@
 //! Phrases for coordinates, figures and differences.
 
-use super::cases::{Axis, Case, extent};
+use super::cases::{Axis, Case, Point, extent};
 use crate::analysis::lists::median;
 use crate::analysis::summary::LED_BY;
 use crate::text::{digits, thousands, trimmed};
 
 pub(super) use crate::text::short_time_text as time;
+
+/// Largest number of sentences in an answer.
+pub(super) const MAX_LINES: usize = 4;
 
 /// Returns the value alone if it is clear without its axis, or else `axis=value`.
 pub(super) fn name(axis: &str, value: &str) -> String {
@@ -140,4 +143,45 @@ pub(super) fn and(names: &[String]) -> String {
         [most @ .., last] if !most.is_empty() => format!("{} and {last}", most.join(", ")),
         _ => names.concat(),
     }
+}
+
+/// Returns the end of a sentence that compares a point with `echo`; empty unless the figures of `echo` are doubtful.
+pub(super) fn doubts_about_echo(case: &Point<'_>) -> &'static str {
+    let is_doubtful = case.runs.iter().any(|run| run.floor.as_ref().is_some_and(|floor| floor.echo_doubtful));
+    if is_doubtful { ", whose own figures are doubtful" } else { "" }
+}
+
+/// Returns the beginning of a sentence about cases without a clear difference, such as `raft and zab tie`.
+pub(super) fn tie(cases: &[&Point<'_>], axis: &Axis) -> String {
+    let names: Vec<String> = cases.iter().map(|case| name(&axis.name, case.at(&axis.name))).collect();
+    let is_untold = cases.iter().any(|case| case.runs.len() < 2);
+    let why = if is_untold { "cannot be told apart from one repetition" } else { "tie" };
+    format!("{} {why}", and(&names))
+}
+
+/// Lists the figure of each case that has it, by their values on an axis.
+pub(super) fn by_axis<R>(
+    figure: &str,
+    axis: &Axis,
+    cases: &[&Case<'_, R>],
+    of: impl Fn(&Case<'_, R>) -> Option<String>,
+) -> Option<String> {
+    let figures = cases.iter().filter_map(|case| Some((case.at(&axis.name).to_owned(), of(case)?)));
+    by_value(figure, axis, &figures.collect::<Vec<_>>())
+}
+
+/// Returns a sentence such as `Commands/s by transport: 412,000 with mem, 200,000 with tcp.`, shortened to a few values.
+pub(super) fn by_value(figure: &str, axis: &Axis, figures: &[(String, String)]) -> Option<String> {
+    pub(super) const MAX_VALUES: usize = 6;
+    let last = figures.len().checked_sub(1).filter(|&last| last > 0)?;
+    let step = figures.len().div_ceil(MAX_VALUES);
+    let shown = figures.iter().enumerate().filter(|(place, _)| place % step == 0 || *place == last);
+    let said: Vec<String> = shown.map(|(_, (at, figure))| format!("{figure} with {}", value(at))).collect();
+    let title = match axis.name.as_str() {
+        "commands" => "batch size".to_owned(),
+        "outstanding" => "commands in flight".to_owned(),
+        "reads" => "share of reads".to_owned(),
+        name => name.replace('_', " "),
+    };
+    Some(format!("{figure} by {title}: {}.", said.join(", ")))
 }

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use serde_json::Value as Json;
 
-use super::{Document, Labels, percent_encoded};
+use super::document::{Document, Labels, percent_encoded};
 use crate::analysis::compare::{Metric, Unit};
 use crate::results::StoredRun;
 

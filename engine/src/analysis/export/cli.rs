@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 
-use super::{Document, Format, export, notes, wide};
+use super::document::Document;
+use super::{Format, export, notes, wide};
 use crate::results::{self, StoredRun, replace};
 use crate::text::console::{Failure, note, print};
 

@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value as Json, json};
 
-use super::{Document, Labels, Summary, percent_encoded, summaries};
+use super::document::{Document, Labels, Summary, percent_encoded, summaries};
 use crate::analysis::compare::Metric;
 use crate::results::StoredRun;
 

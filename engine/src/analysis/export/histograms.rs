@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime};
 use hdrhistogram::Histogram;
 use serde_json::Value as Json;
 
-use super::{Document, Labels};
+use super::document::{Document, Labels};
 use crate::results::{StoredRun, decode_histogram, log_head, log_line};
 
 /// Returns a log with the three histograms of each point and repetition, tagged with their names. Their times follow

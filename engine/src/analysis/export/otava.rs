@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value as Json;
 
+use super::document::{Document, Labels, summaries};
 use super::tables::{as_text, csv_text};
-use super::{Document, Labels, summaries};
 use crate::analysis::compare::metric::void;
 use crate::results::{Machines, StoredRun};
 

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use serde_json::Value as Json;
 
-use super::{Document, Labels};
+use super::document::{Document, Labels};
 use crate::analysis::compare::{Metric, Unit};
 use crate::results::StoredRun;
 

@@ -2,7 +2,7 @@
 
 use serde_json::Value as Json;
 
-use super::{Document, Labels, Summary, summaries_of};
+use super::document::{Document, Labels, Summary, summaries_of};
 use crate::analysis::compare::{Metric, Unit};
 use crate::results::{Coordinates, StoredRun};
 

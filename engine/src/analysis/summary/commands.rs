@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value as Json;
 
 use super::doubts::Doubts;
-use super::{LED_BY, Row, coordinate_text};
+use super::row::{LED_BY, Row, coordinate_text};
 use crate::analysis::lists::bounds;
 use crate::results::warnings::{PERCENTILES, samples_needed};
 use crate::results::{Floor, Leaders, Percentiles};

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use super::Row;
+use super::row::Row;
 use crate::analysis::lists::grouped;
 use crate::results::warnings::is_mostly_lag;
 use crate::results::{FaultLine, Percentiles, PointResult, code_of};

@@ -1,7 +1,7 @@
 //! Table of faults and their consequences, shown below the table of commands.
 
-use super::Row;
 use super::medians::{Column, Line, axes};
+use super::row::Row;
 use crate::cluster::Side;
 use crate::results::FaultLine;
 use crate::spec::Spec;

@@ -1,6 +1,7 @@
 //! Tables of results over many trials, with a row for each point and repetition.
 
-use super::{Coordinates, Order, coordinate_text};
+use super::order::Order;
+use super::row::{Coordinates, coordinate_text};
 use crate::results::{Spread, axis_text};
 use crate::spec::Spec;
 use crate::text::{digits, terminal, two_digits};

@@ -1,6 +1,6 @@
 //! Tables whose figures are medians, as of faults and of transactions.
 
-use super::Row;
+use super::row::Row;
 use crate::analysis::lists::median;
 use crate::spec::Spec;
 use crate::text::{NONE, terminal};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::Coordinates;
+use super::row::Coordinates;
 use crate::spec::{Point, Spec};
 
 /// Points of a config, in their order.

@@ -1,7 +1,7 @@
 //! Tables of transactions, shown below the table of commands.
 
-use super::Row;
 use super::medians::{self, Line, axes};
+use super::row::Row;
 use crate::results::{Percentiles, PointResult, TransactionResult};
 use crate::spec::Spec;
 use crate::text::terminal::{self, wrap};

@@ -1,7 +1,7 @@
 //! Tables of epidemics, of failure detection, and of replicas that reconcile.
 
-use super::Coordinates;
 use super::figures::{Column, Table, percent, with_interval};
+use super::row::Coordinates;
 use crate::analysis::lists::{grouped, listed};
 use crate::results::{Convergence, ConvergenceResult, DetectionResult, EpidemicResult, Spread, axis_text, code_of};
 use crate::spec::Spec;

@@ -1,0 +1,95 @@
+//! An exported file, and the names and summaries of the points in it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::Value as Json;
+
+use crate::analysis::compare::Metric;
+use crate::analysis::compare::statistics::median;
+use crate::analysis::lists::listed;
+use crate::results::{Coordinates, StoredRun};
+
+/// File in an export format.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Document {
+    /// Name of the file.
+    pub name: String,
+    /// Content of the file.
+    pub text: String,
+}
+
+impl Document {
+    pub(super) fn new(name: impl Into<String>, text: String) -> Self {
+        Self { name: name.into(), text }
+    }
+}
+
+/// Names of points, made of the coordinates that vary.
+pub(super) struct Labels<'a> {
+    pub(super) varied: BTreeSet<&'a str>,
+}
+
+impl<'a> Labels<'a> {
+    /// Finds the axes with several values among the points of `runs`.
+    pub(super) fn of(runs: impl IntoIterator<Item = &'a StoredRun>) -> Self {
+        let (mut first, mut varied) = (BTreeMap::new(), BTreeSet::new());
+        for (axis, value) in runs.into_iter().flat_map(|run| run.points.keys()).flatten() {
+            if *first.entry(axis).or_insert(value) != value {
+                varied.insert(axis.as_str());
+            }
+        }
+        Self { varied }
+    }
+
+    /// Returns a point's coordinates on the axes that vary.
+    pub(super) fn coordinates<'p>(&self, point: &'p Coordinates) -> impl Iterator<Item = (&'p str, &'p str)> {
+        let varied = point.iter().filter(|(axis, _)| self.varied.contains(axis.as_str()));
+        varied.map(|(axis, value)| (axis.as_str(), value.as_str()))
+    }
+
+    /// Returns a point's name, such as `protocol=raft/rate=20000`; with a single point, the experiment's name.
+    pub(super) fn name(&self, run: &StoredRun, point: &Coordinates) -> String {
+        // Paths stay as they are, but are quoted if they could be mistaken for a coordinate.
+        let plain =
+            |value: &str| if value.contains('/') && value.contains('=') { format!("{value:?}") } else { value.into() };
+        self.joined(run, point, plain)
+    }
+
+    /// Returns a point's name, with axes and values encoded by `written`.
+    pub(super) fn joined(&self, run: &StoredRun, point: &Coordinates, written: impl Fn(&str) -> String) -> String {
+        let parts: Vec<String> =
+            self.coordinates(point).map(|(axis, value)| format!("{}={}", written(axis), written(value))).collect();
+        if parts.is_empty() { run.name().to_owned() } else { parts.join("/") }
+    }
+}
+
+/// Encodes the characters that `is_special` as URLs do, and `%` too, so that different texts stay different.
+pub(super) fn percent_encoded(text: &str, is_special: impl Fn(char) -> bool) -> String {
+    let encoded = |c: char| listed(c.to_string().bytes(), |byte| format!("%{byte:02X}"), "");
+    text.chars().map(|c| if c == '%' || is_special(c) { encoded(c) } else { c.to_string() }).collect()
+}
+
+/// Metric over the repetitions of a point.
+pub(crate) struct Summary {
+    pub(crate) metric: Metric,
+    pub(crate) median: f64,
+    pub(super) least: f64,
+    pub(super) most: f64,
+    pub(super) repetitions: usize,
+}
+
+/// Summarises the metrics that are compared by default.
+pub(crate) fn summaries(lines: &[Json]) -> Vec<Summary> {
+    summaries_of(lines, |metric| metric.by_default)
+}
+
+/// Summarises the metrics that are `wanted`.
+pub(super) fn summaries_of(lines: &[Json], wanted: impl Fn(&Metric) -> bool) -> Vec<Summary> {
+    let summary = |metric: Metric| {
+        let mut values: Vec<f64> = lines.iter().filter_map(|line| metric.of(line)).collect();
+        values.sort_unstable_by(f64::total_cmp);
+        let (&least, &most) = (values.first()?, values.last()?);
+        Some(Summary { metric, median: median(&values), least, most, repetitions: values.len() })
+    };
+    Metric::ALL.into_iter().filter(wanted).filter_map(summary).collect()
+}

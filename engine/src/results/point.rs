@@ -1,0 +1,452 @@
+//! Results of points with commands: the lines they add to `points.jsonl`.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value as Json};
+
+#[cfg(doc)]
+use super::EpidemicResult;
+use super::{Percentiles, TransactionResult, percentiles};
+use crate::cluster::{LinkCounts, LinkLine, Memory, SplitReport, VotersUp};
+use crate::host::Interference;
+use crate::spec::{Mover, ProtocolName};
+use crate::text::json_text;
+
+/// The version of a line of `points.jsonl`.
+pub const POINT_SCHEMA: &str = "quorumbench.point/1";
+
+/// A line of `points.jsonl`: one repetition of one point. Points of gossip have [`EpidemicResult`]s instead.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct PointResult {
+    /// Version of this format: [`POINT_SCHEMA`].
+    pub schema: String,
+    /// The experiment's name.
+    pub name: String,
+    /// Number of the repetition, from 0.
+    pub repetition: usize,
+    /// `"real"`: measured on a wall clock. `"virtual"`: computed in virtual time. The two cannot be compared.
+    pub world: String,
+    /// The seed of this repetition.
+    pub seed: u64,
+    /// The point's value on every axis, including those that the experiment does not vary.
+    pub axes: Map<String, Json>,
+    /// The program's choice for keys that the config leaves open: `window` and `pin`.
+    #[serde(default, skip_serializing_if = "Map::is_empty")]
+    pub chosen: Map<String, Json>,
+    /// Commands a second that the open loop was to send; null in a closed loop, which offers nothing.
+    pub offered_per_s: Option<f64>,
+    /// Commands a second that were answered inside the window.
+    pub completed_per_s: f64,
+    /// Commands in the histograms: those due in the measured window, and in a closed loop also those in flight
+    /// throughout it.
+    pub commands: u64,
+    /// Those of `commands` that were never answered. Their time until they were given up is in the histograms.
+    pub errors: u64,
+    /// Share of `commands` that were answered within `load.timeout`; absent without that limit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub availability: Option<f64>,
+    /// Commands dropped by the generator. Always 0: it sends them late instead.
+    pub shed: u64,
+    /// Commands that were due while too many were in flight, and went out later.
+    pub late: u64,
+    /// Batches sent again.
+    pub resent: u64,
+    /// True if the whole measured run was verified to be linearizable, with slot order as the witness. A run that was
+    /// not linearizable is not stored.
+    #[serde(default)]
+    pub checked: bool,
+    /// Commands verified, including those outside the window; 0 without a check, and in results of older versions.
+    #[serde(default)]
+    pub checked_commands: u64,
+    /// The measured window's length.
+    pub window_ns: u64,
+    /// From the intended send to the answer. Like `service_ns`, without a sample where no command was ever answered.
+    pub response_ns: Percentiles,
+    /// From the actual send to the answer.
+    pub service_ns: Percentiles,
+    /// From the intended to the actual send: the generator's own delay.
+    pub send_lag_ns: Percentiles,
+    /// From a write's acceptance at one replica to its merge at another, for each write of the window and each other
+    /// replica. Only replicas that merge have it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub staleness_ns: Option<Percentiles>,
+    /// Share of these merges that happened before the point ended. The others are missing from `staleness_ns`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub merged_share: Option<f64>,
+    /// Largest share of the window that any client's thread waited for a core, which delays its answers. Null in
+    /// virtual time, and if the kernel does not report it.
+    #[serde(default)]
+    pub client_core_wait: Option<f64>,
+    /// The cost of a command.
+    pub cost: Cost,
+    /// The cost of polling before a sleep, which `cost` and `client_core_wait` leave out.
+    #[serde(default)]
+    pub polling: Polling,
+    /// Statistics of the logs; null without logs on a disk.
+    #[serde(default)]
+    pub storage: Option<Storage>,
+    /// Statistics of the emulated links; null without emulation.
+    #[serde(default)]
+    pub link: Option<Link>,
+    /// Memory of the processes.
+    #[serde(default)]
+    pub memory: Memory,
+    /// CPU time lost to other programs or the hypervisor in the window; null in virtual time, and where the kernel does
+    /// not say.
+    #[serde(default)]
+    pub interference: Option<Interference>,
+    /// The congestion control that its TCP sockets had; null without any.
+    #[serde(default)]
+    pub tcp_congestion: Option<String>,
+    /// Ratios of this point to its floors in the same run and repetition; null where the run has none.
+    pub floor: Option<Floor>,
+    /// Consensus groups led by each replica; null in results from before there were several.
+    #[serde(default)]
+    pub leaders: Option<Leaders>,
+    /// Reasons to doubt the numbers, each `code: explanation`.
+    pub warnings: Vec<String>,
+    /// Elections and faults.
+    pub events: Vec<EventLine>,
+    /// Results of the faults, in the order of the config, each as often as it was to happen.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub faults: Vec<FaultLine>,
+    /// Figures of transactions; absent where clients send single commands.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub transactions: Option<TransactionResult>,
+    /// Round trip of a cache line between two cores, before and after: a virtual machine's cores move.
+    pub core_round_trip_ns: [f64; 2],
+    /// The full histograms.
+    pub histograms: Histograms,
+}
+
+/// The cost of polling before a sleep, in the window, by nodes that wait by `block`. Times are estimates.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Polling {
+    /// CPU time of all replicas.
+    pub replica_cpu_ns: u64,
+    /// CPU time of all clients.
+    pub client_cpu_ns: u64,
+    /// Time that all clients waited for a core while they polled and there was nothing to take.
+    pub client_core_wait_ns: u64,
+    /// System calls of all replicas and clients.
+    pub syscalls: u64,
+}
+
+/// The cost of a command, over all threads, replicas and clients together. Each figure is divided by the commands
+/// answered in the window, unless its name says otherwise; without an answered command it is not a number, and null in
+/// JSON.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct Cost {
+    /// CPU time of the whole run: of its process, or of all of them.
+    #[serde(deserialize_with = "percentiles::number_or_nan")]
+    #[schemars(with = "Option<f64>")]
+    pub cpu_ns_per_command: f64,
+    /// CPU time of the replicas: of their processes, or of their threads and those that write their logs.
+    #[serde(deserialize_with = "percentiles::number_or_nan")]
+    #[schemars(with = "Option<f64>")]
+    pub replica_cpu_ns_per_command: f64,
+    /// CPU time of the clients, the generator's own: of their processes, or of their threads.
+    #[serde(deserialize_with = "percentiles::number_or_nan")]
+    #[schemars(with = "Option<f64>")]
+    pub client_cpu_ns_per_command: f64,
+    /// System calls. Each poll of a node that waits by `yield` is one, whether it finds anything or not.
+    #[serde(deserialize_with = "percentiles::number_or_nan")]
+    #[schemars(with = "Option<f64>")]
+    pub syscalls_per_command: f64,
+    /// Payload bytes copied in user space.
+    #[serde(deserialize_with = "percentiles::number_or_nan")]
+    #[schemars(with = "Option<f64>")]
+    pub copied_bytes_per_command: f64,
+    /// Bytes handed to the network, heads included; over `quic` those of whole datagrams.
+    #[serde(deserialize_with = "percentiles::number_or_nan")]
+    #[schemars(with = "Option<f64>")]
+    pub wire_bytes_per_command: f64,
+    /// Commands in a slot, as the replicas delivered them.
+    #[serde(deserialize_with = "percentiles::number_or_nan")]
+    #[schemars(with = "Option<f64>")]
+    pub commands_per_slot: f64,
+    /// Protocol frames between replicas per slot, counted once per recipient and including heartbeats. Slots are those
+    /// of the replica that delivered most in the window; null if there were none.
+    #[serde(default)]
+    pub messages_per_slot: Option<f64>,
+    /// Bytes of protocol frames between replicas per slot, heads included.
+    #[serde(default)]
+    pub bytes_per_slot: Option<f64>,
+    /// Rounds of phase 1 started per slot; zero for a protocol that does not run it for each slot.
+    #[serde(default)]
+    pub rounds_per_slot: Option<f64>,
+}
+
+/// Statistics of the replicas' logs on a disk, and of the disk alone.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct Storage {
+    /// The file system of the logs.
+    pub file_system: String,
+    /// Syncs a second in the window, of all logs together; 0 where nothing is synced.
+    pub syncs_per_s: f64,
+    /// Commands answered in the window per sync of one log, averaged over the logs; null without syncs.
+    pub commands_per_sync: Option<f64>,
+    /// Writes a second in the window, of all logs together.
+    pub writes_per_s: f64,
+    /// Bytes a second written to all logs: batches with their padding, zeros that prepare segments, and snapshots.
+    pub written_bytes_per_s: f64,
+    /// From a log's write to the end of its sync, as the replicas saw it in the measured window; without syncs, to the
+    /// end of the write.
+    pub write_ns: Percentiles,
+    /// The disk's own latency: a write of 4 KiB and its sync, measured before the run, one at a time and with no core
+    /// asleep.
+    pub alone_ns: Percentiles,
+    /// Like `alone_ns`, but with one file per log written and synced at once, in nanoseconds. It shows the cost of
+    /// sharing a disk.
+    pub together_ns: Percentiles,
+    /// The full histogram of `write_ns`, in base64 of its V2-deflate form.
+    pub write_histogram: String,
+    /// The full histogram of `alone_ns`, in the same form.
+    pub alone_histogram: String,
+}
+
+/// Statistics of emulated links, beside the settings.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct Link {
+    /// The shortest configured one-way delay between two nodes that is above zero; zero if there is none.
+    pub shortest_ns: u64,
+    /// Delay beyond the due time of each frame that was held, from the start to the end of the point; or of each
+    /// packet in the window. Null where the kernel moves packets, and does not say.
+    pub late_ns: Option<Percentiles>,
+    /// The full histogram, in base64 of its V2-deflate form.
+    pub late_histogram: Option<String>,
+    /// Counts of packets; null for links without packets.
+    #[serde(default)]
+    pub packets: Option<Packets>,
+}
+
+/// Counts of packets in the window, over all links unless the field says otherwise. Counts of `netem` are of the whole
+/// point.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct Packets {
+    /// The mover of packets: `tun`, a process of this program, or `netem`, the kernel.
+    #[serde(default = "tun")]
+    pub mover: String,
+    /// The configured share of lost packets; where links differ, weighted by their packets.
+    pub loss_asked: f64,
+    /// The share of packets that were lost.
+    pub loss: f64,
+    /// Counts over all links.
+    #[serde(flatten)]
+    pub all: LinkCounts,
+    /// Packets that the kernel dropped because the mover did not take them fast enough, in the whole point. Null where
+    /// the kernel is the mover.
+    pub overrun: Option<u64>,
+    /// The share of the window that the mover worked. Null where the kernel is the mover.
+    pub mover_busy: Option<f64>,
+    /// The counts of each link.
+    pub links: Vec<LinkLine>,
+}
+
+/// Returns the only mover that older versions had, for their results.
+fn tun() -> String {
+    Mover::Tun.name().into()
+}
+
+/// Ratios of a point to its floors, the baselines `echo` and `star`. Below 1 is less throughput, or a shorter time.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[allow(missing_docs)]
+pub struct Floor {
+    pub echo_throughput_ratio: Option<f64>,
+    pub echo_p50_ratio: Option<f64>,
+    pub echo_p99_ratio: Option<f64>,
+    pub star_throughput_ratio: Option<f64>,
+    pub star_p50_ratio: Option<f64>,
+    pub star_p99_ratio: Option<f64>,
+    /// True if the floor's own figures are doubtful, so that its ratios say little.
+    pub echo_doubtful: bool,
+    pub star_doubtful: bool,
+}
+
+/// Leadership by replica: the number of consensus groups that each led. A replica that was down, or whose process was
+/// killed and does not remember, led none. Without leaders, every replica leads every group.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Leaders {
+    /// At the start of the window.
+    pub start: Vec<u32>,
+    /// At the end of the window.
+    pub end: Vec<u32>,
+    /// The region of each replica; empty where the config names none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub regions: Vec<String>,
+    /// Set if some replica is further from clients or from the others than another: the figures then depend on who led.
+    #[serde(default)]
+    pub uneven: bool,
+}
+
+impl Leaders {
+    /// Returns the only replica that led when the window opened; `None` if there were several or none.
+    pub fn first(&self) -> Option<usize> {
+        let mut leaders = self.start.iter().enumerate().filter(|&(_, &groups)| groups > 0).map(|(id, _)| id);
+        leaders.next().filter(|_| leaders.next().is_none())
+    }
+
+    /// Returns the replicas that led when the window opened, and those when it closed if they differ, by region or id.
+    pub fn names(&self) -> String {
+        let names = |led: &[u32]| {
+            let mut names: Vec<String> = Vec::new();
+            for (id, _) in led.iter().enumerate().filter(|&(_, &groups)| groups > 0) {
+                let name = self.regions.get(id).map_or_else(|| format!("replica {id}"), String::clone);
+                if !names.contains(&name) {
+                    names.push(name);
+                }
+            }
+            if names.is_empty() { "nobody".into() } else { names.join(" and ") }
+        };
+        let (start, end) = (names(&self.start), names(&self.end));
+        if start == end { start } else { format!("{start}, then {end}") }
+    }
+}
+
+/// An election, or a step of a fault.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct EventLine {
+    /// Nanoseconds from the start of the window; negative before it.
+    pub at_ns: i64,
+    /// `leader` (of several consensus groups, the first), `killed`, `restarted`, `transfer`, `paused`, `resumed`,
+    /// `isolated`, `healed`, `slowed`, `recovered`, `caught-up`, `split`, `joined`, `reconfiguring`, `reconfigured`.
+    pub kind: String,
+    /// The replica's id.
+    pub node: u32,
+}
+
+/// The results of one fault. See `docs/faults.md`. Null if a figure does not apply, or if it did not happen within the
+/// window.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct FaultLine {
+    /// The kind of fault, as in the config.
+    pub kind: String,
+    /// The replica that was hit; null if the fault never began.
+    pub target: Option<u32>,
+    /// The actual start, in nanoseconds from the start of the window.
+    pub at_ns: Option<i64>,
+    /// The actual end, or the commit of a change of membership.
+    pub until_ns: Option<i64>,
+    /// The longest time without a completed command.
+    pub gap_ns: Option<u64>,
+    /// Time until a replica began to lead.
+    pub leader_ns: Option<u64>,
+    /// Time until throughput was back within a tenth of what it had been; zero if it never left.
+    pub throughput_back_ns: Option<u64>,
+    /// Time until p99 was back within twice what it had been; zero if it never left.
+    pub p99_back_ns: Option<u64>,
+    /// From the fault's end until the replica had applied what the others had at that moment. After a split, until all
+    /// replicas had; for new members, from the fault's start.
+    pub catch_up_ns: Option<u64>,
+    /// Bytes that the replica received while catching up, for any purpose.
+    pub catch_up_bytes: Option<u64>,
+    /// The replica's largest lag, in slots.
+    pub lag_slots: Option<u64>,
+    /// For a replica that was slowed down and works on: whether the lag still grew at the end.
+    pub lag_grows: Option<bool>,
+    /// The most bytes of log that the replica kept in memory.
+    pub kept_bytes: Option<u64>,
+    /// The most bytes of log that any other replica kept in memory.
+    pub others_kept_bytes: Option<u64>,
+    /// Commands whose outcome was unknown when their client stopped waiting.
+    pub unknown: u64,
+    /// Commands that were sent again.
+    pub resent: u64,
+    /// Acknowledged commands that are missing from the log. Only `--check` counts them, and a run with any is not
+    /// stored.
+    pub lost: Option<u64>,
+    /// The deepest fall of throughput, in percent of what it had been.
+    #[serde(default)]
+    pub dip_percent: Option<u64>,
+    /// The time that a change of membership took.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub change_ns: Option<u64>,
+    /// Set if a change of membership went by joint consensus.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub joint: bool,
+    /// The voters that were up once the fault had begun.
+    #[serde(default)]
+    pub voters: Option<VotersUp>,
+    /// The results of each side of a split.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub split: Option<SplitReport>,
+}
+
+impl FaultLine {
+    /// Returns the voters that were up, if they were no majority.
+    pub fn minority(&self) -> Option<VotersUp> {
+        self.voters.filter(|voters| !voters.is_majority())
+    }
+}
+
+/// HDR histograms in base64 of their V2-deflate form.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[allow(missing_docs)]
+pub struct Histograms {
+    pub response: String,
+    pub service: String,
+    pub send_lag: String,
+}
+
+impl PointResult {
+    /// Returns true for results computed in virtual time, which never compare with measured ones.
+    pub fn is_virtual(&self) -> bool {
+        self.world == "virtual"
+    }
+
+    /// Returns true if other points cannot be judged by this one: its commands were late, it was overloaded, limited
+    /// by the generator, or on a machine that others kept busy.
+    pub fn is_doubtful(&self) -> bool {
+        self.warnings.iter().any(|warning| voids(warning))
+    }
+
+    /// Returns the leaders that the figures depend on; `None` if any other leader would have given the same figures,
+    /// or none leads.
+    pub fn led_by(&self) -> Option<String> {
+        self.leaders_if_led().filter(|leaders| leaders.uneven).map(Leaders::names)
+    }
+
+    /// Returns [`leaders`](Self::leaders) if the protocol has leaders.
+    pub fn leaders_if_led(&self) -> Option<&Leaders> {
+        let protocol = ProtocolName::named(&self.axis("protocol"))?;
+        self.leaders.as_ref().filter(|_| !protocol.is_leaderless())
+    }
+
+    /// Returns a coordinate as the config writes it; empty where the axis does not apply.
+    pub fn axis(&self, name: &str) -> String {
+        axis_text(&self.axes, name)
+    }
+
+    /// Returns the coordinates in `axes` for people and for tags, such as `protocol=raft/rate=20000`.
+    pub fn label(&self, axes: &[&str]) -> String {
+        let named = |axis: &&str| Some(format!("{axis}={}", self.axis(axis))).filter(|_| self.axes.contains_key(*axis));
+        axes.iter().filter_map(named).collect::<Vec<_>>().join("/")
+    }
+}
+
+/// Returns true if a warning makes its point unfit as a reference for others.
+pub(crate) fn voids(warning: &str) -> bool {
+    ["late", "overloaded", "no_majority", "generator_limited", "unanswered", BUSY_MACHINE].contains(&code_of(warning))
+}
+
+/// Returns the part of a warning before its colon.
+pub(crate) fn code_of(warning: &str) -> &str {
+    warning.split(':').next().unwrap_or(warning)
+}
+
+/// Returns the warnings of a stored line.
+pub(crate) fn warnings_of(line: &Json) -> impl Iterator<Item = &str> {
+    line["warnings"].as_array().into_iter().flatten().filter_map(Json::as_str)
+}
+
+/// Returns the codes of a stored line's warnings that make it unfit as a reference for others.
+pub(crate) fn voiding_codes(line: &Json) -> impl Iterator<Item = &str> {
+    warnings_of(line).filter(|warning| voids(warning)).map(code_of)
+}
+
+/// Code of the warning that other processes or machines took much of the cores' time.
+pub(crate) const BUSY_MACHINE: &str = "busy_machine";
+
+pub(crate) fn axis_text(axes: &Map<String, Json>, name: &str) -> String {
+    axes.get(name).filter(|value| !value.is_null()).map(json_text).unwrap_or_default()
+}
