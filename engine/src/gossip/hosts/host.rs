@@ -94,12 +94,13 @@ impl Host {
         let (control, mut inbox) = (self.stage.control.clone(), Vec::new());
         greeting::greet(self.id, &self.stage, transport)?;
         while !control.stopped() {
-            if let Some(plan) = self.stage.next(self.number) {
-                self.begin(&plan, transport.counters());
-            }
             let due = self.next_turn().min(control.clock().now() + LOOK_NS);
             transport.recv(due, &mut inbox)?;
             self.wake(control.clock().now(), due);
+            // The frames may be of a trial that began during the wait.
+            if let Some(plan) = self.stage.next(self.number) {
+                self.begin(&plan, transport.counters());
+            }
             self.begin_cycles(control.clock().now());
             for frame in inbox.drain(..) {
                 self.hear(control.clock().now(), frame);
