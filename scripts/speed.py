@@ -32,6 +32,7 @@ ROWS = [
     "transport=uring",
     "transport=uring protocol=multipaxos",
     "transport=uring protocol=zab",
+    "transport=uring protocol=star",
     "transport=uring protocol=echo",
     "transport=quic",
 ]

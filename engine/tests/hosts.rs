@@ -87,7 +87,7 @@ fn two_builds_take_turns_on_the_hosts() {
 #[ignore = "long"]
 fn tune_searches_on_the_hosts() {
     let goal = ["--goal", "max-throughput", "--slo", "p99<10s"];
-    let set = ["--set", "tune=[batch.window]", "--set", "window=[1,4]", "--set", "run.duration=500ms"];
+    let set = ["--set", "tune=[batch.window]", "--set", "window=[1,4]", "--set", "run.duration=1s"];
     let desk = Desk::new(CONFIG);
     let said = desk.run(&[&["tune", "x.toml"], &goal[..], &set, &["--hosts", "here,here,here"]].concat());
     assert!(matches!(said.code, Some(0 | 4 | 5)), "a busy machine may hold nothing: {said:?}");

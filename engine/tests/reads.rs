@@ -36,7 +36,7 @@ fn a_leader_that_dies_and_returns_answers_no_read_wrongly() {
     for &mode in ReadsMode::ALL {
         // Only one replica dies: it returns empty, so a second death could lose commands that only these two had.
         let dies = Fault::new(Duration::from_millis(200), FaultKind::Kill).lasting(Duration::from_millis(250));
-        checked("mem", mode, "1200ms", &[dies]);
+        checked("mem", mode, "3s", &[dies]);
     }
 }
 

@@ -312,7 +312,7 @@ fn a_point_that_cannot_run_ends_nothing() {
 #[ignore = "long"]
 fn a_run_whose_folder_is_removed_says_so() {
     let desk = Desk::new(&real());
-    let mut child = desk.command(&["run", "x.toml", "--set", "run.duration=1s"]).spawn().expect("run");
+    let mut child = desk.command(&["run", "x.toml"]).spawn().expect("run");
     let mut lines = String::new();
     let mut err = BufReader::new(child.stderr.take().expect("piped"));
     while !lines.contains("commands/s") {

@@ -148,7 +148,7 @@ pub(super) struct Incarnations {
 }
 
 impl Incarnations {
-    /// Adds a life, with the slots delivered in it if it had a log.
+    /// Adds an incarnation, with the slots delivered in it if it had a log.
     pub(super) fn add(&mut self, delivered: Option<&AppliedSlots>) {
         self.count += 1;
         if let Some(delivered) = delivered {
@@ -215,7 +215,7 @@ mod tests {
         let setup = NodeSetup::all(point, 1, RecordOptions { timeline: true, ..RecordOptions::default() })[0];
         let make = |earlier: &[Option<&AppliedSlots>]| {
             let mut incarnations = Incarnations::default();
-            earlier.iter().for_each(|&life| incarnations.add(life));
+            earlier.iter().for_each(|&incarnation| incarnations.add(incarnation));
             ReplicaWithLog::make(setup, point, 7, &incarnations).map(drop)
         };
         let began = AppliedSlots::default();

@@ -15,7 +15,7 @@ use crate::replica::node::NodeStats;
 /// Measures the resources that one thread uses in the window. It stays on that thread.
 #[derive(Debug, Default)]
 pub(super) struct Meter {
-    /// Start of the node's life, if it started during the run.
+    /// Start of the node's incarnation, if it started during the run.
     born: Nanos,
     before: Option<CounterSnapshot>,
     after: Option<CounterSnapshot>,
@@ -65,7 +65,7 @@ impl CounterSnapshot {
     }
 
     /// Returns the reading to subtract for a node that started within the window: zeros. A node whose first turn came only
-    /// after the window subtracts all its counters, and its CPU time in proportion to the part of its life after the window.
+    /// after the window subtracts all its counters, and its CPU time in proportion to its running time after the window.
     fn of_newborn(self, born: Nanos, window: Window, now: Nanos) -> Self {
         if now < window.until {
             return Self::default();
@@ -77,7 +77,7 @@ impl CounterSnapshot {
 }
 
 impl Meter {
-    /// Creates the meter of a restarted node whose process knows nothing of its earlier lives.
+    /// Creates the meter of a restarted node whose process knows nothing of its earlier incarnations.
     pub(super) fn born(at: Nanos) -> Self {
         Self { born: at, ..Self::default() }
     }
@@ -162,7 +162,7 @@ impl Meter {
         boundary.min(now + LOOK_NS)
     }
 
-    /// Returns what the node used and did, over all its lives. `stats` are its statistics since it last lost its memory.
+    /// Returns what the node used and did, over all its incarnations. `stats` are its statistics since it last lost its memory.
     pub(super) fn report(&self, stats: NodeStats) -> NodeReport {
         let before = self.before.unwrap_or_default();
         // A node that died in the window leads no group at its end.
@@ -211,7 +211,7 @@ mod tests {
         assert_eq!(sent(new(), &[(1000, 2), (1500, 30), (1510, 31), (1520, 50)]), 48, "it was looked at every 20 ms");
         assert_eq!((sent(new(), &[(1000, 2)]), sent(new(), &[(990, 2)]), sent(new(), &[])), (0, 0, 0));
         let born = |at: u64| Meter::born(Nanos(at * MS));
-        assert_eq!(sent(born(1400), &[(1500, 30), (2000, 400)]), 400, "all of its life");
+        assert_eq!(sent(born(1400), &[(1500, 30), (2000, 400)]), 400, "all of its incarnation");
         assert_eq!(sent(born(900), &[(1000, 2), (2000, 400)]), 398);
         assert_eq!(sent(born(2050), &[(2100, 30), (2200, 400)]), 0);
     }

@@ -66,7 +66,7 @@ pub(super) struct NodeReport {
     pub(super) timings: Option<Timings>,
     /// Recording of a client that began, without its finished intervals.
     pub(super) recording: Option<Recording>,
-    /// Traces of a replica, for each group and life. Processes send traces in pieces instead.
+    /// Traces of a replica, for each group and incarnation. Processes send traces in pieces instead.
     #[serde(skip)]
     pub(super) applied: Vec<ReplicaTrace>,
     /// Traces of a client, for each group.
@@ -88,7 +88,7 @@ pub(super) struct Timings {
 }
 
 impl NodeReport {
-    /// Combines the reports of two lives of one node, of which `self` is the earlier.
+    /// Combines the reports of two incarnations of one node, of which `self` is the earlier.
     #[must_use]
     pub(super) fn followed_by(self, later: Self) -> Self {
         let busiest_cpu_ns = self.usage.busiest_cpu_ns + later.usage.busiest_cpu_ns;

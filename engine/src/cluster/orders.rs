@@ -111,7 +111,7 @@ impl TraceBuffer {
 /// Statistics published while a replica runs, because a killed one cannot report.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct PartialStats {
-    /// Report of the whole life so far.
+    /// Report of the whole incarnation so far.
     pub(super) report: NodeReport,
     /// Slots delivered by then.
     pub(super) applied_slots: AppliedSlots,
@@ -130,10 +130,10 @@ impl AppliedSlots {
         self.0.get(group).copied().map_or(Slot::ZERO, Slot)
     }
 
-    /// Adds the slots of another life. Each group keeps the highest one, because a later life may get less far.
-    pub(super) fn add(&mut self, life: &Self) {
-        self.0.resize(self.0.len().max(life.0.len()), 0);
-        self.0.iter_mut().zip(&life.0).for_each(|(most, &slot)| *most = slot.max(*most));
+    /// Adds the slots of another incarnation. Each group keeps the highest one, because a later incarnation may get less far.
+    pub(super) fn add(&mut self, incarnation: &Self) {
+        self.0.resize(self.0.len().max(incarnation.0.len()), 0);
+        self.0.iter_mut().zip(&incarnation.0).for_each(|(most, &slot)| *most = slot.max(*most));
     }
 }
 
@@ -275,7 +275,9 @@ mod tests {
     fn lives_reach_as_far_as_the_furthest() {
         let applied_slots = |slots: &[u64]| slots.iter().copied().map(Slot).collect::<AppliedSlots>();
         let mut all = AppliedSlots::default();
-        [applied_slots(&[7, 3]), AppliedSlots::default(), applied_slots(&[2, 5])].iter().for_each(|life| all.add(life));
+        [applied_slots(&[7, 3]), AppliedSlots::default(), applied_slots(&[2, 5])]
+            .iter()
+            .for_each(|incarnation| all.add(incarnation));
         assert_eq!((all.at(0), all.at(1), all.at(2)), (Slot(7), Slot(5), Slot::ZERO));
     }
 }

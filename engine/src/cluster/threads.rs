@@ -90,7 +90,7 @@ impl Threads {
         Ok(cluster)
     }
 
-    /// Starts a replica's thread. `memory` has the replica of its last life, and whether it led, if that stands in for a log.
+    /// Starts a replica's thread. `memory` has its last incarnation, and whether it led, if that stands in for a log.
     fn run_replica(
         &mut self,
         index: usize,

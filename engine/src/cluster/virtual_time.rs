@@ -408,7 +408,7 @@ impl FaultTarget for World {
     fn kill(&mut self, index: usize) -> Result<(), DriveError> {
         let member = &mut self.members[index];
         member.down = true;
-        // Other faults end with the replica's life.
+        // Other faults end with the replica's incarnation.
         member.faults = ActiveFaults::default();
         member.actor.inbox().clear();
         self.order(index, Order::Die);

@@ -14,7 +14,7 @@ pub struct Staleness {
 }
 
 impl Staleness {
-    /// Adds the samples of another replica, or of another life, to `sum`.
+    /// Adds the samples of another replica, or of another incarnation, to `sum`.
     pub(crate) fn add_to(&self, sum: &mut Option<Box<Self>>) {
         match sum {
             Some(sum) => {

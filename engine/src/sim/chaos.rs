@@ -203,14 +203,14 @@ impl<P: CheckedProtocol> World<P> {
         let replica = &mut self.replicas[id.0 as usize];
         if replica.is_up() {
             replica.turn_ns = turn_ns;
-            self.queue.push(until, Event::SpeedUp(id, replica.life));
+            self.queue.push(until, Event::SpeedUp(id, replica.incarnation));
             self.injected(Fault::SlowNode, id, id);
         }
     }
 
-    pub(super) fn on_speed_up(&mut self, id: NodeId, life: u32) {
+    pub(super) fn on_speed_up(&mut self, id: NodeId, incarnation: u32) {
         let replica = &mut self.replicas[id.0 as usize];
-        if replica.life == life {
+        if replica.incarnation == incarnation {
             replica.turn_ns = 0;
         }
     }
@@ -232,7 +232,7 @@ impl<P: CheckedProtocol> World<P> {
 
     pub(super) fn crash_for(&mut self, id: NodeId, down_for: u64, fault: Fault) {
         self.crash(id);
-        self.queue.push(self.now + down_for, Event::Restart(id, self.replicas[id.0 as usize].life));
+        self.queue.push(self.now + down_for, Event::Restart(id, self.replicas[id.0 as usize].incarnation));
         self.injected(fault, id, id);
     }
 
@@ -243,7 +243,7 @@ impl<P: CheckedProtocol> World<P> {
         let one_in = [0, 8, 4, 2][self.scenario.strengths[Fault::Crash] as usize];
         if self.faults_enabled && one_in > 0 && self.prng.below(one_in) == 0 {
             let at = self.now + self.a_moment();
-            self.queue.push(at, Event::Crash(id, self.replicas[id.0 as usize].life));
+            self.queue.push(at, Event::Crash(id, self.replicas[id.0 as usize].incarnation));
         }
     }
 
@@ -259,7 +259,7 @@ impl<P: CheckedProtocol> World<P> {
         } else {
             self.stats.injected[Fault::ShortReign] += 1;
             let at = self.now + self.part_of_timeout(&[100, 10, 2]);
-            self.queue.push(at, Event::Crash(id, self.replicas[id.0 as usize].life));
+            self.queue.push(at, Event::Crash(id, self.replicas[id.0 as usize].incarnation));
         }
     }
 
@@ -274,9 +274,9 @@ impl<P: CheckedProtocol> World<P> {
         self.end_partition_later(Fault::OneWay, id, id);
     }
 
-    pub(super) fn on_crash(&mut self, id: NodeId, life: u32) {
+    pub(super) fn on_crash(&mut self, id: NodeId, incarnation: u32) {
         let replica = &self.replicas[id.0 as usize];
-        if self.faults_enabled && replica.is_up() && replica.life == life {
+        if self.faults_enabled && replica.is_up() && replica.incarnation == incarnation {
             let down_for = self.a_moment();
             self.crash_for(id, down_for, Fault::Crash);
         }
@@ -303,8 +303,8 @@ impl<P: CheckedProtocol> World<P> {
     }
 
     /// Crashes a node whose sync has failed. The contents of its disk are unknown, so it has to read them again.
-    pub(super) fn on_sync_failed(&mut self, id: NodeId, life: u32) {
-        if self.replicas[id.0 as usize].life == life {
+    pub(super) fn on_sync_failed(&mut self, id: NodeId, incarnation: u32) {
+        if self.replicas[id.0 as usize].incarnation == incarnation {
             self.crash_for_a_while(id, Fault::DiskFailure);
         }
     }
@@ -415,11 +415,11 @@ impl<P: CheckedProtocol> World<P> {
             let replica = &mut self.replicas[at];
             replica.disk.stop_faults();
             (replica.held_until, replica.turn_ns) = (Nanos::ZERO, 0);
-            let (id, life, is_up) = (replica.id(), replica.life, replica.is_up());
+            let (id, incarnation, is_up) = (replica.id(), replica.incarnation, replica.is_up());
             if is_up {
-                self.queue.push(self.now + 1, Event::Ready(id, life));
+                self.queue.push(self.now + 1, Event::Ready(id, incarnation));
             } else {
-                self.on_restart(id, life)?;
+                self.on_restart(id, incarnation)?;
             }
         }
         broken.into_iter().for_each(|at| self.break_for_good(NodeId(at as u32), &healthy));
@@ -488,7 +488,7 @@ impl<P: CheckedProtocol> World<P> {
                     self.crash(id);
                 }
                 // Invalidates a restart that is already planned.
-                self.replicas[id.0 as usize].life += 1;
+                self.replicas[id.0 as usize].incarnation += 1;
                 self.note(id, What::Fault(Fault::Crash, id));
             }
         }

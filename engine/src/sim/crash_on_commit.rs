@@ -14,7 +14,7 @@ use super::world::World;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct CrashOnCommit {
     node: NodeId,
-    life: u32,
+    incarnation: u32,
     slot: Slot,
 }
 
@@ -43,9 +43,9 @@ impl<P: CheckedProtocol> World<P> {
         let nanos = self.a_long_while();
         let replica = &mut self.replicas[id.0 as usize];
         replica.disk.stall(self.now, nanos);
-        let life = replica.life;
+        let incarnation = replica.incarnation;
         if let Some(slot) = self.leave_with_majority(id) {
-            self.crash_on_commit = Some(CrashOnCommit { node: id, life, slot });
+            self.crash_on_commit = Some(CrashOnCommit { node: id, incarnation, slot });
             self.join_after(2 * nanos);
             self.injected(Fault::Overwrite, id, id);
         }
@@ -76,9 +76,9 @@ impl<P: CheckedProtocol> World<P> {
     /// isolated, so the others must elect a leader that has every committed slot.
     pub(super) fn on_leading(&mut self, leader: NodeId, committed: Slot) {
         let due = self.crash_on_commit.take_if(|crash| committed >= crash.slot && leader != crash.node);
-        let Some(CrashOnCommit { node, life, .. }) = due else { return };
+        let Some(CrashOnCommit { node, incarnation, .. }) = due else { return };
         let replica = &self.replicas[node.0 as usize];
-        if !self.faults_enabled || !replica.is_up() || replica.life != life {
+        if !self.faults_enabled || !replica.is_up() || replica.incarnation != incarnation {
             return;
         }
         let down_for = self.a_moment();

@@ -22,8 +22,8 @@ pub(super) struct Replica<P> {
     forwards: bool,
     pub(super) clock: Clock,
     prng: Prng,
-    /// Number of crashes so far. Events that were planned for an earlier life are ignored.
-    pub(super) life: u32,
+    /// Number of crashes so far. Events that were planned for an earlier incarnation are ignored.
+    pub(super) incarnation: u32,
     /// The replica takes no turn before this time, because it is paused or busy with its last one.
     pub(super) held_until: Nanos,
     /// True if a [`Ready`](super::world) event is planned.
@@ -87,7 +87,7 @@ impl<P: CheckedProtocol> Replica<P> {
             forwards: scenario.forwards,
             clock,
             prng,
-            life: 0,
+            incarnation: 0,
             held_until: Nanos::ZERO,
             ready_planned: false,
             wake_at: Nanos::NEVER,
@@ -114,7 +114,7 @@ impl<P: CheckedProtocol> Replica<P> {
     /// Stops the replica, which loses everything that it held in memory.
     pub(super) fn stop(&mut self) {
         self.node = None;
-        self.life += 1;
+        self.incarnation += 1;
         (self.held_until, self.ready_planned, self.wake_at, self.turn_ns) = (Nanos::ZERO, false, Nanos::NEVER, 0);
         self.tail = (Slot::ZERO, None);
     }
@@ -122,7 +122,7 @@ impl<P: CheckedProtocol> Replica<P> {
     /// Starts the replica again, from the records on its disk.
     pub(super) fn start(&mut self) -> Result<(), Lost> {
         let records = self.disk.read().map_err(|Rotten| Lost::Rotten)?;
-        let seed = self.prng.fork(self.life.into()).next_u64();
+        let seed = self.prng.fork(self.incarnation.into()).next_u64();
         self.run(Tap::recover(&self.config, seed, records).map_err(Lost::Malformed)?);
         Ok(())
     }

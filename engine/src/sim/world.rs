@@ -77,7 +77,7 @@ pub struct Stats {
 /// A number for each of [`ReadsMode::ALL`], in that order.
 pub type PerMode = [u64; ReadsMode::ALL.len()];
 
-/// A planned event. A `u32` after a node's id is the life of the node for which the event was planned.
+/// A planned event. A `u32` after a node's id is the incarnation of the node for which the event was planned.
 #[derive(Debug)]
 pub(super) enum Event {
     Arrive(NodeId, Frame),
@@ -217,17 +217,17 @@ impl<P: CheckedProtocol> World<P> {
         self.stats.events += 1;
         match event {
             Event::Arrive(to, frame) => self.on_arrival(to, frame)?,
-            Event::Wake(id, life) => self.on_wake(id, life)?,
-            Event::Ready(id, life) => self.on_ready(id, life)?,
-            Event::Synced(id, life, last) => self.on_synced(id, life, last)?,
-            Event::SyncFailed(id, life) => self.on_sync_failed(id, life),
+            Event::Wake(id, incarnation) => self.on_wake(id, incarnation)?,
+            Event::Ready(id, incarnation) => self.on_ready(id, incarnation)?,
+            Event::Synced(id, incarnation, last) => self.on_synced(id, incarnation, last)?,
+            Event::SyncFailed(id, incarnation) => self.on_sync_failed(id, incarnation),
             Event::Client(client) => self.on_client(client),
             Event::Fault(fault) => self.on_fault(fault)?,
             Event::Unclog => self.on_unclog(),
             Event::Join(partition) => self.on_join(partition),
-            Event::SpeedUp(id, life) => self.on_speed_up(id, life),
-            Event::Restart(id, life) => self.on_restart(id, life)?,
-            Event::Crash(id, life) => self.on_crash(id, life),
+            Event::SpeedUp(id, incarnation) => self.on_speed_up(id, incarnation),
+            Event::Restart(id, incarnation) => self.on_restart(id, incarnation)?,
+            Event::Crash(id, incarnation) => self.on_crash(id, incarnation),
             Event::Deafen(id) => self.on_deafen(id),
         }
         Ok(())
@@ -255,9 +255,9 @@ impl<P: CheckedProtocol> World<P> {
         self.turn(to, What::Frame(head))
     }
 
-    fn on_wake(&mut self, id: NodeId, life: u32) -> Result<(), Violation> {
+    fn on_wake(&mut self, id: NodeId, incarnation: u32) -> Result<(), Violation> {
         let replica = &mut self.replicas[id.0 as usize];
-        if replica.life != life || replica.wake_at > self.now {
+        if replica.incarnation != incarnation || replica.wake_at > self.now {
             return Ok(());
         }
         replica.wake_at = Nanos::NEVER;
@@ -269,18 +269,18 @@ impl<P: CheckedProtocol> World<P> {
         self.turn(id, What::Wake)
     }
 
-    fn on_ready(&mut self, id: NodeId, life: u32) -> Result<(), Violation> {
+    fn on_ready(&mut self, id: NodeId, incarnation: u32) -> Result<(), Violation> {
         let replica = &mut self.replicas[id.0 as usize];
-        if replica.life != life {
+        if replica.incarnation != incarnation {
             return Ok(());
         }
         replica.ready_planned = false;
         self.turn(id, What::Ready)
     }
 
-    fn on_synced(&mut self, id: NodeId, life: u32, last: Lsn) -> Result<(), Violation> {
+    fn on_synced(&mut self, id: NodeId, incarnation: u32, last: Lsn) -> Result<(), Violation> {
         let replica = &mut self.replicas[id.0 as usize];
-        let Some(node) = replica.node.as_mut().filter(|_| replica.life == life) else { return Ok(()) };
+        let Some(node) = replica.node.as_mut().filter(|_| replica.incarnation == incarnation) else { return Ok(()) };
         let Some(lsn) = replica.disk.synced(last) else { return Ok(()) };
         node.durable(lsn);
         self.checks.on_durable(id.0 as usize, lsn)?;
@@ -339,7 +339,7 @@ impl<P: CheckedProtocol> World<P> {
         if replica.held_until > self.now {
             if !replica.ready_planned && replica.held_until < Nanos::NEVER {
                 replica.ready_planned = true;
-                self.queue.push(replica.held_until, Event::Ready(id, replica.life));
+                self.queue.push(replica.held_until, Event::Ready(id, replica.incarnation));
             }
             self.note(id, if let What::Frame(head) = what { What::Waits(head) } else { what });
             return Ok(());
@@ -383,9 +383,9 @@ impl<P: CheckedProtocol> World<P> {
         }
         if let Some(sync) = replica.disk.sync(self.now) {
             let event = if sync.fails && self.faults_enabled {
-                Event::SyncFailed(id, replica.life)
+                Event::SyncFailed(id, replica.incarnation)
             } else {
-                Event::Synced(id, replica.life, sync.last)
+                Event::Synced(id, replica.incarnation, sync.last)
             };
             self.queue.push(sync.ends, event);
         }
@@ -445,7 +445,7 @@ impl<P: CheckedProtocol> World<P> {
         let at = replica.clock.world(node.deadline()).max(self.now + 1).max(replica.held_until);
         if at < replica.wake_at {
             replica.wake_at = at;
-            self.queue.push(at, Event::Wake(id, replica.life));
+            self.queue.push(at, Event::Wake(id, replica.incarnation));
         }
     }
 
@@ -454,10 +454,10 @@ impl<P: CheckedProtocol> World<P> {
     }
 
     /// Restarts a node that was down, if its disk is readable.
-    pub(super) fn on_restart(&mut self, id: NodeId, life: u32) -> Result<(), Violation> {
+    pub(super) fn on_restart(&mut self, id: NodeId, incarnation: u32) -> Result<(), Violation> {
         let at = id.0 as usize;
         let replica = &mut self.replicas[at];
-        if replica.is_up() || replica.life != life {
+        if replica.is_up() || replica.incarnation != incarnation {
             return Ok(());
         }
         match replica.start() {

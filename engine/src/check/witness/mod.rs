@@ -102,7 +102,7 @@ pub struct Served {
 pub struct Trace {
     /// Each client's batches and answers, by group.
     pub clients: Vec<ClientTrace>,
-    /// Replicas by node id. A replica has one trace for each life (from a start to a crash), the last first; each
+    /// Replicas by node id. A replica has one trace for each incarnation (from a start to a crash), the last first; each
     /// begins with an empty state machine.
     pub replicas: Vec<ReplicaTrace>,
 }
@@ -167,9 +167,10 @@ enum Kind {
 }
 
 impl Trace {
-    /// Adds the traces of a replica, one per life.
-    pub(crate) fn add_replica(&mut self, replica: NodeId, lives: impl IntoIterator<Item = ReplicaTrace>) {
-        self.replicas.extend(lives.into_iter().map(|life| ReplicaTrace { replica: replica.0, ..life }));
+    /// Adds the traces of a replica, one per incarnation.
+    pub(crate) fn add_replica(&mut self, replica: NodeId, incarnations: impl IntoIterator<Item = ReplicaTrace>) {
+        self.replicas
+            .extend(incarnations.into_iter().map(|incarnation| ReplicaTrace { replica: replica.0, ..incarnation }));
     }
 
     /// Allows for clients whose clocks differ by up to `error_ns` from the true time: each batch may have been sent that much

@@ -45,7 +45,7 @@ struct Running {
     locked: Vec<(Participant, Nanos)>,
 }
 
-/// The distance between the owners of two lives of a client: more than any node id.
+/// The distance between the owners of two incarnations of a client: more than any node id.
 const LIFE: u32 = 1000;
 
 impl Coordinators {

@@ -379,7 +379,7 @@ impl FaultPlan {
         Ok(())
     }
 
-    /// Returns a replica's status, counting the slots delivered in earlier lives.
+    /// Returns a replica's status, counting the slots delivered in earlier incarnations.
     fn status(&self, node: usize, cluster: &dyn FaultTarget) -> Option<ReplicaStatus> {
         let now = cluster.status(node)?;
         Some(ReplicaStatus { delivered: now.delivered.max(self.had[node]), ..now })

@@ -97,7 +97,7 @@ impl ChildReport {
         }
     }
 
-    /// Returns the report of `setup`'s node, with its long parts, and with that of its `earlier` lives.
+    /// Returns the report of `setup`'s node, with its long parts, and with that of its `earlier` incarnations.
     pub(super) fn into_report(mut self, earlier: Option<NodeReport>, setup: NodeSetup, point: &Point) -> NodeReport {
         let mut report = NodeReport { applied: self.applied, ..self.report };
         // The process belongs to this node alone, so count all of its threads, and the kernel's work for them.
@@ -162,14 +162,14 @@ mod tests {
         heard
     }
 
-    /// Returns the report on a replica after these lives.
+    /// Returns the report on a replica after these incarnations.
     fn ended(incarnations: Vec<ChildReport>) -> NodeReport {
         let spec = Spec::parse("name = 'incarnations'", "incarnations.toml", &[]).expect("a valid config");
         let point = &spec.points()[0];
         let setup = NodeSetup::all(point, 1, RecordOptions::default())[0];
         incarnations
             .into_iter()
-            .fold(None, |earlier, life| Some(life.into_report(earlier, setup, point)))
+            .fold(None, |earlier, incarnation| Some(incarnation.into_report(earlier, setup, point)))
             .expect("it lived")
     }
 
