@@ -123,7 +123,7 @@ fn nodes_crash_and_join_as_they_do_in_virtual_time() {
                 break; // A machine that stood still has other rounds.
             }
             let Some(difference) = difference(&seen, &expected) else { break };
-            // One long stall adds many rounds and few late turns. A wrong rule differs every time.
+            // A long stall adds many rounds and few late turns. A wrong rule differs every time.
             assert!(real.stalls > 0 && attempt < 3, "{}: {difference} {real:?}", gossip(10));
         }
     }

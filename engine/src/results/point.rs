@@ -40,7 +40,7 @@ pub struct PointResult {
     /// Commands in the histograms: those due in the measured window, and in a closed loop also those in flight
     /// throughout it.
     pub commands: u64,
-    /// Those of `commands` that were never answered. Their time until they were given up is in the histograms.
+    /// The part of `commands` that was never answered. The time until each was given up is in the histograms.
     pub errors: u64,
     /// Share of `commands` that were answered within `load.timeout`; absent without that limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]

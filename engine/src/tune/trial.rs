@@ -1,4 +1,4 @@
-//! One run of a search: its settings and load, its result, and the bench that measures it.
+//! A single run of a search: its settings and load, its result, and the bench that measures it.
 
 use std::collections::BTreeMap;
 use std::fmt;
