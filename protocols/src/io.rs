@@ -47,13 +47,13 @@ pub trait Protocol: Sized {
     /// Emits the combined result of all steps since the last flush: appends, one acknowledgement, one commit, deliveries.
     fn flush(&mut self, now: Nanos, out: &mut Outbox);
 
-    /// Steps an [`Input::Frame`] that the protocol may keep.
+    /// Steps an [`Input::Frame`] whose payload the protocol may keep.
     ///
     /// This method and the next three only save clones of payloads, which are atomic operations on memory that cores
     /// share. A driver need not call them, and a protocol need not implement them. One that implements either half of the
     /// flush must implement both.
-    fn step_frame(&mut self, now: Nanos, frame: Frame, out: &mut Outbox) -> Result<(), Malformed> {
-        self.step(now, Input::Frame(&frame), out)
+    fn step_frame(&mut self, now: Nanos, head: &Head, body: Payload, out: &mut Outbox) -> Result<(), Malformed> {
+        self.step(now, Input::Frame(&Frame { head: *head, body }), out)
     }
 
     /// Steps an [`Input::Submit`] that the protocol may keep.

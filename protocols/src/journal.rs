@@ -71,6 +71,11 @@ impl Journal {
         self.last
     }
 
+    /// The last durable record.
+    pub(crate) fn durable(&self) -> Lsn {
+        self.durable
+    }
+
     /// Returns whether everything up to and with `lsn` is durable.
     pub(crate) fn holds(&self, lsn: Lsn) -> bool {
         lsn <= self.durable

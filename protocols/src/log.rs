@@ -2,8 +2,8 @@
 
 use std::collections::VecDeque;
 
-use crate::io::{Deliver, DeliveryKind};
-use crate::wire::{Payload, Slot};
+use crate::io::{Deliver, DeliveryKind, Outbox, Transmit};
+use crate::wire::{Head, Payload, PeerSet, Recipients, Slot};
 
 /// A log without gaps. Everything up to [`trimmed`](Self::trimmed) was discarded because nobody will ask for it again.
 /// The stamp of the last trimmed slot is kept, so that the slot after it can still be matched.
@@ -13,6 +13,8 @@ pub struct SlotLog {
     /// The last trimmed slot; at first slot 0, which every log shares.
     trimmed: Slot,
     trimmed_stamp: u64,
+    /// The stamp of the last slot, which every append compares.
+    last_stamp: u64,
     /// Bytes of the payloads kept.
     bytes: usize,
 }
@@ -40,7 +42,7 @@ pub struct Entry {
 
 impl Default for SlotLog {
     fn default() -> Self {
-        Self { entries: VecDeque::new(), trimmed: Slot::ZERO, trimmed_stamp: 0, bytes: 0 }
+        Self { entries: VecDeque::new(), trimmed: Slot::ZERO, trimmed_stamp: 0, last_stamp: 0, bytes: 0 }
     }
 }
 
@@ -49,8 +51,18 @@ impl SlotLog {
     #[inline(always)]
     pub fn append(&mut self, entry: Entry) -> Slot {
         self.bytes += entry.body.len();
+        self.last_stamp = entry.stamp;
         self.entries.push_back(entry);
         self.last()
+    }
+
+    /// Appends entries in order.
+    #[inline]
+    pub(crate) fn extend(&mut self, entries: impl Iterator<Item = Entry>) {
+        let kept = self.entries.len();
+        self.entries.extend(entries);
+        self.bytes += self.entries.range(kept..).map(|entry| entry.body.len()).sum::<usize>();
+        self.last_stamp = self.entries.back().map_or(self.trimmed_stamp, |entry| entry.stamp);
     }
 
     /// Removes everything after `slot`, because a newer leader wrote other entries there.
@@ -63,6 +75,7 @@ impl SlotLog {
         while self.entries.len() > keep {
             self.bytes -= self.entries.pop_back().map_or(0, |entry| entry.body.len());
         }
+        self.last_stamp = self.entries.back().map_or(self.trimmed_stamp, |entry| entry.stamp);
     }
 
     /// Trims everything up to and with `slot`, or the whole log if it ends earlier.
@@ -79,18 +92,46 @@ impl SlotLog {
 
     /// Empties the log, which now begins after `slot`: a snapshot covers everything up to there.
     pub fn reset(&mut self, slot: Slot, stamp: u64) {
-        *self = Self { entries: VecDeque::new(), trimmed: slot, trimmed_stamp: stamp, bytes: 0 };
+        *self = Self { entries: VecDeque::new(), trimmed: slot, trimmed_stamp: stamp, last_stamp: stamp, bytes: 0 };
     }
 
     /// Delivers the slots after `delivered`, up to and with `upto` or as far as the log is kept.
     pub(crate) fn deliver(&self, delivered: &mut Slot, upto: Slot, machine: &mut impl Deliver) {
-        let mut slot = *delivered;
-        while slot < upto {
-            slot += 1;
-            let Some(entry) = self.get(slot) else { return };
-            machine.deliver(slot, entry.kind, &entry.body);
-            *delivered = slot;
+        if *delivered < self.trimmed || *delivered >= upto.min(self.last()) {
+            return;
         }
+        for entry in self.run(*delivered + 1, upto.min(self.last())) {
+            *delivered += 1;
+            machine.deliver(*delivered, entry.kind, &entry.body);
+        }
+    }
+
+    /// Sends the slots `first..=last` to the nodes `to`. `head` gets a slot, its entry, and the stamp of the slot before.
+    ///
+    /// # Panics
+    /// If one of the slots is not kept.
+    #[inline(always)]
+    pub(crate) fn send(
+        &self,
+        (first, last): (Slot, Slot),
+        to: PeerSet,
+        out: &mut Outbox,
+        head: impl Fn(Slot, &Entry, u64) -> Head,
+    ) {
+        let mut slot = first - 1;
+        let mut stamp = self.stamp(slot).expect("the slot is in the log");
+        out.transmits.extend(self.run(first, last).map(|entry| {
+            slot += 1;
+            let body = entry.body.clone();
+            let head = head(slot, entry, std::mem::replace(&mut stamp, entry.stamp));
+            Transmit { to: Recipients::Peers(to), head: Head { body_len: entry.body.len() as u32, ..head }, body }
+        }));
+    }
+
+    /// The entries of the slots `first..=last`, which must be kept.
+    #[inline]
+    fn run(&self, first: Slot, last: Slot) -> impl ExactSizeIterator<Item = &Entry> {
+        self.entries.range((first.0 - self.trimmed.0 - 1) as usize..(last.0 - self.trimmed.0) as usize)
     }
 
     /// The slots after `slot`, in ascending order.
@@ -132,7 +173,7 @@ impl SlotLog {
     /// The stamp of the last slot written.
     #[inline]
     pub fn last_stamp(&self) -> u64 {
-        self.entries.back().map_or(self.trimmed_stamp, |entry| entry.stamp)
+        self.last_stamp
     }
 
     /// The last trimmed slot.

@@ -49,6 +49,17 @@ impl Head {
     pub const BYTES: usize = 64;
     /// The first kind that is not a protocol's message but a client's request, a reply or control.
     pub const FIRST_FOREIGN_KIND: u8 = 0x80;
+
+    /// Returns whether this head and `body` are a well-formed frame of `kind` without flags, sent by `leader` in `group`.
+    ///
+    /// Nearly every frame that a follower gets continues its log. The protocols test for that case first, as TCP does with
+    /// its header prediction (Jacobson, *4BSD Header Prediction*, 1990).
+    #[inline(always)]
+    pub(crate) fn is_plain(&self, body: &Payload, kind: u8, group: u16, leader: Option<NodeId>) -> bool {
+        (self.kind, self.flags, self.group, Some(self.from)) == (kind, 0, group, leader)
+            && self.body_len as usize == body.len()
+            && within_reach(&self.words).is_ok()
+    }
 }
 
 /// Upper limit of terms, ballots' words, slots, rounds and similar numbers. No cluster lives long enough to reach it, so
@@ -74,18 +85,6 @@ impl Frame {
         reject(self.head.flags > flags, "unknown flags")?;
         reject(self.head.body_len as usize != self.body.len(), "the body is not as long as the head says")?;
         reject(!has_body && self.head.body_len > 0, "a body where none belongs")
-    }
-
-    /// Returns whether this is a well-formed frame of `kind` without flags, sent by `leader` in `group`.
-    ///
-    /// Nearly every frame that a follower gets continues its log. The protocols test for that case first, as TCP does with
-    /// its header prediction (Jacobson, *4BSD Header Prediction*, 1990).
-    #[inline(always)]
-    pub(crate) fn is_plain(&self, kind: u8, group: u16, leader: Option<NodeId>) -> bool {
-        let head = &self.head;
-        (head.kind, head.group, Some(head.from)) == (kind, group, leader)
-            && self.check(0, true).is_ok()
-            && within_reach(&head.words).is_ok()
     }
 
     /// Checks that the frame is of the consensus group `group`, and from one of the nodes in `others`.

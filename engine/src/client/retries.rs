@@ -1,44 +1,75 @@
 //! The schedule for sending batches again.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 
 use quorumbench_protocols::Nanos;
 
 /// The sequences of batches, ordered by the time to send them again. An entry is ignored if its batch was answered or has
-/// been rescheduled.
+/// been rescheduled. Consecutive batches of one turn share an entry, which is never empty.
 #[derive(Debug, Default)]
-pub(super) struct Retries(VecDeque<(Nanos, u64)>);
+pub(super) struct Retries(VecDeque<(Nanos, Range<u64>)>);
 
 impl Retries {
-    /// Adds a batch. Most entries arrive in order of time and go to the end.
+    /// Adds a batch.
+    #[inline(always)]
     pub(super) fn add(&mut self, at: Nanos, sequence: u64) {
-        if self.0.back().is_none_or(|&(last, _)| last <= at) {
-            self.0.push_back((at, sequence));
-        } else {
-            let index = self.0.partition_point(|&(time, _)| time <= at);
-            self.0.insert(index, (at, sequence));
+        match self.0.back_mut() {
+            Some((last, run)) if (*last, run.end) == (at, sequence) => run.end += 1,
+            _ => self.insert(at, sequence),
         }
     }
 
-    /// Removes the next entry that is due.
+    /// Adds an entry. Most arrive in order of time and go to the end.
+    #[inline(never)]
+    fn insert(&mut self, at: Nanos, sequence: u64) {
+        let entry = (at, sequence..sequence + 1);
+        if self.0.back().is_none_or(|&(last, _)| last <= at) {
+            self.0.push_back(entry);
+        } else {
+            self.0.insert(self.0.partition_point(|&(time, _)| time <= at), entry);
+        }
+    }
+
+    /// Removes the next batch that is due.
     pub(super) fn take_due(&mut self, now: Nanos) -> Option<(Nanos, u64)> {
-        if self.next_at() <= now { self.0.pop_front() } else { None }
+        let (at, run) = self.0.front_mut().filter(|(at, _)| *at <= now)?;
+        let due = (*at, run.next()?);
+        if run.is_empty() {
+            self.0.pop_front();
+        }
+        Some(due)
     }
 
     pub(super) fn next_at(&self) -> Nanos {
         self.0.front().map_or(Nanos::NEVER, |&(at, _)| at)
     }
 
-    /// Drops entries at the front with a sequence below `settled`.
+    /// Drops batches at the front with a sequence below `settled`.
     pub(super) fn forget_below(&mut self, settled: u64) {
-        let count = self.0.iter().take_while(|&&(_, sequence)| sequence < settled).count();
-        self.0.drain(..count);
+        while let Some((_, run)) = self.0.front_mut() {
+            if run.end > settled {
+                run.start = run.start.max(settled);
+                return;
+            }
+            self.0.pop_front();
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn batches_of_one_turn_are_forgotten_and_come_due_one_by_one() {
+        let mut retries = Retries::default();
+        (0..5).for_each(|sequence| retries.add(Nanos(5), sequence));
+        retries.add(Nanos(8), 5);
+        retries.forget_below(2);
+        let due: Vec<_> = std::iter::from_fn(|| retries.take_due(Nanos(7))).map(|(_, sequence)| sequence).collect();
+        assert_eq!((due, retries.next_at()), (vec![2, 3, 4], Nanos(8)));
+    }
 
     #[test]
     fn batches_come_in_the_order_of_their_times() {

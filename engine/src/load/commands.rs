@@ -121,21 +121,26 @@ impl CommandStream {
     }
 
     /// Fills an empty batch with the next commands: at most `commands`, while the largest one would fit in `bytes`.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn fill(&mut self, writer: &mut Writer<'_>, commands: usize, bytes: usize) {
-        let each = BatchHead::PREFIX + self.max_bytes();
         if self.template.is_empty() {
-            while (writer.commands() as usize) < commands && writer.bytes() + each <= bytes {
-                writer.command(|chunk| self.write(chunk));
-            }
-            return;
+            return self.fill_one_by_one(writer, commands, bytes);
         }
+        let each = self.template.len() / TEMPLATE_COMMANDS;
         let room = bytes.saturating_sub(writer.bytes());
         let mut left = if commands * each <= room { commands } else { room / each };
         while left > 0 {
             let part = left.min(TEMPLATE_COMMANDS);
             writer.extend(part, &self.template[..part * each]);
             left -= part;
+        }
+    }
+
+    #[inline(never)]
+    fn fill_one_by_one(&mut self, writer: &mut Writer<'_>, commands: usize, bytes: usize) {
+        let each = BatchHead::PREFIX + self.max_bytes();
+        while (writer.commands() as usize) < commands && writer.bytes() + each <= bytes {
+            writer.command(|chunk| self.write(chunk));
         }
     }
 

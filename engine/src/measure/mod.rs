@@ -183,6 +183,7 @@ impl Recorder {
     }
 
     /// Records that commands were sent.
+    #[inline(always)]
     pub fn sent(&mut self, now: Nanos, commands: u64) {
         self.account_in_flight(now);
         self.in_flight += commands;
@@ -328,6 +329,7 @@ impl Recorder {
         self.window.contains(intended) || self.closed_loop && outlasts_window
     }
 
+    #[inline]
     fn account_in_flight(&mut self, now: Nanos) {
         if now == self.in_flight_since {
             return;

@@ -336,17 +336,17 @@ impl<P: Protocol, M: Machine> Node<P, M> {
     #[inline(never)]
     fn step_inbox(&mut self, now: Nanos) {
         let mut inbox = std::mem::take(&mut self.inbox);
-        for frame in inbox.drain(..) {
-            if frame.head.group != self.group {
+        for Frame { head, body } in inbox.drain(..) {
+            if head.group != self.group {
                 self.stats.malformed += 1;
-            } else if frame.head.kind < Head::FIRST_FOREIGN_KIND {
-                if self.protocol.step_frame(now, frame, &mut self.outbox).is_err() {
+            } else if head.kind < Head::FIRST_FOREIGN_KIND {
+                if self.protocol.step_frame(now, &head, body, &mut self.outbox).is_err() {
                     self.stats.malformed += 1;
                 }
             } else if self.forwarding.is_some() {
-                self.forward(frame);
+                self.forward(Frame { head, body });
             } else {
-                self.on_request(frame);
+                self.on_request(&head, body);
             }
         }
         self.inbox = inbox;
@@ -357,17 +357,17 @@ impl<P: Protocol, M: Machine> Node<P, M> {
     fn forward(&mut self, frame: Frame) {
         let Some(forwarding) = &mut self.forwarding else { return };
         if let Some(frame) = forwarding.receive(frame, self.protocol.leader(), &mut self.outbox) {
-            self.on_request(frame);
+            self.on_request(&frame.head, frame.body);
         }
     }
 
     /// Handles a client's batch: answers it if it was applied before, otherwise queues it for the window.
     #[inline(always)]
-    fn on_request(&mut self, frame: Frame) {
-        let request = Request::read(&frame.head);
+    fn on_request(&mut self, frame: &Head, body: Payload) {
+        let request = Request::read(frame);
         let batch = match request {
             Some(Request::Submit | Request::Read { .. }) => {
-                BatchHead::read(&frame.body).filter(|head| head.client == frame.head.from.0)
+                BatchHead::read(&body).filter(|head| head.client == frame.from.0)
             }
             _ => None,
         };
@@ -377,9 +377,9 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         };
         // Leaderless protocols keep no order between batches: each replica proposes those it receives.
         let head = if P::LEADERLESS { BatchHead { after: 0, ..head } } else { head };
-        let (client, sequence) = (frame.head.from, head.sequence);
+        let (client, sequence) = (frame.from, head.sequence);
         if let Some(Request::Read { mode, .. }) = request {
-            self.on_read(mode, sequence, frame);
+            self.on_read(mode, sequence, Frame { head: *frame, body });
             return;
         }
         if !self.leads() {
@@ -392,13 +392,12 @@ impl<P: Protocol, M: Machine> Node<P, M> {
                 self.stats.busy += 1;
                 self.say(client, Request::Busy { sequence });
             }
+            Seen::New if admission.take_next(&head) => self.service.waiting.push_back(body),
             // A resent batch whose first copy is still in flight: that copy will be answered. Queueing both would fill a
             // slow window with copies faster than it drains.
             Seen::New if admission.has(&head) => {}
             Seen::New => {
-                if let Some(missing) =
-                    admission.take(&head, frame.body, &self.service.sessions, &mut self.service.waiting)
-                {
+                if let Some(missing) = admission.take(&head, body, &self.service.sessions, &mut self.service.waiting) {
                     self.say(client, Request::Redirect { sequence: missing, leader: Some(self.id) });
                 }
             }

@@ -4,6 +4,7 @@
 //! that was already applied changes nothing, whoever leads by then, and its client receives the same results again.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
 
 use bytes::{BufMut, Bytes, BytesMut};
 
@@ -22,8 +23,10 @@ struct Session {
     client: u32,
     /// Batches below this sequence are settled: the client has their answers.
     settled: u64,
-    /// A bitmap of applied batches, 64 in a word. The first word contains `settled`, so it may begin below it.
-    applied: VecDeque<u64>,
+    /// The sequence after the highest one applied. Most batches arrive in order, and only raise it.
+    next: u64,
+    /// The sequences from `settled` to `next` that are not applied, ascending.
+    gaps: VecDeque<Range<u64>>,
     /// Results that are not empty, kept until their batch is settled.
     results: BTreeMap<u64, Bytes>,
 }
@@ -72,6 +75,19 @@ impl Sessions {
             session.mark(head.sequence);
         }
         is_new
+    }
+
+    /// Marks a batch as applied if it directly follows the last one that was, and returns whether it does.
+    #[inline(always)]
+    pub(super) fn mark_next(&mut self, head: &BatchHead) -> bool {
+        let Ok(at) = self.find(head.client) else { return false };
+        let session = &mut self.clients[at];
+        let is_next = head.sequence == session.next && head.sequence >= session.settled;
+        if is_next {
+            session.settle(head.settled());
+            session.mark(head.sequence);
+        }
+        is_next
     }
 
     /// Returns the index of a client's session, or else the index to insert it at. Clients mostly have consecutive ids.
@@ -124,8 +140,9 @@ impl Sessions {
         for session in &self.clients {
             out.put_u32_le(session.client);
             out.put_u64_le(session.settled);
-            out.put_u32_le(session.applied.len() as u32);
-            session.applied.iter().for_each(|&word| out.put_u64_le(word));
+            let words = session.settled / 64..session.next.div_ceil(64);
+            out.put_u32_le(words.clone().count() as u32);
+            words.for_each(|word| out.put_u64_le(session.applied_bits(word)));
             out.put_u32_le(session.results.len() as u32);
             for (&sequence, results) in &session.results {
                 out.put_u64_le(sequence);
@@ -141,8 +158,8 @@ impl Sessions {
         for _ in 0..take_u32(bytes)? {
             let client = take_u32(bytes)?;
             let mut session = Session { client, settled: take_u64(bytes)?, ..Session::default() };
-            for _ in 0..take_u32(bytes)? {
-                session.applied.push_back(take_u64(bytes)?);
+            for word in (session.settled / 64..).take(take_u32(bytes)? as usize) {
+                session.mark_bits(word, take_u64(bytes)?)?;
             }
             for _ in 0..take_u32(bytes)? {
                 let (sequence, len) = (take_u64(bytes)?, take_u32(bytes)? as usize);
@@ -166,11 +183,14 @@ fn take_u64(bytes: &mut &[u8]) -> Option<u64> {
 impl Session {
     #[inline(always)]
     fn is_new(&self, sequence: u64) -> bool {
-        if sequence < self.settled {
-            return false;
-        }
-        let (word, bit) = self.place(sequence);
-        self.applied.get(word).is_none_or(|bits| bits & bit == 0)
+        sequence >= self.settled && (sequence >= self.next || !self.gaps.is_empty() && self.gap_of(sequence).is_some())
+    }
+
+    /// Returns the index of the gap that contains `sequence`.
+    #[inline(never)]
+    fn gap_of(&self, sequence: u64) -> Option<usize> {
+        let at = self.gaps.partition_point(|gap| gap.end <= sequence);
+        self.gaps.get(at).is_some_and(|gap| gap.contains(&sequence)).then_some(at)
     }
 
     #[cold]
@@ -184,36 +204,68 @@ impl Session {
 
     #[inline(always)]
     fn mark(&mut self, sequence: u64) {
-        if sequence < self.settled {
-            return;
-        }
-        let (word, bit) = self.place(sequence);
-        while word >= self.applied.len() {
-            self.applied.push_back(0);
-        }
-        self.applied[word] |= bit;
-    }
-
-    /// Drops everything below `settled`.
-    #[inline]
-    fn settle(&mut self, settled: u64) {
-        if settled > self.settled {
-            self.advance(settled);
+        if sequence == self.next {
+            self.next = sequence.saturating_add(1);
+        } else {
+            self.mark_out_of_order(sequence);
         }
     }
 
     #[inline(never)]
-    fn advance(&mut self, settled: u64) {
-        let words = (settled / 64 - self.settled / 64) as usize;
-        self.applied.drain(..words.min(self.applied.len()));
-        while self.results.first_key_value().is_some_and(|(&sequence, _)| sequence < settled) {
-            self.results.pop_first();
+    fn mark_out_of_order(&mut self, sequence: u64) {
+        if sequence > self.next {
+            self.gaps.extend(Some(self.next.max(self.settled)..sequence).filter(|gap| !gap.is_empty()));
+            self.next = sequence.saturating_add(1);
+        } else if let Some(at) = self.gap_of(sequence) {
+            let Range { start, end } = self.gaps[at];
+            match (start < sequence, sequence + 1 < end) {
+                (false, false) => drop(self.gaps.remove(at)),
+                (false, true) => self.gaps[at].start += 1,
+                (true, false) => self.gaps[at].end -= 1,
+                (true, true) => {
+                    self.gaps[at].end = sequence;
+                    self.gaps.insert(at + 1, sequence + 1..end);
+                }
+            }
         }
-        self.settled = settled;
     }
 
-    fn place(&self, sequence: u64) -> (usize, u64) {
-        ((sequence / 64 - self.settled / 64) as usize, 1 << (sequence % 64))
+    /// Drops everything below `settled`.
+    #[inline(always)]
+    fn settle(&mut self, settled: u64) {
+        if settled > self.settled {
+            self.settled = settled;
+            if !(self.gaps.is_empty() && self.results.is_empty()) {
+                self.forget_settled();
+            }
+        }
+    }
+
+    #[inline(never)]
+    fn forget_settled(&mut self) {
+        while self.gaps.front().is_some_and(|gap| gap.end <= self.settled) {
+            self.gaps.pop_front();
+        }
+        if let Some(gap) = self.gaps.front_mut() {
+            gap.start = gap.start.max(self.settled);
+        }
+        while self.results.first_key_value().is_some_and(|(&sequence, _)| sequence < self.settled) {
+            self.results.pop_first();
+        }
+    }
+
+    /// Returns a bit for each of the 64 batches from `64 * word` on, as a snapshot has them. It is set for those below
+    /// `next` that are applied or settled.
+    fn applied_bits(&self, word: u64) -> u64 {
+        let is_set = |bit: &u64| 64 * word + bit < self.next && !self.is_new(64 * word + bit);
+        (0..64).filter(is_set).fold(0, |bits, bit| bits | 1 << bit)
+    }
+
+    /// Reverses [`applied_bits`](Self::applied_bits); `None` if no sequence is that high.
+    fn mark_bits(&mut self, word: u64, bits: u64) -> Option<()> {
+        let first = word.checked_mul(64)?;
+        (0..64).filter(|bit| bits & 1 << bit != 0).for_each(|bit| self.mark(first + bit));
+        Some(())
     }
 }
 

@@ -12,7 +12,7 @@ use quorumbench_protocols::raft::message::{Accept, Append, Message, Probe};
 use quorumbench_protocols::zab::message::{self as zab, Message as ZabMessage};
 use quorumbench_protocols::zab::{Standing, Zab, Zxid};
 use quorumbench_protocols::{
-    Config, DeliveryKind, Frame, Head, Input, Lsn, Nanos, NodeId, Outbox, Payload, PeerSet, Protocol, Recipients, Slot,
+    Config, DeliveryKind, Head, Input, Lsn, Nanos, NodeId, Outbox, Payload, PeerSet, Protocol, Recipients, Slot,
 };
 
 const COMMAND: usize = 16;
@@ -55,9 +55,7 @@ impl<P: Protocol> Node<P> {
 
     pub fn hear(&mut self, from: u32, head: Head, body: &Payload) {
         let head = Head { from: NodeId(from), body_len: body.len() as u32, ..head };
-        self.protocol
-            .step_frame(self.now, Frame { head, body: body.clone() }, &mut self.out)
-            .expect("a correct peer's frame");
+        self.protocol.step_frame(self.now, &head, body.clone(), &mut self.out).expect("a correct peer's frame");
     }
 
     /// Ends the turn, and notes the last record to be made durable.

@@ -7,7 +7,7 @@ use crate::log::{Entry, LogSize, SlotLog};
 use crate::quorum;
 use crate::reads;
 use crate::window::Window;
-use crate::wire::{Frame, Head, Lsn, Malformed, Nanos, NodeId, Payload, PeerSet, Recipients, Slot};
+use crate::wire::{Head, Lsn, Malformed, Nanos, NodeId, Payload, PeerSet, Recipients, Slot};
 
 /// Node 0, or the configured first leader, sends each batch to all, and commits it once it is durable on a majority,
 /// the leader included. **A floor, not a protocol.**
@@ -94,22 +94,22 @@ impl Star {
     }
 
     #[inline(always)]
-    fn on_frame(&mut self, frame: Frame, out: &mut Outbox) -> Result<(), Malformed> {
-        let malformed = |what| Err(Malformed { kind: frame.head.kind, what });
-        let [slot, commit, ..] = frame.head.words;
-        match (frame.head.kind, self.leads()) {
-            (Self::ACKNOWLEDGE, true) if !self.voters.contains(frame.head.from) => malformed("not a voter"),
+    fn on_frame(&mut self, head: &Head, body: Payload, out: &mut Outbox) -> Result<(), Malformed> {
+        let malformed = |what| Err(Malformed { kind: head.kind, what });
+        let [slot, commit, ..] = head.words;
+        match (head.kind, self.leads()) {
+            (Self::ACKNOWLEDGE, true) if !self.voters.contains(head.from) => malformed("not a voter"),
             (Self::ACKNOWLEDGE, true) if slot > self.log.last().0 => malformed("acknowledges a slot never sent"),
             (Self::ACKNOWLEDGE, true) => {
-                self.heard = self.heard.with(frame.head.from);
-                let mine = &mut self.acknowledged[frame.head.from.0 as usize];
+                self.heard = self.heard.with(head.from);
+                let mine = &mut self.acknowledged[head.from.0 as usize];
                 *mine = slot.max(*mine);
                 Ok(())
             }
-            (Self::PROPOSE | Self::COMMIT, false) if frame.head.from != self.leader => malformed("not from the leader"),
+            (Self::PROPOSE | Self::COMMIT, false) if head.from != self.leader => malformed("not from the leader"),
             (Self::PROPOSE | Self::COMMIT, false) => {
-                if frame.head.kind == Self::PROPOSE && slot == self.log.last().0 + 1 {
-                    self.write(frame.head, frame.body, out);
+                if head.kind == Self::PROPOSE && slot == self.log.last().0 + 1 {
+                    self.write(*head, body, out);
                     self.greet_at = Nanos::NEVER;
                 }
                 self.committed = self.committed.max(Slot(commit)).min(self.log.last());
@@ -166,7 +166,7 @@ impl Protocol for Star {
     fn step(&mut self, now: Nanos, input: Input<'_>, out: &mut Outbox) -> Result<(), Malformed> {
         match input {
             Input::Submit(body) => self.on_submit(body.clone(), out),
-            Input::Frame(frame) => return self.on_frame(frame.clone(), out),
+            Input::Frame(frame) => return self.on_frame(&frame.head, frame.body.clone(), out),
             Input::Durable(lsn) => self.durable = self.durable.max(Slot(lsn.0)),
             Input::Timeout if self.leads() && now >= self.announce_at && self.announced < self.committed => {
                 self.announced = self.committed;
@@ -185,8 +185,8 @@ impl Protocol for Star {
     }
 
     #[inline(always)]
-    fn step_frame(&mut self, _now: Nanos, frame: Frame, out: &mut Outbox) -> Result<(), Malformed> {
-        self.on_frame(frame, out)
+    fn step_frame(&mut self, _now: Nanos, head: &Head, body: Payload, out: &mut Outbox) -> Result<(), Malformed> {
+        self.on_frame(head, body, out)
     }
 
     #[inline(always)]

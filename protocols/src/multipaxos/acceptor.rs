@@ -17,7 +17,15 @@ pub(super) struct Acceptor {
     /// The slot before the first one in `slots`.
     before: Slot,
     /// Slots to acknowledge under the promised ballot, each once its record is durable.
-    due: VecDeque<(Lsn, Slot)>,
+    due: VecDeque<Due>,
+}
+
+/// Consecutive slots with consecutive records.
+#[derive(Clone, Copy, Debug)]
+struct Due {
+    lsn: Lsn,
+    slot: Slot,
+    len: u64,
 }
 
 /// An accepted value and its record.
@@ -44,8 +52,17 @@ impl Acceptor {
         slots.filter_map(|(slot, held)| Some((slot, &held.as_ref()?.accepted)))
     }
 
-    /// Removes the first slot, because it was decided, and returns the value accepted in it.
+    /// Removes up to `slots` slots from the front, because they were decided, and returns their values. Stops at the first
+    /// one that is empty or not accepted under `ballot`, if that is given.
     #[inline]
+    pub(super) fn take(&mut self, slots: u64, ballot: Option<Ballot>) -> impl ExactSizeIterator<Item = Accepted> {
+        let fits = |held: &Held| ballot.is_none_or(|ballot| held.accepted.ballot == ballot);
+        let len = self.slots.iter().take(slots as usize).take_while(|held| held.as_ref().is_some_and(fits)).count();
+        self.before += len as u64;
+        self.slots.drain(..len).map(|held| held.expect("it was counted").accepted)
+    }
+
+    /// Removes the first slot, because it was decided, and returns the value accepted in it.
     pub(super) fn pop(&mut self) -> Option<Accepted> {
         self.before += 1;
         self.slots.pop_front().flatten().map(|held| held.accepted)
@@ -79,6 +96,26 @@ impl Acceptor {
         self.slots[at] = Some(held);
     }
 
+    /// Notes that `slot` is to be acknowledged once the record `lsn` is durable.
+    #[inline(always)]
+    fn owe(&mut self, lsn: Lsn, slot: Slot) {
+        match self.due.back_mut() {
+            Some(due) if (due.lsn + due.len, due.slot + due.len) == (lsn, slot) => due.len += 1,
+            _ => self.due.push_back(Due { lsn, slot, len: 1 }),
+        }
+    }
+
+    /// Removes the next run of slots whose records are among those up to `durable`, and returns its first and last slot.
+    fn take_due(&mut self, durable: Lsn) -> Option<(Slot, Slot)> {
+        let due = self.due.front_mut().filter(|due| due.lsn <= durable)?;
+        let (first, len) = (due.slot, due.len.min(durable.0 - due.lsn.0 + 1));
+        *due = Due { lsn: due.lsn + len, slot: due.slot + len, len: due.len - len };
+        if due.len == 0 {
+            self.due.pop_front();
+        }
+        Some((first, first + (len - 1)))
+    }
+
     fn lsn(&self, slot: Slot) -> Option<Lsn> {
         let at = slot.0.checked_sub(self.before.0 + 1)?;
         self.slots.get(usize::try_from(at).ok()?)?.as_ref().map(|held| held.lsn)
@@ -103,10 +140,10 @@ impl Replica {
     /// answers any later phase 1 that the slot is decided.
     pub(super) fn on_accept(&mut self, accept: &Accept, body: &Payload, out: &mut Outbox) {
         if accept.slot <= self.log.last() {
-            self.acceptor.due.push_back((Lsn::ZERO, accept.slot));
+            self.acceptor.owe(Lsn::ZERO, accept.slot);
         } else if self.acceptor.get(accept.slot).is_some_and(|held| held.ballot == accept.ballot) {
             let lsn = self.acceptor.lsn(accept.slot).unwrap_or(Lsn::ZERO);
-            self.acceptor.due.push_back((lsn, accept.slot));
+            self.acceptor.owe(lsn, accept.slot);
         } else if accept.slot.saturating_since(self.log.last()) <= self.most_ahead() {
             // Slots further ahead are dropped, as the network might have done: this node has to catch up first.
             let accepted = Accepted { ballot: accept.ballot, kind: accept.kind, body: body.clone() };
@@ -122,7 +159,7 @@ impl Replica {
         self.journal.record_slot(self.log.last(), head, &accepted.body, out);
         let lsn = self.journal.last();
         self.acceptor.put(slot, accepted, lsn);
-        self.acceptor.due.push_back((lsn, slot));
+        self.acceptor.owe(lsn, slot);
     }
 
     /// The head under which an accepted value is recorded: that of the accept which brings the value.
@@ -140,17 +177,14 @@ impl Replica {
             return;
         }
         let mut run: Option<(Slot, Slot)> = None;
-        while let Some(&(lsn, slot)) = self.acceptor.due.front()
-            && self.journal.holds(lsn)
-        {
-            self.acceptor.due.pop_front();
+        while let Some((from, to)) = self.acceptor.take_due(self.journal.durable()) {
             run = match run {
-                Some((first, last)) if slot == last + 1 => Some((first, slot)),
+                Some((first, last)) if from == last + 1 => Some((first, to)),
                 Some((first, last)) => {
                     range(self, first, last);
-                    Some((slot, slot))
+                    Some((from, to))
                 }
-                None => Some((slot, slot)),
+                None => Some((from, to)),
             };
         }
         if let Some((first, last)) = run {
@@ -191,6 +225,16 @@ mod tests {
 
     fn accepted(round: u64) -> Accepted {
         Accepted { ballot: Ballot { round, node: NodeId(0) }, kind: DeliveryKind::Batch, body: Payload::EMPTY }
+    }
+
+    #[test]
+    fn a_run_of_slots_is_acknowledged_only_as_far_as_it_is_durable() {
+        let mut acceptor = Acceptor::default();
+        for (lsn, slot) in [(4, 1), (5, 2), (6, 3), (8, 4)] {
+            acceptor.owe(Lsn(lsn), Slot(slot));
+        }
+        let taken = [3, 5, 5, 9, 9, 9].map(|durable| acceptor.take_due(Lsn(durable)).map(|(from, to)| (from.0, to.0)));
+        assert_eq!(taken, [None, Some((1, 2)), None, Some((3, 3)), Some((4, 4)), None]);
     }
 
     #[test]

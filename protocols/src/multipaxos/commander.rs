@@ -15,6 +15,8 @@ pub(super) struct Commanders {
 #[derive(Clone, Copy, Debug, Default)]
 struct Commander {
     accepted: PeerSet,
+    /// The number of nodes in `accepted`, which many processors are slow to count.
+    votes: u8,
     decided: bool,
 }
 
@@ -41,19 +43,21 @@ impl Commanders {
         let start = first.saturating_since(self.before + 1) as usize;
         let end = (last.saturating_since(self.before) as usize).min(self.slots.len());
         for commander in self.slots.range_mut(start.min(end)..end) {
+            commander.votes += u8::from(!commander.accepted.contains(from));
             commander.accepted = commander.accepted.with(from);
-            commander.decided = commander.decided || commander.accepted.len() >= quorum;
+            commander.decided |= usize::from(commander.votes) >= quorum;
         }
     }
 
-    /// Removes the first slot if it is decided. Returns whether it was.
-    pub(super) fn pop_decided(&mut self) -> bool {
-        let decided = self.slots.front().is_some_and(|commander| commander.decided);
-        if decided {
-            self.slots.pop_front();
-            self.before += 1;
-        }
-        decided
+    /// The number of decided slots before the first undecided one.
+    pub(super) fn decided(&self) -> u64 {
+        self.slots.iter().take_while(|commander| commander.decided).count() as u64
+    }
+
+    /// Removes the first `slots`, which are decided.
+    pub(super) fn remove(&mut self, slots: usize) {
+        self.slots.drain(..slots);
+        self.before += slots as u64;
     }
 
     /// Number of slots that are undecided, or wait for an earlier one that is.
@@ -84,9 +88,10 @@ mod tests {
         accept(1, 6, 6);
         assert_eq!(commanders.undecided(Slot(6)), None, "two have accepted it");
         assert_eq!(commanders.undecided(Slot(7)), Some(PeerSet::first(1)), "twice the same is once");
-        assert!(!commanders.pop_decided(), "slot 5 is not");
+        assert_eq!(commanders.decided(), 0, "slot 5 is not");
         commanders.on_accepted(NodeId(2), Slot(1), Slot(5), 2);
-        assert!(commanders.pop_decided() && commanders.pop_decided() && !commanders.pop_decided());
+        assert_eq!(commanders.decided(), 2);
+        commanders.remove(2);
         commanders.on_accepted(NodeId(2), Slot(1), Slot(6), 2);
         assert_eq!((commanders.len(), commanders.undecided(Slot(7))), (1, Some(PeerSet::first(1))));
     }

@@ -195,11 +195,7 @@ impl Leader {
     pub(super) fn flush(&mut self, replica: &mut Replica, reads: &mut Reads, now: Nanos, out: &mut Outbox) {
         let (id, quorum) = (replica.id, replica.quorums.phase2());
         replica.acknowledge(|_, first, last| self.commanders.on_accepted(id, first, last, quorum));
-        while self.commanders.pop_decided() {
-            if !replica.decide() {
-                break;
-            }
-        }
+        self.commanders.remove(replica.decide(self.commanders.decided(), None));
         let own = replica.journal.slot();
         if self.recount.take(own) {
             let slowest = replica.learners.iter().map(|id| self.peers[id.0 as usize].durable).min();

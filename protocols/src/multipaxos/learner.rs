@@ -43,10 +43,7 @@ impl Replica {
     /// value in a slot. A value accepted under an older ballot may be another one, so the decided value is asked for.
     pub(super) fn learn_accepted(&mut self) {
         let (ballot, upto) = self.learner.watermark;
-        while self.log.last() < upto && self.acceptor.get(self.log.last() + 1).is_some_and(|held| held.ballot == ballot)
-        {
-            self.decide();
-        }
+        self.decide(upto.saturating_since(self.log.last()), Some(ballot));
     }
 
     /// Notes that everything up to `decided` is decided, as told by a node that knows.

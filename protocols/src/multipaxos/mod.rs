@@ -40,7 +40,7 @@ use crate::io::{Config, Deliver, DeliveryKind, Input, Outbox, Protocol, Record, 
 use crate::log::{LogSize, SlotLog};
 use crate::paxos::{Accepted, Ballot};
 use crate::reads::Reads;
-use crate::wire::{Frame, Malformed, Nanos, NodeId, Payload, Recipients, Slot};
+use crate::wire::{Frame, Head, Malformed, Nanos, NodeId, Payload, Recipients, Slot};
 
 /// A node of a Multi-Paxos cluster.
 ///
@@ -82,10 +82,10 @@ impl Follower {
 
     /// Returns whether the frame is this leader's accept of a batch, in the slot after the last one accepted.
     #[inline(always)]
-    fn is_next(&self, replica: &Replica, frame: &Frame) -> bool {
-        let [ballot, slot, decided, trim, ..] = frame.head.words;
-        frame.is_plain(ACCEPT, replica.group, self.leader)
-            && (ballot, frame.head.from) == (replica.promised.word(), replica.promised.node)
+    fn is_next(&self, replica: &Replica, head: &Head, body: &Payload) -> bool {
+        let [ballot, slot, decided, trim, ..] = head.words;
+        head.is_plain(body, ACCEPT, replica.group, self.leader)
+            && (ballot, head.from) == (replica.promised.word(), replica.promised.node)
             && Slot(slot) == replica.acceptor.next()
             && (1..=replica.most_ahead()).contains(&Slot(slot).saturating_since(replica.log.last()))
             && (trim..slot).contains(&decided)
@@ -93,11 +93,11 @@ impl Follower {
 
     /// Handles an accept for which [`is_next`](Self::is_next) holds.
     #[inline(always)]
-    fn on_next(&mut self, replica: &mut Replica, now: Nanos, frame: Frame, out: &mut Outbox) {
-        let [_, slot, decided, trim, ..] = frame.head.words.map(Slot);
+    fn on_next(&mut self, replica: &mut Replica, now: Nanos, head: &Head, body: Payload, out: &mut Outbox) {
+        let [_, slot, decided, trim, ..] = head.words.map(Slot);
         replica.timer.rearm(now);
         self.heard_at = now;
-        replica.accept(slot, Accepted { ballot: replica.promised, kind: DeliveryKind::Batch, body: frame.body }, out);
+        replica.accept(slot, Accepted { ballot: replica.promised, kind: DeliveryKind::Batch, body }, out);
         replica.hear(decided, trim);
     }
 
@@ -339,7 +339,7 @@ impl Protocol for MultiPaxos {
     fn step(&mut self, now: Nanos, input: Input<'_>, out: &mut Outbox) -> Result<(), Malformed> {
         self.replica.timer.on_step(now);
         match (input, &mut self.state) {
-            (Input::Frame(frame), _) => return self.step_frame(now, frame.clone(), out),
+            (Input::Frame(frame), _) => return self.step_frame(now, &frame.head, frame.body.clone(), out),
             (Input::Submit(batch), _) => return self.step_batch(now, batch.clone(), out),
             (Input::Durable(lsn), _) => self.replica.journal.on_durable(lsn),
             (Input::Timeout, _) => self.on_timeout(now, out),
@@ -361,14 +361,14 @@ impl Protocol for MultiPaxos {
     }
 
     #[inline(always)]
-    fn step_frame(&mut self, now: Nanos, frame: Frame, out: &mut Outbox) -> Result<(), Malformed> {
+    fn step_frame(&mut self, now: Nanos, head: &Head, body: Payload, out: &mut Outbox) -> Result<(), Malformed> {
         self.replica.timer.on_step(now);
         match &mut self.state {
-            State::Follower(follower) if follower.is_next(&self.replica, &frame) => {
-                follower.on_next(&mut self.replica, now, frame, out);
+            State::Follower(follower) if follower.is_next(&self.replica, head, &body) => {
+                follower.on_next(&mut self.replica, now, head, body, out);
                 Ok(())
             }
-            _ => self.on_frame(now, &frame, out),
+            _ => self.on_frame(now, &Frame { head: *head, body }, out),
         }
     }
 

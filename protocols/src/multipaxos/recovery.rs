@@ -55,9 +55,7 @@ impl Replica {
     /// Decides slots up to `decided`, as the node did before the crash. Slots whose values are missing follow in later
     /// records.
     fn decide_to(&mut self, decided: Slot) {
-        while self.log.last() < decided && self.acceptor.get(self.log.last() + 1).is_some() {
-            self.decide();
-        }
+        self.decide(decided.saturating_since(self.log.last()), None);
     }
 
     fn replay_snapshot(&mut self, record: &Record) -> Option<()> {

@@ -100,12 +100,16 @@ impl Replica {
         self.voters.contains(self.id)
     }
 
-    /// Decides the next slot with the value accepted in it. Returns whether there is one.
-    #[inline(always)]
-    pub(super) fn decide(&mut self) -> bool {
-        let Some(Accepted { ballot, kind, body }) = self.acceptor.pop() else { return false };
-        self.log.append(Entry { stamp: ballot.word(), kind, body });
-        true
+    /// Decides up to `slots` further slots with the values accepted in them, as far as there are any, and as far as they
+    /// are of `ballot` if that is given. Returns the number of slots decided.
+    pub(super) fn decide(&mut self, slots: u64, ballot: Option<Ballot>) -> usize {
+        if slots == 0 {
+            return 0;
+        }
+        let values = self.acceptor.take(slots, ballot);
+        let decided = values.len();
+        self.log.extend(values.map(|Accepted { ballot, kind, body }| Entry { stamp: ballot.word(), kind, body }));
+        decided
     }
 
     pub(super) fn head(&self, message: Message) -> Head {

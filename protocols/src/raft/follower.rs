@@ -7,7 +7,7 @@ use crate::io::Outbox;
 use crate::log::Entry;
 use crate::mutant::Mutant;
 use crate::transfer::{Arrived, Arriving};
-use crate::wire::{Frame, Nanos, NodeId, Recipients, Slot};
+use crate::wire::{Frame, Head, Nanos, NodeId, Payload, Recipients, Slot};
 
 #[derive(Clone, Debug)]
 pub(super) struct Follower {
@@ -66,20 +66,20 @@ impl Follower {
 
     /// Returns whether the frame is this leader's append of a batch that continues the log within this term.
     #[inline(always)]
-    pub(super) fn is_next(&self, replica: &Replica, frame: &Frame) -> bool {
-        let [term, slot, entry_term, prev_term, ..] = frame.head.words;
-        frame.is_plain(APPEND, replica.group, self.leader)
+    pub(super) fn is_next(&self, replica: &Replica, head: &Head, body: &Payload) -> bool {
+        let [term, slot, entry_term, prev_term, ..] = head.words;
+        head.is_plain(body, APPEND, replica.group, self.leader)
             && Slot(slot) == replica.log.last() + 1
             && [term, entry_term, prev_term, replica.log.last_stamp()].iter().all(|&term| term == replica.term)
     }
 
     /// Handles an append for which [`is_next`](Self::is_next) holds.
     #[inline(always)]
-    pub(super) fn on_next(&mut self, replica: &mut Replica, now: Nanos, frame: Frame, out: &mut Outbox) {
-        let [.., commit, trim] = frame.head.words;
+    pub(super) fn on_next(&mut self, replica: &mut Replica, now: Nanos, head: &Head, body: Payload, out: &mut Outbox) {
+        let [.., commit, trim] = head.words;
         replica.timer.rearm(now);
         self.heard_at = now;
-        self.matched = replica.write_batch(frame.head, frame.body, out);
+        self.matched = replica.write_batch(*head, body, out);
         self.learn(replica, Slot(commit), Slot(trim));
     }
 

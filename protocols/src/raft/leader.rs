@@ -322,10 +322,8 @@ impl Leader {
                     None => {}
                 }
             }
-            for slot in (first.0..end.0).map(Slot) {
-                let (head, body) = replica.append_of(slot).expect("the slot is in the log");
-                out.transmit(Recipients::Peers(to), head, body);
-            }
+            let head = |slot, entry: &Entry, prev_term| replica.append_head(slot, entry.stamp, prev_term, entry.kind);
+            replica.log.send((first, end - 1), to, out, head);
             to.iter().for_each(|id| self.progress[id.0 as usize].sent(end.0 - first.0));
         }
     }

@@ -35,7 +35,7 @@ use crate::io::{Config, Deliver, Input, Outbox, Protocol, Record, Refusal, Snaps
 use crate::log::{LogSize, SlotLog};
 use crate::mutant::Mutant;
 use crate::reads::Reads;
-use crate::wire::{Frame, Malformed, Nanos, NodeId, Payload, PeerSet, Recipients, Slot};
+use crate::wire::{Frame, Head, Malformed, Nanos, NodeId, Payload, PeerSet, Recipients, Slot};
 
 /// A node of a Raft cluster.
 ///
@@ -337,7 +337,7 @@ impl Protocol for Raft {
     fn step(&mut self, now: Nanos, input: Input<'_>, out: &mut Outbox) -> Result<(), Malformed> {
         self.replica.timer.on_step(now);
         match (input, &mut self.state) {
-            (Input::Frame(frame), _) => return self.step_frame(now, frame.clone(), out),
+            (Input::Frame(frame), _) => return self.step_frame(now, &frame.head, frame.body.clone(), out),
             (Input::Submit(batch), _) => return self.step_batch(now, batch.clone(), out),
             (Input::Durable(lsn), _) => self.replica.on_durable(lsn, out),
             (Input::Timeout, _) => self.on_timeout(now),
@@ -363,14 +363,14 @@ impl Protocol for Raft {
     }
 
     #[inline(always)]
-    fn step_frame(&mut self, now: Nanos, frame: Frame, out: &mut Outbox) -> Result<(), Malformed> {
+    fn step_frame(&mut self, now: Nanos, head: &Head, body: Payload, out: &mut Outbox) -> Result<(), Malformed> {
         self.replica.timer.on_step(now);
         match &mut self.state {
-            State::Follower(follower) if follower.is_next(&self.replica, &frame) => {
-                follower.on_next(&mut self.replica, now, frame, out);
+            State::Follower(follower) if follower.is_next(&self.replica, head, &body) => {
+                follower.on_next(&mut self.replica, now, head, body, out);
                 Ok(())
             }
-            _ => self.on_frame(now, &frame, out),
+            _ => self.on_frame(now, &Frame { head: *head, body }, out),
         }
     }
 

@@ -204,7 +204,6 @@ impl Replica {
     }
 
     /// The message that brings a slot to a follower; `None` if the slot was trimmed.
-    #[inline(always)]
     pub(super) fn append_of(&self, slot: Slot) -> Option<(Head, Payload)> {
         let entry = self.log.get(slot)?;
         Some((self.append_head(slot, entry.stamp, self.log.stamp(slot - 1)?, entry.kind), entry.body.clone()))

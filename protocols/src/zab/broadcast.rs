@@ -13,7 +13,7 @@ use super::zxid::Zxid;
 use crate::io::Outbox;
 use crate::mutant::Mutant;
 use crate::quorum;
-use crate::wire::{Frame, Nanos, NodeId, Payload, PeerSet, Recipients, Slot};
+use crate::wire::{Frame, Head, Nanos, NodeId, Payload, PeerSet, Recipients, Slot};
 
 impl Leader {
     /// Batches that may still be submitted: limited by the window, and by the epoch's counter. When that is full,
@@ -129,12 +129,10 @@ impl Leader {
                 to.iter().for_each(|id| self.close(id));
                 continue;
             }
-            let end = upto.0 + 1;
-            for slot in (first.0..end).map(Slot) {
-                let (head, body) = replica.proposal(slot).expect("the slot is in the log");
-                out.transmit(Recipients::Peers(to), head, body);
-            }
-            to.iter().for_each(|id| self.channel(id).window.send_many(end - first.0));
+            replica
+                .log
+                .send((first, upto), to, out, |slot, entry, prev| replica.proposal_head(slot, entry, Zxid(prev)));
+            to.iter().for_each(|id| self.channel(id).window.send_many(upto.0 + 1 - first.0));
         }
     }
 
@@ -228,10 +226,10 @@ impl Leader {
 impl Follower {
     /// Returns whether the frame is this leader's proposal of the transaction that continues the history within this epoch.
     #[inline(always)]
-    pub(super) fn is_next(&self, replica: &Replica, frame: &Frame) -> bool {
-        let [epoch, slot, zxid, prev, ..] = frame.head.words;
+    pub(super) fn is_next(&self, replica: &Replica, head: &Head, body: &Payload) -> bool {
+        let [epoch, slot, zxid, prev, ..] = head.words;
         let last = replica.last_zxid();
-        frame.is_plain(PROPOSE, replica.group, Some(self.leader))
+        head.is_plain(body, PROPOSE, replica.group, Some(self.leader))
             && self.stage == Stage::Streaming
             && (epoch, last.epoch()) == (replica.accepted, replica.accepted)
             && (Slot(slot), Zxid(prev), Some(Zxid(zxid))) == (replica.log.last() + 1, last, last.next(epoch))
@@ -239,10 +237,10 @@ impl Follower {
 
     /// Handles a proposal for which [`is_next`](Self::is_next) holds.
     #[inline(always)]
-    pub(super) fn on_next(&mut self, replica: &mut Replica, now: Nanos, frame: Frame, out: &mut Outbox) {
-        let [_, _, zxid, ..] = frame.head.words;
+    pub(super) fn on_next(&mut self, replica: &mut Replica, now: Nanos, head: &Head, body: Payload, out: &mut Outbox) {
+        let [_, _, zxid, ..] = head.words;
         self.heard_at = now;
-        replica.write(Zxid(zxid), frame.head, frame.body, out);
+        replica.write(Zxid(zxid), *head, body, out);
     }
 
     /// Handles a transaction: the next one, or a duplicate.

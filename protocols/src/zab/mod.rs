@@ -44,7 +44,7 @@ use crate::io::{
 use crate::log::{LogSize, SlotLog};
 use crate::mutant::Mutant;
 use crate::reads::Reads;
-use crate::wire::{Frame, Malformed, Nanos, NodeId, Payload, Slot};
+use crate::wire::{Frame, Head, Malformed, Nanos, NodeId, Payload, Slot};
 
 /// A node of a ZAB cluster.
 ///
@@ -272,7 +272,7 @@ impl Protocol for Zab {
 
     fn step(&mut self, now: Nanos, input: Input<'_>, out: &mut Outbox) -> Result<(), Malformed> {
         match (input, &mut self.state) {
-            (Input::Frame(frame), _) => return self.step_frame(now, frame.clone(), out),
+            (Input::Frame(frame), _) => return self.step_frame(now, &frame.head, frame.body.clone(), out),
             (Input::Submit(batch), _) => return self.step_batch(now, batch.clone(), out),
             (Input::Durable(lsn), _) => self.replica.journal.on_durable(lsn),
             (Input::Timeout, _) => self.on_timeout(now, out),
@@ -286,13 +286,13 @@ impl Protocol for Zab {
     }
 
     #[inline(always)]
-    fn step_frame(&mut self, now: Nanos, frame: Frame, out: &mut Outbox) -> Result<(), Malformed> {
+    fn step_frame(&mut self, now: Nanos, head: &Head, body: Payload, out: &mut Outbox) -> Result<(), Malformed> {
         match &mut self.state {
-            State::Following(follower) if follower.is_next(&self.replica, &frame) => {
-                follower.on_next(&mut self.replica, now, frame, out);
+            State::Following(follower) if follower.is_next(&self.replica, head, &body) => {
+                follower.on_next(&mut self.replica, now, head, body, out);
                 Ok(())
             }
-            _ => self.on_frame(now, &frame, out),
+            _ => self.on_frame(now, &Frame { head: *head, body }, out),
         }
     }
 

@@ -144,11 +144,14 @@ impl Replica {
     }
 
     /// The message that proposes a slot's transaction to a follower; `None` if the slot was trimmed.
-    #[inline(always)]
     pub(super) fn proposal(&self, slot: Slot) -> Option<(Head, Payload)> {
         let (entry, prev) = (self.log.get(slot)?, self.zxid(slot - 1)?);
-        let propose = Propose { epoch: self.accepted, slot, zxid: Zxid(entry.stamp), prev };
-        Some((self.journal.head(PROPOSE, propose.words()), entry.body.clone()))
+        Some((self.proposal_head(slot, entry, prev), entry.body.clone()))
+    }
+
+    #[inline]
+    pub(super) fn proposal_head(&self, slot: Slot, entry: &Entry, prev: Zxid) -> Head {
+        self.journal.head(PROPOSE, Propose { epoch: self.accepted, slot, zxid: Zxid(entry.stamp), prev }.words())
     }
 
     pub(super) fn head(&self, message: Message) -> Head {

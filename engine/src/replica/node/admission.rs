@@ -42,10 +42,17 @@ impl Admission {
         self.early.len()
     }
 
+    /// Accepts a batch if it directly follows the last one accepted from its client, as nearly all do, and nothing is early.
+    /// The caller then queues it.
+    #[inline(always)]
+    pub(super) fn take_next(&mut self, head: &BatchHead) -> bool {
+        head.after <= 1 && self.early.is_empty() && self.taken.mark_next(head)
+    }
+
     /// Appends a batch to `line`, followed by the early batches that continue it. If its predecessor was neither accepted
     /// nor applied, the batch is kept instead, and the predecessor's sequence returned for the client to resend, unless the
     /// predecessor is kept as well.
-    #[inline(always)]
+    #[inline(never)]
     pub(super) fn take(
         &mut self,
         head: &BatchHead,
@@ -133,7 +140,6 @@ impl Admission {
         }
     }
 
-    #[inline(always)]
     fn enter(&mut self, head: &BatchHead, batch: Payload, line: &mut VecDeque<Payload>) {
         self.taken.mark_new(head);
         line.push_back(batch);
