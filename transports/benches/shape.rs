@@ -1,4 +1,4 @@
-//! The CPU cost of a shaped link: batches of frames over rings on one thread, unshaped, with zero delay and with a
+//! The CPU cost of a shaped link: batches of frames over `mem` on one thread, unshaped, with zero delay and with a
 //! delay. The line after each row shows how many frames were in flight, and how late they left.
 
 use std::hint::black_box;
@@ -18,7 +18,7 @@ const WINDOW: u64 = 1 << 18;
 /// Minimum number of frames in a measurement.
 const MIN_FRAMES: u64 = 1 << 19;
 
-/// Two ends of rings that hold a window.
+/// Two ends of mailboxes that hold a window.
 fn ends() -> (Clock, mem::Mem, mem::Mem) {
     let clock = Clock::start();
     let mut nodes = mem::mesh(2, clock, &Options { link_frames: 1 << 18, ..Options::default() });
@@ -37,10 +37,10 @@ fn through(sender: &mut impl Transport, receiver: &mut impl Transport, frames: u
             let to = Recipients::One(NodeId(1));
             out.extend((sent..sent + BATCH).map(|number| Transmit { to, head: head(number), body: Payload::EMPTY }));
             sent += BATCH;
-            sender.send(&mut out).expect("rings do not fail");
+            sender.send(&mut out).expect("mailboxes do not fail");
         }
-        sender.recv(Nanos::ZERO, &mut unheard).expect("rings do not fail");
-        receiver.recv(Nanos::ZERO, &mut inbox).expect("rings do not fail");
+        sender.recv(Nanos::ZERO, &mut unheard).expect("mailboxes do not fail");
+        receiver.recv(Nanos::ZERO, &mut inbox).expect("mailboxes do not fail");
         come += inbox.len() as u64;
         inbox.drain(..).for_each(|frame| drop(black_box(frame)));
         most = most.max(sent - come);

@@ -7,7 +7,7 @@
 //! Between two looks others may have the core, which costs the node nothing. So its limit is the CPU time of its looks. Reading
 //! that from the kernel would cost as much as a look, so it is estimated from the time between looks.
 
-use std::{mem, thread};
+use std::{hint, mem, thread};
 
 use quorumbench_protocols::Nanos;
 
@@ -33,6 +33,8 @@ pub(crate) struct HaltPolling {
     /// System calls of the current wait.
     syscalls: u64,
     short_waits: u32,
+    /// Further nodes that wait on the same thread, each of which adds its time to poll.
+    others: u64,
     /// The shortest time between two looks so far.
     min_look_ns: Option<u64>,
     /// The cost of all polling; other counters stay zero.
@@ -40,10 +42,15 @@ pub(crate) struct HaltPolling {
 }
 
 impl HaltPolling {
+    /// Creates the polling of a thread with so many nodes.
+    pub(crate) fn of_nodes(nodes: usize) -> Self {
+        Self { others: nodes.saturating_sub(1) as u64, ..Self::default() }
+    }
+
     /// Returns true if a node that found nothing at `now` is to poll, and false if it is to sleep.
     pub(crate) fn goes_on(&mut self, now: Nanos) -> bool {
         let began = *self.began.get_or_insert(now);
-        if self.polled_ns >= MAX_POLL_NS || now.saturating_since(began) > MAX_SHORT_WAIT_NS {
+        if self.polled_ns >= (1 + self.others) * MAX_POLL_NS || now.saturating_since(began) > MAX_SHORT_WAIT_NS {
             self.short_waits = 0;
             // The wait ends with a sleep, whose system call counts.
             self.cost.polling_syscalls += mem::take(&mut self.syscalls);
@@ -60,6 +67,14 @@ impl HaltPolling {
         thread::yield_now();
     }
 
+    /// Keeps the core, after a look at `now` that found nothing.
+    pub(crate) fn keep_core(&mut self, now: Nanos) {
+        if let Some(last_look) = self.last_look.replace(now) {
+            self.count_cpu(now.saturating_since(last_look));
+        }
+        hint::spin_loop();
+    }
+
     /// Counts a system call of a node that polls.
     pub(crate) fn count_syscall(&mut self) {
         self.syscalls += 1;
@@ -71,9 +86,13 @@ impl HaltPolling {
         self.min_look_ns = Some(min_ns);
         // Others had the core if it took more than twice as long as the shortest.
         let cpu_ns = if ns > 2 * min_ns { min_ns } else { ns };
-        self.polled_ns += cpu_ns;
-        self.cost.polling_cpu_ns += cpu_ns;
+        self.count_cpu(cpu_ns);
         self.cost.polling_core_wait_ns += ns - cpu_ns;
+    }
+
+    fn count_cpu(&mut self, ns: u64) {
+        self.polled_ns += ns;
+        self.cost.polling_cpu_ns += ns;
     }
 
     /// Returns whether a wait is under way.
@@ -138,6 +157,18 @@ mod tests {
         let counters = polling.split(Counters { syscalls, ..Counters::default() });
         assert_eq!((counters.syscalls, counters.polling_syscalls), (syscalls - 2, 2), "a sleep is one, too");
         assert_eq!((counters.polling_cpu_ns, counters.polling_core_wait_ns), (2 * LOOK_NS, 9 * LOOK_NS));
+    }
+
+    #[test]
+    fn a_thread_polls_for_each_of_its_nodes() {
+        let (polling, mut now) = after_short_waits();
+        let mut polling = HaltPolling { short_waits: polling.short_waits, ..HaltPolling::of_nodes(3) };
+        while polling.goes_on(now) {
+            polling.keep_core(now);
+            now += LOOK_NS;
+        }
+        let counters = polling.split(Counters::default());
+        assert_eq!((counters.polling_cpu_ns, counters.polling_syscalls), (3 * MAX_POLL_NS, 0));
     }
 
     #[test]

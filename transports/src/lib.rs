@@ -12,8 +12,9 @@
 //! Payloads travel by handle. [`pool`] holds the receive chunks, [`framing`] slices frames out of them, and [`gather`]
 //! and [`link`] queue outgoing frames. [`hello`], [`peers`], [`dial`] and [`socket`] set up connections. [`shape`]
 //! delays frames, and [`tun`] takes packets from the kernel for emulated links. The transports build on these: [`mem`]
-//! (rings between threads, the fastest), [`uring`] and [`tokio_tcp`] over TCP, and [`quic`], which authenticates peers
-//! and encrypts everything, at the cost of one more copy.
+//! (mailboxes between threads, the fastest), [`uring`] and [`tokio_tcp`] over TCP, and [`quic`], which authenticates peers
+//! and encrypts everything, at the cost of one more copy. A thread that serves several transports waits in
+//! [`idle`] and [`sleep`], and saves sends with [`cork`].
 //!
 //! ```
 //! use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, Recipients, Transmit};
@@ -42,19 +43,23 @@ use rustix::time::{ClockId, clock_gettime};
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
 use quic::{Credentials, QuicOptions};
+use sleep::Sleep;
 use storage::{FileWrite, FileWritten};
 
+pub mod cork;
 pub mod dial;
 pub mod framing;
 pub mod gather;
 mod halt_polling;
 pub mod hello;
+pub mod idle;
 pub mod link;
 pub mod mem;
 pub mod peers;
 pub mod pool;
 pub mod quic;
 pub mod shape;
+pub mod sleep;
 pub mod socket;
 pub mod storage;
 pub mod tokio_tcp;
@@ -95,6 +100,24 @@ pub trait Transport {
 
     /// Returns the counters since the transport was created.
     fn counters(&self) -> Counters;
+
+    /// Appends the frames that have arrived by `now`, and never waits.
+    ///
+    /// This method and the next two replace [`recv`](Self::recv) on a thread that serves several transports, which write
+    /// no files: see [`idle::Idle`]. Without implementations of their own, that thread never sleeps.
+    fn poll(&mut self, now: Nanos, inbox: &mut Vec<Frame>) -> io::Result<()> {
+        self.recv(now, inbox)
+    }
+
+    /// Sends the frames that would otherwise leave with the next [`poll`](Self::poll).
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+
+    /// Makes `sleep` end as soon as [`poll`](Self::poll) has work.
+    fn listen<'a>(&'a mut self, sleep: &mut Sleep<'a>) {
+        sleep.end_by(Nanos::ZERO);
+    }
 }
 
 /// The number of polls after which all frames that a node sent have left.
@@ -123,6 +146,18 @@ impl<T: Transport + ?Sized> Transport for &mut T {
 
     fn counters(&self) -> Counters {
         (**self).counters()
+    }
+
+    fn poll(&mut self, now: Nanos, inbox: &mut Vec<Frame>) -> io::Result<()> {
+        (**self).poll(now, inbox)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        (**self).flush()
+    }
+
+    fn listen<'a>(&'a mut self, sleep: &mut Sleep<'a>) {
+        (**self).listen(sleep);
     }
 }
 

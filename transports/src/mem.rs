@@ -1,19 +1,20 @@
-//! Rings between the threads of one process: the ceiling of every other transport.
+//! Mailboxes between the threads of one process: the ceiling of every other transport.
 //!
-//! Frames are moved between threads without encoding or copying their payload. Those of one `send` to one peer move
-//! together, so that cores exchange a few cache lines per turn instead of per frame.
+//! Frames are moved between threads without encoding or copying their payload. Those of one `send` to one peer change
+//! hands as one list, so that cores contend for one cache line a turn.
 
-use std::io;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering, fence};
+use std::sync::atomic::{AtomicBool, Ordering, fence};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::task::{Wake, Waker};
 use std::time::Duration;
+use std::vec::Drain;
+use std::{io, mem};
 
-use crossbeam::queue::ArrayQueue;
 use crossbeam::sync::{Parker, Unparker};
-use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, Recipients, Transmit};
+use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, Transmit};
 
 use crate::halt_polling::HaltPolling;
+use crate::sleep::{Bell, Sleep};
 use crate::storage::{FileWrite, FileWritten, Writer};
 use crate::{Clock, Counters, Options, Transport, Wait};
 
@@ -23,14 +24,16 @@ pub struct Mem {
     id: NodeId,
     clock: Clock,
     wait: Wait,
+    /// The most frames in a mailbox.
+    max_frames: usize,
     /// To each node, by id. The own one stays empty.
-    outgoing: Vec<Arc<Ring>>,
+    outgoing: Vec<Arc<Mailbox>>,
     /// From each node, by id.
-    incoming: Vec<Arc<Ring>>,
+    incoming: Vec<Arc<Mailbox>>,
     doorbells: Vec<Arc<Doorbell>>,
     parker: Parker,
     /// Frames of the current `send`, by peer.
-    staged: Vec<Vec<Frame>>,
+    staged: Vec<Bundle>,
     /// Peers of the current `send`.
     touched: Vec<usize>,
     writer: Writer,
@@ -40,57 +43,61 @@ pub struct Mem {
     polling: HaltPolling,
 }
 
-/// The frames on their way from one node to another.
-#[derive(Debug)]
-struct Ring {
-    /// The frames of each `send`. Its capacity is also the limit on the frames in all.
-    bundles: ArrayQueue<Vec<Frame>>,
-    frames: AtomicUsize,
-    /// Emptied bundles, on their way back to be filled again.
-    spare: ArrayQueue<Vec<Frame>>,
+/// The frames on their way from one node to another. It fills one pair of cache lines, which processors fetch together.
+#[derive(Debug, Default)]
+#[repr(align(128))]
+struct Mailbox {
+    /// Set after frames were put in, so that a look into an empty mailbox takes no lock and writes nothing.
+    has_frames: AtomicBool,
+    bundle: Mutex<Bundle>,
 }
 
-const MAX_SPARE_BUNDLES: usize = 16;
+/// Frames, and the bytes that they would have on a wire.
+#[derive(Debug, Default)]
+struct Bundle {
+    frames: Vec<Frame>,
+    bytes: u64,
+}
 
-impl Ring {
-    fn new(frames: usize) -> Self {
-        Self {
-            bundles: ArrayQueue::new(frames),
-            frames: AtomicUsize::new(0),
-            spare: ArrayQueue::new(MAX_SPARE_BUNDLES),
+impl Mailbox {
+    /// Takes frames up to a total of `max_frames`, and drops the others.
+    fn put(&self, staged: &mut Bundle, max_frames: usize, counters: &mut Counters) {
+        let mut bundle = self.bundle.lock().unwrap_or_else(PoisonError::into_inner);
+        let room = max_frames - bundle.frames.len();
+        if staged.frames.len() > room {
+            counters.dropped_frames += (staged.frames.len() - room) as u64;
+            staged.bytes -= staged.frames.drain(room..).map(|frame| wire_bytes(&frame.body)).sum::<u64>();
         }
+        counters.sent_frames += staged.frames.len() as u64;
+        counters.sent_bytes += staged.bytes;
+        bundle.bytes += mem::take(&mut staged.bytes);
+        move_frames(&mut staged.frames, &mut bundle.frames);
+        drop(bundle);
+        self.has_frames.store(true, Ordering::Release);
     }
 
-    /// Takes as many frames as there is room for, and drops the others. Only one thread may call it.
-    fn push(&self, staged: &mut Vec<Frame>, counters: &mut Counters) {
-        let room = self.bundles.capacity() - self.frames.load(Ordering::Acquire);
-        counters.dropped_frames += staged.len().saturating_sub(room) as u64;
-        staged.truncate(room);
-        if staged.is_empty() {
-            return;
-        }
-        counters.sent_frames += staged.len() as u64;
-        counters.sent_bytes += bytes(staged);
-        self.frames.fetch_add(staged.len(), Ordering::Relaxed);
-        // The peer's core read this memory last. One copy fetches its cache lines side by side, where each clone of a
-        // payload would wait for the line before.
-        let mut bundle = self.spare.pop().unwrap_or_default();
-        bundle.append(staged);
-        self.bundles.push(bundle).expect("there are no more bundles than frames");
+    fn take(&self, inbox: &mut Vec<Frame>, counters: &mut Counters) {
+        let mut bundle = self.bundle.lock().unwrap_or_else(PoisonError::into_inner);
+        self.has_frames.store(false, Ordering::Relaxed);
+        counters.received_frames += bundle.frames.len() as u64;
+        counters.received_bytes += mem::take(&mut bundle.bytes);
+        move_frames(&mut bundle.frames, inbox);
     }
 
-    /// Takes the frames that are there now: a sender that never stops must not keep the loop here.
-    fn take(&self, inbox: &mut Vec<Frame>) {
-        for mut bundle in std::iter::from_fn(|| self.bundles.pop()).take(self.bundles.len()) {
-            self.frames.fetch_sub(bundle.len(), Ordering::Release);
-            inbox.append(&mut bundle);
-            drop(self.spare.push(bundle));
-        }
+    fn has_frames(&self) -> bool {
+        self.has_frames.load(Ordering::Acquire)
     }
 }
 
-fn bytes(frames: &[Frame]) -> u64 {
-    frames.iter().map(|frame| (Head::BYTES + frame.body.len()) as u64).sum()
+/// Appends frames to a list, without a copy if that is empty.
+#[inline]
+fn move_frames(from: &mut Vec<Frame>, to: &mut Vec<Frame>) {
+    if to.is_empty() { mem::swap(from, to) } else { to.append(from) }
+}
+
+#[inline]
+fn wire_bytes(body: &Payload) -> u64 {
+    (Head::BYTES + body.len()) as u64
 }
 
 /// Wakes one sleeping node.
@@ -98,6 +105,8 @@ fn bytes(frames: &[Frame]) -> u64 {
 struct Doorbell {
     asleep: AtomicBool,
     unparker: Unparker,
+    /// The bell of a thread that serves other nodes too.
+    shared: OnceLock<Arc<Bell>>,
 }
 
 impl Doorbell {
@@ -107,7 +116,7 @@ impl Doorbell {
         if asleep {
             self.unparker.unpark();
         }
-        asleep
+        asleep || self.shared.get().is_some_and(|bell| bell.ring_if_awaited())
     }
 }
 
@@ -121,20 +130,23 @@ impl Wake for Doorbell {
 /// Creates the fully connected nodes `0..nodes`.
 pub fn mesh(nodes: usize, clock: Clock, options: &Options) -> Vec<Mem> {
     let parkers: Vec<Parker> = (0..nodes).map(|_| Parker::new()).collect();
-    let doorbell = |parker: &Parker| Doorbell { asleep: AtomicBool::new(false), unparker: parker.unparker().clone() };
+    let doorbell = |parker: &Parker| Doorbell {
+        asleep: AtomicBool::new(false),
+        unparker: parker.unparker().clone(),
+        shared: OnceLock::new(),
+    };
     let doorbells: Vec<_> = parkers.iter().map(|parker| Arc::new(doorbell(parker))).collect();
-    let capacity = |from, to| if from == to { 1 } else { options.link_frames.max(1) };
-    let ring = |from, to| Arc::new(Ring::new(capacity(from, to)));
-    let rings: Vec<Vec<Arc<Ring>>> = (0..nodes).map(|from| (0..nodes).map(|to| ring(from, to)).collect()).collect();
+    let mailboxes: Vec<Vec<Arc<Mailbox>>> = (0..nodes).map(|_| (0..nodes).map(|_| Arc::default()).collect()).collect();
     let node = |(id, parker): (usize, Parker)| Mem {
         id: NodeId(id as u32),
         clock,
         wait: options.wait,
-        outgoing: rings[id].clone(),
-        incoming: rings.iter().map(|row| row[id].clone()).collect(),
+        max_frames: options.link_frames.max(1),
+        outgoing: mailboxes[id].clone(),
+        incoming: mailboxes.iter().map(|row| row[id].clone()).collect(),
         doorbells: doorbells.clone(),
         parker,
-        staged: vec![Vec::new(); nodes],
+        staged: (0..nodes).map(|_| Bundle::default()).collect(),
         touched: Vec::new(),
         writer: Writer::default(),
         waker: doorbells[id].clone().into(),
@@ -148,9 +160,9 @@ impl Mem {
     /// Takes all that has arrived.
     fn take_all(&mut self, inbox: &mut Vec<Frame>) -> bool {
         let before = inbox.len();
-        self.incoming.iter().for_each(|ring| ring.take(inbox));
-        self.counters.received_bytes += bytes(&inbox[before..]);
-        self.counters.received_frames += (inbox.len() - before) as u64;
+        for mailbox in self.incoming.iter().filter(|mailbox| mailbox.has_frames()) {
+            mailbox.take(inbox, &mut self.counters);
+        }
         inbox.len() > before
     }
 
@@ -158,10 +170,7 @@ impl Mem {
         let bell = &self.doorbells[self.id.0 as usize];
         bell.asleep.store(true, Ordering::SeqCst);
         self.writer.listen(&self.waker);
-        // Pairs with the fences before the bell is rung: either the sender sees this node asleep, or this node sees the
-        // input.
-        fence(Ordering::SeqCst);
-        if self.incoming.iter().all(|ring| ring.bundles.is_empty()) && !self.writer.any_over() {
+        if self.may_sleep() && !self.writer.any_over() {
             let patience = deadline.saturating_since(self.clock.now());
             self.counters.syscalls += 1;
             self.parker.park_timeout(Duration::from_nanos(patience));
@@ -170,33 +179,56 @@ impl Mem {
         self.doorbells[self.id.0 as usize].asleep.store(false, Ordering::Relaxed);
     }
 
-    #[inline]
-    fn stage(&mut self, peer: NodeId, head: &Head, body: Payload) {
-        match self.staged.get_mut(peer.0 as usize).filter(|_| peer != self.id) {
-            Some(staged) => staged.push(Frame { head: *head, body }),
-            None => self.counters.dropped_frames += 1,
+    /// Returns whether nothing has arrived, after the node has announced its sleep.
+    fn may_sleep(&self) -> bool {
+        // Pairs with the fences before the bell is rung: either the sender sees this node asleep, or this node sees the
+        // input.
+        fence(Ordering::SeqCst);
+        !self.incoming.iter().any(|mailbox| mailbox.has_frames())
+    }
+
+    /// Adds frames to those for one peer.
+    #[inline(always)]
+    fn stage(&mut self, peer: NodeId, bytes: u64, frames: impl ExactSizeIterator<Item = Frame>) {
+        if let Some(staged) = self.staged.get_mut(peer.0 as usize).filter(|_| peer != self.id) {
+            staged.bytes += bytes;
+            staged.frames.extend(frames);
+        } else {
+            self.counters.dropped_frames += frames.count() as u64;
+        }
+    }
+
+    /// Sorts transmits by peer. Most have the recipients of the one before, so they are handled in runs.
+    fn stage_all(&mut self, mut transmits: Drain<'_, Transmit>) {
+        while let Some(&Transmit { to, .. }) = transmits.as_slice().first() {
+            let run = transmits.as_slice().iter().take_while(|transmit| transmit.to == to);
+            let (len, bytes) = run.fold((0, 0), |(len, bytes), next| (len + 1, bytes + wire_bytes(&next.body)));
+            let mut peers = to.iter();
+            let Some(first) = peers.next() else {
+                transmits.nth(len - 1);
+                continue;
+            };
+            for peer in peers {
+                let copy = |transmit: &Transmit| Frame { body: transmit.body.clone(), head: transmit.head };
+                self.stage(peer, bytes, transmits.as_slice()[..len].iter().map(copy));
+            }
+            self.stage(
+                first,
+                bytes,
+                transmits.by_ref().take(len).map(|Transmit { head, body, .. }| Frame { head, body }),
+            );
         }
     }
 }
 
 impl Transport for Mem {
     fn send(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
-        for Transmit { to, head, body } in transmits.drain(..) {
-            let first = match to {
-                Recipients::One(peer) => peer,
-                Recipients::Peers(peers) => {
-                    let mut peers = peers.iter();
-                    let Some(first) = peers.next() else { continue };
-                    for peer in peers {
-                        self.stage(peer, &head, body.clone());
-                    }
-                    first
-                }
-            };
-            self.stage(first, &head, body);
+        if transmits.is_empty() {
+            return Ok(());
         }
-        for (peer, staged) in self.staged.iter_mut().enumerate().filter(|(_, staged)| !staged.is_empty()) {
-            self.outgoing[peer].push(staged, &mut self.counters);
+        self.stage_all(transmits.drain(..));
+        for (peer, staged) in self.staged.iter_mut().enumerate().filter(|(_, staged)| !staged.frames.is_empty()) {
+            self.outgoing[peer].put(staged, self.max_frames, &mut self.counters);
             self.touched.push(peer);
         }
         // A peer that is woken may take this core, so all have their frames first.
@@ -238,5 +270,17 @@ impl Transport for Mem {
 
     fn counters(&self) -> Counters {
         self.polling.split(self.writer.add_to(self.counters))
+    }
+
+    fn poll(&mut self, _now: Nanos, inbox: &mut Vec<Frame>) -> io::Result<()> {
+        self.take_all(inbox);
+        Ok(())
+    }
+
+    fn listen<'a>(&'a mut self, sleep: &mut Sleep<'a>) {
+        self.doorbells[self.id.0 as usize].shared.get_or_init(|| sleep.bell().clone());
+        if !self.may_sleep() {
+            sleep.end_by(Nanos::ZERO);
+        }
     }
 }

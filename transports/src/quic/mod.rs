@@ -25,6 +25,7 @@
 
 use std::fmt;
 use std::io;
+use std::os::fd::AsFd;
 use std::sync::Arc;
 use std::task::Waker;
 use std::time::Instant;
@@ -36,10 +37,10 @@ use crate::dial::Dials;
 use crate::hello::Hello;
 use crate::peers::{End, Origin, Peers, makes_room};
 use crate::pool::{Pool, STARVED_NS};
+use crate::sleep::{Bell, Interest, Sleep};
 use crate::storage::{FileWrite, FileWritten, Writer};
 use crate::{Clock, Counters, Mesh, Options, Transport, Wait};
 
-mod bell;
 mod connection;
 mod credentials;
 mod options;
@@ -53,7 +54,6 @@ mod turns;
 pub use credentials::{Authority, Credentials, name};
 pub use options::{Cipher, Congestion, QuicOptions, Streams};
 
-use bell::Bell;
 use connection::{PeerConnection, Progress};
 use port::Port;
 use tls::Tls;
@@ -288,7 +288,7 @@ impl Quic {
     }
 
     /// Sends pending packets. A `busy` node, which only polls, holds back those that can wait for more frames.
-    fn flush(&mut self, busy: bool) {
+    fn send_packets(&mut self, busy: bool) {
         let now = Instant::now();
         for (at, whom) in turns(self.left_out.take(), self.connections.len()) {
             let Some(connection) = self.connections[at].as_mut().filter(|connection| whom.is(connection.is_client()))
@@ -303,20 +303,16 @@ impl Quic {
         }
     }
 
-    /// Returns the time until something is due even if no datagram comes.
-    fn patience_ns(&self, deadline: Nanos) -> u64 {
+    /// Returns the time at which something is due even if no datagram comes.
+    fn alarm(&self) -> Nanos {
         let now = self.clock.now();
         let connections = || self.connections.iter().flatten();
         let starved = self.starved.then(|| now + STARVED_NS);
-        let due = connections()
-            .filter_map(PeerConnection::until)
-            .chain(starved)
-            .fold(self.dials.due().min(deadline), Nanos::min);
-        let patience = due.saturating_since(now);
-        let quinn = connections().filter_map(PeerConnection::due).min();
-        quinn.map_or(patience, |due| {
-            patience.min(due.saturating_duration_since(Instant::now()).as_nanos().min(u64::MAX.into()) as u64)
-        })
+        let quinn = connections()
+            .filter_map(PeerConnection::due)
+            .min()
+            .map(|due| now.later(due.saturating_duration_since(Instant::now()).as_nanos().min(u64::MAX.into()) as u64));
+        connections().filter_map(PeerConnection::until).chain(starved).chain(quinn).fold(self.dials.due(), Nanos::min)
     }
 
     fn wait(&mut self, deadline: Nanos) -> io::Result<()> {
@@ -324,13 +320,10 @@ impl Quic {
             self.counters.syscalls += self.options.wait.pause();
             return Ok(());
         }
-        let (patience, full) = (self.patience_ns(deadline), self.port.is_full());
+        let mut sleep = Sleep::new(&self.bell, deadline.min(self.alarm()));
+        sleep.watch(self.port.as_fd(), Interest { input: true, room: self.port.is_full() });
         self.writer.listen(&self.waker);
-        let slept = if self.writer.any_over() {
-            Ok(())
-        } else {
-            self.bell.sleep(std::os::fd::AsFd::as_fd(&self.port), full, patience, &mut self.counters)
-        };
+        let slept = if self.writer.any_over() { Ok(()) } else { sleep.take(self.clock, &mut self.counters) };
         self.writer.stop_listening();
         slept
     }
@@ -355,7 +348,7 @@ impl Transport for Quic {
         let before = inbox.len();
         // This also acknowledges the last frames, if no answer to them has gone out since.
         let is_late = self.clock.now() >= deadline;
-        self.flush(is_late);
+        self.send_packets(is_late);
         // An empty poll costs a system call. If input has arrived after all, the wait ends at once.
         if !is_late && std::mem::take(&mut self.calm) {
             self.wait(deadline)?;
@@ -368,7 +361,7 @@ impl Transport for Quic {
             if self.clock.now() >= deadline {
                 return Ok(());
             }
-            self.flush(false);
+            self.send_packets(false);
             self.wait(deadline)?;
         }
     }
@@ -384,12 +377,34 @@ impl Transport for Quic {
     fn counters(&self) -> Counters {
         self.writer.add_to(self.counters)
     }
+
+    fn poll(&mut self, _now: Nanos, inbox: &mut Vec<Frame>) -> io::Result<()> {
+        self.send_packets(false);
+        let received_bytes = self.counters.received_bytes;
+        self.look(inbox)?;
+        if self.counters.received_bytes == received_bytes && self.options.wait == Wait::Block {
+            self.counters.syscalls -= 1;
+            self.counters.polling_syscalls += 1;
+        }
+        Ok(())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.send_packets(false);
+        Ok(())
+    }
+
+    fn listen<'a>(&'a mut self, sleep: &mut Sleep<'a>) {
+        self.send_packets(false);
+        sleep.end_by(self.alarm());
+        sleep.watch(self.port.as_fd(), Interest { input: true, room: self.port.is_full() });
+    }
 }
 
 impl Drop for Quic {
     /// Makes one attempt to send the remaining frames and close the connections.
     fn drop(&mut self) {
-        self.flush(false);
+        self.send_packets(false);
         for connection in self.connections.drain(..).flatten() {
             connection.close(&mut self.endpoint, &mut self.port, &mut self.scratch, &mut self.counters);
         }

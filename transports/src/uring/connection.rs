@@ -14,6 +14,7 @@ use crate::framing::{Framer, TooLong};
 use crate::hello::Hello;
 use crate::peers::{self, End, Origin};
 use crate::pool::Pool;
+use crate::sleep::{Interest, Sleep};
 use crate::{Counters, Options};
 
 /// A connection, from the first attempt until the kernel has released its memory.
@@ -175,11 +176,10 @@ impl Connection {
     /// Gives the connection up, and cancels its operations in the kernel.
     pub(super) fn close(&mut self, ring: &mut Ring) -> io::Result<()> {
         self.phase = Phase::Closing;
-        let receiving = self.inbound.as_ref().is_some_and(|inbound| inbound.buffers.is_receiving());
         let under_way = [
             (self.connecting, Op::Connect),
             (self.greeting.is_reading(), Op::Greet),
-            (receiving, Op::Receive),
+            (self.is_receiving(), Op::Receive),
             (self.flight.is_under_way(), Op::Write),
         ];
         for (_, op) in under_way.into_iter().filter(|(under_way, _)| *under_way) {
@@ -188,10 +188,20 @@ impl Connection {
         Ok(())
     }
 
+    /// Makes `sleep` end when one of the operations in the kernel can go on.
+    pub(super) fn listen<'a>(&'a self, sleep: &mut Sleep<'a>) {
+        let input = self.greeting.is_reading() || self.is_receiving();
+        let room = self.connecting || self.flight.is_under_way();
+        sleep.watch(self.socket(), Interest { input, room });
+    }
+
+    fn is_receiving(&self) -> bool {
+        self.inbound.as_ref().is_some_and(|inbound| inbound.buffers.is_receiving())
+    }
+
     /// Returns whether the kernel has released all of the connection's memory.
     pub(super) fn is_idle(&self) -> bool {
-        let receiving = self.inbound.as_ref().is_some_and(|inbound| inbound.buffers.is_receiving());
-        !(self.connecting || self.greeting.is_reading() || receiving || self.flight.is_under_way())
+        !(self.connecting || self.greeting.is_reading() || self.is_receiving() || self.flight.is_under_way())
     }
 
     /// Returns the chunks to the pool and closes the socket. The result is the number of unsent frames.

@@ -11,6 +11,7 @@
 use std::fmt;
 use std::io;
 use std::net::TcpListener;
+use std::os::fd::AsFd;
 use std::thread;
 use std::time::Duration;
 
@@ -21,6 +22,7 @@ use crate::dial::Dials;
 use crate::halt_polling::HaltPolling;
 use crate::peers::{End, Peers};
 use crate::pool::Pool;
+use crate::sleep::{Interest, Sleep};
 use crate::storage::{FileWrite, FileWritten};
 use crate::{Clock, Counters, Mesh, Options, Transport, Wait};
 
@@ -262,7 +264,7 @@ impl Uring {
         let until = deadline.min(self.alarm);
         match (self.options.wait, until) {
             (Wait::Spin | Wait::Yield, _) => self.look(until),
-            (Wait::Block, until) if now < until && self.poll(now, until)? => Ok(()),
+            (Wait::Block, until) if now < until && self.poll_briefly(now, until)? => Ok(()),
             (Wait::Block, Nanos::NEVER) => self.ring.enter(Patience::Forever),
             (Wait::Block, until) if now < until => self.ring.enter(Patience::For(until.saturating_since(now))),
             // A poll need not enter the kernel if no work is pending there.
@@ -272,7 +274,7 @@ impl Uring {
     }
 
     /// Submits, and polls until `until` or the limit of halt polling. Returns false if the node should sleep.
-    fn poll(&mut self, mut now: Nanos, until: Nanos) -> io::Result<bool> {
+    fn poll_briefly(&mut self, mut now: Nanos, until: Nanos) -> io::Result<bool> {
         while self.polling.goes_on(now) {
             if self.ring.has_work() {
                 self.ring.enter(Patience::None)?;
@@ -371,6 +373,32 @@ impl Transport for Uring {
 
     fn counters(&self) -> Counters {
         self.polling.split(Counters { syscalls: self.ring.syscalls, ..self.counters })
+    }
+
+    fn poll(&mut self, now: Nanos, inbox: &mut Vec<Frame>) -> io::Result<()> {
+        if self.alarm <= now {
+            self.timers(now)?;
+        }
+        self.flush()?;
+        self.take_completions(inbox)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.write()?;
+        if self.ring.has_work() { self.ring.enter(Patience::None) } else { Ok(()) }
+    }
+
+    fn listen<'a>(&'a mut self, sleep: &mut Sleep<'a>) {
+        // The ring's own descriptor would not do: deferred work wakes nobody who polls it, and an event descriptor
+        // registered with the ring was signalled tens of milliseconds late on Linux 7.3.
+        for connection in self.connections.iter().flatten() {
+            connection.listen(sleep);
+        }
+        if let Some(listener) = self.listener.as_ref().filter(|_| self.accepting) {
+            sleep.watch(listener.as_fd(), Interest { input: true, room: false });
+        }
+        let has_work = !self.dirty.is_empty() || self.ring.has_work() || self.ring.has_completions();
+        sleep.end_by(if has_work { Nanos::ZERO } else { self.alarm });
     }
 }
 

@@ -72,7 +72,7 @@ impl<T: Socketed> UnderTest for OverSockets<T> {
     }
 }
 
-/// The rings.
+/// The mailboxes.
 pub(crate) struct InMemory;
 
 impl UnderTest for InMemory {

@@ -25,6 +25,7 @@ mod reconnect;
 #[path = "../support/relay.rs"]
 mod relay;
 mod shaped;
+mod sharing;
 mod stream;
 mod uring_6_1;
 mod waiting;
@@ -88,6 +89,16 @@ macro_rules! in_place {
     ($subject:ty $(, $transport:ty)?) => {
         tests! { $subject: delivery::payloads_are_not_copied, accounting::bytes_are_those_of_frames, }
         $(tests! { $transport: accounting::small_payloads_are_copied_and_counted, })?
+    };
+}
+
+/// Properties of transports that can share a thread with others.
+macro_rules! shares_a_thread {
+    ($subject:ty $(, $transport:ty)?) => {
+        tests! { $subject:
+            sharing::a_shared_thread_wakes_for_each_of_its_nodes,
+            sharing::a_shared_thread_without_input_sleeps_until_its_deadline,
+        }
     };
 }
 
@@ -221,14 +232,15 @@ mod mem {
     every_transport! { UnderTest }
     at_once! { UnderTest }
     in_place! { UnderTest }
+    shares_a_thread! { UnderTest }
 }
 
 over_sockets! { tokio_tcp, crate::TokioTcp, missing: None, in_place }
 over_sockets! {
     quic, crate::Quic, missing: None,
-    raw: crate::raw_quic::RawQuic, copies: 1, least_chunk: 256 << 10, over_quic
+    raw: crate::raw_quic::RawQuic, copies: 1, least_chunk: 256 << 10, over_quic, shares_a_thread
 }
-over_sockets! { uring, crate::Uring, missing: crate::uring_6_1::no_ring(), in_place }
+over_sockets! { uring, crate::Uring, missing: crate::uring_6_1::no_ring(), in_place, shares_a_thread }
 over_sockets! { uring_as_on_linux_6_1, crate::Uring61, missing: crate::uring_6_1::no_ring() }
 
 /// Emulated links wrap any transport and are one themselves; their nodes must be polled to release frames.
