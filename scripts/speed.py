@@ -3,7 +3,7 @@
 
     scripts/speed.py BASELINE [PROGRAM [TURNS]]
 
-Figures are medians over the turns. CPU time includes polling. Logs are written below the current folder.
+Figures are medians over the turns. "CPU" includes polling, and "work" does not. Logs are written below the current folder.
 """
 
 import json
@@ -27,6 +27,7 @@ ROWS = [
     "protocol=raft",
     "protocol=multipaxos",
     "protocol=zab",
+    "pin=spread",
     "commands=1",
     "commands=1 outstanding=1",
     "transport=uring",
@@ -95,11 +96,12 @@ def print_programs(programs: list[Path], turns: int) -> None:
         for row in ROWS:
             for side in (turn % 2, 1 - turn % 2):
                 points[row][side].append(measure(programs[side], row))
-    print("| settings | CPU, ns | baseline | M commands/s | baseline | p50, us | baseline |\n|---|" + "---:|" * 6)
+    print("| settings | work, ns | CPU, ns | baseline | M commands/s | baseline | p50, us | baseline |\n|---|" + "---:|" * 7)
     figures = [(cpu_ns, 0), (lambda point: point["completed_per_s"] / 1e6, 2), (lambda point: point["response_ns"]["p50"] / 1e3, 0)]
     for row, sides in points.items():
         cells = [f"{median(map(figure, side)):,.{digits}f}" for figure, digits in figures for side in sides]
-        print(f"| `{row}` | {' | '.join(cells)} |", flush=True)
+        work_ns = median(point["cost"]["cpu_ns_per_command"] for point in sides[0])
+        print(f"| `{row}` | {work_ns:,.0f} | {' | '.join(cells)} |", flush=True)
 
 
 def print_disk(program: Path, turns: int) -> None:

@@ -33,6 +33,7 @@ mod processes_on_hosts;
 mod reads;
 mod resume;
 mod schema;
+mod shared_cores;
 mod spec;
 mod splits;
 mod stores;

@@ -115,7 +115,8 @@ fn point_is_whole(point: &PointResult) {
     let cost = &point.cost;
     assert!(cost.cpu_ns_per_command > 0.0 && cost.replica_cpu_ns_per_command > 0.0, "{cost:?}");
     assert!((1.0..=8.0).contains(&cost.commands_per_slot), "{cost:?}");
-    assert!(cost.syscalls_per_command > 0.0, "{cost:?}");
+    // Nodes that share a thread need no system call over `mem`.
+    assert!(cost.syscalls_per_command > 0.0 || point.axis("transport") == "mem", "{cost:?}");
     assert!(point.axis("transport") != "mem" || cost.copied_bytes_per_command == 0.0, "{cost:?}");
     assert!(cost.wire_bytes_per_command > 16.0, "{cost:?}");
     let talks = point.axis("protocol") != "echo";

@@ -28,7 +28,7 @@ use crate::spec::{Arrival, Batch, Emulation, MachineName, Mover, Point, Transact
 /// and every port is bound before the first node dials.
 #[derive(Debug)]
 pub(crate) enum Endpoint {
-    /// Shared-memory rings to all nodes.
+    /// Mailboxes to all nodes.
     Mem(Box<Mem>),
     /// A mesh of sockets.
     Socket(TransportName, Box<Mesh>),
@@ -97,8 +97,8 @@ pub(crate) fn endpoints(
     network: &Network,
 ) -> io::Result<(Vec<ReservedPort>, Vec<NodeEndpoint>)> {
     if point.cluster.transport == TransportName::Mem {
-        let rings = mem::mesh(point.nodes(), clock, &options(point));
-        return Ok((Vec::new(), rings.into_iter().map(|mem| (Endpoint::Mem(Box::new(mem)), None)).collect()));
+        let mesh = mem::mesh(point.nodes(), clock, &options(point));
+        return Ok((Vec::new(), mesh.into_iter().map(|mem| (Endpoint::Mem(Box::new(mem)), None)).collect()));
     }
     let held = hold(point, network)?;
     let addresses: Vec<_> = held.iter().map(|held| held.address).collect();
@@ -209,7 +209,7 @@ fn slots_on_the_way(point: &Point) -> usize {
     Config::MAX_WINDOWS_BEHIND * point.batch.window * usize::from(point.cluster.groups)
 }
 
-/// Returns the room for other frames. Each pair of nodes has a ring with 192 bytes for each frame, each way, so clusters of
+/// Returns the room for other frames. Each pair of nodes has a mailbox of up to 128 bytes a frame, each way, so clusters of
 /// dozens of nodes get fewer.
 fn spare_frames(point: &Point, most: usize) -> usize {
     let nodes = point.nodes();

@@ -1,8 +1,9 @@
 //! Measures one run of one point on a fresh cluster, on real threads and a real transport or in virtual time.
 //!
 //! Each replica and each client has a thread, which loops: wait for frames, take a turn, send. The nodes share one process
-//! or have a process each (`cluster.placement`); nothing else differs. [`measure`] starts the cluster, waits until it
-//! answers, loads it and stops it. The thread that does so is called the conductor.
+//! or have a process each (`cluster.placement`); nothing else differs. Where cores are too few, the nodes of a
+//! closed loop share one thread a core instead. [`measure`] starts the cluster, waits until it answers, loads it and stops it.
+//! The thread that does so is called the conductor.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -37,7 +38,9 @@ mod processes;
 mod replica;
 mod running;
 mod setup;
+mod shared_core;
 mod threads;
+mod turns;
 mod virtual_time;
 
 pub use crate::packets::{Effort, LinkCounts, LinkLine, PacketsReport, mover, probe_packets};
@@ -56,6 +59,7 @@ pub use processes::node;
 use running::Cluster;
 pub(crate) use setup::pin;
 use setup::{NodeSetup, RecordOptions};
+pub(crate) use shared_core::shared_threads;
 use threads::Threads;
 use virtual_time::World;
 

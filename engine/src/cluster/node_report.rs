@@ -17,7 +17,7 @@ pub struct Usage {
     /// CPU time: of whole processes, where nodes have their own; otherwise of the nodes' threads and of those that write
     /// files for them. Polling before a sleep is left out, here and in the next two.
     pub cpu_ns: u64,
-    /// Highest CPU time of one node's own thread.
+    /// Highest CPU time of one node's own thread, or of its turns on a shared one.
     pub busiest_cpu_ns: u64,
     /// Longest wait of one node's own thread for a core; `None` in virtual time, and where the kernel does not say.
     pub core_wait_ns: Option<u64>,

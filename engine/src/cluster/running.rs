@@ -1,21 +1,13 @@
 //! A running cluster, whatever its nodes run on.
 
-use std::io;
-use std::sync::Arc;
 use std::time::Duration;
 
 use quorumbench_protocols::Nanos;
 
 use super::control::{Begun, LOOK_NS};
-use super::endpoint::Endpoint;
 use super::faults::FaultTarget;
-use super::loops::{ClientEnd, ReplicaEnd, run_client};
-use super::node_report::NodeReport;
-use super::orders::Shared;
 use super::outcome::ClusterReport;
-use super::setup::NodeSetup;
 use crate::process::error::DriveError;
-use crate::spec::Point;
 
 /// Time between the first answers and the first command: long enough for every client on this machine to learn of the start.
 pub(super) const LEAD_NS: u64 = LOOK_NS + 5_000_000;
@@ -52,29 +44,4 @@ pub(super) trait Cluster: FaultTarget {
     /// # Errors
     /// A node has failed.
     fn end(self: Box<Self>) -> Result<ClusterReport, DriveError>;
-}
-
-impl From<ReplicaEnd> for NodeReport {
-    fn from(mut end: ReplicaEnd) -> Self {
-        let counted = end.report();
-        Self { timings: Some(end.meter.timings), applied: end.replica.take_traces(), ..counted }
-    }
-}
-
-impl From<ClientEnd> for NodeReport {
-    fn from(end: ClientEnd) -> Self {
-        let counted = end.report();
-        Self { timings: Some(end.meter.timings), recording: end.recording, asked: end.traces, ..counted }
-    }
-}
-
-/// Returns the work of a client's thread.
-pub(super) fn client_body(
-    point: &Point,
-    setup: NodeSetup,
-    endpoint: Endpoint,
-    shared: Arc<Shared>,
-) -> impl FnOnce() -> io::Result<ClientEnd> + use<> {
-    let (client, pace) = (setup.client(point), setup.pace(point));
-    move || run_client(client, pace, endpoint, shared.shaped.as_ref(), &shared.orders, &shared.control)
 }

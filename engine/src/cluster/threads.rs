@@ -10,21 +10,23 @@ use super::endpoint::{self, Endpoint, EndpointConfig};
 use super::event::EventKind;
 use super::faults::FaultTarget;
 use super::log::LogFolder;
-use super::loops::{self, ClientEnd, ReplicaEnd};
+use super::loops::{self, ReplicaEnd};
 use super::meter::Meter;
 use super::node_report::NodeReport;
 use super::orders::{Order, ReplicaStatus, Shared};
 use super::outcome::ClusterReport;
 use super::replica::Replica;
-use super::running::{Cluster, client_body};
+use super::running::Cluster;
 use super::setup::NodeSetup;
+use super::shared_core::{self, Blueprint, SharedCore, shared_threads};
+use super::turns::{RunningNode, RunningReplica};
 use crate::check::witness::ReplicaTrace;
 use crate::packets::Network;
 use crate::process::error::DriveError;
 use crate::process::ports::{ReservedPort, bind_again};
 use crate::spec::{Durability, Point};
 
-/// A cluster with its clients, one thread for each node.
+/// A cluster with its clients, with a thread for each node or for each core.
 pub(super) struct Threads {
     control: Control,
     point: Arc<Point>,
@@ -32,7 +34,9 @@ pub(super) struct Threads {
     /// State shared with each node, replicas first.
     shared: Vec<Arc<Shared>>,
     replicas: Vec<ReplicaThread>,
-    clients: Vec<JoinHandle<io::Result<ClientEnd>>>,
+    clients: Vec<JoinHandle<io::Result<NodeReport>>>,
+    /// Threads that run all nodes, instead of `replicas` and `clients`. No fault is injected then.
+    cores: Vec<SharedCore>,
     network: Network,
     /// Ports reserved for replicas that restart; none on `mem`.
     _ports: Vec<ReservedPort>,
@@ -71,10 +75,21 @@ impl Threads {
             shared: setups.iter().map(|&setup| Shared::new(point, setup, control.clone())).collect(),
             replicas: Vec::new(),
             clients: Vec::new(),
+            cores: Vec::new(),
             network,
             _ports: ports,
             _logs: LogFolder::of(point, run),
         };
+        if shared_threads(point, setups.iter().any(|setup| setup.record.timeline)).is_some() {
+            let nodes = setups.iter().zip(endpoints).zip(&cluster.shared);
+            let nodes = nodes.map(|((&setup, (endpoint, _)), shared)| Blueprint {
+                setup,
+                endpoint,
+                shared: Arc::clone(shared),
+            });
+            cluster.cores = shared_core::start(&cluster.point, run, nodes.collect(), control);
+            return Ok(cluster);
+        }
         for (index, (&setup, (endpoint, config))) in setups.iter().zip(endpoints).enumerate() {
             if setup.is_replica(point) {
                 let incarnations = Incarnations::default();
@@ -83,7 +98,7 @@ impl Threads {
                 cluster.replicas.push(thread);
                 cluster.run_replica(index, None, Meter::default(), endpoint)?;
             } else {
-                let body = client_body(point, setup, endpoint, cluster.shared[index].clone());
+                let body = loops::client_body(point, setup, endpoint, cluster.shared[index].clone());
                 cluster.clients.push(cluster.spawn(setup, body)?);
             }
         }
@@ -106,7 +121,8 @@ impl Threads {
                 Some((replica, led)) => (ReplicaWithLog { replica, log: None }, led),
                 None => (ReplicaWithLog::make(setup, &point, run, &incarnations)?, false),
             };
-            loops::run_replica(replica, meter, led, endpoint, setup.id(), &shared)
+            let node = RunningReplica::new(replica, meter, led, setup.id(), shared.clone());
+            loops::run_replica(node, endpoint, setup.id(), &shared)
         })?;
         self.replicas[index].running = Some(thread);
         Ok(())
@@ -139,6 +155,9 @@ impl Cluster for Threads {
         if let Some(failed) = self.clients.iter().position(JoinHandle::is_finished) {
             loops::join(self.clients.remove(failed))?;
         }
+        if let Some(failed) = self.cores.iter().position(JoinHandle::is_finished) {
+            loops::join(self.cores.remove(failed))?;
+        }
         self.network.check()
     }
 
@@ -149,13 +168,20 @@ impl Cluster for Threads {
         let clients: Vec<_> = self.clients.drain(..).map(loops::join).collect();
         let mut nodes = Vec::new();
         for thread in &mut self.replicas {
-            let mut report = thread.ended.take().map(NodeReport::from).unwrap_or_default();
+            let mut report = thread.ended.take().map(|end| end.node.report()).unwrap_or_default();
             report.applied.append(&mut thread.past);
             nodes.push(report);
         }
         for client in clients {
-            nodes.push(client?.into());
+            nodes.push(client?);
         }
+        let cores: Vec<_> = self.cores.drain(..).map(loops::join).collect();
+        let mut sharing = Vec::new();
+        for core in cores {
+            sharing.extend(core?);
+        }
+        sharing.sort_by_key(|&(id, _)| id);
+        nodes.extend(sharing.into_iter().map(|(_, report)| report));
         Ok(ClusterReport { nodes, packets: self.network.end()?, ..ClusterReport::default() })
     }
 }
@@ -166,6 +192,7 @@ impl Drop for Threads {
         // The caller has an error already.
         self.replicas.iter_mut().for_each(|thread| drop(thread.wait()));
         self.clients.drain(..).for_each(|client| drop(loops::join(client)));
+        self.cores.drain(..).for_each(|core| drop(loops::join(core)));
     }
 }
 
@@ -185,7 +212,8 @@ impl FaultTarget for Threads {
 
     fn restart(&mut self, index: usize) -> Result<(), DriveError> {
         let thread = &mut self.replicas[index];
-        let Some(ReplicaEnd { mut replica, mut meter, mut endpoint, led }) = thread.ended.take() else { return Ok(()) };
+        let Some(ReplicaEnd { node, mut endpoint }) = thread.ended.take() else { return Ok(()) };
+        let RunningReplica { mut replica, mut meter, led, .. } = *node;
         if let Some(config) = &thread.config {
             let listener = self.network.at(thread.setup.id(), || bind_again(config.replicas[index])).flatten();
             let listener = listener.map_err(DriveError::at(&thread.setup.name(&self.point)))?;

@@ -30,7 +30,8 @@ pub struct PointResult {
     pub seed: u64,
     /// The point's value on every axis, including those that the experiment does not vary.
     pub axes: Map<String, Json>,
-    /// The program's choice for keys that the config leaves open: `window` and `pin`.
+    /// The program's choice for keys that the config leaves open: `window` and `pin`, and the number of `threads` if nodes
+    /// shared them.
     #[serde(default, skip_serializing_if = "Map::is_empty")]
     pub chosen: Map<String, Json>,
     /// Commands a second that the open loop was to send; null in a closed loop, which offers nothing.

@@ -34,7 +34,7 @@ pub(super) fn result(
         world: if point.is_virtual() { "virtual" } else { "real" }.into(),
         seed: point_run.seed,
         axes: point.axes(),
-        chosen: chosen(point),
+        chosen: chosen(point, outcome),
         offered_per_s: point.load.arrival.rate(),
         completed_per_s: tally.completed as f64 * 1e9 / outcome.window_ns as f64,
         commands: tally.intended,
@@ -78,12 +78,14 @@ pub(super) fn result(
     }
 }
 
-/// Returns the window and the pinning that the program chose, unless they are axes.
-fn chosen(point: &Point) -> Map<String, Json> {
+/// Returns the window and the pinning that the program chose, unless they are axes, and the threads if nodes shared them.
+fn chosen(point: &Point, outcome: &Outcome) -> Map<String, Json> {
     let axes = point.axes();
     let window = ("window", point.batch.window.into());
     let pin = ("pin", cluster::pin(point).name().into());
-    let chosen = if point.is_virtual() { vec![window] } else { vec![window, pin] };
+    let mut chosen = if point.is_virtual() { vec![window] } else { vec![window, pin] };
+    let threads = cluster::shared_threads(point, outcome.recording.timeline.is_some());
+    chosen.extend(threads.map(|threads| ("threads", threads.into())));
     chosen.into_iter().filter(|(name, _)| !axes.contains_key(*name)).map(|(name, value)| (name.into(), value)).collect()
 }
 

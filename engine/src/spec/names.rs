@@ -175,7 +175,7 @@ names! {
     /// Transport that carries frames between nodes.
     TransportName {
         Uring = "uring": "TCP on io_uring: batched submissions, received in place",
-        Mem = "mem": "rings between threads of one process: the ceiling",
+        Mem = "mem": "mailboxes between threads of one process: the ceiling",
         TokioTcp = "tokio-tcp": "TCP on tokio: what most would write, and the portable fallback",
         Quic = "quic": "QUIC in the node's own loop: every byte encrypted, every peer authenticated",
         Sim = "sim": "a virtual network in virtual time, as far away as its keys say; never compared with real ones",
@@ -247,7 +247,7 @@ names! {
 names! {
     /// Assignment of nodes' threads to cores.
     Pin {
-        Auto = "auto": "spread, but off where logs on a disk share fewer cores than threads",
+        Auto = "auto": "spread; with fewer cores than nodes, a closed loop runs the nodes of a core on one thread, and logs on a disk turn pinning off",
         Spread = "spread": "each thread on a core of its own; where there are too few, round robin over them",
         Off = "off": "wherever the kernel puts it, which may differ from run to run",
     }

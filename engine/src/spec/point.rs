@@ -118,6 +118,20 @@ impl Point {
         }
     }
 
+    /// Returns whether the nodes of each core take turns on one thread, on a machine with so many cores, if no fault is
+    /// injected.
+    ///
+    /// A turn must then never wait, as those of a slowed or paused node do. A client in an open loop needs its own thread to
+    /// send on time, as emulated links do. `tokio-tcp` can only sleep in its own runtime.
+    pub(crate) fn shares_threads(&self, cores: usize) -> bool {
+        let Cluster { pin, placement, transport, .. } = self.cluster;
+        (pin, placement) == (Pin::Auto, Placement::Threads)
+            && self.nodes() > cores
+            && matches!(transport, TransportName::Mem | TransportName::Uring | TransportName::Quic)
+            && (self.storage.durability, self.network.emulation) == (Durability::None, Emulation::None)
+            && !self.load.arrival.is_open()
+    }
+
     /// Returns the port of replica `id`; with 0 the system chooses one.
     pub(crate) fn port(&self, id: usize) -> u16 {
         let base = self.cluster.base_port;

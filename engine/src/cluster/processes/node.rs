@@ -18,7 +18,7 @@ use crate::cluster::loops;
 use crate::cluster::meter::Meter;
 use crate::cluster::node_report::NodeReport;
 use crate::cluster::orders::{ReplicaStatus, Shared, StatsSlot};
-use crate::cluster::running::client_body;
+use crate::cluster::turns::{RunningNode, RunningReplica};
 use crate::host;
 use crate::process::channel::{Inlet, Outlet};
 use crate::process::child::{self, ChildError};
@@ -74,14 +74,15 @@ fn serve(assignment: Assignment<'_>, outlet: &Outlet, mut inlet: Inlet) -> Resul
         let body = move || {
             let replica = ReplicaWithLog::make(setup, &point, config.run, &incarnations)?;
             outlet.send(&ToConductor::Begins)?;
-            loops::run_replica(replica, meter, false, endpoint, setup.id(), &shared)
+            let node = RunningReplica::new(replica, meter, false, setup.id(), shared.clone());
+            loops::run_replica(node, endpoint, setup.id(), &shared)
         };
-        loops::join(loops::spawn(name, setup.core, body))?.into()
+        loops::join(loops::spawn(name, setup.core, body))?.node.report()
     } else {
         if let Some(live) = shared.control.live.clone() {
             publish(SHOW_FIGURES, outlet.clone(), move |outlet| outlet.send(&ToConductor::Seen(live.read())))?;
         }
-        loops::join(loops::spawn(name, setup.core, client_body(&point, setup, endpoint, shared.clone())))?.into()
+        loops::join(loops::spawn(name, setup.core, loops::client_body(&point, setup, endpoint, shared.clone())))?
     };
     send_buffered(outlet, &shared)?;
     Ok(send_report(outlet, report)?)

@@ -1,0 +1,211 @@
+//! One turn of a replica or a client in real time, whichever thread takes it.
+
+use std::io;
+use std::sync::Arc;
+
+use quorumbench_protocols::{Frame, Nanos, NodeId};
+use quorumbench_transports::{Counters, Transport};
+
+use super::build::ReplicaWithLog;
+use super::event::EventKind;
+use super::log::Log;
+use super::meter::Meter;
+use super::node_report::NodeReport;
+use super::orders::{Order, Shared};
+use super::replica::Replica;
+use super::setup::NodeSetup;
+use crate::client::{Client, Pace};
+use crate::host::thread_cpu_ns;
+use crate::measure::Window;
+use crate::replica::node::NodeStats;
+use crate::spec::Point;
+
+/// A node between two turns. Its thread fills the inbox, and takes a turn then or at the deadline.
+pub(super) trait RunningNode {
+    fn inbox(&mut self) -> &mut Vec<Frame>;
+
+    fn deadline(&self, now: Nanos) -> Nanos;
+
+    /// Handles the inbox, and sends what follows from it.
+    fn turn(&mut self, now: Nanos, transport: &mut dyn Transport) -> io::Result<()>;
+
+    /// Returns the node's results, once the point is over.
+    fn report(self: Box<Self>) -> NodeReport;
+}
+
+/// A replica with its log and its meter.
+pub(super) struct RunningReplica {
+    pub(super) replica: Box<dyn Replica>,
+    pub(super) log: Option<Log>,
+    pub(super) meter: Meter,
+    /// True if the replica led in its last turn, so that no new leader is noted.
+    pub(super) led: bool,
+    id: NodeId,
+    knows_window: bool,
+    shared: Arc<Shared>,
+}
+
+impl RunningReplica {
+    pub(super) fn new(body: ReplicaWithLog, meter: Meter, led: bool, id: NodeId, shared: Arc<Shared>) -> Self {
+        Self { replica: body.replica, log: body.log, meter, led, id, knows_window: false, shared }
+    }
+}
+
+impl RunningNode for RunningReplica {
+    fn inbox(&mut self) -> &mut Vec<Frame> {
+        self.replica.inbox()
+    }
+
+    fn deadline(&self, now: Nanos) -> Nanos {
+        let log_due = self.log.as_ref().map_or(Nanos::NEVER, Log::deadline);
+        self.replica.deadline().min(self.meter.deadline(now, self.shared.control.window())).min(log_due)
+    }
+
+    fn turn(&mut self, now: Nanos, transport: &mut dyn Transport) -> io::Result<()> {
+        let Self { replica, log, meter, shared, .. } = self;
+        let window = shared.control.window();
+        let cpu_ns = if cfg!(feature = "slowdown") { thread_cpu_ns() } else { 0 };
+        if let Some(log) = log {
+            log.take(now, window, transport, &mut **replica)?;
+        }
+        if let Some(window) = window.filter(|_| !self.knows_window) {
+            self.knows_window = true;
+            replica.measure_staleness(window);
+        }
+        replica.turn(now);
+        if let Some(log) = log {
+            log.give(now, transport, &mut **replica)?;
+        }
+        transport.send(replica.transmits())?;
+        let counters = || transport.counters().plus(log.as_ref().map_or_else(Counters::default, Log::counters));
+        if meter.turn(now, window, counters, || (replica.stats(), replica.groups_led())) {
+            let times = log.as_mut().map_or_else(Vec::new, Log::take_times);
+            meter.wrote(&times);
+            if let Some(stats_slot) = &shared.stats_slot {
+                stats_slot.write(&meter.report(replica.stats()), replica.applied_slots(), &times);
+            }
+        }
+        let leads = replica.leader() == Some(self.id);
+        if leads && !self.led {
+            shared.control.note(EventKind::Leader, self.id);
+        }
+        self.led = leads;
+        if cfg!(feature = "slowdown") {
+            slow_down(cpu_ns);
+        }
+        Ok(())
+    }
+
+    fn report(mut self: Box<Self>) -> NodeReport {
+        self.meter.merged(self.replica.take_staleness().as_ref());
+        let counted = self.meter.report(self.replica.stats());
+        NodeReport { timings: Some(self.meter.timings), applied: self.replica.take_traces(), ..counted }
+    }
+}
+
+/// Spins for a tenth of the CPU time that the turn used; `began_cpu_ns` is the thread's CPU time at its start. CPU time
+/// leaves out waits for a core, so that a turn that waited is not slowed down more.
+fn slow_down(began_cpu_ns: u64) {
+    let worked_cpu_ns = thread_cpu_ns();
+    let until_cpu_ns = worked_cpu_ns + (worked_cpu_ns - began_cpu_ns) / 10;
+    while thread_cpu_ns() < until_cpu_ns {
+        std::hint::spin_loop();
+    }
+}
+
+/// A client with its meter. Once all its commands are answered or given up, it ignores its input until the point ends: a
+/// replica that lost the connection while it is still measured would take that for a fault.
+pub(super) struct RunningClient {
+    pub(super) meter: Meter,
+    /// `None` once the client has finished.
+    client: Option<Client>,
+    /// `None` once the load has begun.
+    pace: Option<Box<dyn FnOnce(Nanos) -> Pace + Send>>,
+    window: Option<Window>,
+    is_ready: bool,
+    /// The input of a finished client.
+    ignored: Vec<Frame>,
+    /// The recording and the traces of a finished client.
+    results: NodeReport,
+    shared: Arc<Shared>,
+}
+
+impl RunningClient {
+    pub(super) fn new(point: &Point, setup: NodeSetup, shared: Arc<Shared>) -> Self {
+        let mut client = setup.client(point);
+        if let Some(slot) = shared.control.slot() {
+            client.show_in(slot);
+        }
+        Self {
+            meter: Meter::default(),
+            client: Some(client),
+            pace: Some(Box::new(setup.pace(point))),
+            window: None,
+            is_ready: false,
+            ignored: Vec::new(),
+            results: NodeReport::default(),
+            shared,
+        }
+    }
+
+    /// Gives up the commands in flight, and hands over the measurements.
+    fn finish(&mut self, now: Nanos) {
+        let Some(mut client) = self.client.take() else { return };
+        self.results.asked = client.take_traces();
+        if let Some(recorder) = client.end(now) {
+            let (recording, past) = recorder.end();
+            self.results.recording = Some(recording);
+            self.shared.control.add_past(past);
+        }
+        self.shared.control.client_is_finished();
+    }
+}
+
+impl RunningNode for RunningClient {
+    fn inbox(&mut self) -> &mut Vec<Frame> {
+        self.client.as_mut().map_or(&mut self.ignored, |client| &mut client.inbox)
+    }
+
+    fn deadline(&self, now: Nanos) -> Nanos {
+        self.client.as_ref().map_or(Nanos::NEVER, Client::deadline).min(self.meter.deadline(now, self.window))
+    }
+
+    fn turn(&mut self, now: Nanos, transport: &mut dyn Transport) -> io::Result<()> {
+        let Shared { control, orders, .. } = &*self.shared;
+        let Some(client) = &mut self.client else {
+            self.ignored.clear();
+            return Ok(());
+        };
+        if let Some((at, pace)) = control.begun().and_then(|at| Some((at, self.pace.take()?))) {
+            self.window = Some(at.window);
+            client.start(pace(at.load_from), at.window, at.give_up_at);
+        }
+        while self.window.is_some()
+            && let Some(Order::Fault { kind, on }) = orders.take()
+        {
+            if client.set_fault(now, kind, on) {
+                control.note(EventKind::of_fault(kind, on), client.id());
+            }
+        }
+        client.turn(now);
+        transport.send(client.transmits())?;
+        if self.meter.turn(now, self.window, || transport.counters(), Default::default) {
+            control.take_past(client);
+        }
+        if !self.is_ready && client.ready() {
+            self.is_ready = true;
+            control.client_is_ready();
+        }
+        if client.finished(now) {
+            self.finish(now);
+        }
+        Ok(())
+    }
+
+    fn report(mut self: Box<Self>) -> NodeReport {
+        self.finish(self.shared.control.clock().now());
+        let NodeReport { recording, asked, .. } = self.results;
+        let counted = self.meter.report(NodeStats::default());
+        NodeReport { timings: Some(self.meter.timings), recording, asked, ..counted }
+    }
+}

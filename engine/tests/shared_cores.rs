@@ -1,0 +1,83 @@
+//! Closed loops with more nodes than cores: the nodes of a core take turns on one thread.
+
+use crate::support;
+
+use std::path::Path;
+use std::sync::atomic::AtomicBool;
+use std::thread;
+
+use quorumbench::results::PointResult;
+use quorumbench::run::{self, Experiment, NoObserver};
+use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
+use serde_json::Value as Json;
+use support::{spec_with, uring_works};
+
+const CONFIG: &str = "name = 'shared'
+    cluster = { protocol = 'raft', transport = 'mem', election_timeout = '2s' }
+    batch = { commands = 4 }
+    load = { arrival = 'closed', outstanding = 16 }
+    run = { warmup = '20ms', duration = '1s' }";
+
+/// Measures and checks one point on at most `cores` cores. Returns it with the number of cores that it had.
+fn run_on(cores: usize, config: &str, set: &[&str]) -> (PointResult, usize) {
+    let spec = spec_with(config, &[], set);
+    let run = || {
+        let (allowed, mut few) = (sched_getaffinity(None).expect("the kernel says"), CpuSet::new());
+        (0..CpuSet::MAX_CPU).filter(|&core| allowed.is_set(core)).take(cores).for_each(|core| few.set(core));
+        sched_setaffinity(None, &few).expect("they are ours");
+        let out = tempfile::tempdir().expect("a temporary folder");
+        let config = Path::new("shared.toml");
+        let experiment = Experiment { spec: &spec, config, out: out.path(), command_line: Vec::new(), check: true };
+        let mut finished = run::run(&experiment, &AtomicBool::new(false), &mut NoObserver).expect("it runs");
+        assert!(finished.failure.is_none(), "{set:?}: {:?}", finished.failure);
+        (finished.points.remove(0), few.count() as usize)
+    };
+    thread::scope(|scope| scope.spawn(run).join().expect("the point is measured"))
+}
+
+fn orders_and_accounts(cores: usize, set: &[&str]) {
+    let (point, cores) = run_on(cores, CONFIG, set);
+    assert_eq!(point.chosen.get("threads"), Some(&Json::from(cores)), "{set:?}");
+    assert!(point.checked && point.commands > 0 && point.errors == 0, "{set:?}: {:?}", point.warnings);
+    let cost = &point.cost;
+    let (replicas, clients) = (cost.replica_cpu_ns_per_command, cost.client_cpu_ns_per_command);
+    assert!(replicas > clients && clients > 0.0, "{set:?}: {cost:?}");
+    // Other tests add to the process's CPU time, so only the cores bound that of the nodes. A stall delays their last reading.
+    let busy_cores = (replicas + clients) * point.completed_per_s / 1e9;
+    assert!(busy_cores < 1.5 * cores as f64, "{set:?}: a thread is counted once, and not {busy_cores} cores");
+}
+
+#[test]
+fn all_nodes_share_the_only_core() {
+    orders_and_accounts(1, &[]);
+}
+
+#[test]
+fn a_commit_without_a_next_batch_reaches_the_followers_on_another_core() {
+    orders_and_accounts(2, &["protocol=zab", "outstanding=1"]);
+}
+
+#[test]
+#[ignore = "long"]
+fn nodes_share_threads_over_sockets_and_in_every_way_to_wait() {
+    orders_and_accounts(2, &["transport=quic", "protocol=multipaxos"]);
+    orders_and_accounts(1, &["transport=quic", "wait=spin"]);
+    orders_and_accounts(2, &["wait=yield", "replicas=5", "clients=2", "machine=kv"]);
+    if uring_works() {
+        orders_and_accounts(2, &["transport=uring", "protocol=zab", "replicas=7"]);
+        orders_and_accounts(1, &["transport=uring", "payload=256KiB", "commands=1", "outstanding=4"]);
+    }
+}
+
+#[test]
+fn a_node_keeps_its_own_thread_if_the_config_needs_or_asks_for_that() {
+    let faulty = format!("{CONFIG}\n[[faults]]\nat = '100ms'\nkind = 'pause'\ntarget = 'follower'\nfor = '50ms'");
+    let open = CONFIG.replace("arrival = 'closed', outstanding = 16", "rate = 500");
+    let cases: [(&str, &[&str]); 4] =
+        [(CONFIG, &["pin=spread"]), (CONFIG, &["transport=tokio-tcp"]), (&faulty, &[]), (&open, &[])];
+    thread::scope(|scope| {
+        for (config, set) in cases {
+            scope.spawn(move || assert_eq!(run_on(1, config, set).0.chosen.get("threads"), None, "{config} {set:?}"));
+        }
+    });
+}
