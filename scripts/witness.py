@@ -412,6 +412,8 @@ def compare_load(table, point, cluster, carried, processes):
             ('CPU a command, us', cost['cpu_ns_per_command'], replicas_ns + clients_ns, ['all']),
             ('of replicas, us', cost['replica_cpu_ns_per_command'], replicas_ns, ['replica', 'storage']),
             ('of clients, us', cost['client_cpu_ns_per_command'], clients_ns, ['client'])):
+        if threads != ['all'] and 'threads' in result.get('chosen', {}):
+            continue  # The kernel does not know how nodes divide a thread.
         used, doubt = map(sum, zip(*(processes.used(name, point.begin, point.close) for name in threads)))
         table.row(figure, (cpu_ns + polled_ns / done) / 1e3, used / done / 1e3, 0.03, (0.03 * used + doubt) / done / 1e3)
 
@@ -432,7 +434,7 @@ def compare_times(table, point, cluster, commands, processes):
         # have the longest waits, so that the mean over waits is less than that over commands.
         waited, doubt = processes.used(('client', 'waiting'), point.begin, point.close)
         late = 100 + 3 * waited / 1e3 / len({sent for _, sent, _ in commands})
-        if len(cluster.clients) == 1 and result.get('client_core_wait') is not None:
+        if len(cluster.clients) == 1 and result.get('client_core_wait') is not None and 'threads' not in result.get('chosen', {}):
             polled = result['polling']['client_core_wait_ns'] / point.seconds / 1e9
             reported = (result['client_core_wait'] + polled) * 100
             table.row('client without a core, %', reported, waited / point.seconds / 1e7, 0.05,

@@ -414,7 +414,7 @@ fn a_run_keeps_what_was_found_and_what_happened() {
         assert!(said.err.contains("build.profile: built without optimisation\n"), "{}", said.err);
         assert!(said.err.contains("`quorumbench doctor` says more"), "{}", said.err);
     }
-    assert!(!said.err.contains("nic.") && !said.err.contains("network."), "rings need no network: {}", said.err);
+    assert!(!said.err.contains("nic.") && !said.err.contains("network."), "mem needs no network: {}", said.err);
     let run = desk.only_run("results");
     let manifest = manifest(&run);
     let findings: Vec<Finding> = serde_json::from_value(manifest["doctor"]["findings"].clone()).expect("findings");

@@ -17,7 +17,7 @@ use quorumbench_transports::{Clock, Options, Transport};
 
 const REPLICAS: usize = 3;
 
-/// Three replicas and a client on one thread, connected by rings in memory.
+/// Three replicas and a client on one thread, connected in memory.
 struct Cluster {
     nodes: Vec<Node<Raft, Null>>,
     client: Client,
@@ -32,7 +32,7 @@ impl Cluster {
         for index in 0..=REPLICAS {
             let transport = &mut self.transports[index];
             let inbox = self.nodes.get_mut(index).map_or(&mut self.client.inbox, |node| &mut node.inbox);
-            transport.recv(Nanos::ZERO, inbox).expect("rings do not fail");
+            transport.recv(Nanos::ZERO, inbox).expect("mailboxes do not fail");
             self.now += 10_000;
             let now = self.now;
             let transmits = if let Some(node) = self.nodes.get_mut(index) {
@@ -45,13 +45,13 @@ impl Cluster {
             if index == REPLICAS {
                 self.written.extend(transmits.iter().map(|transmit| address(&transmit.body)));
             }
-            transport.send(transmits).expect("rings do not fail");
+            transport.send(transmits).expect("mailboxes do not fail");
         }
     }
 }
 
 fn address(payload: &Payload) -> usize {
-    let [whole] = payload.pieces() else { panic!("rings cut nothing") };
+    let [whole] = payload.pieces() else { panic!("mailboxes cut nothing") };
     whole.as_ptr() as usize
 }
 

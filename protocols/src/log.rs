@@ -113,7 +113,8 @@ impl SlotLog {
     #[inline(always)]
     pub(crate) fn send(
         &self,
-        (first, last): (Slot, Slot),
+        first: Slot,
+        last: Slot,
         to: PeerSet,
         out: &mut Outbox,
         head: impl Fn(Slot, &Entry, u64) -> Head,

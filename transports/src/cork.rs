@@ -67,9 +67,12 @@ impl Transport for Cork {
         self.inner.counters()
     }
 
-    fn poll(&mut self, now: Nanos, inbox: &mut Vec<Frame>) -> io::Result<()> {
-        self.inner.poll(now, inbox)?;
-        if inbox.is_empty() { self.release() } else { Ok(()) }
+    fn poll(&mut self, now: Nanos, inbox: &mut Vec<Frame>) -> io::Result<bool> {
+        let has_work = self.inner.poll(now, inbox)? || !self.held.is_empty();
+        if inbox.is_empty() {
+            self.release()?;
+        }
+        Ok(has_work)
     }
 
     fn flush(&mut self) -> io::Result<()> {

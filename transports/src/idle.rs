@@ -12,7 +12,7 @@ use crate::{Clock, Counters, Transport, Wait};
 /// Does for several transports what [`Transport::recv`] does for one that has no input.
 ///
 /// The thread calls [`poll`](Transport::poll) on each transport, and [`flush`](Transport::flush) after each `send`. After a
-/// round without input it calls [`wait`](Self::wait), and after any other [`end`](Self::end). It should have a core to
+/// round without work it calls [`wait`](Self::wait), and after any other [`end`](Self::end). It should have a core to
 /// itself, because it polls without yielding unless told to by [`Wait::Yield`].
 #[derive(Debug)]
 pub struct Idle {

@@ -101,12 +101,15 @@ pub trait Transport {
     /// Returns the counters since the transport was created.
     fn counters(&self) -> Counters;
 
-    /// Appends the frames that have arrived by `now`, and never waits.
+    /// Appends the frames that have arrived by `now`, and never waits. Returns whether there was any work, be it only a part
+    /// of a frame.
     ///
     /// This method and the next two replace [`recv`](Self::recv) on a thread that serves several transports, which write
     /// no files: see [`idle::Idle`]. Without implementations of their own, that thread never sleeps.
-    fn poll(&mut self, now: Nanos, inbox: &mut Vec<Frame>) -> io::Result<()> {
-        self.recv(now, inbox)
+    fn poll(&mut self, now: Nanos, inbox: &mut Vec<Frame>) -> io::Result<bool> {
+        let before = inbox.len();
+        self.recv(now, inbox)?;
+        Ok(inbox.len() > before)
     }
 
     /// Sends the frames that would otherwise leave with the next [`poll`](Self::poll).
@@ -148,7 +151,7 @@ impl<T: Transport + ?Sized> Transport for &mut T {
         (**self).counters()
     }
 
-    fn poll(&mut self, now: Nanos, inbox: &mut Vec<Frame>) -> io::Result<()> {
+    fn poll(&mut self, now: Nanos, inbox: &mut Vec<Frame>) -> io::Result<bool> {
         (**self).poll(now, inbox)
     }
 

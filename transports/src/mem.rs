@@ -272,9 +272,8 @@ impl Transport for Mem {
         self.polling.split(self.writer.add_to(self.counters))
     }
 
-    fn poll(&mut self, _now: Nanos, inbox: &mut Vec<Frame>) -> io::Result<()> {
-        self.take_all(inbox);
-        Ok(())
+    fn poll(&mut self, _now: Nanos, inbox: &mut Vec<Frame>) -> io::Result<bool> {
+        Ok(self.take_all(inbox))
     }
 
     fn listen<'a>(&'a mut self, sleep: &mut Sleep<'a>) {

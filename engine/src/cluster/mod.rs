@@ -24,6 +24,7 @@ pub use crate::spec::{Fault, FaultKind, Target};
 
 mod build;
 pub(crate) mod control;
+mod core_thread;
 pub(crate) mod endpoint;
 mod event;
 mod faults;
@@ -38,7 +39,6 @@ mod processes;
 mod replica;
 mod running;
 mod setup;
-mod shared_core;
 mod threads;
 mod turns;
 mod virtual_time;
@@ -59,7 +59,6 @@ pub use processes::node;
 use running::Cluster;
 pub(crate) use setup::pin;
 use setup::{NodeSetup, RecordOptions};
-pub(crate) use shared_core::shared_threads;
 use threads::Threads;
 use virtual_time::World;
 

@@ -17,9 +17,9 @@ pub struct Usage {
     /// CPU time: of whole processes, where nodes have their own; otherwise of the nodes' threads and of those that write
     /// files for them. Polling before a sleep is left out, here and in the next two.
     pub cpu_ns: u64,
-    /// Highest CPU time of one node's own thread, or of its turns on a shared one.
+    /// Highest CPU time of one node's own thread, or of the turns of all replicas or all clients on a shared one.
     pub busiest_cpu_ns: u64,
-    /// Longest wait of one node's own thread for a core; `None` in virtual time, and where the kernel does not say.
+    /// Longest wait of one node's thread for a core; `None` in virtual time, and where the kernel does not say.
     pub core_wait_ns: Option<u64>,
     /// Counters of the transports.
     pub counters: Counters,
@@ -51,7 +51,7 @@ pub struct Memory {
 /// Results of a node, whether it ran on a thread, in a process or in virtual time.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct NodeReport {
-    /// Resources that the node's own threads used in the window.
+    /// Resources that the node used in the window.
     pub(super) usage: Usage,
     /// CPU time of the node's process in the window; other nodes may share the process.
     pub(super) process_cpu_ns: u64,

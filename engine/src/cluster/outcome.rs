@@ -63,6 +63,12 @@ pub struct Outcome {
 }
 
 impl Outcome {
+    /// Returns the number of threads that the nodes of `point` shared; `None` if each had its own.
+    pub(crate) fn shared_threads(&self, point: &Point) -> Option<usize> {
+        let had_faults = self.recording.timeline.is_some();
+        (!had_faults && point.shares_threads(self.cores)).then_some(self.cores)
+    }
+
     /// Returns the longest wait of a client's thread for a core, as a share of the window.
     pub fn client_core_wait(&self) -> Option<f64> {
         self.clients.core_wait_ns.map(|waited_ns| waited_ns as f64 / self.window_ns as f64)

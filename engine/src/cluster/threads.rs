@@ -6,6 +6,7 @@ use std::thread::JoinHandle;
 
 use super::build::{Incarnations, ReplicaWithLog};
 use super::control::{Begun, Control};
+use super::core_thread::{self, CoreThread, NodeParts};
 use super::endpoint::{self, Endpoint, EndpointConfig};
 use super::event::EventKind;
 use super::faults::FaultTarget;
@@ -18,9 +19,9 @@ use super::outcome::ClusterReport;
 use super::replica::Replica;
 use super::running::Cluster;
 use super::setup::NodeSetup;
-use super::shared_core::{self, Blueprint, SharedCore, shared_threads};
 use super::turns::{RunningNode, RunningReplica};
 use crate::check::witness::ReplicaTrace;
+use crate::host;
 use crate::packets::Network;
 use crate::process::error::DriveError;
 use crate::process::ports::{ReservedPort, bind_again};
@@ -36,7 +37,7 @@ pub(super) struct Threads {
     replicas: Vec<ReplicaThread>,
     clients: Vec<JoinHandle<io::Result<NodeReport>>>,
     /// Threads that run all nodes, instead of `replicas` and `clients`. No fault is injected then.
-    cores: Vec<SharedCore>,
+    cores: Vec<CoreThread>,
     network: Network,
     /// Ports reserved for replicas that restart; none on `mem`.
     _ports: Vec<ReservedPort>,
@@ -80,14 +81,15 @@ impl Threads {
             _ports: ports,
             _logs: LogFolder::of(point, run),
         };
-        if shared_threads(point, setups.iter().any(|setup| setup.record.timeline)).is_some() {
+        let has_faults = setups.iter().any(|setup| setup.record.timeline);
+        if !has_faults && point.shares_threads(host::core_ids().len()) {
             let nodes = setups.iter().zip(endpoints).zip(&cluster.shared);
-            let nodes = nodes.map(|((&setup, (endpoint, _)), shared)| Blueprint {
+            let nodes = nodes.map(|((&setup, (endpoint, _)), shared)| NodeParts {
                 setup,
                 endpoint,
                 shared: Arc::clone(shared),
             });
-            cluster.cores = shared_core::start(&cluster.point, run, nodes.collect(), control);
+            cluster.cores = core_thread::start(&cluster.point, run, nodes.collect(), control);
             return Ok(cluster);
         }
         for (index, (&setup, (endpoint, config))) in setups.iter().zip(endpoints).enumerate() {

@@ -60,7 +60,7 @@ impl BatchHead {
     }
 
     /// Parses the head of `body`. Returns `None` if `body` is too short, announces more commands than fit into it, is too
-    /// far ahead of the answered batches, or must follow an answered one.
+    /// far ahead of the answered batches, must follow an answered one, or has a sequence that none can follow.
     #[inline]
     pub fn read(body: &Payload) -> Option<Self> {
         let head = match body {
@@ -70,7 +70,7 @@ impl BatchHead {
         let most = (body.len().checked_sub(Self::BYTES)?) / Self::PREFIX;
         let ahead = u64::from(head.unsettled);
         let back = ahead < Self::MAX_AHEAD && ahead <= head.sequence && head.after <= head.unsettled;
-        (head.commands as usize <= most && back).then_some(head)
+        (head.commands as usize <= most && back && head.sequence < u64::MAX).then_some(head)
     }
 
     #[cold]
@@ -269,6 +269,7 @@ mod tests {
             BatchHead { commands: 3, ..head },
             BatchHead { unsettled: 10, ..head },
             BatchHead { after: 7, ..head },
+            BatchHead { sequence: u64::MAX, ..head },
             BatchHead { sequence: u64::MAX, unsettled: BatchHead::MAX_AHEAD as u32, ..head },
         ] {
             let mut lie = BytesMut::from(&bytes[..]);

@@ -1,4 +1,4 @@
-//! Measurements of the clients. Each client records on its own thread without locks, and the histograms are merged
+//! Measurements of the clients. Each client records by itself, without locks, and the histograms are merged
 //! afterwards, so that percentiles are never averaged.
 
 use std::sync::Arc;

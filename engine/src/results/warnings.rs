@@ -96,7 +96,7 @@ pub enum Warning {
     CoarseLink { late_ns: u64, way_ns: u64 },
     /// Several threads shared a core. A thread that spins uses up its time slice before another has its turn.
     #[error(
-        "shared_cores: {threads} threads on {cores} cores; latencies include waiting for a core{}",
+        "shared_cores: {threads} tasks on {cores} cores; latencies include waiting for a core{}",
         if *spins { ", of a time slice each: try `cluster.wait` \"yield\"" } else { "" }
     )]
     SharedCores { threads: usize, cores: usize, spins: bool },
@@ -148,6 +148,7 @@ pub fn warnings(point: &Point, outcome: &Outcome, disk: Option<&Disk>, core_roun
     let (recording, tally) = (&outcome.recording, &outcome.recording.tally);
     let threads = point.nodes() + usize::from(outcome.packets.as_ref().is_some_and(|packets| packets.effort.is_some()));
     let cores = outcome.cores;
+    let spins = point.cluster.wait == Wait::Spin && outcome.shared_threads(point).is_none();
     let dropped = outcome.replicas.counters.dropped_frames + outcome.clients.counters.dropped_frames;
     let some = |condition: bool, warning: Warning| condition.then_some(warning);
     [
@@ -169,7 +170,7 @@ pub fn warnings(point: &Point, outcome: &Outcome, disk: Option<&Disk>, core_roun
         cores_moved(core_round_trip_ns),
         outcome.interference.and_then(busy_machine),
         too_few_samples(&recording.response).filter(|_| !tally.is_void()),
-        some(threads > cores, Warning::SharedCores { threads, cores, spins: point.cluster.wait == Wait::Spin }),
+        some(threads > cores, Warning::SharedCores { threads, cores, spins }),
     ]
     .into_iter()
     .flatten()

@@ -84,8 +84,7 @@ fn chosen(point: &Point, outcome: &Outcome) -> Map<String, Json> {
     let window = ("window", point.batch.window.into());
     let pin = ("pin", cluster::pin(point).name().into());
     let mut chosen = if point.is_virtual() { vec![window] } else { vec![window, pin] };
-    let threads = cluster::shared_threads(point, outcome.recording.timeline.is_some());
-    chosen.extend(threads.map(|threads| ("threads", threads.into())));
+    chosen.extend(outcome.shared_threads(point).map(|threads| ("threads", threads.into())));
     chosen.into_iter().filter(|(name, _)| !axes.contains_key(*name)).map(|(name, value)| (name.into(), value)).collect()
 }
 

@@ -121,14 +121,15 @@ impl Point {
     /// Returns whether the nodes of each core take turns on one thread, on a machine with so many cores, if no fault is
     /// injected.
     ///
-    /// A turn must then never wait, as those of a slowed or paused node do. A client in an open loop needs its own thread to
-    /// send on time, as emulated links do. `tokio-tcp` can only sleep in its own runtime.
+    /// Some nodes need a thread of their own: slowed and paused ones sleep in their turns, open loops and emulated links must
+    /// send on time, and `tokio-tcp` and zero-copy sends have events that a shared sleep would miss.
     pub(crate) fn shares_threads(&self, cores: usize) -> bool {
         let Cluster { pin, placement, transport, .. } = self.cluster;
         (pin, placement) == (Pin::Auto, Placement::Threads)
             && self.nodes() > cores
             && matches!(transport, TransportName::Mem | TransportName::Uring | TransportName::Quic)
             && (self.storage.durability, self.network.emulation) == (Durability::None, Emulation::None)
+            && self.transport_options.zero_copy_threshold.is_none()
             && !self.load.arrival.is_open()
     }
 

@@ -70,7 +70,7 @@ impl Desk {
     }
 }
 
-/// Returns a config of one server on rings in memory, with a point for each of `rates`: quick to start, on every machine.
+/// Returns a config of one server over `mem`, with a point for each of `rates`: quick to start, on every machine.
 pub fn one_server(name: &str, rates: &[u32], warmup: &str, duration: &str) -> String {
     format!(
         "name = '{name}'

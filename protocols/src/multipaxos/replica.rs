@@ -100,8 +100,8 @@ impl Replica {
         self.voters.contains(self.id)
     }
 
-    /// Decides up to `slots` further slots with the values accepted in them, as far as there are any, and as far as they
-    /// are of `ballot` if that is given. Returns the number of slots decided.
+    /// Decides up to `slots` further slots with the values accepted in them, and returns how many. Stops at an empty slot,
+    /// and at one of another `ballot` if that is given.
     pub(super) fn decide(&mut self, slots: u64, ballot: Option<Ballot>) -> usize {
         if slots == 0 {
             return 0;

@@ -129,9 +129,7 @@ impl Leader {
                 to.iter().for_each(|id| self.close(id));
                 continue;
             }
-            replica
-                .log
-                .send((first, upto), to, out, |slot, entry, prev| replica.proposal_head(slot, entry, Zxid(prev)));
+            replica.log.send(first, upto, to, out, |slot, entry, prev| replica.proposal_head(slot, entry, Zxid(prev)));
             to.iter().for_each(|id| self.channel(id).window.send_many(upto.0 + 1 - first.0));
         }
     }

@@ -378,15 +378,16 @@ impl Transport for Quic {
         self.writer.add_to(self.counters)
     }
 
-    fn poll(&mut self, _now: Nanos, inbox: &mut Vec<Frame>) -> io::Result<()> {
+    fn poll(&mut self, _now: Nanos, inbox: &mut Vec<Frame>) -> io::Result<bool> {
+        let Counters { sent_bytes, received_bytes, .. } = self.counters;
         self.send_packets(false);
-        let received_bytes = self.counters.received_bytes;
         self.look(inbox)?;
-        if self.counters.received_bytes == received_bytes && self.options.wait == Wait::Block {
+        let has_received = self.counters.received_bytes > received_bytes;
+        if !has_received && self.options.wait == Wait::Block {
             self.counters.syscalls -= 1;
             self.counters.polling_syscalls += 1;
         }
-        Ok(())
+        Ok(has_received || self.counters.sent_bytes > sent_bytes)
     }
 
     fn flush(&mut self) -> io::Result<()> {

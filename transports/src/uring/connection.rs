@@ -188,7 +188,8 @@ impl Connection {
         Ok(())
     }
 
-    /// Makes `sleep` end when one of the operations in the kernel can go on.
+    /// Makes `sleep` end when one of the operations in the kernel can go on. A zero-copy write that awaits its
+    /// notification ends it at once.
     pub(super) fn listen<'a>(&'a self, sleep: &mut Sleep<'a>) {
         let input = self.greeting.is_reading() || self.is_receiving();
         let room = self.connecting || self.flight.is_under_way();

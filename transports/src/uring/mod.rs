@@ -310,6 +310,11 @@ impl Uring {
         }
     }
 
+    /// Returns whether there is anything to submit or to take.
+    fn has_work(&self) -> bool {
+        !self.dirty.is_empty() || self.ring.has_work() || self.ring.has_completions()
+    }
+
     fn connection(&mut self, slot: u16) -> &mut Connection {
         self.connections[usize::from(slot)].as_mut().expect("a slot in use")
     }
@@ -375,12 +380,16 @@ impl Transport for Uring {
         self.polling.split(Counters { syscalls: self.ring.syscalls, ..self.counters })
     }
 
-    fn poll(&mut self, now: Nanos, inbox: &mut Vec<Frame>) -> io::Result<()> {
+    fn poll(&mut self, now: Nanos, inbox: &mut Vec<Frame>) -> io::Result<bool> {
         if self.alarm <= now {
             self.timers(now)?;
         }
-        self.flush()?;
-        self.take_completions(inbox)
+        let has_work = self.has_work();
+        if has_work {
+            self.flush()?;
+            self.take_completions(inbox)?;
+        }
+        Ok(has_work)
     }
 
     fn flush(&mut self) -> io::Result<()> {
@@ -389,16 +398,14 @@ impl Transport for Uring {
     }
 
     fn listen<'a>(&'a mut self, sleep: &mut Sleep<'a>) {
-        // The ring's own descriptor would not do: deferred work wakes nobody who polls it, and an event descriptor
-        // registered with the ring was signalled tens of milliseconds late on Linux 7.3.
+        // Watches the sockets: deferred work never signals the ring's descriptor, and a registered one too late.
         for connection in self.connections.iter().flatten() {
             connection.listen(sleep);
         }
         if let Some(listener) = self.listener.as_ref().filter(|_| self.accepting) {
             sleep.watch(listener.as_fd(), Interest { input: true, room: false });
         }
-        let has_work = !self.dirty.is_empty() || self.ring.has_work() || self.ring.has_completions();
-        sleep.end_by(if has_work { Nanos::ZERO } else { self.alarm });
+        sleep.end_by(if self.has_work() { Nanos::ZERO } else { self.alarm });
     }
 }
 

@@ -23,7 +23,7 @@ pub(crate) fn a_receiver_that_does_not_read_holds_up_nobody<S: UnderTest>() {
     sent += 10_000;
     let counters = cluster.counters(0);
     assert_eq!(counters.sent_frames + counters.dropped_frames, sent, "each frame is one or the other");
-    // In memory nothing is copied, and a ring holds 8192 frames; a socket's buffers hold a few MiB.
+    // In memory nothing is copied, and a mailbox holds 8192 frames; a socket's buffers hold a few MiB.
     let most = if S::SOCKETS { 200 << 20 } else { 8192 * (Head::BYTES + LEN) as u64 };
     assert!(counters.sent_bytes <= most, "{} bytes under way", counters.sent_bytes);
     cluster.send(0, [transmit(0, 2, 1, Payload::EMPTY)]);

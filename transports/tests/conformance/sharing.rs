@@ -20,7 +20,8 @@ fn round(nodes: &mut [impl Transport], idle: &mut Idle, now: Nanos, deadline: Na
     let mut numbers = Vec::new();
     for (id, node) in (0..).zip(&mut *nodes) {
         let mut inbox = Vec::new();
-        node.poll(now, &mut inbox).expect("polls");
+        let has_worked = node.poll(now, &mut inbox).expect("polls");
+        assert!(has_worked || inbox.is_empty());
         numbers.extend(inbox.iter().map(|frame| frame.head.words[0]));
         let echoes = inbox.into_iter().map(|frame| transmit(id, CALLER, frame.head.words[0], frame.body));
         node.send(&mut echoes.collect()).expect("sends");

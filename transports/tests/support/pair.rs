@@ -1,4 +1,4 @@
-//! Two nodes over rings, the second in a thread of its own.
+//! Two nodes over `mem`, the second in a thread of its own.
 
 use std::net::TcpListener;
 use std::thread::{self, JoinHandle};

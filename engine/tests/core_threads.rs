@@ -53,7 +53,7 @@ fn all_nodes_share_the_only_core() {
 }
 
 #[test]
-fn a_commit_without_a_next_batch_reaches_the_followers_on_another_core() {
+fn nodes_on_two_threads_order_one_command_at_a_time() {
     orders_and_accounts(2, &["protocol=zab", "outstanding=1"]);
 }
 

@@ -1,0 +1,227 @@
+//! A thread that runs all nodes of one core in turn.
+//!
+//! Threads that share a core spend up to a third of its time on switching between each other. Nodes are state machines, so one
+//! thread can run them all, and a switch is a function call.
+
+use std::io;
+use std::sync::Arc;
+use std::thread::JoinHandle;
+
+use quorumbench_protocols::{Nanos, NodeId};
+use quorumbench_transports::cork::Cork;
+use quorumbench_transports::idle::Idle;
+use quorumbench_transports::{Transport, Wait, combine};
+
+use super::build::{Incarnations, ReplicaWithLog};
+use super::control::Control;
+use super::endpoint::Endpoint;
+use super::loops;
+use super::meter::Meter;
+use super::node_report::{NodeReport, Usage};
+use super::orders::Shared;
+use super::setup::NodeSetup;
+use super::turns::{RunningClient, RunningNode, RunningReplica};
+use crate::host;
+use crate::replica::node::NodeStats;
+use crate::spec::{Point, ProtocolName};
+
+/// The thread of one core, which returns the reports of its nodes.
+pub(super) type CoreThread = JoinHandle<io::Result<Vec<(NodeId, NodeReport)>>>;
+
+/// The parts from which a thread makes a node.
+pub(super) struct NodeParts {
+    pub(super) setup: NodeSetup,
+    pub(super) endpoint: Endpoint,
+    pub(super) shared: Arc<Shared>,
+}
+
+/// Starts a thread on each core, and divides the nodes among them.
+pub(super) fn start(point: &Arc<Point>, run: u64, mut nodes: Vec<NodeParts>, control: &Control) -> Vec<CoreThread> {
+    nodes.sort_by_key(|node| rank(point, node.setup.id()));
+    let cores = host::core_ids();
+    let sizes = sizes(nodes.len(), cores.len());
+    let start = |(core, size)| {
+        let nodes: Vec<_> = nodes.drain(..size).collect();
+        let more = if size > 1 { format!(" +{}", size - 1) } else { String::new() };
+        let name = nodes[0].setup.name(point) + &more;
+        let (point, control) = (point.clone(), control.clone());
+        loops::spawn(name, Some(core), move || take_turns(tasks(nodes, &point, run)?, point.cluster.wait, &control))
+    };
+    cores.into_iter().zip(sizes).filter(|&(_, size)| size > 0).map(start).collect()
+}
+
+/// Returns a node's rank in the order in which nodes fill the cores.
+///
+/// Clients follow the first leader, because in a closed loop each works while the other waits. Followers work at the same
+/// time as the leader, so they come last. Those of `echo` do nothing, and would leave their cores idle.
+fn rank(point: &Point, id: NodeId) -> u8 {
+    match id.0 as usize {
+        id if id == point.first_leader(0).unwrap_or_default() => 0,
+        id if id < point.cluster.replicas => 2,
+        _ if point.cluster.protocol == ProtocolName::Echo => 3,
+        _ => 1,
+    }
+}
+
+/// Returns the number of nodes on each core. The first cores get fewer, because the leader has the most work.
+fn sizes(nodes: usize, cores: usize) -> impl Iterator<Item = usize> {
+    (0..cores).map(move |core| (nodes + core) / cores)
+}
+
+/// Makes and connects the nodes of the calling thread.
+fn tasks(nodes: Vec<NodeParts>, point: &Point, run: u64) -> io::Result<Vec<Task>> {
+    let clients = nodes.iter().map(|node| node.setup).filter(|setup| !setup.is_replica(point));
+    let clients: Vec<_> = clients.map(|setup| setup.id()).collect();
+    nodes.into_iter().map(|node| Task::new(node, point, run, &clients)).collect()
+}
+
+/// Runs the nodes until the point ends.
+fn take_turns(mut tasks: Vec<Task>, wait: Wait, control: &Control) -> io::Result<Vec<(NodeId, NodeReport)>> {
+    let mut idle = Idle::new(control.clock(), wait, tasks.len())?;
+    let mut meter = Meter::default();
+    let mut now = control.clock().now();
+    while !control.stopped() {
+        let began = now;
+        let mut is_idle = true;
+        for task in &mut tasks {
+            if let Some(ended) = task.turn(now, control)? {
+                (now, is_idle) = (ended, false);
+            }
+        }
+        meter.turn(now, control.window(), || idle.counters(), Default::default);
+        if is_idle {
+            let deadline = tasks.iter().map(|task| task.deadline).min().unwrap_or(Nanos::NEVER);
+            idle.wait(now, deadline, tasks.iter_mut().map(|task| &mut *task.transport as _))?;
+            now = control.clock().now();
+        } else {
+            idle.end(began);
+        }
+    }
+    let loads: Vec<_> = tasks.iter().map(|task| task.load).collect();
+    let shares = divide(meter.report(NodeStats::default()).usage, &loads);
+    Ok(tasks.into_iter().zip(shares).map(|(task, share)| task.report(share)).collect())
+}
+
+/// Divides a thread's CPU time and the cost of its waits among its nodes, in proportion to the durations of their turns.
+/// Each of them has waited for a core whenever the thread has.
+fn divide(thread: Usage, loads: &[Load]) -> Vec<Usage> {
+    let mut shares = Vec::new();
+    for node in 0..loads.len() {
+        let counters = combine(thread.counters, &thread.counters, |total, _| share(total, loads, node));
+        // The clients of one thread are one load generator, which is saturated if they are together.
+        let same_role = (0..loads.len()).filter(|&other| loads[other].is_client == loads[node].is_client);
+        let busiest_cpu_ns = same_role.map(|other| share(thread.cpu_ns, loads, other)).sum();
+        shares.push(Usage { cpu_ns: share(thread.cpu_ns, loads, node), busiest_cpu_ns, counters, ..thread });
+    }
+    shares
+}
+
+/// Returns one node's share of `total`. The shares add up exactly, and are equal if no node was busy.
+fn share(total: u64, loads: &[Load], node: usize) -> u64 {
+    let [before, upto, all] = [node, node + 1, loads.len()]
+        .map(|end| loads[..end].iter().map(|load| u128::from(load.busy_ns.max(1))).sum::<u128>());
+    (u128::from(total) * upto / all - u128::from(total) * before / all) as u64
+}
+
+/// A node's part in its thread's work.
+#[derive(Clone, Copy, Debug)]
+struct Load {
+    is_client: bool,
+    /// The duration of its turns in the window, with receiving and sending.
+    busy_ns: u64,
+}
+
+/// A node of the thread, with its transport.
+struct Task {
+    id: NodeId,
+    node: Box<dyn RunningNode>,
+    transport: Box<dyn Transport>,
+    deadline: Nanos,
+    load: Load,
+}
+
+impl Task {
+    /// Makes and connects a node. `clients` are those of the same thread.
+    fn new(parts: NodeParts, point: &Point, run: u64, clients: &[NodeId]) -> io::Result<Self> {
+        let NodeParts { setup, endpoint, shared } = parts;
+        let mut transport =
+            endpoint.join().map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", setup.name(point))))?;
+        let node: Box<dyn RunningNode> = if setup.is_replica(point) {
+            if !clients.is_empty() {
+                transport = Box::new(Cork::new(transport, clients.to_vec()));
+            }
+            let body = ReplicaWithLog::make(setup, point, run, &Incarnations::default())?;
+            Box::new(RunningReplica::new(body, Meter::default(), false, setup.id(), shared))
+        } else {
+            Box::new(RunningClient::new(point, setup, shared))
+        };
+        let load = Load { is_client: !setup.is_replica(point), busy_ns: 0 };
+        Ok(Self { id: setup.id(), node, transport, deadline: Nanos::ZERO, load })
+    }
+
+    /// Takes a turn if there is input or the deadline has come. Returns the time afterwards, unless neither the node nor its
+    /// transport had any work.
+    fn turn(&mut self, began: Nanos, control: &Control) -> io::Result<Option<Nanos>> {
+        let inbox = self.node.inbox();
+        let has_worked = self.transport.poll(began, inbox)?;
+        if !inbox.is_empty() || began >= self.deadline {
+            self.node.turn(control.clock().now(), &mut *self.transport)?;
+            self.transport.flush()?;
+            self.deadline = self.node.deadline(began);
+        } else if !has_worked {
+            return Ok(None);
+        }
+        let ended = control.clock().now();
+        if control.window().is_some_and(|window| window.contains(ended)) {
+            self.load.busy_ns += ended.saturating_since(began);
+        }
+        Ok(Some(ended))
+    }
+
+    /// Returns the node's report with its `share` of the thread: its own meter read the whole thread's CPU time.
+    fn report(self, share: Usage) -> (NodeId, NodeReport) {
+        let report = self.node.report();
+        let counters = report.usage.counters.plus(share.counters);
+        (self.id, NodeReport { usage: Usage { counters, ..share }, ..report })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorumbench_transports::Counters;
+
+    use super::*;
+    use crate::spec::Spec;
+
+    #[test]
+    fn nodes_are_divided_evenly_and_the_first_cores_get_fewer() {
+        let of = |nodes, cores| sizes(nodes, cores).collect::<Vec<_>>();
+        assert_eq!([of(4, 1), of(4, 2), of(4, 3), of(9, 2)], [vec![4], vec![2, 2], vec![1, 1, 2], vec![4, 5]]);
+    }
+
+    #[test]
+    fn clients_follow_the_first_leader_unless_the_other_replicas_are_idle() {
+        for (set, expected) in
+            [("leader=0", [0, 3, 4, 1, 2]), ("leader=1", [1, 3, 4, 0, 2]), ("protocol=echo", [0, 1, 2, 3, 4])]
+        {
+            let set = ["replicas=3", "clients=2", set].map(String::from);
+            let point = Spec::parse("name = 'x'", "x.toml", &set).expect("a config").points().remove(0);
+            let mut ids = [0, 1, 2, 3, 4];
+            ids.sort_by_key(|&id| rank(&point, NodeId(id)));
+            assert_eq!(ids, expected, "{set:?}");
+        }
+    }
+
+    #[test]
+    fn shares_follow_the_turns_and_add_up_to_the_thread() {
+        let counters = Counters { syscalls: 7, polling_cpu_ns: 50, ..Counters::default() };
+        let thread = Usage { cpu_ns: 1001, busiest_cpu_ns: 1001, core_wait_ns: Some(9), counters };
+        for (busy_ns, cpu_ns) in [([600, 300, 100], [600, 300, 101]), ([0, 0, 0], [333, 334, 334])] {
+            let shares = divide(thread, &[0, 1, 2].map(|node| Load { is_client: node > 0, busy_ns: busy_ns[node] }));
+            assert_eq!(shares[1].busiest_cpu_ns, cpu_ns[1] + cpu_ns[2], "both clients");
+            assert_eq!(shares.iter().map(|share| share.cpu_ns).collect::<Vec<_>>(), cpu_ns);
+            let sum = shares.into_iter().fold(Usage::default(), Usage::plus);
+            assert_eq!(Usage { busiest_cpu_ns: 1001, ..sum }, thread);
+        }
+    }
+}
