@@ -12,7 +12,7 @@ use quorumbench_protocols::raft::message::{Accept, Append, Message, Probe};
 use quorumbench_protocols::zab::message::{self as zab, Message as ZabMessage};
 use quorumbench_protocols::zab::{Standing, Zab, Zxid};
 use quorumbench_protocols::{
-    Config, DeliveryKind, Head, Input, Lsn, Nanos, NodeId, Outbox, Payload, PeerSet, Protocol, Recipients, Slot,
+    Config, DeliveryKind, Frame, Head, Input, Lsn, Nanos, NodeId, Outbox, Payload, PeerSet, Protocol, Recipients, Slot,
 };
 
 const COMMAND: usize = 16;
