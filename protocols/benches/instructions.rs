@@ -17,12 +17,12 @@ use quorumbench_protocols::zab::Zab;
 
 /// Instructions for 64 slots in turns of 16, with rustc 1.95.0.
 mod baseline {
-    pub(super) const RAFT_LEADER: u64 = 49_045;
-    pub(super) const RAFT_FOLLOWER: u64 = 42_057;
-    pub(super) const MULTIPAXOS_LEADER: u64 = 58_204;
-    pub(super) const MULTIPAXOS_FOLLOWER: u64 = 50_235;
-    pub(super) const ZAB_LEADER: u64 = 49_111;
-    pub(super) const ZAB_FOLLOWER: u64 = 39_885;
+    pub(super) const RAFT_LEADER: u64 = 41_989;
+    pub(super) const RAFT_FOLLOWER: u64 = 37_673;
+    pub(super) const MULTIPAXOS_LEADER: u64 = 54_752;
+    pub(super) const MULTIPAXOS_FOLLOWER: u64 = 46_289;
+    pub(super) const ZAB_LEADER: u64 = 42_447;
+    pub(super) const ZAB_FOLLOWER: u64 = 37_229;
 }
 
 const TURN: u64 = 16;

@@ -9,7 +9,7 @@ use crate::halt_polling::HaltPolling;
 use crate::sleep::{Bell, Sleep};
 use crate::{Clock, Counters, Transport, Wait};
 
-/// Does for several transports what [`Transport::recv`] does for one that has no input.
+/// Waits for input on several transports, as [`Transport::recv`] does on one.
 ///
 /// The thread calls [`poll`](Transport::poll) on each transport, and [`flush`](Transport::flush) after each `send`. After a
 /// round without work it calls [`wait`](Self::wait), and after any other [`end`](Self::end). It should have a core to

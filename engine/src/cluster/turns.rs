@@ -1,4 +1,4 @@
-//! One turn of a replica or a client in real time, whichever thread takes it.
+//! The turns of replicas and clients in real time, on their own thread or a shared one.
 
 use std::io;
 use std::sync::Arc;
