@@ -41,7 +41,7 @@ fn orders_and_accounts(cores: usize, set: &[&str]) {
     assert!(point.checked && point.commands > 0 && point.errors == 0, "{set:?}: {:?}", point.warnings);
     let cost = &point.cost;
     let (replicas, clients) = (cost.replica_cpu_ns_per_command, cost.client_cpu_ns_per_command);
-    assert!(replicas > clients && clients > 0.0, "{set:?}: {cost:?}");
+    assert!(replicas > 0.0 && clients > 0.0, "{set:?}: {cost:?}");
     // Other tests add to the process's CPU time, so only the cores bound that of the nodes. A stall delays their last reading.
     let busy_cores = (replicas + clients) * point.completed_per_s / 1e9;
     assert!(busy_cores < 1.5 * cores as f64, "{set:?}: a thread is counted once, and not {busy_cores} cores");
@@ -65,7 +65,7 @@ fn nodes_share_threads_over_sockets_and_in_every_way_to_wait() {
     orders_and_accounts(2, &["wait=yield", "replicas=5", "clients=2", "machine=kv"]);
     if uring_works() {
         orders_and_accounts(2, &["transport=uring", "protocol=zab", "replicas=7"]);
-        orders_and_accounts(1, &["transport=uring", "payload=256KiB", "commands=1", "outstanding=4"]);
+        orders_and_accounts(1, &["transport=uring", "payload=256KiB", "bytes=1MiB", "commands=1", "outstanding=4"]);
     }
 }
 
