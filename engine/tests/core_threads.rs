@@ -62,7 +62,7 @@ fn nodes_on_two_threads_order_one_command_at_a_time() {
 fn nodes_share_threads_over_sockets_and_in_every_way_to_wait() {
     orders_and_accounts(2, &["transport=quic", "protocol=multipaxos"]);
     orders_and_accounts(1, &["transport=quic", "wait=spin"]);
-    orders_and_accounts(2, &["wait=yield", "replicas=5", "clients=2", "machine=kv"]);
+    orders_and_accounts(2, &["wait=yield", "replicas=5", "clients=2"]);
     if uring_works() {
         orders_and_accounts(2, &["transport=uring", "protocol=zab", "replicas=7"]);
         orders_and_accounts(1, &["transport=uring", "payload=256KiB", "bytes=1MiB", "commands=1", "outstanding=4"]);
@@ -73,8 +73,13 @@ fn nodes_share_threads_over_sockets_and_in_every_way_to_wait() {
 fn a_node_keeps_its_own_thread_if_the_config_needs_or_asks_for_that() {
     let faulty = format!("{CONFIG}\n[[faults]]\nat = '100ms'\nkind = 'pause'\ntarget = 'follower'\nfor = '50ms'");
     let open = CONFIG.replace("arrival = 'closed', outstanding = 16", "rate = 500");
-    let cases: [(&str, &[&str]); 4] =
-        [(CONFIG, &["pin=spread"]), (CONFIG, &["transport=tokio-tcp"]), (&faulty, &[]), (&open, &[])];
+    let cases: [(&str, &[&str]); 5] = [
+        (CONFIG, &["pin=spread"]),
+        (CONFIG, &["transport=tokio-tcp"]),
+        (CONFIG, &["machine=kv"]),
+        (&faulty, &[]),
+        (&open, &[]),
+    ];
     thread::scope(|scope| {
         for (config, set) in cases {
             scope.spawn(move || assert_eq!(run_on(1, config, set).0.chosen.get("threads"), None, "{config} {set:?}"));

@@ -122,10 +122,11 @@ impl Point {
     /// injected.
     ///
     /// Some nodes need a thread of their own: slowed and paused ones sleep in their turns, open loops and emulated links must
-    /// send on time, and `tokio-tcp` and zero-copy sends have events that a shared sleep would miss.
+    /// send on time, and `tokio-tcp` and zero-copy sends have events that a shared sleep would miss. A state
+    /// machine makes turns long, so that one follower's backlog holds up the other's answer: `kv` carried a quarter less.
     pub(crate) fn shares_threads(&self, cores: usize) -> bool {
-        let Cluster { pin, placement, transport, .. } = self.cluster;
-        (pin, placement) == (Pin::Auto, Placement::Threads)
+        let Cluster { pin, placement, transport, machine, .. } = self.cluster;
+        (pin, placement, machine) == (Pin::Auto, Placement::Threads, MachineName::Null)
             && self.nodes() > cores
             && matches!(transport, TransportName::Mem | TransportName::Uring | TransportName::Quic)
             && (self.storage.durability, self.network.emulation) == (Durability::None, Emulation::None)
