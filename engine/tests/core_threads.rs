@@ -2,7 +2,9 @@
 
 use crate::support;
 
+use std::fs;
 use std::path::Path;
+use std::process::Command;
 use std::sync::atomic::AtomicBool;
 use std::thread;
 
@@ -10,6 +12,7 @@ use quorumbench::results::PointResult;
 use quorumbench::run::{self, Experiment, NoObserver};
 use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
 use serde_json::Value as Json;
+use support::desk::{PROGRAM, Said};
 use support::{spec_with, uring_works};
 
 const CONFIG: &str = "name = 'shared'
@@ -18,21 +21,28 @@ const CONFIG: &str = "name = 'shared'
     load = { arrival = 'closed', outstanding = 16 }
     run = { warmup = '20ms', duration = '1s' }";
 
-/// Measures and checks one point on at most `cores` cores. Returns it with the number of cores that it had.
-fn run_on(cores: usize, config: &str, set: &[&str]) -> (PointResult, usize) {
-    let spec = spec_with(config, &[], set);
-    let run = || {
+/// Runs `work` on at most `cores` cores. Returns its result with the number of cores that it had.
+fn on_cores<T: Send>(cores: usize, work: impl FnOnce() -> T + Send) -> (T, usize) {
+    let pinned = || {
         let (allowed, mut few) = (sched_getaffinity(None).expect("the kernel says"), CpuSet::new());
         (0..CpuSet::MAX_CPU).filter(|&core| allowed.is_set(core)).take(cores).for_each(|core| few.set(core));
         sched_setaffinity(None, &few).expect("they are ours");
+        (work(), few.count() as usize)
+    };
+    thread::scope(|scope| scope.spawn(pinned).join().expect("the work is done"))
+}
+
+/// Measures and checks one point on at most `cores` cores. Returns it with the number of cores that it had.
+fn run_on(cores: usize, config: &str, set: &[&str]) -> (PointResult, usize) {
+    let spec = spec_with(config, &[], set);
+    on_cores(cores, || {
         let out = tempfile::tempdir().expect("a temporary folder");
         let config = Path::new("shared.toml");
         let experiment = Experiment { spec: &spec, config, out: out.path(), command_line: Vec::new(), check: true };
         let mut finished = run::run(&experiment, &AtomicBool::new(false), &mut NoObserver).expect("it runs");
         assert!(finished.failure.is_none(), "{set:?}: {:?}", finished.failure);
-        (finished.points.remove(0), few.count() as usize)
-    };
-    thread::scope(|scope| scope.spawn(run).join().expect("the point is measured"))
+        finished.points.remove(0)
+    })
 }
 
 fn orders_and_accounts(cores: usize, set: &[&str]) {
@@ -85,4 +95,26 @@ fn a_node_keeps_its_own_thread_if_the_config_needs_or_asks_for_that() {
             scope.spawn(move || assert_eq!(run_on(1, config, set).0.chosen.get("threads"), None, "{config} {set:?}"));
         }
     });
+}
+
+#[test]
+fn an_error_on_a_shared_thread_names_its_node_and_the_remedy() {
+    if !uring_works() {
+        return;
+    }
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    fs::write(folder.path().join("x.toml"), CONFIG).expect("the folder is ours");
+    let mut errors = Vec::new();
+    // Enough descriptors for the replicas' ports, and too few for the rings and connections of all nodes.
+    for limit in 17..=22 {
+        let script = format!("ulimit -n {limit} && exec \"$@\"");
+        let mut command = Command::new("sh");
+        command.args(["-c", &script, "sh", PROGRAM, "run", "x.toml", "--set", "transport=uring"]).current_dir(&folder);
+        let (said, _) = on_cores(1, || Said::from(command.output().expect("a shell")));
+        let error = said.err.lines().find(|line| line.starts_with("error: ")).expect("an error");
+        assert!(error.ends_with("`ulimit -n`"), "{limit}: {error}");
+        errors.push(error.to_owned());
+    }
+    // The thread is named after replica 0, and the client is its second node.
+    assert!(errors.iter().any(|error| error.starts_with("error: client 0: ")), "{errors:#?}");
 }

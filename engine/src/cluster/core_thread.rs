@@ -22,11 +22,14 @@ use super::orders::Shared;
 use super::setup::NodeSetup;
 use super::turns::{RunningClient, RunningNode, RunningReplica};
 use crate::host;
+use crate::process::error::DriveError;
 use crate::replica::node::NodeStats;
 use crate::spec::{Point, ProtocolName};
 
 /// The thread of one core, which returns the reports of its nodes.
-pub(super) type CoreThread = JoinHandle<io::Result<Vec<(NodeId, NodeReport)>>>;
+pub(super) type CoreThread = JoinHandle<Result<Reports, DriveError>>;
+
+type Reports = Vec<(NodeId, NodeReport)>;
 
 /// The parts from which a thread makes a node.
 pub(super) struct NodeParts {
@@ -50,6 +53,11 @@ pub(super) fn start(point: &Arc<Point>, run: u64, mut nodes: Vec<NodeParts>, con
     cores.into_iter().zip(sizes).filter(|&(_, size)| size > 0).map(start).collect()
 }
 
+/// Waits for a core's thread and returns the reports of its nodes.
+pub(super) fn join(thread: CoreThread) -> Result<Reports, DriveError> {
+    loops::join_unless_panicked(thread)?
+}
+
 /// Returns a node's rank in the order in which nodes fill the cores.
 ///
 /// Clients follow the first leader, because in a closed loop each works while the other waits. Followers work at the same
@@ -69,29 +77,37 @@ fn sizes(nodes: usize, cores: usize) -> impl Iterator<Item = usize> {
 }
 
 /// Makes and connects the nodes of the calling thread.
-fn tasks(nodes: Vec<NodeParts>, point: &Point, run: u64) -> io::Result<Vec<Task>> {
+fn tasks(nodes: Vec<NodeParts>, point: &Point, run: u64) -> Result<Vec<Task>, DriveError> {
     let clients = nodes.iter().map(|node| node.setup).filter(|setup| !setup.is_replica(point));
     let clients: Vec<_> = clients.map(|setup| setup.id()).collect();
-    nodes.into_iter().map(|node| Task::new(node, point, run, &clients)).collect()
+    let mut tasks = Vec::new();
+    for node in nodes {
+        let name = node.setup.name(point);
+        tasks.push(Task::new(node, point, run, &clients).map_err(DriveError::at(&name))?);
+    }
+    Ok(tasks)
 }
 
 /// Runs the nodes until the point ends.
-fn take_turns(mut tasks: Vec<Task>, wait: Wait, control: &Control) -> io::Result<Vec<(NodeId, NodeReport)>> {
-    let mut idle = Idle::new(control.clock(), wait, tasks.len())?;
+fn take_turns(mut tasks: Vec<Task>, wait: Wait, control: &Control) -> Result<Reports, DriveError> {
+    let names: Vec<_> = tasks.iter().map(|task| task.name.as_str()).collect();
+    let names = names.join(", ");
+    let mut idle = Idle::new(control.clock(), wait, tasks.len()).map_err(DriveError::at(&names))?;
     let mut meter = Meter::default();
     let mut now = control.clock().now();
     while !control.stopped() {
         let began = now;
         let mut is_idle = true;
         for task in &mut tasks {
-            if let Some(ended) = task.turn(now, control)? {
+            if let Some(ended) = task.turn(now, control).map_err(DriveError::at(&task.name))? {
                 (now, is_idle) = (ended, false);
             }
         }
         meter.turn(now, control.window(), || idle.counters(), Default::default);
         if is_idle {
             let deadline = tasks.iter().map(|task| task.deadline).min().unwrap_or(Nanos::NEVER);
-            idle.wait(now, deadline, tasks.iter_mut().map(|task| &mut *task.transport as _))?;
+            let transports = tasks.iter_mut().map(|task| &mut *task.transport as _);
+            idle.wait(now, deadline, transports).map_err(DriveError::at(&names))?;
             now = control.clock().now();
         } else {
             idle.end(began);
@@ -134,6 +150,7 @@ struct Load {
 /// A node of the thread, with its transport.
 struct Task {
     id: NodeId,
+    name: String,
     node: Box<dyn RunningNode>,
     transport: Box<dyn Transport>,
     deadline: Nanos,
@@ -144,8 +161,7 @@ impl Task {
     /// Makes and connects a node. `clients` are those of the same thread.
     fn new(parts: NodeParts, point: &Point, run: u64, clients: &[NodeId]) -> io::Result<Self> {
         let NodeParts { setup, endpoint, shared } = parts;
-        let mut transport =
-            endpoint.join().map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", setup.name(point))))?;
+        let mut transport = endpoint.join()?;
         let node: Box<dyn RunningNode> = if setup.is_replica(point) {
             if !clients.is_empty() {
                 transport = Box::new(Cork::new(transport, clients.to_vec()));
@@ -156,7 +172,7 @@ impl Task {
             Box::new(RunningClient::new(point, setup, shared))
         };
         let load = Load { is_client: !setup.is_replica(point), busy_ns: 0 };
-        Ok(Self { id: setup.id(), node, transport, deadline: Nanos::ZERO, load })
+        Ok(Self { id: setup.id(), name: setup.name(point), node, transport, deadline: Nanos::ZERO, load })
     }
 
     /// Takes a turn if there is input or the deadline has come. Returns the time afterwards, unless neither the node nor its

@@ -105,8 +105,8 @@ pub(super) fn client_body(
 pub(crate) fn spawn<T: Send + 'static>(
     name: String,
     core: Option<usize>,
-    body: impl FnOnce() -> io::Result<T> + Send + 'static,
-) -> JoinHandle<io::Result<T>> {
+    body: impl FnOnce() -> T + Send + 'static,
+) -> JoinHandle<T> {
     let prepared = move || {
         // The kernel lets a thread oversleep by 50 us by default, too much for a client that paces its load. If either call
         // fails, only precision suffers.
@@ -121,12 +121,18 @@ pub(crate) fn spawn<T: Send + 'static>(
     thread::Builder::new().name(name).spawn(prepared).expect("the system has room for another thread")
 }
 
-/// Waits for a thread and returns its result.
+/// Waits for the thread of one node and returns its result.
 pub(crate) fn join<T>(handle: JoinHandle<io::Result<T>>) -> Result<T, DriveError> {
-    let node = handle.thread().name().unwrap_or("a thread").to_owned();
-    match handle.join() {
-        Ok(Ok(end)) => Ok(end),
-        Ok(Err(source)) => Err(DriveError::Transport { node, source }),
-        Err(_panic) => Err(DriveError::Panicked { node }),
-    }
+    let node = name(&handle);
+    join_unless_panicked(handle)?.map_err(DriveError::at(&node))
+}
+
+/// Waits for a thread and returns what it returned.
+pub(super) fn join_unless_panicked<T>(handle: JoinHandle<T>) -> Result<T, DriveError> {
+    let node = name(&handle);
+    handle.join().map_err(|_panic| DriveError::Panicked { node })
+}
+
+fn name<T>(handle: &JoinHandle<T>) -> String {
+    handle.thread().name().unwrap_or("a thread").to_owned()
 }

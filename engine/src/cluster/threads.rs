@@ -158,7 +158,7 @@ impl Cluster for Threads {
             loops::join(self.clients.remove(failed))?;
         }
         if let Some(failed) = self.cores.iter().position(JoinHandle::is_finished) {
-            loops::join(self.cores.remove(failed))?;
+            core_thread::join(self.cores.remove(failed))?;
         }
         self.network.check()
     }
@@ -177,7 +177,7 @@ impl Cluster for Threads {
         for client in clients {
             nodes.push(client?);
         }
-        let cores: Vec<_> = self.cores.drain(..).map(loops::join).collect();
+        let cores: Vec<_> = self.cores.drain(..).map(core_thread::join).collect();
         let mut sharing = Vec::new();
         for core in cores {
             sharing.extend(core?);
@@ -194,7 +194,7 @@ impl Drop for Threads {
         // The caller has an error already.
         self.replicas.iter_mut().for_each(|thread| drop(thread.wait()));
         self.clients.drain(..).for_each(|client| drop(loops::join(client)));
-        self.cores.drain(..).for_each(|core| drop(loops::join(core)));
+        self.cores.drain(..).for_each(|core| drop(core_thread::join(core)));
     }
 }
 

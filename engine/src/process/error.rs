@@ -95,7 +95,8 @@ impl DriveError {
     }
 }
 
-fn hint(source: &io::Error) -> &'static str {
+/// Returns the remedy for a lack of descriptors, and nothing for other errors.
+pub(super) fn hint(source: &io::Error) -> &'static str {
     let out_of_files = source.raw_os_error() == Some(Errno::MFILE.raw_os_error());
     if out_of_files { "; raise the limit of open files with `ulimit -n`" } else { "" }
 }

@@ -72,7 +72,7 @@ pub(crate) fn explained(address: SocketAddr, error: &io::Error) -> io::Error {
     let hint = match error.kind() {
         io::ErrorKind::AddrInUse => "; stop what listens there, or set `cluster.base_port = 0` for free ports",
         io::ErrorKind::AddrNotAvailable => "; `cluster.bind` must be an address of this machine",
-        _ => "",
+        _ => super::error::hint(error),
     };
     io::Error::new(error.kind(), format!("cannot listen on {address}: {error}{hint}"))
 }

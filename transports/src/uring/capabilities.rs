@@ -83,6 +83,10 @@ impl fmt::Display for Unavailable {
                 f.write_str("no memory for a ring; the limit of locked memory may be too low (raise `ulimit -l`)")?;
             }
             Self::Old => f.write_str("this kernel is older than Linux 6.1")?,
+            // Other transports need descriptors, too.
+            Self::Other(errno) if *errno == Errno::MFILE => {
+                return write!(f, "{errno}; raise the limit of open files with `ulimit -n`");
+            }
             Self::Other(errno) => errno.fmt(f)?,
         }
         f.write_str("; the transport `tokio-tcp` does without it")
@@ -97,11 +101,11 @@ mod tests {
 
     #[test]
     fn the_reason_and_the_way_out_are_named() {
-        for (errno, reason) in [(Errno::NOMEM, "ulimit -l"), (Errno::INVAL, "Linux 6.1"), (Errno::MFILE, "open files")]
-        {
+        for (errno, reason) in [(Errno::NOMEM, "ulimit -l"), (Errno::INVAL, "Linux 6.1"), (Errno::IO, "os error 5")] {
             let error = Unavailable::explain(&errno.into()).to_string();
             assert!(error.contains(reason) && error.contains("`tokio-tcp`"), "{error}");
         }
+        assert!(Unavailable::explain(&Errno::MFILE.into()).to_string().ends_with("`ulimit -n`"));
         assert!(Unavailable::Absent.to_string().contains("this kernel has none"));
         let forbidden = |disabled| Unavailable::Forbidden { disabled }.to_string();
         assert!(forbidden(Some(2)).contains("io_uring_disabled is 2"));
