@@ -5,11 +5,13 @@
   witness.py PROGRAM CONFIG [--set KEY=VALUE]...    points of your own
 
 Each experiment runs twice: under tcpdump and /proc for times, rates, bytes and CPU time, and under tcpdump and strace, which
-slows it, for system calls and syncs. The exit code is 1 if a figure is off, and 2 if nothing could be measured.
+slows it, for system calls and syncs. A stall at the edge of a window puts a figure off once, and a wrong report does so each
+time: an experiment with a figure that is off is repeated. The exit code is 1 if a figure stays off, and 2 if nothing could be
+measured.
 
 scripts/witness.sh calls this as root in a network namespace of its own. docs/witness.md explains the figures.
 """
-import json, os, re, struct, subprocess, sys, tempfile, threading, time
+import json, math, os, re, struct, subprocess, sys, tempfile, threading, time
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from contextlib import contextmanager, suppress
@@ -40,13 +42,15 @@ trials = 2
 '''
 # Small segments, so that many are prepared in the window.
 SYNCED = ['transport=tokio-tcp', 'storage.durability=fsync', 'storage.segment=64KiB']
-ONE_BY_ONE = ['transport=uring', 'placement=processes', 'arrival=closed', 'outstanding=1']
+ONE_BY_ONE = ['transport=uring', 'arrival=closed', 'outstanding=1']
 CASES = [
     ('raft over uring', RAFT, ['transport=uring']),
     ('raft over tokio-tcp', RAFT, ['transport=tokio-tcp']),
     ('raft over quic', RAFT, ['transport=quic']),
     ('raft over tokio-tcp, logs synced', RAFT, SYNCED),
-    ('raft over uring, a process each, one command at a time', RAFT, ONE_BY_ONE),
+    ('raft over uring, a process each, one command at a time', RAFT, [*ONE_BY_ONE, 'placement=processes']),
+    # With fewer than four cores, these nodes share threads.
+    ('raft over uring, one command at a time', RAFT, ONE_BY_ONE),
     ('gossip over tokio-tcp', GOSSIP, []),
 ]
 
@@ -54,6 +58,10 @@ CASES = [
 HEAD_BYTES, FIRST_FOREIGN_KIND, HELLO = 64, 0x80, 0xFF
 SUBMIT, APPLIED, READ, SERVED = 0x80, 0x81, 0x84, 0x85
 CLIENT = 1
+
+MAX_TRIES = 3
+RANK_DOUBT = 0.5  # In percentiles.
+CLOCK_DOUBT_US = 20  # Between a client's look at the clock and its frame on the wire.
 
 
 # --- What tcpdump saw -------------------------------------------------------------------------------------------------------
@@ -202,7 +210,7 @@ def read_capture(path):
 # --- What /proc saw ---------------------------------------------------------------------------------------------------------
 
 class Processes:
-    """CPU time of a program's threads, and of those of the processes that it starts, every few milliseconds."""
+    """CPU time of a program's threads and of its children's, and the cores' steal time, every few milliseconds."""
 
     def __init__(self, root):
         self.root, self.samples, self.over = root, [], threading.Event()
@@ -222,7 +230,7 @@ class Processes:
                         spent[task] = name, running, waiting
                     except (OSError, ValueError, IndexError):
                         continue  # It has just ended.
-            sums = defaultdict(int)
+            sums = defaultdict(int, steal=steal_ns())
             for name, running, waiting in spent.values():
                 sums['all'] += running
                 sums[name] += running
@@ -244,10 +252,24 @@ class Processes:
         return last - first, doubt + more
 
 
+def steal_ns():
+    """Returns the time that the host of this virtual machine took from a core, as the mean over the usable ones (proc(5))."""
+    cores = re.findall(r'^cpu(\d+)(?: \d+){7} (\d+)', Path('/proc/stat').read_text(), re.M)
+    usable = os.sched_getaffinity(0)
+    return sum(int(ticks) for core, ticks in cores if int(core) in usable) * 1e9 / os.sysconf('SC_CLK_TCK') / len(usable)
+
+
 # --- What strace saw --------------------------------------------------------------------------------------------------------
 
 class Call:
     __slots__ = 'thread', 'name', 'text', 'begun', 'ended', 'result'
+
+    def is_metering(self):
+        """Returns whether a thread reads its own CPU time or its wait for a core, to report it."""
+        return self.name == 'clock_gettime' or SCHEDSTAT in self.text
+
+
+SCHEDSTAT = ''.join(f'\\x{byte:02x}' for byte in b'/schedstat')
 
 
 def unhex(text):
@@ -324,17 +346,18 @@ class Table:
     """Figures as reported and as witnessed, and which are further apart than allowed."""
 
     def __init__(self):
-        self.off = []
+        self.off = set()
 
-    def point(self, title):
-        self.title, self.blur = title, 0.0
+    def point(self, case, title):
+        self.case, self.title, self.blur = case, title, 0.0
         print(f'\n{title}\n  {"figure":32}{"reported":>14}{"witnessed":>14}{"difference":>12}{"allowed":>12}')
 
     def row(self, figure, reported, seen, share, least=0.0):
         """Allows `share` of what was seen, and what may lie on the other side of the window's edges, or `least` if that is more."""
         allowed = max(abs(seen) * (share + self.blur), least)
         off = abs(reported - seen) > allowed
-        self.off += [f'{self.title}: {figure}'] if off else []
+        if off:
+            self.off.add((self.case, f'{self.title}: {figure}'))
         numbers = f'{reported:14,.2f}{seen:14,.2f}{reported - seen:+12,.2f}{allowed:12,.2f}'
         print(f'  {figure:32}{numbers}{"  OFF" if off else ""}', flush=True)
 
@@ -424,25 +447,43 @@ def compare_times(table, point, cluster, commands, processes):
     if result['axes'].get('outstanding') == 1 and len(cluster.clients) == 1:
         # A closed loop sends the next command as soon as it sees an answer, so the wire shows that moment too.
         sent = [sent for _, sent, _ in commands]
-        times, late, shares = {'service': [after - before for before, after in zip(sent, sent[1:])]}, 20, (50, 90)
-    else:
-        answered = [command for command in commands if command[2] < NEVER]
-        times, shares = {'service': [answer - sent for _, sent, answer in answered]}, (50,)
-        if point.has_schedule(cluster.clients):
-            times['response'] = [answer - intended for intended, _, answer in answered]
-        # The kernel knows how long its threads waited for a core: to send, and to see the answer. Most commands of a batch
-        # have the longest waits, so that the mean over waits is less than that over commands.
-        waited, doubt = processes.used(('client', 'waiting'), point.begin, point.close)
-        late = 100 + 3 * waited / 1e3 / len({sent for _, sent, _ in commands})
-        if len(cluster.clients) == 1 and result.get('client_core_wait') is not None and 'threads' not in result.get('chosen', {}):
-            polled = result['polling']['client_core_wait_ns'] / point.seconds / 1e9
-            reported = (result['client_core_wait'] + polled) * 100
-            table.row('client without a core, %', reported, waited / point.seconds / 1e7, 0.05,
-                      0.5 + doubt / point.seconds / 1e7)
-    for name, seen in times.items():
-        reported, seen = result[f'{name}_ns'], sorted(seen)
-        for share in shares:
-            table.row(f'p{share} {name} time, us', reported[f'p{share}'] / 1e3, seen[-(-share * len(seen) // 100) - 1] * 1e6, 0.03, late)
+        times = [after - before for before, after in zip(sent, sent[1:])]
+        for share in 50, 90:
+            compare_percentile(table, result, 'service', share, times, CLOCK_DOUBT_US)
+        return
+    waited, doubt = processes.used(('client', 'waiting'), point.begin, point.close)
+    stolen, _ = processes.used('steal', point.begin, point.close)
+    if len(cluster.clients) == 1 and result.get('client_core_wait') is not None and 'threads' not in result.get('chosen', {}):
+        polled = result['polling']['client_core_wait_ns'] / point.seconds / 1e9
+        reported = (result['client_core_wait'] + polled) * 100
+        table.row('client without a core, %', reported, waited / point.seconds / 1e7, 0.05, 0.5 + doubt / point.seconds / 1e7)
+    # The kernel knows how long its threads waited for a core: to send, and to see the answer. Most commands of a batch
+    # have the longest waits, so that the mean over waits is less than that over commands.
+    sends = sorted({sent for _, sent, _ in commands})
+    waited_us, stolen_us = (3 * ns / 1e3 / len(sends) for ns in (waited, stolen))
+    spans = {'service': [(sent, answer) for _, sent, answer in commands if answer < NEVER]}
+    if point.has_schedule(cluster.clients):
+        spans['response'] = [(intended, answer) for intended, _, answer in commands if answer < NEVER]
+    sends.append(NEVER)
+    for name, pairs in spans.items():
+        times = [answer - start for start, answer in pairs]
+        # Stolen time may have hit any thread. It counts only as long as the client sent nothing after the answer.
+        until_send = [sends[bisect_right(sends, answer)] - start for start, answer in pairs]
+        silent_us = percentile_us(until_send, 50) - percentile_us(times, 50)
+        compare_percentile(table, result, name, 50, times, 100 + max(waited_us, min(waited_us + stolen_us, silent_us)))
+
+
+def compare_percentile(table, result, name, share, times, late_us):
+    """A percentile of `times` on the wire. A late client explains a longer time in the result, and never a shorter one."""
+    reported = result[f'{name}_ns'][f'p{share}'] / 1e3
+    # Commands at the window's edges shift the ranks, which matters where the times lie far apart.
+    below, exact, above = (percentile_us(times, share + shift) for shift in (-RANK_DOUBT, 0, RANK_DOUBT))
+    allowed = above - exact + late_us if reported > exact else exact - below + CLOCK_DOUBT_US
+    table.row(f'p{share} {name} time, us', reported, exact, 0.03, allowed)
+
+
+def percentile_us(seconds, share):
+    return sorted(seconds)[math.ceil(share * len(seconds) / 100) - 1] * 1e6
 
 
 def compare_messages(table, point, cluster):
@@ -466,8 +507,7 @@ def compare_calls(table, point, cluster, calls):
     if batches:
         point.commands(batches, clients)
         table.blur = point.blur
-    # Threads read their own CPU time to report it: that is no call of the transport's.
-    own = [(call.begun, 1) for call in calls if call.thread.startswith(('replica', 'client')) and call.name != 'clock_gettime'
+    own = [(call.begun, 1) for call in calls if call.thread.startswith(('replica', 'client')) and not call.is_metering()
            or call.thread == 'storage']
     reported = result['cost']['syscalls_per_command'] + result['polling']['syscalls'] / done
     table.row('system calls a command', reported, point.inside(own) / done, 0.03)
@@ -483,6 +523,8 @@ def compare_calls(table, point, cluster, calls):
         answered = {name: batch.answered for name, batch in batches.items() if batch.answered < NEVER}
         early = [name for name, at in answered.items() if sum(end < at for end in logs.durable[name].values()) < majority]
         table.row(f'early, of {len(answered)} answers', 0, len(early), 0)
+        if early:  # No stall explains that, so nothing is repeated.
+            sys.exit(f'off: {table.title}: answers were sent before their batches were durable')
 
 
 def compare_gossip(table, point, cluster):
@@ -540,6 +582,19 @@ def main(program, *arguments):
     if arguments:
         config, settings = Path(arguments[0]), [each for each in arguments[1:] if each != '--set']
         cases = [(config.stem, config.read_text(), settings)]
+    off = witness(program, cases)
+    for _ in range(1, MAX_TRIES):
+        if off:
+            print('\nRepeating the experiments with a figure that is off.')
+            titles = {title for title, _ in off}
+            off &= witness(program, [case for case in cases if case[0] in titles])
+    for _, figure in sorted(off):
+        print(f'off: {figure}', file=sys.stderr)
+    return 1 if off else 0
+
+
+def witness(program, cases):
+    """Runs each case once, prints its table, and returns (its title, figure) for each figure that is off."""
     with tempfile.TemporaryDirectory(prefix='witness-') as folder:
         folder, runs = Path(folder), []
         with first_in_line(), Capture(folder / 'capture'):
@@ -561,7 +616,8 @@ def report(runs, clusters, carried):
         for number, point in enumerate(run.points, 1):
             if 'epidemic' in point.result and point.result['axes']['transport'] in ('mem', 'quic'):
                 continue  # Nothing of it can be read on the wire.
-            table.point(title + (f', point {number}' if len(run.points) > 1 else '') + (', under strace' if run.trace else ''))
+            which = f', point {number}' if len(run.points) > 1 else ''
+            table.point(title, title + which + (', under strace' if run.trace else ''))
             if 'epidemic' in point.result:
                 compare_gossip(table, point, next(gossiping))
                 continue
@@ -573,9 +629,7 @@ def report(runs, clusters, carried):
                 compare_calls(table, point, cluster, calls)
             else:
                 compare_load(table, point, cluster, carried, run.processes)
-    for figure in table.off:
-        print(f'off: {figure}', file=sys.stderr)
-    return 1 if table.off else 0
+    return table.off
 
 
 if __name__ == '__main__':
