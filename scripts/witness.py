@@ -15,6 +15,7 @@ import json, math, os, re, struct, subprocess, sys, tempfile, threading, time
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from contextlib import contextmanager, suppress
+from glob import glob
 from pathlib import Path
 
 RAFT = '''
@@ -222,7 +223,7 @@ class Processes:
         while not self.over.wait(0.01):
             processes = [self.root]
             for process in processes:
-                for task in Path(f'/proc/{process}/task').glob('*'):
+                for task in map(Path, glob(f'/proc/{process}/task/*')):  # Empty if the process has just ended.
                     try:
                         name = (task / 'comm').read_text().split()[0]
                         running, waiting, _ = map(int, (task / 'schedstat').read_text().split())
