@@ -25,4 +25,4 @@ take protocols compare-protocols.toml --set replicas=3 --set transport=mem --set
     --set rate=[20_000,50_000,100_000,200_000,400_000,800_000]
 take gossip gossip-scale.toml --set nodes=[1_000,10_000,100_000]
 # The README's table.
-UPDATE=1 cargo test --locked --quiet -p quorumbench --test tidy -- the_readme_has_the_table_of_the_reference_run
+UPDATE=1 cargo test --locked --quiet -p quorumbench --test all -- tidy::the_readme_has_the_table_of_the_reference_run

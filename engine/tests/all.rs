@@ -14,6 +14,8 @@ mod end_to_end;
 mod everybody;
 mod external;
 mod faults;
+#[cfg(feature = "thorough")]
+mod gossip_agreement;
 mod gossip_links;
 mod gossip_real;
 mod groups;
@@ -24,6 +26,8 @@ mod interleave;
 mod links;
 mod live;
 mod members;
+#[cfg(feature = "mutants")]
+mod mutants;
 mod newcomers;
 mod packages;
 mod packets;
@@ -31,7 +35,11 @@ mod processes;
 #[allow(clippy::duplicate_mod, reason = "once more, on several hosts that are all this machine")]
 #[path = "processes.rs"]
 mod processes_on_hosts;
+#[cfg(feature = "thorough")]
+mod protocol_costs;
 mod reads;
+#[cfg(feature = "browser")]
+mod report_browser;
 mod resume;
 mod schema;
 mod spec;
@@ -40,6 +48,7 @@ mod stores;
 mod support;
 mod swim;
 mod terminal;
+mod tidy;
 mod tune;
 mod wal;
 mod warnings;

@@ -17,7 +17,7 @@ use rustix::fs::OFlags;
 use rustix::process::Signal;
 use serde_json::Value as Json;
 use support::alive::wait_until;
-use support::desk::{Desk, PATIENCE, PROGRAM, Said, end, fails, one_server, signal, whole};
+use support::desk::{Desk, PROGRAM, Said, end, fails, one_server, signal, whole};
 use support::{manifest, points_on_disk};
 
 fn five_points() -> String {
@@ -364,11 +364,11 @@ fn a_second_ctrl_c_ends_it_at_once() {
         let text = run.and_then(|run| fs::read_to_string(run.path().join("points.jsonl")).ok());
         text.is_some_and(|text| text.matches('\n').count() >= count)
     };
-    wait_until("a first point", PATIENCE, || has_stored(1));
+    wait_until("a first point", || has_stored(1));
     assert!(BufReader::new(&reader).lines().any(|line| line.expect("UTF-8").contains("commands/s")));
     // The full pipe blocks the report of the second point, so the first signal has no effect.
     fill(&writer);
-    wait_until("a second point", PATIENCE, || has_stored(2));
+    wait_until("a second point", || has_stored(2));
     signal(&child, Signal::INT);
     std::thread::sleep(Duration::from_secs(1));
     assert!(child.try_wait().expect("a child").is_none(), "it would clean up, if it could");

@@ -16,7 +16,6 @@ use quorumbench::cluster::{self, EventKind, Fault, FaultKind, Outcome};
 use quorumbench::results::{Percentiles, PointResult, decode_histogram};
 use quorumbench::spec::Spec;
 use support::alive::wait_until;
-use support::desk::PATIENCE;
 use support::{manifest, measure, points_on_disk, run_spec, spec, uring_works};
 
 /// Runs every protocol with both state machines. With `kv`, half of the commands are reads.
@@ -377,7 +376,7 @@ fn port_in_use_alone() {
             .expect_err("the port is taken");
         let text = error.to_string();
         assert!(text.contains(&format!("cannot listen on 127.0.0.1:{port}")) && text.contains("base_port"), "{text}");
-        wait_until("no thread is left", PATIENCE, || threads() == before);
+        wait_until("no thread is left", || threads() == before);
         drop(TcpListener::bind(("127.0.0.1", base)).expect("the first replica's port is free again"));
     }
     let interrupted = AtomicBool::new(true);
@@ -385,7 +384,7 @@ fn port_in_use_alone() {
     let error =
         cluster::measure(&spec.points()[0], spec.run(), 1, &[], &interrupted, &mut |_| ()).expect_err("stopped");
     assert!(matches!(error, cluster::DriveError::Interrupted));
-    wait_until("no thread is left", PATIENCE, || threads() == before);
+    wait_until("no thread is left", || threads() == before);
 }
 
 /// Runs itself in its own process, because threads of other tests would disturb the count.

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::{self, Command};
 use std::thread;
 
+use quorumbench_testing::skip;
 use quorumbench_transports::{socket, uring};
 use rustix::io::Errno;
 use rustix::process::getuid;
@@ -20,7 +21,7 @@ use seccompiler::{
 };
 use serde_json::Value as Json;
 use support::desk::{Desk, PROGRAM, Said, fails};
-use support::{manifest, reported, skip};
+use support::{manifest, reported};
 
 /// The id of an unprivileged user.
 const NOBODY: u32 = 65534;

@@ -59,7 +59,7 @@ fn lab(script: &str) -> Option<Said> {
     };
     let probed = run("true");
     if probed.code != Some(0) {
-        support::skip("lab", &format!("hosts in namespaces need root and sshd: {}", probed.err));
+        quorumbench_testing::skip("lab", &format!("hosts in namespaces need root and sshd: {}", probed.err));
         return None;
     }
     Some(run(&format!("set -eu\n{FUNCTIONS}\necho \"$QUORUMBENCH_CONFIG\" >x.toml\n{script}")))
@@ -273,7 +273,7 @@ await eval 'sinfo -h -o %t | grep -qx idle'
 fn a_slurm_job_has_the_hosts() {
     let installed = Command::new("slurmd").arg("-V").output().is_ok();
     if !installed {
-        return support::skip("slurm", "slurmd, slurmctld, munge or srun is missing");
+        return quorumbench_testing::skip("slurm", "slurmd, slurmctld, munge or srun is missing");
     }
     let script = format!("{SLURM}\nsalloc -N4 quorumbench run x.toml --hosts slurm --check --json; await clean");
     let Some(said) = lab(&script) else { return };

@@ -4,13 +4,12 @@ use crate::support;
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use hdrhistogram::serialization::interval_log::{IntervalLogIterator, LogEntry};
 use rustix::process::{Pid, Signal};
 use serde_json::{Value as Json, json};
 use support::alive::{children, is_alive, wait_until};
-use support::desk::{Desk, PATIENCE, PROGRAM, end, fails, signal};
+use support::desk::{Desk, PROGRAM, end, fails, signal};
 
 /// Two points, in virtual time, so that long windows cost little.
 const CONFIG: &str = "name = 'turns'
@@ -108,7 +107,7 @@ fn a_base_is_measured_as_it_was_at_the_start() {
     fs::copy(PROGRAM, &base).expect("copied");
     let options = ["run", "x.toml", "--quiet", "--set", "repetitions=6", "--interleave"];
     let run = desk.command(&[&options[..], &[&base.display().to_string()]].concat()).spawn().expect("run");
-    wait_until("a first run", PATIENCE, || {
+    wait_until("a first run", || {
         let mut runs = fs::read_dir(desk.path("results")).into_iter().flatten().flatten();
         runs.any(|run| run.path().join("single-runs").is_dir())
     });
@@ -151,7 +150,7 @@ fn the_build_that_is_measured_ends_with_who_measures_it() {
     let run = ["run", "x.toml", "--quiet", "--interleave", PROGRAM, "--set", "run.duration=60s"];
     let run = desk.command(&[&run[..], &set].concat()).spawn().expect("run");
     let mut processes = Vec::new();
-    wait_until("a build and its nodes", PATIENCE, || {
+    wait_until("a build and its nodes", || {
         let builds = children(Pid::from_child(&run));
         let nodes = builds.first().map(|&(_, build)| children(build)).unwrap_or_default();
         processes = [builds, nodes].concat();
@@ -159,7 +158,7 @@ fn the_build_that_is_measured_ends_with_who_measures_it() {
     });
     signal(&run, Signal::KILL);
     for (name, process) in processes {
-        wait_until(&format!("{name} is gone"), Duration::from_secs(10), || !is_alive(process));
+        wait_until(&format!("{name} is gone"), || !is_alive(process));
     }
     assert_eq!(end(run).code, None);
 }

@@ -1,6 +1,6 @@
 //! Bugs from real systems, planted one at a time. The simulator must find each, and name the violated property.
 //!
-//! Needs the feature: `cargo test -p quorumbench --features mutants --test mutants -- --nocapture`.
+//! Needs the feature: `cargo test -p quorumbench --features mutants --test all mutants:: -- --nocapture`.
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;

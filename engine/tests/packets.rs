@@ -17,7 +17,7 @@ use rustix::thread::{CapabilitySet, remove_capability_from_bounding_set};
 use serde_json::Value as Json;
 use support::alive::{children, is_alive, wait_until};
 use support::checked::checked;
-use support::desk::{Desk, PATIENCE, end, fails, signal, whole};
+use support::desk::{Desk, end, fails, signal, whole};
 use support::{manifest, measure, packets_work, packets_work_by, uring_works};
 
 /// Runs and traces three replicas and three clients over links.
@@ -258,7 +258,7 @@ fn in_the_middle(mover: Mover, placement: &str) -> (Desk, Child, Vec<(String, Pi
     // whose numbers are reused.
     let own = fs::read_link(format!("/proc/{}/ns/net", std::process::id())).expect("it is somewhere");
     let own = BTreeSet::from([own.to_string_lossy().into_owned()]);
-    wait_until("four nodes and a mover", PATIENCE, || {
+    wait_until("four nodes and a mover", || {
         if run.try_wait().expect("a child").is_some() {
             let mut said = String::new();
             run.stderr.take().expect("piped").read_to_string(&mut said).expect("UTF-8");
@@ -279,9 +279,9 @@ fn placements() -> impl Iterator<Item = (Mover, &'static str)> {
 
 fn nothing_is_left(children: &[(String, Pid)], namespaces: &BTreeSet<String>) {
     for (name, process) in children {
-        wait_until(&format!("{name} is gone"), PATIENCE, || !is_alive(*process));
+        wait_until(&format!("{name} is gone"), || !is_alive(*process));
     }
-    wait_until("the namespaces are gone", PATIENCE, || !are_held(namespaces));
+    wait_until("the namespaces are gone", || !are_held(namespaces));
     let devices = fs::read_to_string("/proc/thread-self/net/dev").expect("devices");
     assert!(!devices.contains("link:") && !devices.contains("to0:"), "no device was ever here: {devices}");
 }

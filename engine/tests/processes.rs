@@ -23,7 +23,7 @@ use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use serde_json::Value as Json;
 use support::alive::{children, is_alive, stopped_children, wait_until};
 use support::checked::checked;
-use support::desk::{Desk, PATIENCE, PROGRAM, Said, end, fails, signal, whole};
+use support::desk::{Desk, PROGRAM, Said, end, fails, signal, whole};
 use support::{manifest, points_on_disk, uring_works};
 
 const CONFIG: &str = "name = 'processes'
@@ -305,7 +305,7 @@ impl InTheSecond {
         }
         let mut found = Vec::new();
         let names = ["client 0", "client 1", "replica 0", "replica 1", "replica 2"];
-        wait_until("five children", PATIENCE, || {
+        wait_until("five children", || {
             found = parents(Pid::from_child(&run)).into_iter().flat_map(children).collect();
             found.sort_by(|a, b| a.0.cmp(&b.0));
             found.iter().map(|(name, _)| name.as_str()).eq(names)
@@ -373,7 +373,7 @@ fn children_die_with_their_parent() {
     kill_process(children[2].1, Signal::STOP).expect("it runs");
     signal(&run, Signal::KILL);
     for (name, process) in children {
-        wait_until(&format!("{name} is gone"), PATIENCE, || !is_alive(process));
+        wait_until(&format!("{name} is gone"), || !is_alive(process));
     }
     assert_eq!(end(run).code, None);
 }
@@ -402,17 +402,17 @@ fn a_node_paused_at_its_start_dies_with_its_parent() {
     let run = desk.command(&[&set, hosts()].concat()).spawn().expect("run");
     let stopped = || parents(Pid::from_child(&run)).into_iter().flat_map(stopped_children).next();
     let (mut first, mut second) = (None, None);
-    wait_until("a replica that stands still", PATIENCE, || {
+    wait_until("a replica that stands still", || {
         first = stopped();
         first.is_some()
     });
-    wait_until("its next life", PATIENCE, || {
+    wait_until("its next life", || {
         second = stopped().filter(|&child| Some(child) != first);
         second.is_some()
     });
     signal(&run, Signal::KILL);
     let second = second.expect("it was waited for");
-    wait_until("it is gone", PATIENCE, || !is_alive(second));
+    wait_until("it is gone", || !is_alive(second));
     assert_eq!(end(run).code, None);
 }
 

@@ -1,12 +1,13 @@
 //! Rules of style that the compiler does not check, so that reviewers need not.
 
-mod support;
+use crate::support;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use quorumbench::spec::question;
+use quorumbench_testing::skip;
 use support::desk::PROGRAM;
 
 const MAX_LINES: usize = 600;
@@ -24,7 +25,7 @@ fn root() -> PathBuf {
 fn tracked() -> Vec<(String, String)> {
     let listed = Command::new("git").args(["ls-files", "-z"]).current_dir(root()).output();
     let Some(listed) = listed.ok().filter(|listed| listed.status.success()) else {
-        println!("skipped: this is no git repository");
+        skip("git", "this is no git repository");
         return Vec::new();
     };
     let paths = String::from_utf8(listed.stdout).expect("UTF-8");
@@ -384,7 +385,7 @@ fn tests_that_take_long_run_in_ci() {
 fn every_file_of_tests_is_in_a_program() {
     for (package, tests, lists) in [
         ("protocols", "tests", &["all.rs"][..]),
-        ("engine", "tests", &["all.rs", "thorough.rs"]),
+        ("engine", "tests", &["all.rs"]),
         ("engine", "tests/computed", &["mod.rs"]),
     ] {
         let folder = root().join(package);

@@ -1,4 +1,4 @@
-//! Tests that mostly compute. Their long ones run optimised, in the program `thorough`.
+//! Tests that mostly compute.
 
 mod answers;
 mod client;

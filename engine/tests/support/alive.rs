@@ -2,18 +2,16 @@
 
 use std::fs;
 use std::path::Path;
-use std::time::{Duration, Instant};
 
+pub use quorumbench_testing::wait_until;
 use rustix::process::Pid;
-
-use super::desk::PATIENCE;
 
 /// Returns the names and ids of a process's living children, except `ip` and `tc`, which only run briefly to set up devices.
 pub fn children(parent: Pid) -> Vec<(String, Pid)> {
     let child = |status: String| {
         let process = field(&status, "Pid");
         if field(&status, "State").starts_with('Z') {
-            wait_until("its parent waits for a child", PATIENCE, || !Path::new("/proc").join(process).exists());
+            wait_until("its parent waits for a child", || !Path::new("/proc").join(process).exists());
             return None;
         }
         Some((field(&status, "Name").to_owned(), pid(process)))
@@ -48,13 +46,4 @@ fn pid(text: &str) -> Pid {
 pub fn is_alive(process: Pid) -> bool {
     let status = fs::read_to_string(format!("/proc/{}/status", process.as_raw_nonzero())).unwrap_or_default();
     status.lines().any(|line| line.starts_with("State:") && !line.contains(['Z', 'X']))
-}
-
-/// Polls until `is_so` returns true. Fails after `patience`.
-pub fn wait_until(what: &str, patience: Duration, mut is_so: impl FnMut() -> bool) {
-    let begin = Instant::now();
-    while !is_so() {
-        assert!(begin.elapsed() < patience, "{what}: not within {patience:?}");
-        std::thread::sleep(Duration::from_millis(5));
-    }
 }

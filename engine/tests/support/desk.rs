@@ -5,14 +5,13 @@ use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
+pub use quorumbench_testing::PATIENCE;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value as Json;
 use tempfile::TempDir;
 
 /// The path of the program.
 pub const PROGRAM: &str = env!("CARGO_BIN_EXE_quorumbench");
-/// The longest time for a program to finish on a busy machine.
-pub const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Returns a command that starts the program, with its output captured.
 pub fn program() -> Command {

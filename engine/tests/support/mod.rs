@@ -11,6 +11,7 @@ use quorumbench::cluster::{self, Fault, Outcome};
 use quorumbench::results::PointResult;
 use quorumbench::run::{self, Experiment, Finished, NoObserver};
 use quorumbench::spec::{Mover, Spec};
+use quorumbench_testing::or_skip;
 use serde_json::Value as Json;
 use tempfile::TempDir;
 
@@ -49,26 +50,12 @@ pub fn port_after_a_free_one() -> (TcpListener, u16) {
     taken.find(|(_, port)| bind(port - 1).is_some()).expect("two ports in a row")
 }
 
-/// Reports that a test is skipped. In CI this fails, unless the comma-separated list in `QUORUMBENCH_SKIP` contains `what`.
-pub fn skip(what: &str, why: &str) {
-    let named = std::env::var("QUORUMBENCH_SKIP").unwrap_or_default();
-    let is_named = named.split(',').any(|name| name == what);
-    let in_ci = std::env::var_os("CI").is_some_and(|ci| ci == "true");
-    assert!(is_named || !in_ci, "not tested: {why}; QUORUMBENCH_SKIP={what} allows that");
-    println!("skipped {what}: {why}");
-}
-
-/// Returns whether this machine supports `io_uring`, and prints the reason if not. Tests that need it are then skipped.
+/// Returns whether this machine supports `io_uring`, and skips the test if not.
 pub fn uring_works() -> bool {
-    let probed = quorumbench_transports::uring::probe();
-    if let Err(error) = &probed {
-        skip("io_uring", &error.to_string());
-    }
-    probed.is_ok()
+    or_skip("io_uring", quorumbench_transports::uring::probe()).is_some()
 }
 
-/// Returns whether nodes can have their own network namespaces on this machine, and prints the reason if not. Tests of links
-/// that carry packets are then skipped.
+/// Returns whether nodes can have their own network namespaces on this machine, and skips the test if not.
 pub fn packets_work() -> bool {
     packets_work_by(Mover::Tun)
 }
@@ -76,11 +63,7 @@ pub fn packets_work() -> bool {
 /// Like [`packets_work`], for packets moved by `mover`.
 pub fn packets_work_by(mover: Mover) -> bool {
     cluster::set_program(desk::PROGRAM);
-    let probed = cluster::probe_packets(mover);
-    if let Err(error) = &probed {
-        skip(if mover == Mover::Netem { "netem" } else { "packets" }, &error.to_string());
-    }
-    probed.is_ok()
+    or_skip(if mover == Mover::Netem { "netem" } else { "packets" }, cluster::probe_packets(mover)).is_some()
 }
 
 /// A run with its temporary folder.
