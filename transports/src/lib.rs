@@ -47,6 +47,7 @@ use sleep::Sleep;
 use storage::{FileWrite, FileWritten};
 
 pub mod cork;
+mod countdown;
 pub mod dial;
 pub mod framing;
 pub mod gather;

@@ -6,7 +6,6 @@
 use std::sync::atomic::{AtomicBool, Ordering, fence};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::task::{Wake, Waker};
-use std::time::Duration;
 use std::vec::Drain;
 use std::{io, mem};
 
@@ -14,7 +13,7 @@ use crossbeam::sync::{Parker, Unparker};
 use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, Transmit};
 
 use crate::halt_polling::HaltPolling;
-use crate::sleep::{Bell, Sleep};
+use crate::sleep::{Bell, Sleep, timeout};
 use crate::storage::{FileWrite, FileWritten, Writer};
 use crate::{Clock, Counters, Options, Transport, Wait};
 
@@ -171,9 +170,8 @@ impl Mem {
         bell.asleep.store(true, Ordering::SeqCst);
         self.writer.listen(&self.waker);
         if self.may_sleep() && !self.writer.any_over() {
-            let patience = deadline.saturating_since(self.clock.now());
             self.counters.syscalls += 1;
-            self.parker.park_timeout(Duration::from_nanos(patience));
+            self.parker.park_timeout(timeout(self.clock.now(), deadline));
         }
         self.writer.stop_listening();
         self.doorbells[self.id.0 as usize].asleep.store(false, Ordering::Relaxed);

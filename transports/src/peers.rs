@@ -42,7 +42,7 @@ pub const MAX_NODES: u32 = 1 << 20;
 pub const MOST_NODES: u32 = MAX_NODES;
 
 /// Time until the hello of a new connection must be there. Then the connection is closed, and dialled again if this
-/// node had dialled it.
+/// node had dialled it. A stall of this node uses up at most a twentieth of it.
 pub const HELLO_PATIENCE_NS: u64 = 2_000_000_000;
 
 /// Most accepted connections without a hello. One more closes the oldest, which is unlikely to be a peer: peers say
@@ -118,7 +118,7 @@ pub fn admit(peer: NodeId, inbox: &mut Vec<Frame>, first: usize, counters: &mut 
 }
 
 /// Returns the longest silent connection, to be closed, once there are [`MAX_SILENT`]. `silent` has each connection
-/// with its deadline.
+/// with a time that orders it by age.
 pub fn makes_room<T>(silent: impl Iterator<Item = (Nanos, T)>) -> Option<T> {
     let mut count = 0;
     let oldest = silent.inspect(|_| count += 1).min_by_key(|(until, _)| *until);

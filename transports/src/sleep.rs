@@ -5,6 +5,7 @@ use std::os::fd::{BorrowedFd, OwnedFd};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Wake;
+use std::time::Duration;
 
 use quorumbench_protocols::Nanos;
 use rustix::event::{EventfdFlags, PollFd, PollFlags, eventfd, poll};
@@ -59,16 +60,12 @@ impl<'a> Sleep<'a> {
 
     /// Sleeps, unless the deadline has passed.
     pub(crate) fn take(mut self, clock: Clock, counters: &mut Counters) -> io::Result<()> {
-        let patience_ns = self.deadline.saturating_since(clock.now());
-        if patience_ns == 0 {
+        let patience = timeout(clock.now(), self.deadline);
+        if patience.is_zero() {
             return Ok(());
         }
-        let patience = Timespec {
-            tv_sec: (patience_ns / 1_000_000_000).min(MAX_SLEEP_S).cast_signed(),
-            tv_nsec: (patience_ns % 1_000_000_000).cast_signed(),
-        };
         counters.syscalls += 1;
-        match poll(&mut self.watched, Some(&patience)) {
+        match poll(&mut self.watched, Some(&timespec(patience))) {
             Ok(_) | Err(Errno::INTR) => {}
             Err(error) => return Err(error.into()),
         }
@@ -86,8 +83,19 @@ impl Drop for Sleep<'_> {
     }
 }
 
+/// Returns the timeout of a sleep until `deadline`. Every transport gives the kernel this one.
+#[inline]
+pub(crate) fn timeout(now: Nanos, deadline: Nanos) -> Duration {
+    Duration::from_nanos(deadline.saturating_since(now).min(MAX_SLEEP_NS))
+}
+
+/// Converts a [`timeout`] for a system call.
+pub(crate) fn timespec(timeout: Duration) -> Timespec {
+    Timespec { tv_sec: timeout.as_secs().cast_signed(), tv_nsec: timeout.subsec_nanos().into() }
+}
+
 /// The longest single sleep; longer waits are made of several.
-const MAX_SLEEP_S: u64 = 1 << 30;
+const MAX_SLEEP_NS: u64 = 1 << 60;
 
 /// An event descriptor, by which other threads end a [`Sleep`].
 #[derive(Debug)]
@@ -119,5 +127,24 @@ impl Bell {
 impl Wake for Bell {
     fn wake(self: Arc<Self>) {
         self.ring();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_timeout_is_exact_to_the_nanosecond() {
+        let now = Nanos(123_456_789);
+        for (ns, tv_sec, tv_nsec) in [(1, 0, 1), (200_000, 0, 200_000), (3_000_000_007, 3, 7)] {
+            assert_eq!(timespec(timeout(now, now + ns)), Timespec { tv_sec, tv_nsec });
+        }
+    }
+
+    #[test]
+    fn a_timeout_is_zero_after_its_deadline_and_finite_without_one() {
+        assert_eq!([7, 8].map(|now| timeout(Nanos(now), Nanos(7))), [Duration::ZERO; 2]);
+        assert_eq!(timeout(Nanos(7), Nanos::NEVER), Duration::from_nanos(MAX_SLEEP_NS));
     }
 }

@@ -11,11 +11,12 @@ use super::outgoing::Stage;
 use super::port::Port;
 use super::streams::FrameStreams;
 use super::{Scratch, tls};
+use crate::countdown::Countdown;
 use crate::framing::Framer;
 use crate::hello::{Greeting, Hello};
 use crate::peers::{self, End, HELLO_PATIENCE_NS, Origin, Peers};
 use crate::pool::Pool;
-use crate::{Counters, MAX_LOOKS, Options};
+use crate::{Clock, Counters, MAX_LOOKS, Options};
 
 /// Frames in both directions, once both ends have said hello.
 pub(super) struct PeerConnection {
@@ -24,8 +25,8 @@ pub(super) struct PeerConnection {
     origin: Origin,
     /// The peer, once it has said hello.
     peer: Option<Hello>,
-    /// The deadline for the hello.
-    until: Nanos,
+    /// The time limit for the hello.
+    countdown: Countdown,
     greeting: Greeting,
     streams: FrameStreams,
     /// Room to put a datagram's frame together.
@@ -74,7 +75,7 @@ impl PeerConnection {
             handle,
             origin,
             peer: None,
-            until: now + HELLO_PATIENCE_NS,
+            countdown: Countdown::new(now, HELLO_PATIENCE_NS),
             greeting: Greeting::default(),
             streams: FrameStreams::new(max_body),
             stage: Stage::default(),
@@ -215,6 +216,11 @@ impl PeerConnection {
         }
     }
 
+    /// Returns whether the peer is unknown, and its time for the hello is up.
+    pub(super) fn is_late(&mut self, clock: Clock) -> bool {
+        self.peer.is_none() && self.countdown.has_expired(clock.now())
+    }
+
     /// Closes the connection, and returns the number of unsent frames.
     pub(super) fn close(
         mut self,
@@ -251,9 +257,9 @@ impl PeerConnection {
         self.origin
     }
 
-    /// Returns the deadline for the hello, unless the peer is known.
-    pub(super) fn until(&self) -> Option<Nanos> {
-        self.peer.is_none().then_some(self.until)
+    /// Returns the time limit for the hello, unless the peer is known.
+    pub(super) fn countdown(&self) -> Option<&Countdown> {
+        self.peer.is_none().then_some(&self.countdown)
     }
 
     /// Returns the time of quinn's next timer.

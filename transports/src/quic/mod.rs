@@ -33,6 +33,7 @@ use std::time::Instant;
 use quinn_proto::{ConnectionHandle, DatagramEvent, Endpoint, Incoming};
 use quorumbench_protocols::{Frame, Nanos, Transmit};
 
+use crate::countdown::Countdown;
 use crate::dial::Dials;
 use crate::hello::Hello;
 use crate::peers::{End, Origin, Peers, makes_room};
@@ -207,7 +208,7 @@ impl Quic {
                 let silent = self.connections.iter().enumerate().filter_map(|(at, connection)| {
                     let connection =
                         connection.as_ref().filter(|connection| connection.origin() == Origin::Accepted)?;
-                    Some((connection.until()?, at))
+                    Some((connection.countdown()?.start(), at))
                 });
                 if let Some(oldest) = makes_room(silent) {
                     self.close(oldest, End::Lost);
@@ -242,7 +243,7 @@ impl Quic {
         let Self { endpoint, peers, counters, starved, .. } = self;
         let Some(connection) = &mut self.connections[at] else { return };
         connection.pass_time(now);
-        let late = connection.until().is_some_and(|until| until <= self.clock.now());
+        let late = connection.is_late(self.clock);
         if !connection.is_stirred() && !late {
             return;
         }
@@ -312,7 +313,8 @@ impl Quic {
             .filter_map(PeerConnection::due)
             .min()
             .map(|due| now.later(due.saturating_duration_since(Instant::now()).as_nanos().min(u64::MAX.into()) as u64));
-        connections().filter_map(PeerConnection::until).chain(starved).chain(quinn).fold(self.dials.due(), Nanos::min)
+        let hellos = connections().filter_map(PeerConnection::countdown).map(Countdown::due);
+        hellos.chain(starved).chain(quinn).fold(self.dials.due(), Nanos::min)
     }
 
     fn wait(&mut self, deadline: Nanos) -> io::Result<()> {

@@ -10,7 +10,9 @@ use std::time::Duration;
 use rustix::time::{ClockId, clock_gettime};
 
 use super::{Begun, FileWrite, FileWritten, Groups, LEAVING_NS, MAX_RUNS};
-use crate::Counters;
+use crate::countdown::Countdown;
+use crate::sleep::timeout;
+use crate::{Clock, Counters};
 
 /// A node's file writes. Their thread starts with the first write and ends with the node.
 #[derive(Debug, Default)]
@@ -149,9 +151,12 @@ impl Drop for Writer {
         let mut orders = lock(&shared.orders);
         orders.leaving = true;
         shared.news.notify_all();
-        let limit = Duration::from_nanos(LEAVING_NS);
-        let waited = shared.news.wait_timeout_while(orders, limit, |orders| orders.thread != State::Ended);
-        let (mut orders, _) = waited.unwrap_or_else(PoisonError::into_inner);
+        let clock = Clock::start();
+        let mut countdown = Countdown::new(clock.now(), LEAVING_NS);
+        while orders.thread != State::Ended && !countdown.has_expired(clock.now()) {
+            let waited = shared.news.wait_timeout(orders, timeout(clock.now(), countdown.due()));
+            (orders, _) = waited.unwrap_or_else(PoisonError::into_inner);
+        }
         orders.abandoned = true;
         if orders.thread == State::Ended {
             drop(orders);

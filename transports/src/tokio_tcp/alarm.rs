@@ -11,15 +11,14 @@ use rustix::time::{
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 
+use crate::sleep::{timeout, timespec};
+
 /// A timer that wakes the node like a socket does.
 #[derive(Debug)]
 pub(super) struct Alarm {
     timer: AsyncFd<OwnedFd>,
     set_to: Nanos,
 }
-
-/// The longest single sleep; longer waits are made of several.
-const LONGEST_NS: u64 = 1 << 62;
 
 impl Alarm {
     pub(super) fn new() -> io::Result<Self> {
@@ -49,11 +48,36 @@ impl Alarm {
             return Ok(false);
         }
         let zero = Timespec { tv_sec: 0, tv_nsec: 0 };
-        let wait_ns = until.saturating_since(now).min(LONGEST_NS).cast_signed();
-        let it_value = Timespec { tv_sec: wait_ns / 1_000_000_000, tv_nsec: wait_ns % 1_000_000_000 };
-        let once = Itimerspec { it_interval: zero, it_value };
+        let once = Itimerspec { it_interval: zero, it_value: timespec(timeout(now, until)) };
         timerfd_settime(&self.timer, TimerfdTimerFlags::empty(), &once)?;
         self.set_to = until;
         Ok(true)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::task::Waker;
+    use std::time::Duration;
+
+    use rustix::time::timerfd_gettime;
+    use tokio::runtime::Builder;
+
+    use super::*;
+
+    #[test]
+    fn the_timer_is_never_set_later_than_the_earliest_deadline() -> io::Result<()> {
+        const SHORT_NS: u64 = 200_000;
+        const HOUR_NS: u64 = 3_600_000_000_000;
+        let runtime = Builder::new_current_thread().enable_io().build()?;
+        let _registers_here = runtime.enter();
+        let mut alarm = Alarm::new()?;
+        let mut cx = Context::from_waker(Waker::noop());
+        assert!(alarm.set(&mut cx, Nanos::ZERO, Nanos(HOUR_NS))?);
+        assert!(alarm.set(&mut cx, Nanos::ZERO, Nanos(SHORT_NS))?, "an earlier deadline sets it again");
+        assert!(!alarm.set(&mut cx, Nanos(1), Nanos(1 + SHORT_NS))?, "a later one costs no system call");
+        let left = Duration::try_from(timerfd_gettime(&alarm.timer)?.it_value).expect("it is not negative");
+        assert!(left <= Duration::from_nanos(SHORT_NS), "{left:?}");
+        Ok(())
     }
 }

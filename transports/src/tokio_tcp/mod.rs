@@ -227,7 +227,7 @@ impl Node {
 
     /// Returns the time of the next timer.
     fn due(&self, now: Nanos) -> Nanos {
-        let newcomers = self.newcomers.iter().map(Newcomer::until);
+        let newcomers = self.newcomers.iter().map(|newcomer| newcomer.countdown().due());
         let accept = (self.accept_from > now).then_some(self.accept_from);
         let chunk = self.starved.then(|| now + STARVED_NS);
         newcomers.chain(accept).chain(chunk).fold(self.dials.due(), Nanos::min)
@@ -259,7 +259,7 @@ impl Node {
                 continue;
             }
             let silent = self.newcomers.iter().enumerate().filter(|(_, other)| other.origin() == Origin::Accepted);
-            if let Some(oldest) = makes_room(silent.map(|(at, other)| (other.until(), at))) {
+            if let Some(oldest) = makes_room(silent.map(|(at, other)| (other.countdown().start(), at))) {
                 self.newcomers.remove(oldest);
                 self.counters.strangers += 1;
             }

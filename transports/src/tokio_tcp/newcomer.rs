@@ -8,6 +8,7 @@ use quorumbench_protocols::{Nanos, NodeId};
 use tokio::net::TcpStream;
 
 use super::line::Line;
+use crate::countdown::Countdown;
 use crate::hello::{Greeting, Hello};
 use crate::peers::{HELLO_PATIENCE_NS, Origin, Peers};
 use crate::{Counters, socket};
@@ -18,7 +19,7 @@ use crate::{Counters, socket};
 pub(super) struct Newcomer {
     line: Line,
     origin: Origin,
-    until: Nanos,
+    countdown: Countdown,
     /// Set once this end has said hello.
     said: bool,
     greeting: Greeting,
@@ -52,7 +53,8 @@ impl Newcomer {
 
     fn new(stream: TcpStream, origin: Origin, now: Nanos) -> Self {
         let greeting = Greeting::default();
-        Self { line: Line::new(stream), origin, until: now + HELLO_PATIENCE_NS, said: false, greeting }
+        let countdown = Countdown::new(now, HELLO_PATIENCE_NS);
+        Self { line: Line::new(stream), origin, countdown, said: false, greeting }
     }
 
     /// Reads and writes as far as the socket allows. With [`Progress::Known`], both ends have said hello.
@@ -66,14 +68,14 @@ impl Newcomer {
         match self.greet(cx, peers, counters) {
             Poll::Ready(Ok(progress)) => progress,
             Poll::Ready(Err(_)) => Progress::Gone,
-            Poll::Pending if now >= self.until => Progress::Gone,
+            Poll::Pending if self.countdown.has_expired(now) => Progress::Gone,
             Poll::Pending => Progress::Silent,
         }
     }
 
-    /// Returns the deadline for the hello.
-    pub(super) fn until(&self) -> Nanos {
-        self.until
+    /// Returns the time limit for the hello.
+    pub(super) fn countdown(&self) -> &Countdown {
+        &self.countdown
     }
 
     pub(super) fn origin(&self) -> Origin {

@@ -10,6 +10,7 @@ use rustix::io::Errno;
 use super::operation::{Op, Received, Tag};
 use super::patiently;
 use super::ring::{Buffers, Completion, Greeting, Ring, SendOp};
+use crate::countdown::Countdown;
 use crate::framing::{Framer, TooLong};
 use crate::hello::Hello;
 use crate::peers::{self, End, Origin};
@@ -37,8 +38,8 @@ pub(super) struct Connection {
 /// The state of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
-    /// The peer is unknown; the connection is given up at `until`.
-    Unidentified { until: Nanos },
+    /// The peer is unknown; the connection is given up when the countdown expires.
+    Unidentified { countdown: Countdown },
     /// Frames go both ways.
     Established { peer: NodeId },
     /// Given up; the kernel still has some of its memory.
@@ -63,10 +64,10 @@ const FIRST_CHUNKS: usize = 2;
 const SMALL_RECEIVE: usize = 8;
 
 impl Connection {
-    pub(super) fn new(socket: OwnedFd, tag: Tag, origin: Origin, until: Nanos) -> Self {
+    pub(super) fn new(socket: OwnedFd, tag: Tag, origin: Origin, countdown: Countdown) -> Self {
         Self {
             tag,
-            phase: Phase::Unidentified { until },
+            phase: Phase::Unidentified { countdown },
             origin,
             connecting: false,
             is_dirty: false,
@@ -111,10 +112,10 @@ impl Connection {
         self.greeting.complete(completion).map_err(|_| End::Lost)
     }
 
-    /// Returns the deadline for the hello of an accepted connection whose peer is still unknown.
-    pub(super) fn silent_until(&self) -> Option<Nanos> {
+    /// Returns the start of an accepted connection whose peer is still unknown.
+    pub(super) fn silent_since(&self) -> Option<Nanos> {
         match self.phase {
-            Phase::Unidentified { until } if self.origin == Origin::Accepted => Some(until),
+            Phase::Unidentified { countdown } if self.origin == Origin::Accepted => Some(countdown.start()),
             _ => None,
         }
     }

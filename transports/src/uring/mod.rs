@@ -22,7 +22,7 @@ use crate::dial::Dials;
 use crate::halt_polling::HaltPolling;
 use crate::peers::{End, Peers};
 use crate::pool::Pool;
-use crate::sleep::{Interest, Sleep};
+use crate::sleep::{Interest, Sleep, timeout};
 use crate::storage::{FileWrite, FileWritten};
 use crate::{Clock, Counters, Mesh, Options, Transport, Wait};
 
@@ -266,7 +266,7 @@ impl Uring {
             (Wait::Spin | Wait::Yield, _) => self.look(until),
             (Wait::Block, until) if now < until && self.poll_briefly(now, until)? => Ok(()),
             (Wait::Block, Nanos::NEVER) => self.ring.enter(Patience::Forever),
-            (Wait::Block, until) if now < until => self.ring.enter(Patience::For(until.saturating_since(now))),
+            (Wait::Block, until) if now < until => self.ring.enter(Patience::For(timeout(now, until))),
             // A poll need not enter the kernel if no work is pending there.
             (Wait::Block, _) if self.ring.has_work() => self.ring.enter(Patience::None),
             (Wait::Block, _) => Ok(()),

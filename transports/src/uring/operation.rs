@@ -48,7 +48,7 @@ pub(super) type FileEnd = (Begun, io::Result<()>);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Patience {
     None,
-    For(u64),
+    For(Duration),
     Forever,
 }
 
@@ -67,7 +67,7 @@ impl Tag {
 impl Patience {
     pub(super) fn timespec(self) -> Option<Timespec> {
         match self {
-            Self::For(ns) => Some(Duration::from_nanos(ns).into()),
+            Self::For(timeout) => Some(timeout.into()),
             Self::None | Self::Forever => None,
         }
     }

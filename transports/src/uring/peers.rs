@@ -10,9 +10,11 @@ use super::Uring;
 use super::connection::{Connection, Phase};
 use super::operation::{Op, Patience, Tag};
 use super::ring::Completion;
+use crate::countdown::Countdown;
 use crate::hello::Hello;
 use crate::peers::{ACCEPT_PAUSE_NS, HELLO_PATIENCE_NS, Origin, makes_room};
 use crate::pool::STARVED_NS;
+use crate::sleep::timeout;
 use crate::{socket, storage};
 
 /// The tag of accepts.
@@ -30,13 +32,13 @@ impl Uring {
         }
         self.alarm = self.alarm.min(self.dials.due());
         for slot in 0..self.connections.len() as u16 {
-            let Some(connection) = &self.connections[usize::from(slot)] else { continue };
-            let Phase::Unidentified { until } = connection.phase else { continue };
-            if until <= now {
+            let Some(connection) = &mut self.connections[usize::from(slot)] else { continue };
+            let Phase::Unidentified { countdown } = &mut connection.phase else { continue };
+            if countdown.has_expired(now) {
                 self.counters.strangers += u64::from(connection.origin == Origin::Accepted);
                 self.give_up(slot)?;
             } else {
-                self.alarm = self.alarm.min(until);
+                self.alarm = self.alarm.min(countdown.due());
             }
         }
         for slot in std::mem::take(&mut self.starved) {
@@ -79,10 +81,10 @@ impl Uring {
             }
         };
         self.generation = self.generation.wrapping_add(1);
-        let until = now + HELLO_PATIENCE_NS;
-        self.alarm = self.alarm.min(until);
+        let countdown = Countdown::new(now, HELLO_PATIENCE_NS);
+        self.alarm = self.alarm.min(countdown.due());
         let tag = Tag { slot, generation: self.generation };
-        self.connections[usize::from(slot)] = Some(Box::new(Connection::new(socket, tag, origin, until)));
+        self.connections[usize::from(slot)] = Some(Box::new(Connection::new(socket, tag, origin, countdown)));
         Ok(slot)
     }
 
@@ -98,7 +100,7 @@ impl Uring {
             return Ok(());
         }
         let silent = self.connections.iter().flatten();
-        let silent = silent.filter_map(|connection| Some((connection.silent_until()?, connection.tag.slot)));
+        let silent = silent.filter_map(|connection| Some((connection.silent_since()?, connection.tag.slot)));
         if let Some(oldest) = makes_room(silent) {
             self.turn_away(oldest)?;
         }
@@ -214,14 +216,15 @@ impl Uring {
                 self.give_up(slot)?;
             }
         }
-        let start = self.clock.now();
+        let mut for_sockets = Countdown::new(self.clock.now(), LEAVING_NS);
+        let mut for_files = Countdown::new(self.clock.now(), storage::LEAVING_NS);
         while self.accepting || self.connections.iter().any(Option::is_some) || !self.files.is_idle() {
-            let patience = if self.files.is_idle() { LEAVING_NS } else { storage::LEAVING_NS };
-            let left = (start + patience).saturating_since(self.clock.now());
-            if left == 0 {
+            let countdown = if self.files.is_idle() { &mut for_sockets } else { &mut for_files };
+            let now = self.clock.now();
+            if countdown.has_expired(now) {
                 break;
             }
-            self.ring.enter(Patience::For(left))?;
+            self.ring.enter(Patience::For(timeout(now, countdown.due())))?;
             self.take_completions(&mut Vec::new())?;
         }
         Ok(())
