@@ -194,15 +194,16 @@ fn request<const REQUEST: Opcode>(file: impl AsFd, device: &str, value: &[u8]) -
 mod tests {
     use super::*;
     use std::net::UdpSocket;
-    use std::time::{Duration, Instant};
+    use std::time::Instant;
+
+    use quorumbench_testing::{PATIENCE, or_skip};
 
     const HERE: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 1);
     const THERE: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 2);
 
-    /// Prints the reason and returns `None` if namespaces or devices are unavailable.
+    /// Skips the test if namespaces or devices are unavailable.
     fn alone(address: Ipv4Addr) -> Option<(Namespace, Tun)> {
-        let made = Tun::alone(address, 1500, 100);
-        made.inspect_err(|error| println!("skipped: {error}")).ok()
+        or_skip("packets", Tun::alone(address, 1500, 100))
     }
 
     fn next(tun: &Tun) -> Vec<u8> {
@@ -212,7 +213,7 @@ mod tests {
                 // The kernel may send IPv6 packets of its own.
                 Some(length) if buffer[0] >> 4 == 4 => return buffer[..length].to_vec(),
                 Some(_) => {}
-                None => assert!(begin.elapsed() < Duration::from_secs(10), "nothing came"),
+                None => assert!(begin.elapsed() < PATIENCE, "nothing came"),
             }
         }
     }

@@ -3,22 +3,23 @@
 
 use std::fs::read_dir;
 use std::io;
-use std::net::{TcpListener, TcpStream};
-use std::time::{Duration, Instant};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::time::Instant;
 
 use quorumbench_protocols::{Head, Nanos, NodeId, Payload, Recipients, Transmit};
+use quorumbench_testing::{PATIENCE, or_skip};
 use quorumbench_transports::quic::{Authority, Quic};
 use quorumbench_transports::tokio_tcp::TokioTcp;
 use quorumbench_transports::uring::{Uring, probe};
 use quorumbench_transports::{Clock, Mesh, Options, Role, Transport};
+use rustix::net::{AddressFamily, SocketType, bind, getsockname, socket};
 
 #[test]
 fn a_dropped_node_leaves_no_descriptor_open() {
     leaves_none_open(TokioTcp::join);
     leaves_none_open(Quic::join);
-    match probe() {
-        Ok(_) => leaves_none_open(Uring::join),
-        Err(error) => println!("not tested: {error}"),
+    if or_skip("io_uring", probe()).is_some() {
+        leaves_none_open(Uring::join);
     }
 }
 
@@ -44,12 +45,15 @@ fn come_and_go<T: Transport>(join: fn(Mesh) -> io::Result<T>) {
         Mesh { run: 1, id: NodeId(id), role, listener, dial, credentials, clock, options }
     };
     let mut zero = join(mesh(0, Some(listener), Vec::new())).expect("joins");
-    let nobody = (NodeId(1), ([127, 0, 0, 1], 1).into());
+    // A port that is bound and not listened on refuses connections.
+    let unheard = socket(AddressFamily::INET, SocketType::STREAM, None).expect("a descriptor");
+    bind(&unheard, &SocketAddr::from(([127, 0, 0, 1], 0))).expect("a free port");
+    let nobody = (NodeId(1), getsockname(&unheard).expect("it is bound").try_into().expect("an IP address"));
     let mut two = join(mesh(2, None, vec![(NodeId(0), address), nobody])).expect("joins");
     let _silent: Vec<TcpStream> = (0..5).map(|_| TcpStream::connect(address).expect("somebody listens")).collect();
     let head = Head { kind: 1, from: NodeId(2), ..Head::default() };
     let (mut inbox, start) = (Vec::new(), Instant::now());
-    let in_time = || assert!(start.elapsed() < Duration::from_secs(30), "it takes too long");
+    let in_time = || assert!(start.elapsed() < PATIENCE, "it takes too long");
     while inbox.is_empty() {
         in_time();
         let mut out = vec![Transmit { to: Recipients::One(NodeId(0)), head, body: Payload::EMPTY }];

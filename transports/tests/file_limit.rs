@@ -4,11 +4,13 @@
 
 use std::env;
 use std::fs::{self, File};
+use std::io::{self, Write};
 use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
 
 use quorumbench_protocols::NodeId;
+use quorumbench_testing::{PATIENCE, or_skip};
 use quorumbench_transports::storage::{AlignedBuffer, FileBytes, FileWrite};
 use quorumbench_transports::uring::{Uring, probe};
 use quorumbench_transports::{Clock, Mesh, Options, Role, Transport, mem};
@@ -18,7 +20,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 const LIMIT: u64 = 10_000;
 /// Set where the limit holds.
 const LIMITED: &str = "QUORUMBENCH_FILES_ARE_LIMITED";
-const WAIT_NS: u64 = 10_000_000_000;
+const PATIENCE_NS: u64 = PATIENCE.as_nanos() as u64;
 
 fn write_beyond_the_limit(mut node: impl Transport, clock: Clock, name: &str) {
     let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("limit-{name}-{}", std::process::id()));
@@ -30,8 +32,8 @@ fn write_beyond_the_limit(mut node: impl Transport, clock: Clock, name: &str) {
         .expect("begins");
     let mut done = Vec::new();
     while done.is_empty() {
-        assert!(clock.now().0 < WAIT_NS, "{name}: it is not over");
-        node.recv(clock.now() + WAIT_NS, &mut Vec::new()).expect("receives");
+        assert!(clock.now().0 < PATIENCE_NS, "{name}: it is not over");
+        node.recv(clock.now() + PATIENCE_NS, &mut Vec::new()).expect("receives");
         node.written(&mut done);
     }
     let error = done[0].result.as_ref().expect_err("there is no room for the rest");
@@ -50,18 +52,16 @@ fn a_short_write_goes_on() {
         let script = "trap '' XFSZ; exec \"$0\" --exact a_short_write_goes_on --nocapture";
         // By way of a pipe: the limit holds for standard output, too, where that is a file.
         let ended = Command::new("sh").args(["-c", script]).arg(this).env(LIMITED, "1").output().expect("a shell");
-        let said = [ended.stdout, ended.stderr].concat();
-        assert!(ended.status.success(), "{}", String::from_utf8_lossy(&said));
+        // Passes on the notice of a skip.
+        io::stderr().write_all(&ended.stderr).expect("it is open");
+        assert!(ended.status.success(), "{}", String::from_utf8_lossy(&ended.stdout));
         return;
     }
     let Rlimit { maximum, .. } = getrlimit(Resource::Fsize);
     setrlimit(Resource::Fsize, Rlimit { current: Some(LIMIT), maximum }).expect("a process may limit itself");
     let clock = Clock::start();
     write_beyond_the_limit(mem::mesh(1, clock, &Options::default()).remove(0), clock, "thread");
-    if let Err(error) = probe() {
-        println!("not tested: {error}");
-        return;
-    }
+    let Some(_) = or_skip("io_uring", probe()) else { return };
     let (role, options) = (Role::Replica, Options::default());
     let mesh =
         Mesh { run: 1, id: NodeId(0), role, listener: None, dial: Vec::new(), credentials: None, clock, options };

@@ -3,10 +3,11 @@
 
 use bytes::Bytes;
 use quorumbench_protocols::{Frame, Head, NodeId, Payload, Recipients, Transmit};
+use quorumbench_testing::{PATIENCE, or_skip};
 use quorumbench_transports::uring::probe;
 use quorumbench_transports::{Clock, Options, Transport};
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use rustix::thread::{CapabilitySet, capabilities, set_capabilities};
+use rustix::process::{Resource, Rlimit, Uid, geteuid, getrlimit, setrlimit};
+use rustix::thread::{CapabilitySet, capabilities, set_capabilities, set_thread_uid};
 
 #[path = "support/pair.rs"]
 mod pair;
@@ -16,8 +17,15 @@ const LIMIT: u64 = 2 << 20;
 const FRAME: usize = 8 << 20;
 const FRAMES: u64 = 3;
 const SECOND: u64 = 1_000_000_000;
+const PATIENCE_NS: u64 = PATIENCE.as_nanos() as u64;
+const NOBODY: u32 = 65_534;
 
-/// Lets this thread, and those that it starts, lock no more than [`LIMIT`], as ordinary users.
+/// Makes this thread, and those that it starts, an ordinary user's: root may lock any amount of memory.
+fn leave_root() -> rustix::io::Result<()> {
+    if geteuid().is_root() { set_thread_uid(Uid::from_raw(NOBODY)) } else { Ok(()) }
+}
+
+/// Lets this thread, and those that it starts, lock no more than [`LIMIT`].
 fn limit_locked_memory() {
     let Rlimit { maximum, .. } = getrlimit(Resource::Memlock);
     setrlimit(Resource::Memlock, Rlimit { current: Some(LIMIT), maximum }).expect("a process may limit itself");
@@ -28,15 +36,13 @@ fn limit_locked_memory() {
 
 #[test]
 fn a_zero_copy_send_that_may_lock_no_memory_is_copied() {
+    let Some(()) = or_skip("another_user", leave_root()) else { return };
+    let Some(_) = or_skip("io_uring", probe()) else { return };
     limit_locked_memory();
-    if let Err(error) = probe() {
-        println!("not tested: {error}");
-        return;
-    }
     let (clock, options) = (Clock::start(), Options { zero_copy_threshold: Some(1 << 20), ..Options::default() });
     let (mut node, receiver) = pair::join(clock, &options, move |mut node| {
         let mut inbox: Vec<Frame> = Vec::new();
-        while inbox.len() < FRAMES as usize && clock.now().0 < 30 * SECOND {
+        while inbox.len() < FRAMES as usize && clock.now().0 < PATIENCE_NS {
             // The first tells the other side that this one is there.
             let head = Head { kind: 1, from: NodeId(1), ..Head::default() };
             let hello = Transmit { to: Recipients::One(NodeId(0)), head, body: Payload::EMPTY };
@@ -46,7 +52,7 @@ fn a_zero_copy_send_that_may_lock_no_memory_is_copied() {
         inbox.iter().map(|frame| (frame.head.words[0], frame.body.len())).collect::<Vec<_>>()
     });
     let mut inbox = Vec::new();
-    while inbox.is_empty() && clock.now().0 < 30 * SECOND {
+    while inbox.is_empty() && clock.now().0 < PATIENCE_NS {
         node.recv(clock.now() + SECOND / 10, &mut inbox).expect("receives");
     }
     for number in 0..FRAMES {

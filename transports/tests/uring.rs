@@ -6,6 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use quorumbench_protocols::{Frame, Head, NodeId, Payload, Recipients, Transmit};
+use quorumbench_testing::{PATIENCE, or_skip};
 use quorumbench_transports::gather::Gather;
 use quorumbench_transports::storage::{FileBytes, FileWrite};
 use quorumbench_transports::uring::{Uring, probe};
@@ -16,6 +17,7 @@ mod pair;
 
 const ROUNDS: u64 = 1000;
 const SECOND: u64 = 1_000_000_000;
+const PATIENCE_NS: u64 = PATIENCE.as_nanos() as u64;
 
 fn send(node: &mut Uring, from: u32, number: u64) {
     let head = Head { kind: 1, from: NodeId(from), words: [number; 6], ..Head::default() };
@@ -42,10 +44,7 @@ fn alone(clock: Clock) -> Uring {
 
 #[test]
 fn a_synced_write_takes_two_enters() {
-    if let Err(error) = probe() {
-        println!("not tested: {error}");
-        return;
-    }
+    let Some(_) = or_skip("io_uring", probe()) else { return };
     let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("enters-{}", std::process::id()));
     let (clock, file) = (Clock::start(), Arc::new(File::create(&path).expect("a file can be made")));
     let (mut node, mut done) = (alone(clock), Vec::new());
@@ -56,10 +55,8 @@ fn a_synced_write_takes_two_enters() {
         gather.append(&[7; 100]);
         let bytes = FileBytes::Gathered(gather);
         node.write_file(FileWrite { id, file: file.clone(), offset: 0, bytes, sync: true }).expect("begins");
-        while done.is_empty() {
-            node.recv(clock.now() + SECOND, &mut Vec::new()).expect("receives");
-            node.written(&mut done);
-        }
+        node.recv(clock.now() + PATIENCE_NS, &mut Vec::new()).expect("receives");
+        node.written(&mut done);
         done.pop().expect("one").result.expect("it is written");
     }
     let spent = node.counters().since(before);
@@ -71,29 +68,26 @@ fn a_synced_write_takes_two_enters() {
 
 #[test]
 fn one_enter_sends_and_waits() {
-    if let Err(error) = probe() {
-        println!("not tested: {error}");
-        return;
-    }
+    let Some(_) = or_skip("io_uring", probe()) else { return };
     let clock = Clock::start();
     let (mut zero, other) = pair::join(clock, &Options::default(), move |one| echo(one, clock));
     let mut inbox = Vec::new();
     while inbox.is_empty() {
-        assert!(clock.now().0 < 30 * SECOND, "they do not meet");
+        assert!(clock.now().0 < PATIENCE_NS, "they do not meet");
         send(&mut zero, 0, 0);
         zero.recv(clock.now() + 1_000_000, &mut inbox).expect("receives");
     }
     // Answers keep their order, so none is on its way after this one.
     send(&mut zero, 0, u64::MAX);
     while inbox.last().is_none_or(|frame| frame.head.words[0] != u64::MAX) {
-        assert!(clock.now().0 < 30 * SECOND, "no answer");
+        assert!(clock.now().0 < PATIENCE_NS, "no answer");
         zero.recv(clock.now() + SECOND, &mut inbox).expect("receives");
     }
     let before = zero.counters();
     for number in 1..=ROUNDS {
         inbox.clear();
         send(&mut zero, 0, number);
-        zero.recv(clock.now() + 30 * SECOND, &mut inbox).expect("receives");
+        zero.recv(clock.now() + PATIENCE_NS, &mut inbox).expect("receives");
         assert_eq!(inbox.iter().map(|frame| frame.head.words[0]).collect::<Vec<_>>(), [number]);
     }
     let spent = zero.counters().since(before);
