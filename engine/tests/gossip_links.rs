@@ -1,7 +1,8 @@
 //! Gossip over emulated links: no frame arrives early, the share of lost frames is as configured, and a trial waits for
 //! frames in flight.
 //!
-//! Only minimum times are checked, because a busy machine may add any delay.
+//! Only minimum times are checked, because a busy machine may add any delay. `engine/src/gossip/hosts/tests` checks
+//! exact times on a test clock.
 
 use crate::support;
 
@@ -84,22 +85,6 @@ fn as_much_is_lost_as_was_asked_for() {
     // Each node is sent a single frame, so the nodes not reached are those whose frame was lost.
     assert!((epidemic.residue.mean - lost / (30.0 * 200.0)).abs() < 1e-9, "{epidemic:?}");
     assert!((epidemic.traffic.max - 199.0 / 200.0).abs() < 1e-9, "what is lost was sent");
-}
-
-#[test]
-#[ignore = "long"]
-fn the_longer_the_way_the_later_is_the_last() {
-    let gossip = "style = 'anti-entropy', exchange = 'pull', interval = '20ms', trials = 3";
-    let [near, far] = ["0ms", "60ms"].map(|delay| {
-        let network = format!("delay = '{delay}'");
-        let (epidemic, ..) = run("transport = 'mem', nodes = 60, hosts = 2", &network, gossip);
-        assert_eq!(epidemic.coverage.mean.to_bits(), 1.0_f64.to_bits(), "{epidemic:?}");
-        epidemic
-    });
-    // A request and its answer take six cycles, so no node hears of the update before the seventh. With many nodes, it takes
-    // several generations to reach all of them.
-    assert!(far.curve[..6].iter().all(|&share| share < 1.5 / 60.0), "{far:?}");
-    assert!(far.rounds_last.p50 > near.rounds_last.p50 + 6.0, "{near:?} {far:?}");
 }
 
 #[test]

@@ -1,15 +1,17 @@
-//! Gossip on real transports: every node is reached in as many rounds as in virtual time, and runs can be stopped.
+//! Gossip on real transports: every node is reached, every style ends, and runs can be stopped.
+//!
+//! A stall may add any number of rounds, so `engine/src/gossip/hosts/tests` counts them on a test clock.
 
 use crate::support;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
-use std::time::{Duration, Instant};
 
 use quorumbench::cluster::DriveError;
-use quorumbench::gossip::{self, epidemic::epidemic};
+use quorumbench::gossip;
 use quorumbench::results::{Epidemic, EpidemicResult, Real};
 use quorumbench::spec::Point;
+use quorumbench_testing::{PATIENCE, wait_until};
 use support::{run_spec, spec};
 
 fn point(cluster: &str, gossip: &str) -> Point {
@@ -22,20 +24,18 @@ fn run(cluster: &str, gossip: &str) -> (Epidemic, Real) {
         .unwrap_or_else(|error| panic!("{error}"))
 }
 
-/// Runs push-pull anti-entropy among 150 nodes, with cycles long enough for a busy machine.
+/// Runs push-pull anti-entropy among 150 nodes.
 fn reaches_everyone(transport: &str) {
-    let gossip = "style = 'anti-entropy', exchange = 'push-pull', interval = '60ms', trials = 3";
+    let gossip = "style = 'anti-entropy', exchange = 'push-pull', interval = '20ms', trials = 3";
     let (epidemic, real) = run(&format!("transport = '{transport}', nodes = 150, hosts = 3"), gossip);
     assert_eq!((epidemic.nodes, epidemic.trials, epidemic.coverage.mean, epidemic.residue.max), (150, 3, 1.0, 0.0));
     assert!(epidemic.traffic.mean >= 149.0 / 150.0, "each was sent it: {epidemic:?}");
     assert!(real.hosts == 3 && (0.55..0.78).contains(&real.travelled), "two of three nodes are elsewhere: {real:?}");
     assert!(real.wire_bytes_per_node.mean > 64.0 && real.malformed == 0, "{real:?}");
-    let rounds = real.last_ns.mean / 60e6;
+    let rounds = real.last_ns.mean / 20e6;
     assert!(rounds > epidemic.rounds_last.mean - 1.0 && rounds < epidemic.rounds_last.mean, "{epidemic:?} {real:?}");
     assert!((epidemic.last_ns - real.last_ns.mean).abs() < 1.0, "time is what was measured");
-    if (real.late_turns, real.stalls) == (0, 0) {
-        assert!((4.0..12.0).contains(&epidemic.rounds_last.mean), "log3 n + log2 ln n is 7: {epidemic:?}");
-    }
+    assert!(epidemic.rounds_last.mean >= 4.0, "log3 n + log2 ln n is 7: {epidemic:?}");
 }
 
 #[test]
@@ -98,45 +98,19 @@ fn every_style_comes_to_an_end() {
     }
 }
 
-/// The same rules in virtual time give the expected result.
+/// Crashes follow the clock, so a stall changes every figure but these.
 #[test]
 #[ignore = "long"]
-fn nodes_crash_and_join_as_they_do_in_virtual_time() {
+fn epidemics_with_crashes_and_joins_come_to_an_end() {
     for gossip in [
-        "style = 'anti-entropy', exchange = 'push-pull', crash = 0.05, rumors = 2",
         "style = 'anti-entropy', exchange = 'pull', crash = 0.1, rumors = 5",
-        "style = 'anti-entropy', exchange = 'push', crash = 0.05, connection_limit = 1, hunt_limit = 1",
-        "exchange = 'push-pull', k = 2, crash = 0.05, join = 0.03",
         "exchange = 'push', k = 2, crash = 0.02, join = 0.02, view = 'partial'",
-        "style = 'median-counter', crash = 0.05",
         "style = 'plumtree', crash = 0.1",
     ] {
-        let gossip = |trials: usize| format!("{gossip}, interval = '20ms', trials = {trials}");
-        // On real transports, a tree only has its first broadcast.
-        let first = gossip(600).replace("'plumtree'", "'plumtree', broadcasts = 1");
-        let expected = point("transport = 'sim', nodes = 100", &first);
-        let expected = epidemic(100, &expected.gossip, 2, 2, &AtomicBool::new(false), &mut |_| ()).expect("it ends");
-        for attempt in 1..=3 {
-            let (seen, real) = run("transport = 'mem', nodes = 100, hosts = 3", &gossip(10));
-            assert!(real.malformed == 0 && real.dropped_frames == 0, "{real:?}");
-            if 100 * real.late_turns > real.turns || (real.late_turns == 0 && real.stalls > 0) {
-                break; // A machine that stood still has other rounds.
-            }
-            let Some(difference) = difference(&seen, &expected) else { break };
-            // A long stall adds many rounds and few late turns. A wrong rule differs every time.
-            assert!(real.stalls > 0 && attempt < 3, "{}: {difference} {real:?}", gossip(10));
-        }
+        let gossip = format!("{gossip}, interval = '20ms', trials = 2");
+        let (epidemic, real) = run("transport = 'mem', nodes = 60, hosts = 3", &gossip);
+        assert_eq!((epidemic.trials, real.malformed, real.dropped_frames), (2, 0, 0), "{gossip}: {real:?}");
     }
-}
-
-/// Describes the first figure whose means are more than five standard errors apart.
-fn difference(seen: &Epidemic, expected: &Epidemic) -> Option<String> {
-    let figures = |of: &Epidemic| [("residue", of.residue), ("traffic", of.traffic), ("rounds", of.rounds_last)];
-    let scale = (1.0 / seen.trials as f64 + 1.0 / expected.trials as f64).sqrt();
-    figures(seen).into_iter().zip(figures(expected)).find_map(|((name, seen), (_, expected))| {
-        let agree = (seen.mean - expected.mean).abs() <= 5.0 * scale * expected.sd + 1e-3;
-        (!agree).then(|| format!("{name}: {} for {expected:?}", seen.mean))
-    })
 }
 
 #[test]
@@ -161,12 +135,12 @@ fn a_run_stores_what_was_real() {
     assert!(table.contains("wire/node") && table.contains("over the wire") && table.contains("time p99"), "{table}");
 }
 
-/// No machine handles 5000 turns in each cycle of 1 ms, so some are more than half a cycle late.
+/// No two threads handle 5000 turns in each cycle of 1 ms, so some are more than half a cycle late.
 #[test]
 #[ignore = "long"]
 fn late_rounds_are_counted_and_said() {
     let spec = spec(
-        "cluster = { protocol = 'gossip', transport = 'mem', nodes = 5000 }
+        "cluster = { protocol = 'gossip', transport = 'mem', nodes = 5000, hosts = 2 }
         gossip = { style = 'anti-entropy', interval = '1ms', trials = 2 }",
     );
     let ran = run_spec(&spec).finished;
@@ -182,17 +156,20 @@ fn late_rounds_are_counted_and_said() {
 }
 
 #[test]
-#[ignore = "long"]
 fn it_stops_without_waiting_for_the_next_cycle() {
-    let point = point("transport = 'tokio-tcp', nodes = 100", "style = 'anti-entropy', interval = '10s', trials = 10");
-    let interrupted = AtomicBool::new(false);
-    thread::scope(|scope| {
-        let running = scope.spawn(|| gossip::measure(&point, 1, &interrupted, &mut |_| ()));
-        thread::sleep(Duration::from_millis(500));
-        let told = Instant::now();
-        interrupted.store(true, Ordering::Relaxed);
-        let ended = running.join().expect("no panic");
-        assert!(matches!(ended, Err(DriveError::Interrupted)), "{ended:?}");
-        assert!(told.elapsed() < Duration::from_secs(5), "{:?}", told.elapsed());
+    let mut point = point("transport = 'tokio-tcp', nodes = 100", "style = 'anti-entropy', trials = 10");
+    // Even the first turn of any node comes long after the test has given up.
+    point.gossip.interval = 100_000 * PATIENCE;
+    let running = thread::spawn(move || {
+        let interrupted = AtomicBool::new(false);
+        let mut reports = 0;
+        gossip::measure(&point, 1, &interrupted, &mut |_| {
+            // The hosts get 50 ticks of the conductor to begin the trial.
+            reports += 1;
+            interrupted.store(reports > 50, Ordering::Relaxed);
+        })
     });
+    wait_until("the end of the interrupted run", || running.is_finished());
+    let ended = running.join().expect("no panic");
+    assert!(matches!(ended, Err(DriveError::Interrupted)), "{ended:?}");
 }

@@ -11,8 +11,9 @@ use quorumbench_protocols::gossip::{Config, Gossip as Node};
 use quorumbench_protocols::{Frame, Head, Input, Nanos, NodeId, Outbox, Payload, Prng, Recipients, Transmit};
 use quorumbench_transports::{Counters, Transport};
 
+use super::event_loop::Handler;
 use super::greeting::{self, GREETING};
-use super::stage::{LOOK_NS, News, Plan, Record, Stage};
+use super::stage::{News, Plan, Record, Stage};
 use crate::gossip::epidemic::{Rules, Updates, refusal};
 use crate::gossip::links::Links;
 use crate::gossip::population::Members;
@@ -72,10 +73,10 @@ const LINKS: u64 = u64::MAX;
 
 impl Host {
     /// Creates a host. All randomness of its links comes from `seed`.
-    pub(super) fn new(id: usize, point: Arc<Point>, stage: Arc<Stage>, seed: u64) -> Self {
+    pub(super) fn new(id: u32, point: Arc<Point>, stage: Arc<Stage>, seed: u64) -> Self {
         Self {
-            id: id as u32,
-            links: Links::of(&point, Prng::new(seed).fork(LINKS).fork(id as u64).next_u64()),
+            id,
+            links: Links::of(&point, Prng::new(seed).fork(LINKS).fork(id.into()).next_u64()),
             rules: Rules::new(point.cluster.nodes, &point.gossip),
             overlay: Members::new(point.cluster.nodes, &point.gossip),
             point,
@@ -89,38 +90,11 @@ impl Host {
         }
     }
 
-    /// Runs the host until the control stops it. Returns how much later than due frames left the emulated links.
-    pub(super) fn run(mut self, transport: &mut dyn Transport) -> io::Result<Histogram<u64>> {
-        let (control, mut inbox) = (self.stage.control.clone(), Vec::new());
-        greeting::greet(self.id, &self.stage, transport)?;
-        while !control.stopped() {
-            let due = self.next_turn().min(control.clock().now() + LOOK_NS);
-            transport.recv(due, &mut inbox)?;
-            self.wake(control.clock().now(), due);
-            // The frames may be of a trial that began during the wait.
-            if let Some(plan) = self.stage.next(self.number) {
-                self.begin(&plan, transport.counters());
-            }
-            self.begin_cycles(control.clock().now());
-            for frame in inbox.drain(..) {
-                self.hear(control.clock().now(), frame);
-            }
-            self.arrivals(control.clock().now());
-            self.turns(control.clock().now());
-            self.stage.tell(std::mem::take(&mut self.news));
-            transport.send(&mut self.transmits)?;
-            if control.clock().now() >= self.stage.ends_at() {
-                self.end(transport.counters());
-            }
-        }
-        Ok(self.links.map_or_else(histogram, Links::into_lateness))
-    }
-
     fn hosts(&self) -> u32 {
         self.point.cluster.replicas as u32
     }
 
-    fn begin(&mut self, plan: &Plan, before: Counters) {
+    fn begin(&mut self, clock: &impl Fn() -> Nanos, plan: &Plan, before: Counters) {
         let (nodes, rules, interval) = (self.point.cluster.nodes, &self.point.gossip, self.interval());
         let (mut prng, mut members, mut turns) = (plan.prng.clone(), Vec::new(), Queue::new());
         // Every host draws the configurations of all nodes, to keep the shared random stream in step, but creates only its
@@ -149,8 +123,11 @@ impl Host {
         let (first_cycle, record) = (plan.first_cycle, Record::default());
         self.trial = Some(Running { first_cycle, members, turns, cycle: 0, churn, prng, before, updates, record });
         let update = Payload::from(Bytes::from(vec![0; self.point.gossip.payload]));
+        let now = clock();
+        // A late origin delays all rounds, even if no turn is late.
+        self.count_stall(now, first_cycle);
         for origin in origins {
-            self.step(self.stage.control.clock().now(), origin, Input::Submit(&update));
+            self.step(now, origin, Input::Submit(&update));
         }
     }
 
@@ -159,33 +136,25 @@ impl Host {
     }
 
     /// Hands in the host's figures of the trial.
-    fn end(&mut self, now: Counters) {
+    fn end(&mut self, now: Nanos, counters: Counters) {
         // Brings the host to the same cycle as all others.
-        self.begin_cycles(self.stage.ends_at());
+        self.begin_cycles(now);
         let Some(mut running) = self.trial.take() else { return };
         running.record.passed = self.links.as_mut().map(Links::clear).unwrap_or_default();
-        running.record.counters = now.since(running.before);
+        running.record.counters = counters.since(running.before);
         running.record.trial = running.updates.trial(&running.members, &self.overlay);
         // Unreported changes belong to the trial that is over.
         self.news = News::default();
         self.stage.record(running.record);
     }
 
-    /// Counts a stall if the host woke more than half a cycle after `due`. Frames that arrived in between are handled late,
-    /// even if no turn was due.
-    fn wake(&mut self, now: Nanos, due: Nanos) {
+    /// Counts a stall if `now` is more than half a cycle after `due`. Frames that arrived in between are handled late, even
+    /// if no turn was due.
+    fn count_stall(&mut self, now: Nanos, due: Nanos) {
         let half = self.interval() / 2;
         if let Some(running) = &mut self.trial {
             running.record.stalls += u64::from(now.saturating_since(due) > half);
         }
-    }
-
-    fn next_turn(&self) -> Nanos {
-        let Some(running) = &self.trial else { return Nanos::NEVER };
-        let turn = running.turns.next_at().unwrap_or(Nanos::NEVER);
-        let cycle = if self.overlay.has_churn() { running.next_cycle(self.interval()) } else { Nanos::NEVER };
-        let arrival = self.links.as_ref().map_or(Nanos::NEVER, Links::next_at);
-        turn.min(cycle).min(arrival).min(self.stage.ends_at())
     }
 
     /// Begins the cycles that are due by `now` and within the trial. Only crashes and joins need them.
@@ -359,6 +328,49 @@ impl Host {
             let head = Head { from: NodeId(self.id), ..frame.head };
             self.transmits.push(Transmit { to: Recipients::One(NodeId(host)), head, body: frame.body });
         }
+    }
+}
+
+impl Handler for Host {
+    fn handle(
+        &mut self,
+        clock: &impl Fn() -> Nanos,
+        due: Nanos,
+        inbox: &mut Vec<Frame>,
+        transport: &mut dyn Transport,
+    ) -> io::Result<()> {
+        let woke = clock();
+        self.stage.heartbeat(self.id, woke);
+        self.count_stall(woke, due);
+        // The frames may be of a trial that began during the wait.
+        if let Some(plan) = self.stage.next(self.number) {
+            self.begin(clock, &plan, transport.counters());
+        }
+        self.begin_cycles(clock());
+        for frame in inbox.drain(..) {
+            self.hear(clock(), frame);
+        }
+        self.arrivals(clock());
+        self.turns(clock());
+        self.stage.tell(std::mem::take(&mut self.news));
+        transport.send(&mut self.transmits)?;
+        let now = clock();
+        if now >= self.stage.ends_at() {
+            self.end(now, transport.counters());
+        }
+        Ok(())
+    }
+
+    fn next_at(&self) -> Nanos {
+        let Some(running) = &self.trial else { return Nanos::NEVER };
+        let turn = running.turns.next_at().unwrap_or(Nanos::NEVER);
+        let cycle = if self.overlay.has_churn() { running.next_cycle(self.interval()) } else { Nanos::NEVER };
+        let arrival = self.links.as_ref().map_or(Nanos::NEVER, Links::next_at);
+        turn.min(cycle).min(arrival).min(self.stage.ends_at())
+    }
+
+    fn into_lateness(self) -> Histogram<u64> {
+        self.links.map_or_else(histogram, Links::into_lateness)
     }
 }
 

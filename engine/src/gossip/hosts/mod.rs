@@ -6,10 +6,13 @@
 //! run between nodes, wherever these live: a frame is held before it goes either way. A trial is over at the end of the
 //! cycle in which nothing more can happen. Nodes that detect failures live on the same hosts, for a fixed number of periods.
 
+mod event_loop;
 mod greeting;
 mod host;
 mod stage;
 mod swim;
+#[cfg(test)]
+mod tests;
 
 use std::io;
 use std::sync::Arc;
@@ -23,6 +26,7 @@ use quorumbench_transports::{Clock, Transport};
 
 use self::host::Host;
 use self::stage::{Record, Stage};
+use self::swim::SwimHost;
 use crate::cluster::control::Control;
 use crate::cluster::endpoint::{self, NodeEndpoint};
 use crate::cluster::{DriveError, PATIENCE, loops, tcp_congestion};
@@ -53,13 +57,12 @@ pub fn measure(
     progress: &mut dyn FnMut(TrialProgress),
 ) -> Result<(Epidemic, Real), DriveError> {
     let mut tally = Tally::new(point.cluster.nodes, &point.gossip);
-    let body: Body = |id, point, stage, seed, transport| Host::new(id, point, stage, seed).run(transport);
-    let real = conduct(point, seed, point.gossip.trials, body, interrupted, &mut |index, stage, record| {
+    let real = conduct(point, seed, point.gossip.trials, EPIDEMIC, interrupted, &mut |index, stage, record| {
         if let Some(record) = record {
             tally.add(index, &record.trial);
         } else {
             progress(TrialProgress { finished: index, split: tally.split() });
-            stage.look();
+            stage.look(stage.control.clock().now());
         }
     })?;
     let epidemic = tally.epidemic();
@@ -76,8 +79,7 @@ pub(crate) fn detect<'a>(
     progress: &mut dyn FnMut(usize),
 ) -> Result<(SwimTally<'a>, Real), DriveError> {
     let mut tally = SwimTally::new(point);
-    let body: Body = |id, point, stage, _, transport| swim::run(id as u32, &point, &stage, transport);
-    let real = conduct(point, seed, point.swim.trials, body, interrupted, &mut |index, _, record| match record {
+    let real = conduct(point, seed, point.swim.trials, SWIM, interrupted, &mut |index, _, record| match record {
         Some(record) => tally.add(&std::mem::take(&mut record.observed)),
         None => progress(index),
     })?;
@@ -85,7 +87,13 @@ pub(crate) fn detect<'a>(
 }
 
 /// The loop of the host with an id, given the point's seed. Returns how much later than due frames left the emulated links.
-type Body = fn(usize, Arc<Point>, Arc<Stage>, u64, &mut dyn Transport) -> io::Result<Histogram<u64>>;
+type Body = fn(u32, Arc<Point>, Arc<Stage>, u64, &mut dyn Transport) -> io::Result<Histogram<u64>>;
+
+const EPIDEMIC: Body = |id, point, stage, seed, transport| {
+    event_loop::run(id, Host::new(id, point, stage.clone(), seed), &stage, transport)
+};
+const SWIM: Body =
+    |id, point, stage, _, transport| event_loop::run(id, SwimHost::new(id, &point, &stage), &stage, transport);
 
 /// Starts the hosts, and one trial after the other. `watch` receives a trial's index every few milliseconds while it runs,
 /// and once with its record.
@@ -106,7 +114,7 @@ fn conduct(
     let (root, cores) = (Root::default(), core_ids());
     let (cores_before, cpu_before) = (CoreTimes::read(&root, &cores), process_cpu_ns());
     for index in 0..trials {
-        hosts.stage.begin(index as u64 + 1, Prng::new(seed).fork(index as u64));
+        hosts.stage.begin(control.clock().now(), index as u64 + 1, Prng::new(seed).fork(index as u64));
         hosts.wait(interrupted, &mut |stage| {
             watch(index, stage, None);
             stage.recorded() == point.cluster.replicas
@@ -187,7 +195,7 @@ impl Hosts {
         let cores = core_ids();
         let start = |(id, (endpoint, _)): (usize, NodeEndpoint)| {
             let (stage, rules) = (stage.clone(), Arc::new(point.clone()));
-            let body = move || body(id, rules, stage, seed, &mut *endpoint.join()?);
+            let body = move || body(id as u32, rules, stage, seed, &mut *endpoint.join()?);
             loops::spawn(format!("host {id}"), Some(cores[id % cores.len()]), body)
         };
         let threads = endpoints.into_iter().enumerate().map(start).collect();

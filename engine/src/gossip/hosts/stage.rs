@@ -22,7 +22,7 @@ pub(super) struct Stage {
     nodes: usize,
     gossip: Gossip,
     interval: u64,
-    /// An update under way for longer than this, and for longer than a cycle, counts as lost.
+    /// An update counts as lost once all hosts have run for longer than this, and than a cycle, without its arrival.
     patience_ns: u64,
     plan: Mutex<Option<Plan>>,
     /// Number of the plan, readable without the lock.
@@ -42,10 +42,19 @@ pub(super) struct Stage {
     alive: AtomicIsize,
     /// Number of nodes that are up and know each update.
     known: Vec<AtomicIsize>,
-    /// Messages under way when the conductor last looked, and the time since when this number is constant and no node
-    /// spreads anything.
-    awaited: Mutex<(i32, Nanos)>,
+    /// Time at which each host last woke.
+    heartbeats: Vec<AtomicU64>,
+    awaited: Mutex<Awaited>,
     records: Mutex<Vec<Record>>,
+}
+
+/// The conductor's wait for messages under way, as of its last look.
+#[derive(Debug, Default)]
+struct Awaited {
+    under_way: i32,
+    /// Time for which all hosts have run while `under_way` was constant and no node spread anything.
+    waited_ns: u64,
+    oldest_heartbeat: u64,
 }
 
 /// A trial for the hosts to run.
@@ -141,6 +150,8 @@ const VIEW_NS: u64 = 60_000;
 const DATAGRAM_PATIENCE_NS: u64 = 100_000_000;
 /// The same over transports that lose nothing unless they are full. There a late update means that its receiver stands still.
 const PATIENCE_NS: u64 = 2_000_000_000;
+/// Most time between two heartbeats that counts as running. For the rest of a longer gap, a host stood still.
+const MAX_HEARTBEAT_GAP_NS: u64 = 4 * LOOK_NS;
 
 impl Stage {
     pub(super) fn new(point: &Point, control: &Control) -> Self {
@@ -164,22 +175,23 @@ impl Stage {
             begun: AtomicUsize::new(0),
             alive: AtomicIsize::new(0),
             known: (0..point.gossip.rumors).map(|_| AtomicIsize::new(0)).collect(),
-            awaited: Mutex::new((0, Nanos::ZERO)),
+            heartbeats: (0..point.cluster.replicas).map(|_| AtomicU64::new(0)).collect(),
+            awaited: Mutex::default(),
             records: Mutex::new(Vec::new()),
         }
     }
 
     /// Plans a trial, which the hosts then begin.
-    pub(super) fn begin(&self, number: u64, prng: Prng) {
+    pub(super) fn begin(&self, now: Nanos, number: u64, prng: Prng) {
         let node_ns = if self.gossip.is_partial() { NODE_NS + VIEW_NS } else { NODE_NS };
-        let first_cycle = self.control.clock().now() + (LEAD_NS + node_ns * self.nodes as u64);
+        let first_cycle = now + (LEAD_NS + node_ns * self.nodes as u64);
         self.activity.store(0, Ordering::Relaxed);
         self.begun.store(0, Ordering::Relaxed);
         self.alive.store((self.nodes - self.gossip.newcomers).cast_signed(), Ordering::Relaxed);
         self.known.iter().for_each(|known| known.store(0, Ordering::Relaxed));
         self.ends_at.store(u64::MAX, Ordering::Relaxed);
         self.latest.store(u64::MAX, Ordering::Relaxed);
-        *lock(&self.awaited) = (0, first_cycle);
+        *lock(&self.awaited) = Awaited::default();
         *lock(&self.plan) = Some(Plan { number, first_cycle, prng });
         self.number.store(number, Ordering::Release);
     }
@@ -194,7 +206,14 @@ impl Stage {
     pub(super) fn tell(&self, news: News) {
         self.activity.fetch_add(news.activity.pack(), Ordering::Release);
         // Added last: a reader who sees that all updates have begun also sees the nodes that spread them.
-        self.begun.fetch_add(news.begun, Ordering::Release);
+        if news.begun > 0 {
+            self.begun.fetch_add(news.begun, Ordering::Release);
+        }
+    }
+
+    /// Records that `host` runs at `now`.
+    pub(super) fn heartbeat(&self, host: u32, now: Nanos) {
+        self.heartbeats[host as usize].store(now.0, Ordering::Relaxed);
     }
 
     /// Changes the number of nodes that are up and know this update.
@@ -224,9 +243,8 @@ impl Stage {
     }
 
     /// Ends the trial with the current cycle if nothing more can happen in it.
-    pub(super) fn look(&self) {
-        let now = self.control.clock().now();
-        if self.ends_at.load(Ordering::Relaxed) == u64::MAX && self.is_over(now) {
+    pub(super) fn look(&self, now: Nanos) {
+        if self.ends_at.load(Ordering::Relaxed) == u64::MAX && self.is_over() {
             let first = lock(&self.plan).as_ref().map_or(Nanos::ZERO, |plan| plan.first_cycle);
             let cycles = now.saturating_since(first) / self.interval + 1;
             self.ends_at.store(first.0 + cycles * self.interval, Ordering::Release);
@@ -235,13 +253,13 @@ impl Stage {
 
     /// Returns whether the epidemic is over: every node knows all updates, or, in styles where nodes stop, no update will be
     /// sent any more.
-    fn is_over(&self, now: Nanos) -> bool {
+    fn is_over(&self) -> bool {
         let awaits_newcomers =
             self.gossip.newcomers > 0 && self.alive.load(Ordering::Acquire) < self.nodes.cast_signed();
         if awaits_newcomers || self.begun.load(Ordering::Acquire) < self.known.len() {
             return false;
         }
-        let is_quiet = self.is_quiet(now);
+        let is_quiet = self.is_quiet();
         if self.gossip.has_digests() {
             // While nodes join, some never know the updates. Rumors beside anti-entropy must have died out too.
             self.gossip.join == 0.0 && (is_quiet || self.gossip.anti_entropy_every == 0) && self.are_settled(is_quiet)
@@ -251,13 +269,15 @@ impl Stage {
     }
 
     /// Returns whether no node spreads anything, and all messages under way have arrived or count as lost.
-    fn is_quiet(&self, now: Nanos) -> bool {
+    fn is_quiet(&self) -> bool {
+        let heartbeats = self.heartbeats.iter().map(|heartbeat| heartbeat.load(Ordering::Relaxed));
+        let oldest_heartbeat = heartbeats.min().expect("there is a host");
         let Activity { spreading, under_way } = Activity::unpack(self.activity.load(Ordering::Acquire));
         let mut awaited = lock(&self.awaited);
-        if awaited.0 != under_way || spreading > 0 {
-            *awaited = (under_way, now);
-        }
-        spreading <= 0 && (under_way == 0 || now.saturating_since(awaited.1) > self.interval.max(self.patience_ns))
+        let ran_ns = (oldest_heartbeat - awaited.oldest_heartbeat).min(MAX_HEARTBEAT_GAP_NS);
+        let waited_ns = if awaited.under_way != under_way || spreading > 0 { 0 } else { awaited.waited_ns + ran_ns };
+        *awaited = Awaited { under_way, waited_ns, oldest_heartbeat };
+        spreading <= 0 && (under_way == 0 || waited_ns > self.interval.max(self.patience_ns))
     }
 
     pub(super) fn ends_at(&self) -> Nanos {

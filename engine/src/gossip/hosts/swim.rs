@@ -7,70 +7,80 @@ use hdrhistogram::Histogram;
 use quorumbench_protocols::gossip::message::Message;
 use quorumbench_protocols::mutant::Switch;
 use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Recipients, Transmit};
-use quorumbench_transports::Transport;
+use quorumbench_transports::{Counters, Transport};
 
+use super::event_loop::Handler;
 use super::greeting::{self, GREETING};
-use super::stage::{LOOK_NS, Plan, Record, Stage};
+use super::stage::{Plan, Record, Stage};
 use crate::gossip::swim::{Nodes, Share};
 use crate::measure::histogram;
 use crate::spec::Point;
 
-/// Runs host `id` until the control stops it. Returns how much later than due frames left the emulated links.
-pub(super) fn run(id: u32, point: &Point, stage: &Stage, transport: &mut dyn Transport) -> io::Result<Histogram<u64>> {
-    greeting::greet(id, stage, transport)?;
-    let mut host = Host { id, stage, transport, inbox: Vec::new(), transmits: Vec::new(), lateness: histogram() };
-    let mut number = 0;
-    while !stage.control.stopped() {
-        host.exchange(Nanos::NEVER)?;
-        if let Some(plan) = stage.next(number) {
-            number = plan.number;
-            stage.record(host.trial(point, &plan)?);
-        }
-    }
-    Ok(host.lateness)
-}
-
-struct Host<'a> {
+pub(super) struct SwimHost<'a> {
     id: u32,
+    point: &'a Point,
     stage: &'a Stage,
-    transport: &'a mut dyn Transport,
+    trial: Option<SwimTrial<'a>>,
+    /// Number of the last trial that this host took part in.
+    number: u64,
     /// Frames for the host's nodes. Those that come between two trials wait for the second.
-    inbox: Vec<Frame>,
+    arrived: Vec<Frame>,
     transmits: Vec<Transmit>,
     lateness: Histogram<u64>,
 }
 
-impl Host<'_> {
-    fn trial(&mut self, point: &Point, plan: &Plan) -> io::Result<Record> {
-        let control = &self.stage.control;
+/// The current trial, with this host's figures so far.
+struct SwimTrial<'a> {
+    nodes: Nodes<'a>,
+    before: Counters,
+    record: Record,
+}
+
+impl<'a> SwimHost<'a> {
+    pub(super) fn new(id: u32, point: &'a Point, stage: &'a Stage) -> Self {
+        Self {
+            id,
+            point,
+            stage,
+            trial: None,
+            number: 0,
+            arrived: Vec::new(),
+            transmits: Vec::new(),
+            lateness: histogram(),
+        }
+    }
+
+    fn begin(&mut self, plan: &Plan, before: Counters) {
         let hosts = self.stage.hosts as u32;
         let share = Share { host: self.id, hosts, group: plan.number as u16, start: plan.first_cycle };
-        let mut nodes = Nodes::new(point, share, &plan.prng, Switch::default());
-        let mut record = Record::default();
-        let before = self.transport.counters();
-        loop {
-            let due = self.exchange(nodes.next_at())?;
-            let now = control.clock().now();
-            record.stalls += u64::from(now.saturating_since(due) > point.swim.period.as_nanos() as u64 / 2);
-            if now >= nodes.ends_at() || control.stopped() {
-                break;
-            }
-            for Frame { head, body } in self.inbox.drain(..) {
-                // A body gets its own memory, or a frame that waits at a slow node would hold a whole receive buffer.
-                let body = Bytes::from(body.pieces().concat()).into();
-                record.strays += u64::from(!nodes.receive(now, Frame { head, body }));
-            }
-            nodes.advance(now);
-            self.transmits.extend(nodes.outgoing.drain(..).map(|Frame { head, body }| Transmit {
-                to: Recipients::One(NodeId(Message::recipient(&head).0 % hosts)),
-                head: Head { from: NodeId(self.id), ..head },
-                body,
-            }));
+        let nodes = Nodes::new(self.point, share, &plan.prng, Switch::default());
+        self.number = plan.number;
+        self.trial = Some(SwimTrial { nodes, before, record: Record::default() });
+    }
+
+    /// Passes the frames that have arrived to the nodes, runs their timers, and queues their frames for other hosts.
+    fn advance(&mut self, now: Nanos) {
+        let Some(SwimTrial { nodes, record, .. }) = &mut self.trial else { return };
+        for Frame { head, body } in self.arrived.drain(..) {
+            // A body gets its own memory, or a frame that waits at a slow node would hold a whole receive buffer.
+            let body = Bytes::from(body.pieces().concat()).into();
+            record.strays += u64::from(!nodes.receive(now, Frame { head, body }));
         }
+        nodes.advance(now);
+        self.transmits.extend(nodes.outgoing.drain(..).map(|Frame { head, body }| Transmit {
+            to: Recipients::One(NodeId(Message::recipient(&head).0 % self.stage.hosts as u32)),
+            head: Head { from: NodeId(self.id), ..head },
+            body,
+        }));
+    }
+
+    /// Hands in the host's figures of the trial.
+    fn end(&mut self, counters: Counters) {
+        let Some(SwimTrial { nodes, before, record }) = self.trial.take() else { return };
         let (observed, lateness) = nodes.finish();
         lateness.into_iter().for_each(|lateness| self.lateness.add(lateness).expect("all have the same bounds"));
-        Ok(Record {
-            counters: self.transport.counters().since(before),
+        self.stage.record(Record {
+            counters: counters.since(before),
             passed: observed.passed,
             handed_over: observed.handed_over,
             turns: observed.timeouts,
@@ -78,22 +88,44 @@ impl Host<'_> {
             malformed: observed.malformed,
             observed,
             ..record
-        })
+        });
     }
+}
 
-    /// Sends all frames, and waits briefly for others, at most until `latest`. Returns when the wait was to end.
-    fn exchange(&mut self, latest: Nanos) -> io::Result<Nanos> {
-        self.transport.send(&mut self.transmits)?;
-        let due = latest.min(self.stage.control.clock().now() + LOOK_NS);
-        let mut arrived = Vec::new();
-        self.transport.recv(due, &mut arrived)?;
-        for frame in arrived {
+impl Handler for SwimHost<'_> {
+    fn handle(
+        &mut self,
+        clock: &impl Fn() -> Nanos,
+        due: Nanos,
+        inbox: &mut Vec<Frame>,
+        transport: &mut dyn Transport,
+    ) -> io::Result<()> {
+        for frame in inbox.drain(..) {
             if frame.head.kind == GREETING {
                 self.transmits.extend(greeting::answer(self.id, &frame.head));
             } else {
-                self.inbox.push(frame);
+                self.arrived.push(frame);
             }
         }
-        Ok(due)
+        if let Some(SwimTrial { nodes, record, .. }) = &mut self.trial {
+            let now = clock();
+            record.stalls += u64::from(now.saturating_since(due) > self.point.swim.period.as_nanos() as u64 / 2);
+            if now < nodes.ends_at() {
+                self.advance(now);
+            } else {
+                self.end(transport.counters());
+            }
+        } else if let Some(plan) = self.stage.next(self.number) {
+            self.begin(&plan, transport.counters());
+        }
+        transport.send(&mut self.transmits)
+    }
+
+    fn next_at(&self) -> Nanos {
+        self.trial.as_ref().map_or(Nanos::NEVER, |trial| trial.nodes.next_at())
+    }
+
+    fn into_lateness(self) -> Histogram<u64> {
+        self.lateness
     }
 }

@@ -1,0 +1,241 @@
+//! Runs the hosts and their conductor on one thread, with a clock that jumps to the next event.
+
+use std::cell::Cell;
+use std::io;
+use std::ops::Range;
+use std::sync::Arc;
+
+use hdrhistogram::Histogram;
+use quorumbench_protocols::{Frame, Head, Nanos, Prng, Recipients, Transmit};
+use quorumbench_transports::storage::{FileWrite, FileWritten};
+use quorumbench_transports::{Clock, Counters, Transport};
+
+use super::{MS, SEED};
+use crate::cluster::control::Control;
+use crate::gossip::hosts::event_loop::Handler;
+use crate::gossip::hosts::host::Host;
+use crate::gossip::hosts::stage::{Record, Stage};
+use crate::gossip::hosts::swim::SwimHost;
+use crate::gossip::hosts::{TICK, as_cluster, real};
+use crate::gossip::population::Tally;
+use crate::gossip::swim::Tally as SwimTally;
+use crate::measure::histogram;
+use crate::results::{Detection, Epidemic, Real};
+use crate::spec::Point;
+use crate::virtual_time::queue::Queue;
+
+/// Behaviour of the machine under the hosts. The default is an idle machine.
+#[derive(Clone, Debug)]
+pub(super) struct Conditions {
+    /// Time that a frame takes from one host to another; `None` if all are lost.
+    pub(super) trip_ns: Option<u64>,
+    /// Hosts that stand still during `host_stall`, while the other hosts and the conductor run.
+    pub(super) stalled_hosts: Range<usize>,
+    pub(super) host_stall: Range<Nanos>,
+    /// Number of the clock reading before which the whole process stands still for [`STALL_NS`].
+    pub(super) process_stall: Option<u64>,
+}
+
+impl Default for Conditions {
+    fn default() -> Self {
+        Self { trip_ns: Some(1_000), stalled_hosts: 0..0, host_stall: Nanos::ZERO..Nanos::ZERO, process_stall: None }
+    }
+}
+
+/// Results of all trials of a point.
+pub(super) struct Trials {
+    point: Point,
+    pub(super) records: Vec<Record>,
+    lateness: Vec<Histogram<u64>>,
+    pub(super) ended_at: Nanos,
+    pub(super) clock_readings: u64,
+}
+
+impl Trials {
+    pub(super) fn of_epidemic(point: &Point, conditions: &Conditions) -> Self {
+        let point = Arc::new(as_cluster(point));
+        let stage = Arc::new(stage(&point));
+        let host = |id| Host::new(id, point.clone(), stage.clone(), SEED);
+        let mut driver = Driver::new(&stage, conditions, host);
+        let records = (0..point.gossip.trials as u64).map(|index| driver.trial(index, Stage::look)).collect();
+        driver.finish(&point, records)
+    }
+
+    pub(super) fn of_swim(point: &Point, conditions: &Conditions) -> Self {
+        let point = as_cluster(point);
+        let stage = stage(&point);
+        let mut driver = Driver::new(&stage, conditions, |id| SwimHost::new(id, &point, &stage));
+        let records = (0..point.swim.trials as u64).map(|index| driver.trial(index, |_, _| ())).collect();
+        driver.finish(&point, records)
+    }
+
+    pub(super) fn epidemic(&self) -> Epidemic {
+        let mut tally = Tally::new(self.point.cluster.nodes, &self.point.gossip);
+        self.records.iter().enumerate().for_each(|(index, record)| tally.add(index, &record.trial));
+        tally.epidemic()
+    }
+
+    pub(super) fn detection(&self) -> Detection {
+        let mut tally = SwimTally::new(&self.point);
+        self.records.iter().for_each(|record| tally.add(&record.observed));
+        tally.detection()
+    }
+
+    pub(super) fn real(&self) -> Real {
+        let mut all = histogram();
+        self.lateness.iter().for_each(|lateness| all.add(lateness).expect("all have the same bounds"));
+        real(&self.point, &self.records, &all)
+    }
+}
+
+/// Returns when the first trial of a point has its first cycle.
+pub(super) fn first_cycle(point: &Point) -> Nanos {
+    let stage = stage(point);
+    stage.begin(Nanos::ZERO, 1, Prng::new(SEED));
+    stage.next(0).expect("a trial is planned").first_cycle
+}
+
+fn stage(point: &Point) -> Stage {
+    Stage::new(point, &Control::new(Clock::start()))
+}
+
+struct Driver<'a, H> {
+    stage: &'a Stage,
+    conditions: &'a Conditions,
+    clock: TestClock,
+    threads: Vec<HostThread<H>>,
+}
+
+/// A host that waits for a frame or for its deadline.
+struct HostThread<H> {
+    handler: H,
+    due: Nanos,
+    incoming: Queue<Frame>,
+    transport: TestTransport,
+}
+
+impl<'a, H: Handler> Driver<'a, H> {
+    fn new(stage: &'a Stage, conditions: &'a Conditions, host: impl Fn(u32) -> H) -> Self {
+        let thread = |handler| HostThread {
+            handler,
+            due: Nanos::ZERO,
+            incoming: Queue::new(),
+            transport: TestTransport::default(),
+        };
+        let clock = TestClock { stall: conditions.process_stall, ..TestClock::default() };
+        Self { stage, conditions, clock, threads: (0..stage.hosts as u32).map(host).map(thread).collect() }
+    }
+
+    /// Runs a trial, and calls `watch` at each tick of the conductor. Of all threads that are due, the conductor runs first.
+    fn trial(&mut self, index: u64, watch: fn(&Stage, Nanos)) -> Record {
+        let mut tick = self.clock.read();
+        let limit = tick + MAX_TRIAL_NS;
+        self.stage.begin(tick, index + 1, Prng::new(SEED).fork(index));
+        while self.stage.recorded() < self.stage.hosts {
+            let (wakes_at, id) =
+                (0..self.stage.hosts).map(|id| (self.wakes_at(id), id)).min().expect("there is a host");
+            let now = self.clock.advance_to(tick.min(wakes_at));
+            assert!(now < limit, "trial {index} does not end");
+            if tick <= now {
+                watch(self.stage, self.clock.read());
+                tick = self.clock.now.get() + TICK.as_nanos() as u64;
+            } else {
+                self.wake(id);
+            }
+        }
+        self.stage.take()
+    }
+
+    fn wakes_at(&self, id: usize) -> Nanos {
+        let Conditions { stalled_hosts, host_stall, .. } = self.conditions;
+        let thread = &self.threads[id];
+        let at = thread.due.min(thread.incoming.next_at().unwrap_or(Nanos::NEVER));
+        if stalled_hosts.contains(&id) && host_stall.contains(&at) { host_stall.end } else { at }
+    }
+
+    /// Runs one pass of a host's loop, and carries the frames that it sends.
+    fn wake(&mut self, id: usize) {
+        let HostThread { handler, due, incoming, transport } = &mut self.threads[id];
+        let arrived = std::iter::from_fn(|| incoming.pop_due(self.clock.now.get()));
+        let mut inbox = arrived.map(|(_, frame)| frame).collect();
+        handler.handle(&|| self.clock.read(), *due, &mut inbox, transport).expect("the transport never fails");
+        *due = handler.deadline(self.clock.read());
+        for Transmit { to, head, body } in std::mem::take(&mut transport.sent) {
+            let Recipients::One(to) = to else { panic!("a frame has one recipient") };
+            if let Some(trip_ns) = self.conditions.trip_ns {
+                self.threads[to.0 as usize].incoming.push(self.clock.now.get() + trip_ns, Frame { head, body });
+            }
+        }
+    }
+
+    fn finish(self, point: &Point, records: Vec<Record>) -> Trials {
+        Trials {
+            point: point.clone(),
+            records,
+            lateness: self.threads.into_iter().map(|thread| thread.handler.into_lateness()).collect(),
+            ended_at: self.clock.now.get(),
+            clock_readings: self.clock.readings.get(),
+        }
+    }
+}
+
+#[derive(Default)]
+struct TestClock {
+    now: Cell<Nanos>,
+    readings: Cell<u64>,
+    /// Number of the reading before which the clock jumps by [`STALL_NS`].
+    stall: Option<u64>,
+}
+
+impl TestClock {
+    fn read(&self) -> Nanos {
+        if self.stall == Some(self.readings.get()) {
+            self.now.set(self.now.get() + STALL_NS);
+        }
+        self.readings.set(self.readings.get() + 1);
+        self.now.get()
+    }
+
+    /// Moves the clock to `at`, unless it is later already. Returns its time.
+    fn advance_to(&self, at: Nanos) -> Nanos {
+        self.now.set(self.now.get().max(at));
+        self.now.get()
+    }
+}
+
+/// A transport that keeps the sent frames for the driver.
+#[derive(Default)]
+struct TestTransport {
+    sent: Vec<Transmit>,
+    counters: Counters,
+}
+
+impl Transport for TestTransport {
+    fn send(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
+        for transmit in transmits.drain(..) {
+            self.counters.sent_frames += 1;
+            self.counters.sent_bytes += (Head::BYTES + transmit.body.len()) as u64;
+            self.sent.push(transmit);
+        }
+        Ok(())
+    }
+
+    fn recv(&mut self, _: Nanos, _: &mut Vec<Frame>) -> io::Result<()> {
+        unreachable!("a handler never waits")
+    }
+
+    fn write_file(&mut self, _: FileWrite) -> io::Result<()> {
+        unreachable!("hosts write no files")
+    }
+
+    fn written(&mut self, _: &mut Vec<FileWritten>) {}
+
+    fn counters(&self) -> Counters {
+        self.counters
+    }
+}
+
+/// Length of a stall: more than the time after which an update counts as lost.
+pub(super) const STALL_NS: u64 = 5_000 * MS;
+/// Time on the test clock after which a trial is taken to hang.
+const MAX_TRIAL_NS: u64 = 60_000 * MS;
