@@ -23,22 +23,56 @@ fn detection(settings: &str) -> Detection {
     run(settings).detection
 }
 
-#[test]
-#[ignore = "long"]
-fn section_3_1_the_first_detection_takes_1_58_periods() {
-    let found = detection("nodes=20 targets=random suspicion=0 periods_before=0 periods_after=9 swim.trials=400");
+/// Asserts the mean time until the first detection, over 5000 crashes. Its standard error is 0.014 periods.
+///
+/// Each running node pings a crashed one with probability 1/(n-1), where the paper approximates with 1/n. Both tend to
+/// e/(e-1) = 1.58 periods while few nodes crash.
+fn first_detection_takes(periods: f64, nodes: u32, crashes: u32) {
+    let unpinged = (1.0 - 1.0 / f64::from(nodes - 1)).powf(f64::from(nodes - crashes));
+    let exact = 1.0 / (1.0 - unpinged);
+    assert!((exact - periods).abs() < 0.005, "{exact}");
+    let found = detection(&format!(
+        "nodes={nodes} crashes={crashes} swim.trials={} targets=random suspicion=0 piggyback=1 periods_before=0 \
+         periods_after=10",
+        5000 / crashes
+    ));
     let first = found.first_detection.expect("detections");
-    let half = first.half_interval.expect("several");
-    assert!(half < 0.1 && (first.mean - 1.58).abs() < 1.5 * half, "{first:?}");
+    assert!(found.crashes == 5000 && (first.mean - exact).abs() < 0.04, "{first:?} for {exact}");
+    assert!(found.first_detection_theory.is_some_and(|theory| (theory - exact).abs() < 1e-9), "{found:?}");
     assert_eq!(found.declared_dead, found.first_detection, "without suspicion");
 }
 
 #[test]
 #[ignore = "long"]
+fn section_3_1_the_first_detection_takes_1_56_periods_among_20() {
+    first_detection_takes(1.56, 20, 1);
+}
+
+#[test]
+#[ignore = "long"]
+fn section_3_1_the_first_detection_takes_1_59_periods_among_100() {
+    first_detection_takes(1.59, 100, 2);
+}
+
+#[test]
+#[ignore = "long"]
+fn section_3_1_the_first_detection_takes_1_60_periods_among_10_000() {
+    first_detection_takes(1.60, 10_000, 200);
+}
+
+#[test]
+#[ignore = "long"]
 fn section_3_1_the_load_of_a_node_is_the_same_among_100_and_10_000() {
-    for nodes in [100, 10_000] {
-        let found = detection(&format!("nodes={nodes} suspicion=1 periods_before=0 periods_after=3 swim.trials=1"));
-        assert!((found.messages.mean - 2.0).abs() < 0.1 && found.bytes.mean < 145.0, "{found:?}");
+    for (nodes, trials) in [(100, 100), (10_000, 2)] {
+        // The crashed node is a target until the last period, and the suspicion has time to spread.
+        let found = detection(&format!(
+            "nodes={nodes} swim.trials={trials} indirect=3 suspicion=18 periods_before=0 periods_after=20"
+        ));
+        // A probe is a ping and an ack. One of n-1 probes has three requests and three more pings in place of the ack.
+        let exact = 2.0 + 5.0 / f64::from(nodes - 1);
+        assert!((found.messages.mean - exact).abs() < 0.005, "{:?} for {exact}", found.messages);
+        // A message has a head of 64 bytes, and at most the one update of 8 bytes.
+        assert!((128.0..145.0).contains(&found.bytes.mean), "{:?}", found.bytes);
         assert!(found.first_detection_theory.is_some_and(|periods| (periods - 1.58).abs() < 0.005));
     }
 }
@@ -78,18 +112,16 @@ fn a_trial_that_ends_too_early_has_a_warning_and_no_time() {
     assert!(result.warnings[0].starts_with("unfinished: 3 of 3"), "{:?}", result.warnings);
 }
 
+/// A stall may use up all periods of a trial, so `engine/src/gossip/hosts/tests` checks that nodes answer and detect crashes.
 #[test]
 #[ignore = "long"]
-fn nodes_understand_each_other_over_real_transports() {
+fn over_real_transports_no_frame_is_malformed() {
     for transport in ["mem emulation=shape loss=0.01", "tcp", "quic"] {
-        // A busy machine may sleep through a short trial: the next one is longer.
-        let mut results = [10, 100, 1000].into_iter().map(|ms| {
-            run(&format!("transport={transport} nodes=8 period={ms}ms suspicion=3 periods_after=20 swim.trials=2"))
-        });
         let result =
-            results.find(|result| result.detection.all_know.is_some() && result.detection.false_alarms.mean < 0.1);
-        let real = result.and_then(|result| result.real).expect(transport);
-        assert!(real.malformed == 0 && real.travelled > 0.0, "{real:?}");
+            run(&format!("transport={transport} nodes=8 period=10ms suspicion=3 periods_after=20 swim.trials=2"));
+        let real = result.real.expect(transport);
+        assert_eq!((&*result.world, result.detection.trials, real.malformed), ("real", 2, 0), "{transport}: {real:?}");
+        assert_eq!(real.link.is_some(), transport.contains("shape"), "{transport}");
     }
 }
 
