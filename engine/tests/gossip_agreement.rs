@@ -239,6 +239,13 @@ fn population_and_machines_agree() {
     }
 }
 
+/// Detects only large errors, but in every variant, and in half a minute of CPU time.
+#[test]
+#[cfg(not(debug_assertions))]
+fn every_variant_agrees_over_few_trials() {
+    agree(16, 1);
+}
+
 /// Pairs of rules that differ in one setting. Each difference must be large enough to be detected.
 #[test]
 fn a_wrong_rule_is_noticed() {
