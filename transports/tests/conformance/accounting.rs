@@ -5,7 +5,7 @@ use std::io::ErrorKind;
 use quorumbench_protocols::{Head, NodeId, Payload, PeerSet, Prng, Recipients, Transmit};
 use quorumbench_transports::{Clock, Counters, Options};
 
-use crate::harness::{Cluster, OverSockets, Socketed, UnderTest, listener, mesh, payload, transmit, until};
+use crate::harness::{Cluster, OverSockets, Socketed, UnderTest, listener, mesh, patient, payload, transmit, until};
 
 pub(crate) fn sent_and_received_counts_match<S: UnderTest>() {
     let (counters, bytes) = after_1000_frames::<S>();
@@ -25,7 +25,7 @@ pub(crate) fn bytes_are_those_of_frames<S: UnderTest>() {
 
 /// Sends 1000 frames among three nodes: what they counted, and how many bytes these frames had.
 fn after_1000_frames<S: UnderTest>() -> (Counters, u64) {
-    let mut cluster = Cluster::new::<S>(3, &Options::default());
+    let mut cluster = Cluster::new::<S>(3, &patient());
     let (mut prng, mut expected) = (Prng::new(3), vec![0; 3]);
     let mut bytes = 0;
     for number in 0..500 {
@@ -45,7 +45,7 @@ fn after_1000_frames<S: UnderTest>() -> (Counters, u64) {
 
 /// An unknown node, an id far beyond any table, and the node itself.
 pub(crate) fn frames_to_nobody_are_dropped_and_counted<S: UnderTest>() {
-    let mut cluster = Cluster::new::<S>(2, &Options::default());
+    let mut cluster = Cluster::new::<S>(2, &patient());
     cluster.send(0, [7, u32::MAX, 0].map(|to| transmit(0, to, 1, payload(1, 100))));
     let Transmit { head, body, .. } = transmit(0, 0, 2, payload(2, 10));
     cluster.send(0, [Transmit { to: Recipients::Peers(PeerSet::first(64)), head, body }]);
@@ -55,7 +55,7 @@ pub(crate) fn frames_to_nobody_are_dropped_and_counted<S: UnderTest>() {
 }
 
 pub(crate) fn small_payloads_are_copied_and_counted<T: Socketed>() {
-    let options = Options { gather_threshold: 512, ..Options::default() };
+    let options = Options { gather_threshold: 512, ..patient() };
     let mut cluster = Cluster::new::<OverSockets<T>>(2, &options);
     for (len, copied) in [(0, 0), (100, 100), (511, 511), (512, 0), (5000, 0)] {
         let before = cluster.all_counters().copied_bytes;
@@ -68,7 +68,7 @@ pub(crate) fn small_payloads_are_copied_and_counted<T: Socketed>() {
 
 /// Checks that neither a counter nor an inbox sees a hello (every `pump` checks its inbox for one).
 pub(crate) fn a_hello_is_nobody_s_frame<T: Socketed>() {
-    let mut cluster = Cluster::new::<OverSockets<T>>(2, &Options::default());
+    let mut cluster = Cluster::new::<OverSockets<T>>(2, &patient());
     let since_the_start = |cluster: &Cluster<T>| {
         let [zero, one] = [0, 1].map(|at| cluster.nodes[at].counters());
         (zero.sent_frames - one.received_frames, one.sent_frames - zero.received_frames)
@@ -80,7 +80,7 @@ pub(crate) fn a_hello_is_nobody_s_frame<T: Socketed>() {
 }
 
 pub(crate) fn every_chunk_comes_home<T: Socketed>() {
-    let options = Options { max_body: 20_000, chunk_bytes: 4096, chunks: 500, ..Options::default() };
+    let options = Options { max_body: 20_000, chunk_bytes: 4096, chunks: 500, ..patient() };
     let mut cluster = Cluster::new::<OverSockets<T>>(3, &options);
     for number in 0..300 {
         let length = [0, 10, 600, 5000, 20_000][number as usize % 5];
@@ -110,11 +110,11 @@ fn refusal<T: Socketed>(options: &Options) -> String {
 }
 
 pub(crate) fn an_unknown_congestion_control_is_an_error<T: Socketed>() {
-    let error = refusal::<T>(&Options { congestion: "no-such-one".into(), ..Options::default() });
+    let error = refusal::<T>(&Options { congestion: "no-such-one".into(), ..patient() });
     assert!(error.contains("`no-such-one`") && error.contains("available: "), "{error}");
 }
 
 pub(crate) fn a_pool_too_small_for_the_longest_frame_is_an_error<T: Socketed>() {
-    let error = refusal::<T>(&Options { max_body: 1 << 20, chunk_bytes: 64 << 10, chunks: 16, ..Options::default() });
+    let error = refusal::<T>(&Options { max_body: 1 << 20, chunk_bytes: 64 << 10, chunks: 16, ..patient() });
     assert!(error.contains("`max_body` 1048576") && error.contains("`chunks` is 16"), "{error}");
 }

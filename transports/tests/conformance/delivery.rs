@@ -7,11 +7,11 @@ use std::thread;
 use quorumbench_protocols::{Frame, Head, NodeId, Payload, PeerSet, Prng, Recipients, Transmit};
 use quorumbench_transports::{Clock, Options, Transport};
 
-use crate::harness::{Cluster, UnderTest, is_payload, payload, transmit, until};
+use crate::harness::{Cluster, UnderTest, is_payload, patient, payload, transmit, until};
 
 pub(crate) fn frames_arrive_once_and_in_order<S: UnderTest>() {
     const EACH: usize = 3000;
-    let mut cluster = Cluster::new::<S>(3, &Options::default());
+    let mut cluster = Cluster::new::<S>(3, &patient());
     let mut prng = Prng::new(1);
     let mut sent = 0;
     while sent < EACH {
@@ -44,7 +44,7 @@ pub(crate) fn each_node_may_have_a_thread_of_its_own<S: UnderTest>() {
     let clock = Clock::start();
     let done = Arc::new(AtomicU32::new(0));
     let threads: Vec<_> = (0..)
-        .zip(S::seats(TALKERS as usize, clock, &Options::default()))
+        .zip(S::seats(TALKERS as usize, clock, &patient()))
         .map(|(id, seat)| {
             let done = done.clone();
             thread::spawn(move || talk(id, S::sit(seat), clock, &done))
@@ -87,7 +87,7 @@ fn talk(id: u32, mut node: impl Transport, clock: Clock, done: &AtomicU32) {
 }
 
 pub(crate) fn heads_arrive_as_they_were_sent<S: UnderTest>() {
-    let mut cluster = Cluster::new::<S>(2, &Options::default());
+    let mut cluster = Cluster::new::<S>(2, &patient());
     let words = [1, u64::MAX, 3, 4, 5, 6];
     let body = payload(0, 9);
     let head = Head { body_len: 9, kind: 0xfe, flags: 0xa5, group: 0xbeef, from: NodeId(1), reserved: 0, words };
@@ -97,7 +97,7 @@ pub(crate) fn heads_arrive_as_they_were_sent<S: UnderTest>() {
 }
 
 pub(crate) fn payloads_of_any_length_arrive<S: UnderTest>() {
-    let mut cluster = Cluster::new::<S>(2, &Options::default());
+    let mut cluster = Cluster::new::<S>(2, &patient());
     let lengths = [0, 1, 63, 64, 65, 511, 512, 513, 4096, 65_536, 262_144 - 64, 262_144, 1_000_001, 5 << 20, 0, 7];
     let frame = |(number, &len): (u64, &usize)| transmit(0, 1, number, payload(number, len));
     cluster.send(0, (0..).zip(&lengths).map(frame));
@@ -109,7 +109,7 @@ pub(crate) fn payloads_of_any_length_arrive<S: UnderTest>() {
 }
 
 pub(crate) fn frames_may_straddle_chunks<S: UnderTest>() {
-    let options = Options { max_body: 10_000, chunk_bytes: 1000, chunks: 10_000, ..Options::default() };
+    let options = Options { max_body: 10_000, chunk_bytes: 1000, chunks: 10_000, ..patient() };
     let mut cluster = Cluster::new::<S>(2, &options);
     let length = |number: u64| [10_000, 40, 937, 0, 1000, 300][number as usize % 6];
     cluster.send(0, (0..600).map(|number| transmit(0, 1, number, payload(number, length(number)))));
@@ -123,7 +123,7 @@ pub(crate) fn frames_may_straddle_chunks<S: UnderTest>() {
 }
 
 pub(crate) fn a_broadcast_shares_one_payload<S: UnderTest>() {
-    let mut cluster = Cluster::new::<S>(4, &Options::default());
+    let mut cluster = Cluster::new::<S>(4, &patient());
     let body = payload(5, 100_000);
     let sent = body.pieces()[0].as_ptr();
     let Transmit { head, .. } = transmit(0, 0, 5, body.clone());
@@ -142,7 +142,7 @@ pub(crate) fn a_broadcast_shares_one_payload<S: UnderTest>() {
 /// put them: frames follow each other in one chunk, and payloads are slices of it.
 pub(crate) fn payloads_are_not_copied<S: UnderTest>() {
     const LEN: usize = 600;
-    let options = Options { gather_threshold: LEN, ..Options::default() };
+    let options = Options { gather_threshold: LEN, ..patient() };
     let mut cluster = Cluster::new::<S>(2, &options);
     let bodies: Vec<Payload> = (0..20).map(|number| payload(number, LEN)).collect();
     cluster.send(0, (0..).zip(&bodies).map(|(number, body)| transmit(0, 1, number, body.clone())));

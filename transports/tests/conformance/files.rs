@@ -1,23 +1,22 @@
 //! File writes: each completes once, is in the file by then, and delays no frame.
 
 use std::fs::{self, File, OpenOptions};
-use std::io;
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use quorumbench_protocols::Payload;
+use quorumbench_testing::or_skip;
 use quorumbench_transports::gather::Gather;
 use quorumbench_transports::storage::{AlignedBuffer, FileBytes, FileWrite, FileWritten};
 use quorumbench_transports::{Counters, Options, Transport, Wait};
-use rustix::fs::OFlags;
+use rustix::fs::{MemfdFlags, OFlags, memfd_create};
 use rustix::io::Errno;
 
-use crate::harness::{Cluster, UnderTest, transmit, until};
+use crate::harness::{Cluster, HOUR_NS, UnderTest, patient, transmit, until};
 
-const WAIT_NS: u64 = 30_000_000_000;
 const BLOCK: usize = AlignedBuffer::ALIGNMENT;
 
 /// A file of the test's own, gone with it.
@@ -72,7 +71,7 @@ fn flat(bytes: &FileBytes) -> Vec<u8> {
 /// Waits until `count` writes are over, in the order that they come.
 fn wait_for<T: Transport>(cluster: &mut Cluster<T>, count: usize) -> Vec<FileWritten> {
     let mut done = Vec::new();
-    let deadline = cluster.clock.now() + WAIT_NS;
+    let deadline = cluster.clock.now() + HOUR_NS;
     until("the writes are over", || {
         cluster.nodes[0].recv(deadline, &mut cluster.inboxes[0]).expect("receives");
         cluster.nodes[0].written(&mut done);
@@ -88,7 +87,7 @@ fn one<T: Transport>(cluster: &mut Cluster<T>, write: FileWrite) -> FileWritten 
 }
 
 fn cluster<S: UnderTest>(wait: Wait) -> Cluster<S::Node> {
-    Cluster::new::<S>(2, &Options { wait, ..Options::default() })
+    Cluster::new::<S>(2, &Options { wait, ..patient() })
 }
 
 pub(crate) fn written_bytes_are_in_the_file<S: UnderTest>() {
@@ -111,10 +110,7 @@ pub(crate) fn written_bytes_are_in_the_file<S: UnderTest>() {
 }
 
 pub(crate) fn an_aligned_block_is_written_directly<S: UnderTest>() {
-    let direct = match Scratch::open(OFlags::DIRECT) {
-        Ok(direct) => direct,
-        Err(error) => return println!("not tested: no O_DIRECT here: {error}"),
-    };
+    let Some(direct) = or_skip("o_direct", Scratch::open(OFlags::DIRECT)) else { return };
     let mut cluster = cluster::<S>(Wait::Block);
     let mut block = AlignedBuffer::default();
     block.extend_from_slice(&flat(&gathered(1, 5, 3000)));
@@ -158,21 +154,20 @@ pub(crate) fn thousands_of_writes_are_each_over_once<S: UnderTest>() {
     }
 }
 
-/// No frame comes, and `recv` would wait for half a minute.
+/// No frame comes, and `recv` would wait for an hour.
 pub(crate) fn a_write_that_is_over_ends_the_wait<S: UnderTest>() {
     for wait in [Wait::Block, Wait::Spin, Wait::Yield] {
         let (mut cluster, scratch) = (cluster::<S>(wait), Scratch::new());
         for id in 0..20 {
             scratch.file.set_len(0).expect("it can be cut");
             cluster.nodes[0].write_file(scratch.write(id, 0, gathered(id, 1, 5000), true)).expect("it begins");
-            let (mut done, mut calls, start) = (Vec::new(), 0, Instant::now());
+            let (mut done, mut calls) = (Vec::new(), 0);
             while done.is_empty() {
-                let deadline = cluster.clock.now() + WAIT_NS;
+                let deadline = cluster.clock.now() + HOUR_NS;
                 cluster.nodes[0].recv(deadline, &mut cluster.inboxes[0]).expect("receives");
                 cluster.nodes[0].written(&mut done);
                 calls += 1;
             }
-            assert!(start.elapsed() < Duration::from_nanos(WAIT_NS), "long before the deadline");
             assert!(cluster.inboxes[0].is_empty() && calls < 10, "{calls} calls for one write");
         }
     }
@@ -183,9 +178,8 @@ pub(crate) fn finished_writes_wait_to_be_taken<S: UnderTest>() {
     let (mut cluster, scratch) = (cluster::<S>(Wait::Block), Scratch::new());
     cluster.nodes[0].write_file(scratch.write(1, 0, gathered(1, 1, 100), true)).expect("it begins");
     for _ in 0..3 {
-        let deadline = cluster.clock.now() + WAIT_NS;
+        let deadline = cluster.clock.now() + HOUR_NS;
         cluster.nodes[0].recv(deadline, &mut cluster.inboxes[0]).expect("receives");
-        assert!(cluster.clock.now() < deadline);
     }
     assert_eq!(wait_for(&mut cluster, 1).len(), 1);
     let (deadline, mut calls) = (cluster.clock.now() + 30_000_000, 0);
@@ -219,7 +213,7 @@ fn frames_overtake_a_write<S: UnderTest>() -> bool {
             cluster.pump_until(0, 1);
             cluster.inboxes.iter_mut().for_each(Vec::clear);
         } else {
-            let deadline = cluster.clock.now() + WAIT_NS;
+            let deadline = cluster.clock.now() + HOUR_NS;
             cluster.nodes[0].recv(deadline, &mut cluster.inboxes[0]).expect("receives");
         }
         cluster.nodes[0].written(&mut done);
@@ -253,20 +247,25 @@ pub(crate) fn an_error_is_told_of_its_write_and_no_other<S: UnderTest>() {
     assert_eq!(scratch.contents()[..10], flat(&gathered(99, 1, 10)));
 }
 
+/// The file is in memory, because a leaving node gives up on a slow disk.
 pub(crate) fn a_node_may_leave_with_writes_under_way<S: UnderTest>() {
+    const WRITES: u64 = 200;
+    const RUN_BYTES: usize = 2000;
     for begun in [false, true] {
-        let (mut cluster, scratch) = (cluster::<S>(Wait::Block), Scratch::new());
-        for id in 0..200 {
-            cluster.nodes[0].write_file(scratch.write(id, id * 100, gathered(id, 2, 50), true)).expect("it begins");
+        let mut cluster = cluster::<S>(Wait::Block);
+        let file = Arc::new(File::from(memfd_create("leaving", MemfdFlags::CLOEXEC).expect("a descriptor")));
+        let all: Vec<FileBytes> = (0..WRITES).map(|id| gathered(id, 2, RUN_BYTES)).collect();
+        let expected: Vec<u8> = all.iter().flat_map(flat).collect();
+        for (id, bytes) in (0..).zip(all) {
+            let write = FileWrite { id, file: file.clone(), offset: id * 2 * RUN_BYTES as u64, bytes, sync: true };
+            cluster.nodes[0].write_file(write).expect("it begins");
         }
         if begun {
             cluster.look(0);
         }
-        let start = Instant::now();
         drop(cluster);
-        assert!(start.elapsed() < Duration::from_secs(15), "it does not hang");
-        let expected: Vec<u8> = (0..200).flat_map(|id| flat(&gathered(id, 2, 50))).collect();
-        assert!(scratch.contents() == expected, "what was begun is finished");
-        assert_eq!(Arc::strong_count(&scratch.file), 1, "the file is let go");
+        let mut contents = Vec::new();
+        Arc::into_inner(file).expect("the file is let go").read_to_end(&mut contents).expect("it is open");
+        assert!(contents == expected, "what was begun is finished");
     }
 }

@@ -11,7 +11,8 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, PeerSet, Recipients, Transmit};
-use quorumbench_transports::quic::Authority;
+use quorumbench_testing::{PATIENCE, skip};
+use quorumbench_transports::quic::{Authority, QuicOptions};
 use quorumbench_transports::{Clock, Counters, MAX_LOOKS, Mesh, Options, Role, Transport, hello, mem};
 
 use crate::raw::Raw;
@@ -28,6 +29,8 @@ pub(crate) trait UnderTest: 'static {
     const COPIES: u64 = 0;
     /// Minimum size of a chunk, whatever the options say.
     const MIN_CHUNK_BYTES: usize = 1;
+    /// See [`Raw::QUIC`].
+    const QUIC: bool = false;
 
     /// Seats for nodes `0..nodes`.
     fn seats(nodes: usize, clock: Clock, options: &Options) -> Vec<Self::Seat>;
@@ -59,6 +62,7 @@ impl<T: Socketed> UnderTest for OverSockets<T> {
     const SOCKETS: bool = true;
     const COPIES: u64 = T::COPIES;
     const MIN_CHUNK_BYTES: usize = T::MIN_CHUNK_BYTES;
+    const QUIC: bool = T::Raw::QUIC;
 
     fn seats(nodes: usize, clock: Clock, options: &Options) -> Vec<Mesh> {
         let listeners: Vec<TcpListener> = (0..nodes).map(|_| listener()).collect();
@@ -95,8 +99,20 @@ pub(crate) const RUN: u64 = 0x5eed;
 pub(crate) const KIND: u8 = 1;
 /// Frames that are sent until the nodes have found each other.
 const PROBE: u8 = 2;
-/// Time limit for any step; only a hung test reaches it.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// A wait that outlasts every test: if nothing else ends it, the test hangs.
+pub(crate) const HOUR_NS: u64 = 3_600_000_000_000;
+
+/// Returns the default options, except that no silence ends a QUIC connection while a test runs.
+pub(crate) fn patient() -> Options {
+    let quic = QuicOptions { idle_timeout: Duration::from_nanos(HOUR_NS), ..QuicOptions::default() };
+    Options { quic, ..Options::default() }
+}
+
+/// Like [`patient`], without QUIC's probes for larger datagrams. They empty the pacer, which then holds back even a
+/// small frame for a part of the round-trip time, and a stall makes that time long.
+pub(crate) fn without_mtu_probes() -> Options {
+    Options { quic: QuicOptions { mtu: 1200, ..patient().quic }, ..patient() }
+}
 
 /// Binds a free local port.
 pub(crate) fn listener() -> TcpListener {
@@ -128,24 +144,24 @@ pub(crate) fn authority() -> &'static Authority {
     AUTHORITY.get_or_init(|| Authority::new(RUN).expect("there is randomness"))
 }
 
-/// Runs a test on its own thread with a time limit. Skips it with a message if a requirement is `missing`.
-pub(crate) fn bounded(missing: Option<String>, test: impl FnOnce() + Send + 'static) {
-    if let Some(missing) = missing {
-        println!("not tested: {missing}");
-        return;
+/// Runs a test on its own thread, and fails it if it hangs in a call. Skips it if there is `no_ring` for its subject.
+pub(crate) fn bounded(no_ring: Option<String>, test: impl FnOnce() + Send + 'static) {
+    if let Some(why) = no_ring {
+        return skip("io_uring", why);
     }
     let (done, finished) = channel();
     let thread = thread::spawn(move || {
         test();
         let _ = done.send(());
     });
+    // Later than `until`, which can name what did not happen.
     match finished.recv_timeout(2 * PATIENCE) {
         Err(RecvTimeoutError::Timeout) => panic!("the test hangs"),
         Ok(()) | Err(RecvTimeoutError::Disconnected) => thread.join().unwrap_or_else(|panic| resume_unwind(panic)),
     }
 }
 
-/// Repeats `step` until it says that it is done; `what` names what did not happen if it never does.
+/// Repeats `step` until it returns true. Unlike `wait_until` it never sleeps, because the steps drive the nodes.
 pub(crate) fn until(what: &str, mut step: impl FnMut() -> bool) {
     let start = Instant::now();
     while !step() {
@@ -211,37 +227,54 @@ impl<N: Transport> Cluster<N> {
 
     /// The same, and calls `go_on` while it waits.
     pub(crate) fn meet_with(&mut self, mut go_on: impl FnMut()) {
-        let all = PeerSet::first(self.nodes.len());
-        let mut heard = vec![PeerSet::EMPTY; self.nodes.len()];
+        let mut round = 0;
+        // Frames keep their order, so none is under way after a round of probes that all arrive.
         until("the nodes find each other", || {
-            for (id, node) in self.nodes.iter_mut().enumerate() {
-                let probe = Head { kind: PROBE, from: NodeId(id as u32), ..Head::default() };
-                let to = Recipients::Peers(all.without(probe.from));
-                node.send(&mut vec![Transmit { to, head: probe, body: Payload::EMPTY }]).expect("takes all");
-            }
-            self.pump();
-            go_on();
-            for (id, (inbox, heard)) in self.inboxes.iter_mut().zip(&mut heard).enumerate() {
-                *heard =
-                    inbox.drain(..).map(|frame| frame.head.from).fold(heard.with(NodeId(id as u32)), PeerSet::with);
-            }
-            heard.iter().all(|heard| *heard == all)
-        });
-        // Frames that are still under way are probes, or were lost with an earlier connection.
-        let (mut quiet, mut pumps) = (Instant::now(), 0);
-        until("the probes have arrived", || {
-            self.pump();
-            go_on();
-            pumps += 1;
-            if self.inboxes.iter_mut().any(|inbox| inbox.drain(..).count() > 0) {
-                (quiet, pumps) = (Instant::now(), 0);
-            }
-            quiet.elapsed() > Duration::from_millis(20) && pumps > 2 * MAX_LOOKS
+            round += 1;
+            self.probe(round, &mut go_on)
         });
         self.base = self.nodes.iter().map(Transport::counters).collect();
     }
 
-    /// Sends from node `from`, and polls it until the frames have left.
+    /// Sends a probe from each node to every other. Returns true when all have arrived, and false when one may be lost.
+    fn probe(&mut self, round: u64, mut go_on: impl FnMut()) -> bool {
+        let losses = self.losses();
+        let all = PeerSet::first(self.nodes.len());
+        for (id, node) in (0..).zip(&mut self.nodes) {
+            let head = Head { kind: PROBE, from: NodeId(id), words: [round; 6], ..Head::default() };
+            let to = Recipients::Peers(all.without(head.from));
+            node.send(&mut vec![Transmit { to, head, body: Payload::EMPTY }]).expect("takes all");
+        }
+        let mut missing = self.nodes.len() * (self.nodes.len() - 1);
+        until("the probes arrive or are lost", || {
+            self.pump();
+            go_on();
+            let frames = self.inboxes.iter_mut().flat_map(|inbox| inbox.drain(..));
+            missing -= frames.filter(|frame| frame.head.kind == PROBE && frame.head.words[0] == round).count();
+            missing == 0 || self.losses() > losses
+        });
+        self.losses() == losses
+    }
+
+    /// Returns the number of dropped frames and lost connections of all nodes.
+    fn losses(&self) -> u64 {
+        let counters = self.nodes.iter().map(Transport::counters);
+        counters.map(|counters| counters.dropped_frames + counters.lost_connections).sum()
+    }
+
+    /// Waits until two QUIC nodes have sent their largest MTU probe, which follows the acknowledgement of one of half
+    /// its size. Calls `go_on` meanwhile.
+    pub(crate) fn probe_mtu(&mut self, mut go_on: impl FnMut()) {
+        let mtu = u64::from(patient().quic.mtu);
+        until("the largest datagram is tried", || {
+            self.pump();
+            go_on();
+            self.nodes.iter().all(|node| node.counters().sent_bytes > mtu)
+        });
+        self.meet_with(go_on);
+    }
+
+    /// Sends from node `from`, and polls it until the frames have left, unless QUIC paces them.
     pub(crate) fn send(&mut self, from: usize, transmits: impl IntoIterator<Item = Transmit>) {
         let mut transmits: Vec<Transmit> = transmits.into_iter().collect();
         self.nodes[from].send(&mut transmits).expect("the machine lets it send");

@@ -1,13 +1,15 @@
 //! Invalid input on a listening socket is dropped and counted, and does not disturb the peers.
 
 use std::net::SocketAddr;
+use std::thread;
+use std::time::Duration;
 
 use quorumbench_protocols::{Frame, Head, Prng};
 use quorumbench_transports::peers::{HELLO_PATIENCE_NS, MAX_SILENT};
 use quorumbench_transports::{Clock, Counters, Options, hello};
 use zerocopy::IntoBytes;
 
-use crate::harness::{Cluster, Socketed, address, is_payload, listener, mesh, payload, transmit, until};
+use crate::harness::{Cluster, Socketed, address, is_payload, listener, mesh, patient, payload, transmit, until};
 use crate::raw::{self, Raw, RawTcp};
 
 /// Two good peers that talk to each other all the while, and where they listen.
@@ -25,7 +27,7 @@ impl<T: Socketed> Scene<T> {
     pub(crate) fn new() -> Self {
         let (clock, listeners) = (Clock::start(), [listener(), listener()]);
         let at = [address(&listeners[0]), address(&listeners[1])];
-        let options = Options { max_body: 1 << 20, chunk_bytes: 16 << 10, chunks: 200, ..Options::default() };
+        let options = Options { max_body: 1 << 20, chunk_bytes: 16 << 10, chunks: 200, ..patient() };
         let [zero, one] = listeners;
         let zero = T::join(mesh(0, Some(zero), &[], clock, &options)).expect("joins");
         let one = T::join(mesh(1, Some(one), &at[..1], clock, &options)).expect("joins");
@@ -50,8 +52,13 @@ impl<T: Socketed> Scene<T> {
 
     /// Sends `bytes` to node `at` and waits to be rejected. Returns the node's counts and the size of its answer.
     fn turned_away(&mut self, at: usize, bytes: &[u8]) -> (Counters, usize) {
+        self.turned_away_as(9, at, bytes)
+    }
+
+    /// The same, with the credentials of node `id`.
+    fn turned_away_as(&mut self, id: u32, at: usize, bytes: &[u8]) -> (Counters, usize) {
         let before = self.peers.counters(at);
-        let mut raw = T::Raw::connect(self.at[at], at as u32, 9);
+        let mut raw = T::Raw::connect(self.at[at], at as u32, id);
         raw.say(bytes);
         until("the stranger is turned away", || {
             self.go_on();
@@ -128,7 +135,7 @@ pub(crate) fn nobody_may_take_an_id_that_is_not_theirs<T: Socketed>() {
 pub(crate) fn a_dialled_node_must_answer_in_its_own_name<T: Socketed>() {
     let (clock, impostor) = (Clock::start(), listener());
     impostor.set_nonblocking(true).expect("a socket option");
-    let mut node = T::join(mesh(1, None, &[address(&impostor)], clock, &Options::default())).expect("joins");
+    let mut node = T::join(mesh(1, None, &[address(&impostor)], clock, &patient())).expect("joins");
     let (mut raws, mut inbox, mut answers) = (Vec::new(), Vec::new(), 0);
     until("the impostor is turned away thrice", || {
         node.recv(clock.now() + 1_000_000, &mut inbox).expect("receives");
@@ -147,7 +154,9 @@ pub(crate) fn a_dialled_node_must_answer_in_its_own_name<T: Socketed>() {
 
 pub(crate) fn half_a_hello_and_then_silence_is_no_hello<T: Socketed>() {
     let mut scene = Scene::<T>::new();
+    let start = scene.peers.clock.now();
     scene.is_stranger(0, &raw::hello(9).as_bytes()[..40]);
+    assert!(scene.peers.clock.now() >= start + HELLO_PATIENCE_NS, "the other half had its time");
     let before = scene.peers.counters(0).strangers;
     drop(T::Raw::connect(scene.at[0], 0, 9));
     until("who leaves without a word is counted", || {
@@ -157,34 +166,47 @@ pub(crate) fn half_a_hello_and_then_silence_is_no_hello<T: Socketed>() {
     scene.ends_well();
 }
 
+/// The node is not polled for longer than a hello may take, as if its process were stopped.
+pub(crate) fn a_stall_does_not_make_a_peer_a_stranger<T: Socketed>() {
+    let mut scene = Scene::<T>::new();
+    let mut peer = T::Raw::connect(scene.at[0], 0, 9);
+    scene.go_on();
+    thread::sleep(Duration::from_nanos(HELLO_PATIENCE_NS));
+    scene.go_on();
+    assert_eq!(scene.peers.counters(0).strangers, 0);
+    peer.say(raw::hello(9).as_bytes());
+    until("the hello is answered", || {
+        scene.go_on();
+        peer.head().is_some()
+    });
+    scene.ends_well();
+}
+
 pub(crate) fn many_silent_connections_do_not_keep_peers_out<T: Socketed>() {
     const SILENT: u64 = 300;
     let mut scene = Scene::<T>::new();
-    let (mut silent, start) = (Vec::new(), scene.peers.clock.now());
+    let mut silent = Vec::new();
     for _ in 0..SILENT {
         silent.push(T::Raw::connect(scene.at[0], 0, 9));
         scene.go_on();
     }
-    let connected = scene.peers.clock.now();
-    until("the oldest are turned away", || {
-        scene.go_on();
-        scene.peers.counters(0).strangers >= SILENT - MAX_SILENT as u64
-    });
-    // The check is void on a machine so slow that they have timed out anyway.
-    let (to_connect, until_away) = [connected, scene.peers.clock.now()].map(|now| now.saturating_since(start)).into();
-    assert!(until_away < HELLO_PATIENCE_NS || to_connect > HELLO_PATIENCE_NS / 4, "long before their time is up");
     let mut peer = T::Raw::connect(scene.at[0], 0, 9);
     peer.say(raw::hello(9).as_bytes());
     until("a peer is answered all the same", || {
         scene.go_on();
         peer.head().is_some()
     });
+    // Connections are accepted in order, so each silent one is open or turned away by now.
+    let open = SILENT - scene.peers.counters(0).strangers;
+    assert!(open < MAX_SILENT as u64, "{open} silent connections beside the peer's");
     until("the rest are turned away in time", || {
         scene.go_on();
         scene.peers.counters(0).strangers == SILENT
     });
     // QUIC limits the bytes sent to an unvalidated address (RFC 9000, section 8.1).
-    assert!(T::MIN_CHUNK_BYTES > 1 || silent.iter_mut().all(T::Raw::is_closed));
+    if !T::Raw::QUIC {
+        until("they are closed", || silent.iter_mut().all(T::Raw::is_closed));
+    }
     scene.ends_well();
 }
 
@@ -234,11 +256,15 @@ pub(crate) fn random_frames_disturb_nobody<T: Socketed>() {
         }
         scene.foreign.clear();
     }
+    // QUIC may not send the close of a congested connection. A newer one replaces it, and is closed by the node.
+    for id in 2..22 {
+        scene.turned_away_as(id, 0, [raw::hello(id); 2].as_bytes());
+    }
     until("the last is gone", || {
         scene.go_on();
         scene.foreign.clear();
         let counters = scene.peers.counters(0);
-        counters.lost_connections + counters.strangers >= 100
+        counters.lost_connections + counters.strangers >= 120
     });
     scene.ends_well();
 }

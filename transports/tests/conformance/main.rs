@@ -1,7 +1,10 @@
 //! One suite, every transport. Each test is named for the property that it checks.
 //!
-//! A transport over sockets joins the suite with a line at the end of this file: its type, a check whether this
-//! machine has it, and whether received payloads stay where the kernel put them.
+//! A transport over sockets joins the suite with a line at the end of this file: its type, why this machine
+//! has no ring if it needs one, and whether received payloads stay where the kernel put them.
+//!
+//! A stall of the process must not fail a test. So a test ends on an event, and a wait that something must end has a
+//! deadline an hour away.
 
 use quorumbench_transports::Mesh;
 use quorumbench_transports::mem::Mem;
@@ -34,11 +37,11 @@ use harness::{InMemory, OverSockets, bounded};
 use shaped::Shaped;
 use uring_6_1::Uring61;
 
-/// Runs each test in a thread of its own, on which its nodes are made, and fails it if it hangs. Where
-/// the subject cannot be had, the test says why and passes.
+/// Runs each test in a thread of its own, on which its nodes are made, and fails it if it hangs. Skips it if
+/// the machine lacks the subject.
 macro_rules! tests {
     ($subject:ty: $($(#[$long:meta])? $topic:ident::$test:ident,)*) => {
-        $(#[test] $(#[$long])? fn $test() { crate::bounded(missing(), crate::$topic::$test::<$subject>); })*
+        $(#[test] $(#[$long])? fn $test() { crate::bounded(no_ring(), crate::$topic::$test::<$subject>); })*
     };
 }
 
@@ -55,8 +58,8 @@ macro_rules! every_transport {
             delivery::a_broadcast_shares_one_payload,
             waiting::without_frames_it_waits_for_the_deadline,
             waiting::a_frame_ends_the_wait,
-            waiting::short_deadlines_are_kept,
-            waiting::a_ping_pong_under_short_deadlines_does_not_wait_for_them,
+            waiting::a_short_deadline_after_a_long_one_is_kept,
+            waiting::a_ping_pong_does_not_wait_for_deadlines,
             accounting::sent_and_received_counts_match,
             files::written_bytes_are_in_the_file,
             files::an_aligned_block_is_written_directly,
@@ -106,12 +109,12 @@ macro_rules! shares_a_thread {
 /// to receive into. None of that exists in `mem`.
 macro_rules! over_sockets {
     (
-        $name:ident, $transport:ty, missing: $missing:expr,
+        $name:ident, $transport:ty, no_ring: $no_ring:expr,
         raw: $raw:ty, copies: $copies:expr, least_chunk: $least_chunk:expr $(, $group:ident)*
     ) => {
         mod $name {
-            fn missing() -> Option<String> {
-                $missing
+            fn no_ring() -> Option<String> {
+                $no_ring
             }
             type UnderTest = crate::OverSockets<$transport>;
             impl crate::harness::Socketed for $transport {
@@ -154,6 +157,8 @@ macro_rules! over_sockets {
                 #[ignore = "long"]
                 hostile::half_a_hello_and_then_silence_is_no_hello,
                 #[ignore = "long"]
+                hostile::a_stall_does_not_make_a_peer_a_stranger,
+                #[ignore = "long"]
                 hostile::many_silent_connections_do_not_keep_peers_out,
                 hostile::a_length_beyond_the_limit_is_malformed,
                 hostile::a_second_hello_is_malformed,
@@ -164,9 +169,9 @@ macro_rules! over_sockets {
         }
     };
     // The default is TCP.
-    ($name:ident, $transport:ty, missing: $missing:expr $(, $group:ident)*) => {
+    ($name:ident, $transport:ty, no_ring: $no_ring:expr $(, $group:ident)*) => {
         over_sockets! {
-            $name, $transport, missing: $missing,
+            $name, $transport, no_ring: $no_ring,
             raw: crate::raw::RawTcp, copies: 0, least_chunk: 1, over_tcp $(, $group)*
         }
     };
@@ -218,6 +223,7 @@ macro_rules! over_quic {
             quic_paths::each_group_keeps_its_order,
             quic_paths::a_frame_too_long_for_a_datagram_arrives,
             quic_paths::frames_of_a_busy_node_share_datagrams,
+            quic_paths::a_node_that_may_wait_holds_back_no_frame,
             quic_paths::the_bytes_of_datagrams_are_counted,
             quic_paths::datagrams_beyond_what_a_link_holds_are_dropped_and_counted,
         }
@@ -225,7 +231,7 @@ macro_rules! over_quic {
 }
 
 mod mem {
-    fn missing() -> Option<String> {
+    fn no_ring() -> Option<String> {
         None
     }
     type UnderTest = crate::InMemory;
@@ -235,31 +241,31 @@ mod mem {
     shares_a_thread! { UnderTest }
 }
 
-over_sockets! { tokio_tcp, crate::TokioTcp, missing: None, in_place }
+over_sockets! { tokio_tcp, crate::TokioTcp, no_ring: None, in_place }
 over_sockets! {
-    quic, crate::Quic, missing: None,
+    quic, crate::Quic, no_ring: None,
     raw: crate::raw_quic::RawQuic, copies: 1, least_chunk: 256 << 10, over_quic, shares_a_thread
 }
-over_sockets! { uring, crate::Uring, missing: crate::uring_6_1::no_ring(), in_place, shares_a_thread }
-over_sockets! { uring_as_on_linux_6_1, crate::Uring61, missing: crate::uring_6_1::no_ring() }
+over_sockets! { uring, crate::Uring, no_ring: crate::uring_6_1::no_ring(), in_place, shares_a_thread }
+over_sockets! { uring_as_on_linux_6_1, crate::Uring61, no_ring: crate::uring_6_1::no_ring() }
 
 /// Emulated links wrap any transport and are one themselves; their nodes must be polled to release frames.
 macro_rules! shaped {
-    ($name:ident, $subject:ty, missing: $missing:expr) => {
+    ($name:ident, $subject:ty, no_ring: $no_ring:expr) => {
         mod $name {
-            fn missing() -> Option<String> {
-                $missing
+            fn no_ring() -> Option<String> {
+                $no_ring
             }
             type UnderTest = crate::Shaped<$subject>;
             every_transport! { UnderTest }
             #[test]
             fn nothing_is_early() {
-                crate::bounded(missing(), crate::shaped::nothing_is_early::<$subject>);
+                crate::bounded(no_ring(), crate::shaped::nothing_is_early::<$subject>);
             }
         }
     };
 }
 
-shaped! { shaped_mem, crate::InMemory, missing: None }
-shaped! { shaped_quic, crate::OverSockets<crate::Quic>, missing: None }
-shaped! { shaped_uring, crate::OverSockets<crate::Uring>, missing: crate::uring_6_1::no_ring() }
+shaped! { shaped_mem, crate::InMemory, no_ring: None }
+shaped! { shaped_quic, crate::OverSockets<crate::Quic>, no_ring: None }
+shaped! { shaped_uring, crate::OverSockets<crate::Uring>, no_ring: crate::uring_6_1::no_ring() }

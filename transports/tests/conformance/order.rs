@@ -1,24 +1,18 @@
 //! The order in which peers are written to.
 
 use std::os::fd::OwnedFd;
-use std::time::{Duration, Instant};
 
 use quorumbench_protocols::Payload;
-use quorumbench_transports::quic::QuicOptions;
-use quorumbench_transports::{Clock, Options, Role};
+use quorumbench_transports::{Clock, Role};
 use rustix::buffer::spare_capacity;
 use rustix::event::epoll::{self, CreateFlags, EventData, EventFlags};
 use rustix::time::Timespec;
 use zerocopy::IntoBytes;
 
-use crate::harness::{Socketed, address, listener, mesh, transmit, until};
+use crate::harness::{Socketed, address, listener, mesh, transmit, until, without_mtu_probes};
 use crate::raw::{self, Raw};
 
 const ROUNDS: usize = 9;
-/// QUIC's own packets may disturb a few rounds. A transport that ignores roles disturbs at least a third.
-const MAX_DISTURBED: usize = 2;
-/// Longer than anyone waits to acknowledge something.
-const QUIET: Duration = Duration::from_millis(40);
 
 /// Sockets with input, in the order of arrival.
 struct Arrivals(OwnedFd);
@@ -32,7 +26,7 @@ impl Arrivals {
         Self(listed)
     }
 
-    /// Returns the frames that arrived since the last call.
+    /// Returns the sockets that got input since the last call.
     fn take(&self) -> Vec<u64> {
         let mut events = Vec::with_capacity(8);
         epoll::wait(&self.0, spare_capacity(&mut events), Some(&Timespec::default())).expect("it is open");
@@ -45,9 +39,7 @@ impl Arrivals {
 pub(crate) fn clients_are_written_to_before_replicas<T: Socketed>() {
     let (clock, zero) = (Clock::start(), listener());
     let at = address(&zero);
-    // Nothing is sent to find out what the path carries.
-    let quic = QuicOptions { mtu: 1200, ..QuicOptions::default() };
-    let mut node = T::join(mesh(0, Some(zero), &[], clock, &Options { quic, ..Options::default() })).expect("joins");
+    let mut node = T::join(mesh(0, Some(zero), &[], clock, &without_mtu_probes())).expect("joins");
     let look = |node: &mut T| node.recv(clock.now() + 1_000_000, &mut Vec::new()).expect("receives");
     let mut peers = [(8, Role::Client), (9, Role::Replica), (10, Role::Client)].map(|(id, role)| {
         let mut peer = T::Raw::connect(at, 0, id);
@@ -58,17 +50,10 @@ pub(crate) fn clients_are_written_to_before_replicas<T: Socketed>() {
         });
         peer
     });
-    let (arrivals, mut disturbed) = (Arrivals::at(&peers), 0);
+    let arrivals = Arrivals::at(&peers);
     for (round, order) in (0..ROUNDS).zip([[8, 9, 10], [10, 9, 8], [9, 8, 10]].iter().cycle()) {
-        let mut quiet = Instant::now();
-        until("nothing comes", || {
-            look(&mut node);
-            let heads = peers.iter_mut().filter_map(Raw::head).count();
-            if heads > 0 || !arrivals.take().is_empty() {
-                quiet = Instant::now();
-            }
-            quiet.elapsed() > QUIET
-        });
+        // Forgets QUIC's own packets. The node sends no more of them before the frames.
+        arrivals.take();
         node.send(&mut order.map(|id| transmit(0, id, round as u64, Payload::EMPTY)).into()).expect("takes all");
         let mut came = Vec::new();
         until("all three have something", || {
@@ -80,7 +65,7 @@ pub(crate) fn clients_are_written_to_before_replicas<T: Socketed>() {
             }
             came.len() == peers.len()
         });
-        disturbed += usize::from(came[2] != 1);
+        assert_eq!(came[2], 1, "the replica is the last in round {round}: {came:?}");
         for peer in &mut peers {
             until("it is the frame", || {
                 look(&mut node);
@@ -88,5 +73,4 @@ pub(crate) fn clients_are_written_to_before_replicas<T: Socketed>() {
             });
         }
     }
-    assert!(disturbed <= MAX_DISTURBED, "in {disturbed} of {ROUNDS} rounds the replica was not the last");
 }

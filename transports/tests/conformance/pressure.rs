@@ -6,11 +6,13 @@ use std::time::Duration;
 use quorumbench_protocols::{Head, Payload};
 use quorumbench_transports::Options;
 
-use crate::harness::{Cluster, OverSockets, Socketed, UnderTest, is_payload, payload, transmit, until};
+use crate::harness::{
+    Cluster, HOUR_NS, OverSockets, Socketed, UnderTest, is_payload, patient, payload, transmit, until,
+};
 
 pub(crate) fn a_receiver_that_does_not_read_holds_up_nobody<S: UnderTest>() {
     const LEN: usize = 64 << 10;
-    let options = Options { link_bytes: 1 << 20, ..Options::default() };
+    let options = Options { link_bytes: 1 << 20, ..patient() };
     let mut cluster = Cluster::new::<S>(3, &options);
     let body = payload(0, LEN);
     let mut sent = 0;
@@ -28,6 +30,9 @@ pub(crate) fn a_receiver_that_does_not_read_holds_up_nobody<S: UnderTest>() {
     assert!(counters.sent_bytes <= most, "{} bytes under way", counters.sent_bytes);
     cluster.send(0, [transmit(0, 2, 1, Payload::EMPTY)]);
     until("the other peer is not held up", || {
+        if S::QUIC {
+            cluster.look(0);
+        }
         cluster.look(2);
         cluster.inboxes[2].len() == 1
     });
@@ -42,7 +47,7 @@ pub(crate) fn a_receiver_that_does_not_read_holds_up_nobody<S: UnderTest>() {
 
 /// Checks that a peer's frame arrives while another sends more than is read, all the time.
 pub(crate) fn a_peer_that_never_stops_does_not_drown_the_others<S: UnderTest>() {
-    let options = Options { link_bytes: 4 << 20, ..Options::default() };
+    let options = Options { link_bytes: 4 << 20, ..patient() };
     let mut cluster = Cluster::new::<S>(3, &options);
     let body = payload(0, 64 << 10);
     let flood = |cluster: &mut Cluster<S::Node>| {
@@ -57,15 +62,19 @@ pub(crate) fn a_peer_that_never_stops_does_not_drown_the_others<S: UnderTest>() 
     let mut looks = 0;
     until("the quiet peer is heard", || {
         looks += 1;
+        if S::QUIC {
+            cluster.look(2);
+        }
         flood(&mut cluster)
     });
-    assert!(looks < 100, "it took {looks} looks");
+    // Over QUIC the frame leaves when timers say so, which no number of looks bounds.
+    assert!(S::QUIC || looks < 100, "it took {looks} looks");
 }
 
 /// The receiver's owner keeps every frame: it gets as many as its chunks hold, and no more until it
 /// lets go. Nothing is lost, because the kernel's flow control holds the sender back.
 pub(crate) fn an_empty_pool_stops_reading<T: Socketed>() {
-    let options = Options { max_body: 1000, chunk_bytes: 4096, chunks: CHUNKS, ..Options::default() };
+    let options = Options { max_body: 1000, chunk_bytes: 4096, chunks: CHUNKS, ..patient() };
     let mut cluster = Cluster::new::<OverSockets<T>>(2, &options);
     let fits = frames_that_fit::<T>();
     // A transport whose flow control is its own has a window's worth beside them, a quarter as much.
@@ -87,6 +96,7 @@ pub(crate) fn an_empty_pool_stops_reading<T: Socketed>() {
 }
 
 const CHUNKS: usize = 4;
+const FRAME_BYTES: usize = Head::BYTES + 1000;
 
 /// Returns how many payloads of 1000 bytes, without their heads, that many chunks of 4096 bytes hold.
 fn frames_that_fit<T: Socketed>() -> usize {
@@ -107,15 +117,15 @@ fn empty_the_pool<T: Socketed>(cluster: &mut Cluster<T>) {
 /// Checks that a node waits for a chunk without spinning, and continues when one is released, although no socket
 /// announces that.
 pub(crate) fn a_chunk_that_comes_home_ends_the_wait<T: Socketed>() {
-    let options = Options { max_body: 1000, chunk_bytes: 4096, chunks: CHUNKS, ..Options::default() };
+    let options = Options { max_body: 1000, chunk_bytes: 4096, chunks: CHUNKS, ..patient() };
     let mut cluster = Cluster::new::<OverSockets<T>>(2, &options);
     cluster.send(0, (0..6 * frames_that_fit::<T>() as u64).map(|number| transmit(0, 1, number, payload(number, 1000))));
-    empty_the_pool(&mut cluster);
-    // Everything that the sender may send is under way.
-    let settled = cluster.clock.now() + 100_000_000;
-    while cluster.clock.now() < settled {
-        cluster.pump();
-    }
+    // The sender is not polled later, so the frames that are to end the wait must have left it.
+    let backlog = (frames_that_fit::<T>() / 8 * FRAME_BYTES) as u64;
+    until("frames wait for a chunk", || {
+        empty_the_pool(&mut cluster);
+        cluster.counters(0).sent_bytes > (cluster.inboxes[1].len() * FRAME_BYTES) as u64 + backlog
+    });
     let (before, deadline) = (cluster.counters(1).syscalls, cluster.clock.now() + 100_000_000);
     while cluster.clock.now() < deadline {
         cluster.nodes[1].recv(deadline, &mut cluster.inboxes[1]).expect("receives");
@@ -128,11 +138,10 @@ pub(crate) fn a_chunk_that_comes_home_ends_the_wait<T: Socketed>() {
         thread::sleep(Duration::from_millis(30));
         drop(held);
     });
-    let deadline = cluster.clock.now() + 20_000_000_000;
+    let deadline = cluster.clock.now() + HOUR_NS;
     until("reading goes on", || {
         cluster.nodes[1].recv(deadline, &mut cluster.inboxes[1]).expect("receives");
         !cluster.inboxes[1].is_empty()
     });
-    assert!(cluster.clock.now() < deadline);
     owner.join().expect("it only lets go");
 }

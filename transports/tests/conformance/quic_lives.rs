@@ -4,17 +4,10 @@ use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::time::{Duration, Instant};
 
 use quorumbench_protocols::Payload;
-use quorumbench_transports::quic::QuicOptions;
-use quorumbench_transports::{Clock, Options};
+use quorumbench_transports::Clock;
 
-use crate::harness::{Cluster, Socketed, address, listener, mesh, transmit, until};
+use crate::harness::{Cluster, Socketed, address, listener, mesh, patient, transmit, until};
 use crate::relay::{Fate, Relay, Way};
-
-/// Returns options with which no silence ends a connection while a test runs.
-fn patient() -> Options {
-    let quic = QuicOptions { idle_timeout: Duration::from_secs(3600), ..QuicOptions::default() };
-    Options { quic, ..Options::default() }
-}
 
 /// Node 0's next life, and where it is; it has a new key, too.
 fn node_0<T: Socketed>(clock: Clock) -> (T, SocketAddr) {
@@ -30,6 +23,7 @@ fn pair<T: Socketed>() -> (Cluster<T>, Relay, Vec<u8>) {
     let mut relay = Relay::new(at);
     let one = T::join(mesh(1, None, &[relay.at()], clock, &patient())).expect("joins");
     let mut cluster = Cluster::of_with(vec![zero, one], clock, || relay.pump(|_, _| Fate::Pass));
+    cluster.probe_mtu(|| relay.pump(|_, _| Fate::Pass));
     let mut sent = Vec::new();
     cluster.send(1, [transmit(1, 0, 1, Payload::EMPTY)]);
     until("node 0 has the frame", || {

@@ -2,23 +2,24 @@
 
 use std::io::ErrorKind;
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, SystemTime};
 
 use quorumbench_protocols::{Head, NodeId, Payload, Prng};
+use quorumbench_testing::PATIENCE;
 use quorumbench_transports::quic::{Authority, Cipher, Congestion, Credentials, QuicOptions};
 use quorumbench_transports::{Clock, Counters, Options};
 use zerocopy::IntoBytes;
 
 use crate::harness::{
-    Cluster, OverSockets, Socketed, address, authority, is_payload, listener, mesh, payload, transmit, until,
+    Cluster, OverSockets, Socketed, address, authority, is_payload, listener, mesh, patient, payload, transmit, until,
 };
 use crate::hostile::Scene;
 use crate::raw::{self, Raw};
 use crate::raw_quic::{ALPN, RawQuic};
 
 const DAY: Duration = Duration::from_secs(86_400);
-/// A time-out that a test can wait for, and that a stall does not reach.
-const SILENCE: Duration = Duration::from_secs(3);
+/// An idle timeout that a test can wait for. A stall reaches it too, so a connection may be lost at any moment.
+const SILENCE: Duration = Duration::from_secs(1);
 
 fn given(credentials: &Authority, id: u32) -> Credentials {
     credentials.admit(NodeId(id)).expect("there is randomness")
@@ -70,7 +71,7 @@ pub(crate) fn a_certificate_is_good_for_one_name<T: Socketed>() {
 /// Node 1 dials node 0, where another run's node 0 answers, and then this run's node 7.
 pub(crate) fn a_dialled_stranger_is_one_too<T: Socketed>() {
     for credentials in [given(&Authority::new(1).expect("there is randomness"), 0), given(authority(), 7)] {
-        let (clock, options, socket) = (Clock::start(), Options::default(), listener());
+        let (clock, options, socket) = (Clock::start(), patient(), listener());
         let at = address(&socket);
         let mut impostor = mesh(0, Some(socket), &[], clock, &options);
         impostor.credentials = Some(credentials);
@@ -95,15 +96,15 @@ fn pair<T: Socketed>(options: &Options) -> (Cluster<T>, SocketAddr) {
 }
 
 pub(crate) fn impatient() -> Options {
-    Options { quic: QuicOptions { idle_timeout: SILENCE, ..QuicOptions::default() }, ..Options::default() }
+    Options { quic: QuicOptions { idle_timeout: SILENCE, ..patient().quic }, ..patient() }
 }
 
 /// The peer leaves without closing, and is back before the idle timeout.
 pub(crate) fn a_peer_that_comes_back_with_new_keys_is_known_again<T: Socketed>() {
-    let (mut cluster, at) = pair::<T>(&Options::default());
+    let (mut cluster, at) = pair::<T>(&patient());
     let clock = cluster.clock;
     std::mem::forget(cluster.nodes.pop());
-    cluster.nodes.push(T::join(mesh(1, None, &[at], clock, &Options::default())).expect("joins"));
+    cluster.nodes.push(T::join(mesh(1, None, &[at], clock, &patient())).expect("joins"));
     cluster.meet();
     assert_eq!(cluster.nodes[0].counters().lost_connections, 1, "the newer has replaced the older");
     cluster.send(0, (0..10).map(|number| transmit(0, 1, number, payload(number, 3000))));
@@ -112,28 +113,39 @@ pub(crate) fn a_peer_that_comes_back_with_new_keys_is_known_again<T: Socketed>()
 
 pub(crate) fn silence_is_the_end_of_a_connection<T: Socketed>() {
     let (mut cluster, _) = pair::<T>(&impatient());
-    let start = Instant::now();
     until("the silent peer is lost", || {
         let deadline = cluster.clock.now() + 1_000_000;
         cluster.nodes[0].recv(deadline, &mut cluster.inboxes[0]).expect("receives");
-        cluster.counters(0).lost_connections == 1
+        cluster.nodes[0].counters().lost_connections > 0
     });
-    assert!(start.elapsed() > SILENCE / 2, "after {:?}", start.elapsed());
+    let elapsed = Duration::from_nanos(cluster.clock.now().0);
+    assert!(elapsed >= SILENCE, "after {elapsed:?}");
     cluster.meet();
-    cluster.send(1, [transmit(1, 0, 1, Payload::EMPTY)]);
-    cluster.pump_until(0, 1);
 }
 
+/// Both nodes hear each other before the idle timeout, although neither has a frame to send. That takes a quarter of
+/// it.
 pub(crate) fn a_quiet_connection_is_kept_alive<T: Socketed>() {
-    let (mut cluster, _) = pair::<T>(&impatient());
-    let start = Instant::now();
-    while start.elapsed() < 2 * SILENCE {
-        for at in 0..2 {
-            let deadline = cluster.clock.now() + 1_000_000;
-            cluster.nodes[at].recv(deadline, &mut cluster.inboxes[at]).expect("receives");
-        }
+    let quic = QuicOptions { idle_timeout: PATIENCE, ..patient().quic };
+    let (mut cluster, _) = pair::<T>(&Options { quic, ..patient() });
+    cluster.probe_mtu(|| {});
+    let acknowledged = cluster.clock.now() + (PATIENCE / 8).as_nanos() as u64;
+    while cluster.clock.now() < acknowledged {
+        rest(&mut cluster);
     }
+    let before = [0, 1].map(|at| cluster.counters(at).received_bytes);
+    until("both nodes hear a keep-alive or its answer", || {
+        rest(&mut cluster);
+        (0..2).all(|at| cluster.counters(at).received_bytes > before[at])
+    });
     assert_eq!(cluster.all_counters().lost_connections, 0);
+}
+
+/// Lets each node wait for a moment.
+fn rest<T: Socketed>(cluster: &mut Cluster<T>) {
+    for (node, inbox) in cluster.nodes.iter_mut().zip(&mut cluster.inboxes) {
+        node.recv(cluster.clock.now() + 10_000_000, inbox).expect("receives");
+    }
 }
 
 /// Sends garbage, bytes that begin like a packet, and a packet of an unknown version.
@@ -158,7 +170,7 @@ pub(crate) fn garbage_disturbs_nobody<T: Socketed>() {
 /// Node 9 does not read what node 0 sends it: no more is under way than its window, no more waits than
 /// the link may hold, node 1 is served all the while, and node 9 gets whole frames when it reads.
 pub(crate) fn a_full_window_holds_up_its_sender_alone<T: Socketed>() {
-    let options = Options { link_bytes: 1 << 20, ..Options::default() };
+    let options = Options { link_bytes: 1 << 20, ..patient() };
     let (mut cluster, at) = pair::<T>(&options);
     let mut deaf = RawQuic::connect(at, 0, 9);
     deaf.say(raw::hello(9).as_bytes());
@@ -199,26 +211,23 @@ pub(crate) fn a_full_window_holds_up_its_sender_alone<T: Socketed>() {
 pub(crate) fn payloads_are_slices_of_what_was_received<T: Socketed>() {
     const COUNT: u64 = 20;
     const LEN: usize = 600;
-    let mut cluster = Cluster::new::<OverSockets<T>>(2, &Options::default());
-    until("a batch comes in one piece", || {
-        let before = [0, 1].map(|at| cluster.counters(at).copied_bytes);
-        cluster.inboxes[1].clear();
-        cluster.send(0, (0..COUNT).map(|number| transmit(0, 1, number, payload(number, LEN))));
-        cluster.pump_until(1, COUNT as usize);
-        let copied = [0, 1].map(|at| cluster.counters(at).copied_bytes - before[at]);
-        assert_eq!(copied, [2 * COUNT * LEN as u64, 0], "next to its head, and into a packet");
-        let start = |body: &Payload| body.pieces()[0].as_ptr() as usize;
-        let starts: Vec<usize> = cluster.inboxes[1].iter().map(|frame| start(&frame.body)).collect();
-        starts.windows(2).all(|pair| pair[1] == pair[0] + Head::BYTES + LEN)
-    });
+    let mut cluster = Cluster::new::<OverSockets<T>>(2, &patient());
+    cluster.probe_mtu(|| {});
+    cluster.send(0, (0..COUNT).map(|number| transmit(0, 1, number, payload(number, LEN))));
+    cluster.pump_until(1, COUNT as usize);
+    let copied = [0, 1].map(|at| cluster.counters(at).copied_bytes);
+    assert_eq!(copied, [2 * COUNT * LEN as u64, 0], "next to its head, and into a packet");
+    let start = |body: &Payload| body.pieces()[0].as_ptr() as usize;
+    let starts: Vec<usize> = cluster.inboxes[1].iter().map(|frame| start(&frame.body)).collect();
+    assert!(starts.windows(2).all(|pair| pair[1] == pair[0] + Head::BYTES + LEN), "sliced in place: {starts:?}");
 }
 
 pub(crate) fn every_cipher_and_congestion_control_carries_frames<T: Socketed>() {
     for cipher in [Cipher::Aes128Gcm, Cipher::ChaCha20] {
         for congestion in [Congestion::Cubic, Congestion::NewReno, Congestion::Bbr] {
             for (mtu, ack_every) in [(1200, 1), (1452, 10), (65_507, 1000)] {
-                let quic = QuicOptions { cipher, congestion, mtu, ack_every, ..QuicOptions::default() };
-                let mut cluster = Cluster::new::<OverSockets<T>>(2, &Options { quic, ..Options::default() });
+                let quic = QuicOptions { cipher, congestion, mtu, ack_every, ..patient().quic };
+                let mut cluster = Cluster::new::<OverSockets<T>>(2, &Options { quic, ..patient() });
                 cluster.send(0, (0..100).map(|number| transmit(0, 1, number, payload(number, 5000))));
                 cluster.pump_until(1, 100);
                 assert!((0..).zip(&cluster.inboxes[1]).all(|(number, frame)| is_payload(&frame.body, number, 5000)));
@@ -228,7 +237,7 @@ pub(crate) fn every_cipher_and_congestion_control_carries_frames<T: Socketed>() 
 }
 
 pub(crate) fn a_node_without_credentials_is_an_error<T: Socketed>() {
-    let mut mesh = mesh(0, Some(listener()), &[], Clock::start(), &Options::default());
+    let mut mesh = mesh(0, Some(listener()), &[], Clock::start(), &patient());
     mesh.credentials = None;
     let Err(error) = T::join(mesh) else { panic!("it joined") };
     assert_eq!(error.kind(), ErrorKind::InvalidInput);

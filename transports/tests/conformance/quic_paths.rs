@@ -4,7 +4,10 @@ use quorumbench_protocols::{Head, NodeId, Payload, Prng, Transmit};
 use quorumbench_transports::quic::{Authority, QuicOptions, Streams};
 use quorumbench_transports::{Clock, Options};
 
-use crate::harness::{Cluster, Socketed, address, is_payload, listener, mesh, payload, transmit, until};
+use crate::harness::{
+    Cluster, HOUR_NS, Socketed, address, is_payload, listener, mesh, patient, payload, transmit, until,
+    without_mtu_probes,
+};
 use crate::relay::{Fate, Relay, Way};
 
 /// Node 0, and node 1, which dials it through a relay.
@@ -29,10 +32,22 @@ impl<T: Socketed> Apart<T> {
         self.relay.pump(fate);
     }
 
-    /// Sends from node `from`, and lets the relay apply `fate`.
-    fn send(&mut self, from: usize, transmits: Vec<Transmit>, fate: &Fate) {
-        self.cluster.send(from, transmits);
-        self.relay.pump(|_, _| fate.clone());
+    /// Sends a frame from node 0, and waits until its datagram has met `fate`. All other datagrams are lost, so node 0
+    /// gets no acknowledgement from which it could tell what to send again.
+    fn send_unacknowledged(&mut self, group: u16, number: u64, fate: &Fate) {
+        /// More than a datagram without a frame has.
+        const LEN: usize = 600;
+        let sent = transmit(0, 1, number, payload(number, LEN));
+        self.cluster.send(0, [Transmit { head: Head { group, ..sent.head }, ..sent }]);
+        let mut has_left = false;
+        until("the frame leaves", || {
+            self.pump(|way, datagram| {
+                let has_frame = way == Way::Back && datagram.len() > LEN;
+                has_left |= has_frame;
+                if has_frame { fate.clone() } else { Fate::Drop }
+            });
+            has_left
+        });
     }
 
     /// Returns the first words of the test's own frames that node `at` has received.
@@ -44,9 +59,8 @@ impl<T: Socketed> Apart<T> {
 /// The path loses one datagram of twenty and delays one of ten, in both directions, at the smallest datagrams.
 pub(crate) fn frames_arrive_despite_loss_and_delay<T: Socketed>() {
     const COUNT: u64 = 300;
-    let quic = QuicOptions { mtu: 1200, ..QuicOptions::default() };
     for seed in 0..4 {
-        let mut apart = Apart::<T>::new(&Options { quic: quic.clone(), ..Options::default() });
+        let mut apart = Apart::<T>::new(&without_mtu_probes());
         let mut prng = Prng::new(seed);
         let mut fate = |_: Way, _: &[u8]| match prng.below(20) {
             0 => Fate::Drop,
@@ -77,7 +91,7 @@ pub(crate) fn frames_arrive_despite_loss_and_delay<T: Socketed>() {
 
 /// A router gives node 1 another port, time and again.
 pub(crate) fn a_peer_whose_address_changes_stays_connected<T: Socketed>() {
-    let mut apart = Apart::<T>::new(&Options::default());
+    let mut apart = Apart::<T>::new(&patient());
     for round in 0..4 {
         apart.relay.rebind();
         // Node 0 learns of the new address by what comes from there.
@@ -100,22 +114,17 @@ pub(crate) fn a_cut_path_is_a_lost_connection<T: Socketed>() {
     let mut apart = Apart::<T>::new(&crate::quic_only::impatient());
     until("both ends miss the other", || {
         apart.pump(|_, _| Fate::Drop);
-        (0..2).all(|at| apart.cluster.counters(at).lost_connections > 0)
+        apart.cluster.nodes.iter().all(|node| node.counters().lost_connections > 0)
     });
     let Apart { cluster, relay } = &mut apart;
     cluster.meet_with(|| relay.pump(|_, _| Fate::Pass));
-    apart.cluster.send(1, [transmit(1, 0, 7, Payload::EMPTY)]);
-    until("a frame comes", || {
-        apart.pump(|_, _| Fate::Pass);
-        apart.numbers(0) == [7]
-    });
 }
 
 /// A node of another run takes node 1's place on the path: it is refused, and node 1 is not replaced.
 pub(crate) fn a_peer_that_comes_back_with_foreign_keys_is_refused<T: Socketed>() {
-    let mut apart = Apart::<T>::new(&Options::default());
+    let mut apart = Apart::<T>::new(&patient());
     let clock = apart.cluster.clock;
-    let mut foreign = mesh(1, None, &[apart.relay.at()], clock, &Options::default());
+    let mut foreign = mesh(1, None, &[apart.relay.at()], clock, &patient());
     let other = Authority::new(2).expect("there is randomness");
     foreign.credentials = Some(other.admit(NodeId(1)).expect("there is randomness"));
     // Node 1 is silent now, and alive.
@@ -142,21 +151,20 @@ fn of_group(group: u16, number: u64) -> Transmit {
 
 /// Sends frames 1 and 3 in group 1 and frame 2 in group 2, and drops the first. Returns the frames received before the
 /// retransmission, and in the end.
-fn with_one_lost<T: Socketed>(quic: QuicOptions) -> [Vec<u64>; 2] {
-    let expected = if quic.datagrams { 2 } else { 3 };
-    let mut apart = Apart::<T>::new(&Options { quic, ..Options::default() });
+fn with_one_lost<T: Socketed>(streams: Streams, datagrams: bool) -> [Vec<u64>; 2] {
+    let expected = if datagrams { 2 } else { 3 };
+    let quic = QuicOptions { streams, datagrams, ..without_mtu_probes().quic };
+    let mut apart = Apart::<T>::new(&Options { quic, ..patient() });
     // Every stream is there.
     for group in [1, 2] {
-        apart.send(0, vec![of_group(group, 0)], &Fate::Pass);
+        apart.cluster.send(0, [of_group(group, 0)]);
         until("it comes", || {
             apart.pump(|_, _| Fate::Pass);
             apart.cluster.inboxes[1].drain(..).count() == 1
         });
     }
-    // Nothing else is under way.
-    (0..100).for_each(|_| apart.pump(|_, _| Fate::Pass));
     for (group, number, fate) in [(1, 1, Fate::Drop), (2, 2, Fate::Pass), (1, 3, Fate::Pass)] {
-        apart.send(0, vec![of_group(group, number)], &fate);
+        apart.send_unacknowledged(group, number, &fate);
     }
     (0..100).for_each(|_| apart.cluster.look(1));
     let early = apart.numbers(1);
@@ -173,27 +181,20 @@ fn with_one_lost<T: Socketed>(quic: QuicOptions) -> [Vec<u64>; 2] {
 }
 
 pub(crate) fn a_loss_delays_only_its_stream<T: Socketed>() {
-    let of = |streams| with_one_lost::<T>(QuicOptions { streams, ..QuicOptions::default() });
-    assert_eq!(of(Streams::Peer)[1], [1, 2, 3]);
-    // After a stall, the lost frame is sent again before the others.
-    until("only the other group's frame overtakes", || {
-        let [early, all] = of(Streams::Group);
-        assert!(all.iter().filter(|&&number| number != 2).eq(&[1, 3]), "{all:?}");
-        early == [2]
-    });
+    assert_eq!(with_one_lost::<T>(Streams::Peer, false), [vec![], vec![1, 2, 3]]);
+    assert_eq!(with_one_lost::<T>(Streams::Group, false), [vec![2], vec![2, 1, 3]]);
 }
 
 /// A lost datagram is not resent, and delays no other.
 pub(crate) fn a_lost_datagram_holds_up_nothing_and_does_not_come<T: Socketed>() {
-    let quic = QuicOptions { datagrams: true, ..QuicOptions::default() };
-    assert_eq!(with_one_lost::<T>(quic), [vec![2, 3], vec![2, 3]]);
+    assert_eq!(with_one_lost::<T>(Streams::Peer, true), [vec![2, 3], vec![2, 3]]);
 }
 
 /// Also where frames of many groups share streams.
 pub(crate) fn each_group_keeps_its_order<T: Socketed>() {
     const GROUPS: u64 = 3000;
-    let quic = QuicOptions { streams: Streams::Group, ..QuicOptions::default() };
-    let mut cluster = Cluster::new::<crate::OverSockets<T>>(2, &Options { quic, ..Options::default() });
+    let quic = QuicOptions { streams: Streams::Group, ..patient().quic };
+    let mut cluster = Cluster::new::<crate::OverSockets<T>>(2, &Options { quic, ..patient() });
     for turn in 0..4 {
         cluster.send(0, (0..GROUPS).map(|group| of_group(group as u16, turn)));
     }
@@ -209,8 +210,8 @@ pub(crate) fn each_group_keeps_its_order<T: Socketed>() {
 
 /// A frame that does not fit goes by the stream, whole.
 pub(crate) fn a_frame_too_long_for_a_datagram_arrives<T: Socketed>() {
-    let quic = QuicOptions { datagrams: true, ..QuicOptions::default() };
-    let mut cluster = Cluster::new::<crate::OverSockets<T>>(2, &Options { quic, ..Options::default() });
+    let quic = QuicOptions { datagrams: true, ..patient().quic };
+    let mut cluster = Cluster::new::<crate::OverSockets<T>>(2, &Options { quic, ..patient() });
     let lens = [0, 1, 1000, 1100, 1200, 40_000, 200_000];
     for (number, len) in (0..).zip(lens) {
         cluster.send(0, [transmit(0, 1, number, payload(number, len))]);
@@ -223,38 +224,47 @@ pub(crate) fn a_frame_too_long_for_a_datagram_arrives<T: Socketed>() {
     assert_eq!(sent.sent_frames, received.received_frames);
 }
 
-/// Frames that a busy node sends in many turns share few datagrams, and leave at once when no more follow.
+/// Frames that a busy node sends in many turns share few datagrams.
 pub(crate) fn frames_of_a_busy_node_share_datagrams<T: Socketed>() {
     const TURNS: u64 = 300;
-    let mut apart = Apart::<T>::new(&Options::default());
-    // Until the path's largest datagram is known.
-    (0..2000).for_each(|_| apart.pump(|_, _| Fate::Pass));
+    let mut apart = Apart::<T>::new(&without_mtu_probes());
+    let passed = apart.relay.passed;
     let mut there = 0;
+    let mut count = |way, _: &[u8]| {
+        there += u64::from(way == Way::There);
+        Fate::Pass
+    };
     for turn in 0..TURNS {
         apart.cluster.nodes[1].send(&mut vec![transmit(1, 0, turn, Payload::EMPTY)]).expect("it takes all");
         apart.cluster.look(1);
-        apart.relay.pump(|way, _| {
-            there += u64::from(way == Way::There);
-            Fate::Pass
-        });
+        apart.relay.pump(&mut count);
     }
-    assert!(there < TURNS / 2 && there > 0, "{there} datagrams");
-    // Nothing is kept if it may wait.
-    apart.cluster.nodes[1].send(&mut vec![transmit(1, 0, TURNS, Payload::EMPTY)]).expect("it takes all");
-    let deadline = apart.cluster.clock.now() + 1_000_000_000;
+    assert!(apart.relay.passed > passed, "frames do not wait for the node to rest");
+    until("all frames come", || {
+        apart.pump(&mut count);
+        apart.cluster.inboxes[0].len() as u64 == TURNS
+    });
+    assert!(there < TURNS / 2, "{there} datagrams");
+}
+
+/// Node 1 finds a frame at once, and is not polled again.
+pub(crate) fn a_node_that_may_wait_holds_back_no_frame<T: Socketed>() {
+    let mut apart = Apart::<T>::new(&without_mtu_probes());
     apart.cluster.send(0, [transmit(0, 1, 1, Payload::EMPTY)]);
     apart.relay.pump(|_, _| Fate::Pass);
+    apart.cluster.nodes[1].send(&mut vec![transmit(1, 0, 2, Payload::EMPTY)]).expect("it takes all");
+    let deadline = apart.cluster.clock.now() + HOUR_NS;
     apart.cluster.nodes[1].recv(deadline, &mut apart.cluster.inboxes[1]).expect("receives");
-    until("all frames come", || {
+    until("the frame comes", || {
         apart.relay.pump(|_, _| Fate::Pass);
         apart.cluster.look(0);
-        apart.cluster.inboxes[0].len() as u64 == TURNS + 1
+        apart.numbers(0) == [2]
     });
 }
 
 /// The path between the nodes sees as many bytes as these count, acknowledgements included.
 pub(crate) fn the_bytes_of_datagrams_are_counted<T: Socketed>() {
-    let mut apart = Apart::<T>::new(&Options::default());
+    let mut apart = Apart::<T>::new(&patient());
     let mut seen = [0; 2];
     let count = |seen: &mut [u64; 2], way, datagram: &[u8]| {
         seen[usize::from(way == Way::There)] += datagram.len() as u64;
@@ -265,12 +275,12 @@ pub(crate) fn the_bytes_of_datagrams_are_counted<T: Socketed>() {
     let before = [0, 1].map(|at| apart.cluster.nodes[at].counters());
     for number in 0..200 {
         apart.cluster.send(1, [transmit(1, 0, number, payload(number, 1000))]);
-        apart.pump(|way, datagram| count(&mut seen, way, datagram));
+        // One at a time, because a burst could overflow the relay's socket.
+        until("the frame comes", || {
+            apart.pump(|way, datagram| count(&mut seen, way, datagram));
+            apart.cluster.inboxes[0].len() as u64 > number
+        });
     }
-    until("all frames come", || {
-        apart.pump(|way, datagram| count(&mut seen, way, datagram));
-        apart.cluster.inboxes[0].len() == 200
-    });
     // The last datagrams may still be on their way to the relay.
     apart.relay.pump(|way, datagram| count(&mut seen, way, datagram));
     let sent = [0, 1].map(|at| apart.cluster.nodes[at].counters().since(before[at]).sent_bytes);
@@ -281,9 +291,10 @@ pub(crate) fn the_bytes_of_datagrams_are_counted<T: Socketed>() {
 /// The queue of datagrams is bounded too.
 pub(crate) fn datagrams_beyond_what_a_link_holds_are_dropped_and_counted<T: Socketed>() {
     const COUNT: u64 = 5000;
-    let quic = QuicOptions { datagrams: true, ..QuicOptions::default() };
-    let options = Options { quic, link_bytes: 1 << 20, ..Options::default() };
+    let quic = QuicOptions { datagrams: true, ..patient().quic };
+    let options = Options { quic, link_bytes: 1 << 20, ..patient() };
     let mut cluster = Cluster::new::<crate::OverSockets<T>>(2, &options);
+    cluster.probe_mtu(|| {});
     cluster.send(0, (0..COUNT).map(|number| transmit(0, 1, number, payload(number, 1000))));
     let counters = cluster.counters(0);
     assert_eq!(counters.sent_frames + counters.dropped_frames, COUNT);

@@ -6,6 +6,7 @@ use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::time::Duration;
 
 use quorumbench_protocols::{Head, NodeId};
+use quorumbench_testing::PATIENCE;
 use quorumbench_transports::{Clock, Options, Role, hello::Hello};
 use rustix::net::getpeername;
 use rustix::process::{PidfdFlags, PidfdGetfdFlags, getpid, pidfd_getfd, pidfd_open};
@@ -15,8 +16,14 @@ use crate::harness::{RUN, mesh};
 
 /// A connection that no transport stands behind.
 pub(crate) trait Raw: 'static {
+    /// Set for QUIC, whose nodes pace and resend packets themselves, and only while they are polled.
+    const QUIC: bool;
+
     /// Connects to node `peer` without sending. Uses the credentials of node `id` if any are needed.
     fn connect(to: SocketAddr, peer: u32, id: u32) -> Self;
+
+    /// Returns whether the handshake below the hello is over at this end.
+    fn is_connected(&mut self) -> bool;
 
     /// Writes; the other end may have hung up already.
     fn say(&mut self, bytes: &[u8]);
@@ -45,7 +52,7 @@ impl RawTcp {
     /// Wraps an accepted connection.
     pub(crate) fn of(stream: TcpStream) -> Self {
         stream.set_read_timeout(Some(Duration::from_millis(1))).expect("a socket option");
-        stream.set_write_timeout(Some(Duration::from_secs(1))).expect("a socket option");
+        stream.set_write_timeout(Some(PATIENCE)).expect("a socket option");
         Self { stream, unheeded: 0 }
     }
 
@@ -61,8 +68,14 @@ impl RawTcp {
 }
 
 impl Raw for RawTcp {
+    const QUIC: bool = false;
+
     fn connect(to: SocketAddr, _: u32, _: u32) -> Self {
         Self::of(TcpStream::connect(to).expect("the listener's backlog has room"))
+    }
+
+    fn is_connected(&mut self) -> bool {
+        true
     }
 
     fn say(&mut self, bytes: &[u8]) {

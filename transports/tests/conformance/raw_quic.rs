@@ -4,13 +4,13 @@ use std::io::IoSliceMut;
 use std::net::{SocketAddr, TcpListener, UdpSocket};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use bytes::{Bytes, BytesMut};
 use quinn_proto::crypto::rustls::QuicClientConfig;
 use quinn_proto::{
-    ClientConfig, Connection, ConnectionHandle, DatagramEvent, Dir, Endpoint, EndpointConfig, Event, IdleTimeout,
-    StreamId, TransportConfig, VarInt,
+    ClientConfig, Connection, ConnectionHandle, DatagramEvent, Dir, Endpoint, EndpointConfig, Event, StreamId,
+    TransportConfig, VarInt,
 };
 use quinn_udp::{RecvMeta, UdpSocketState};
 use quorumbench_protocols::{Head, NodeId};
@@ -158,9 +158,16 @@ impl RawQuic {
 }
 
 impl Raw for RawQuic {
+    const QUIC: bool = true;
+
     fn connect(to: SocketAddr, peer: u32, id: u32) -> Self {
         let credentials = authority().admit(NodeId(id)).expect("there is randomness");
         Self::dial(to, peer, Some(credentials), ALPN)
+    }
+
+    fn is_connected(&mut self) -> bool {
+        self.pump();
+        self.connected
     }
 
     fn say(&mut self, bytes: &[u8]) {
@@ -221,7 +228,7 @@ fn config(credentials: Option<Credentials>, alpn: &[u8]) -> ClientConfig {
     };
     tls.alpn_protocols = vec![alpn.to_vec()];
     let mut transport = TransportConfig::default();
-    transport.max_idle_timeout(IdleTimeout::try_from(Duration::from_secs(10)).ok());
+    transport.max_idle_timeout(None);
     let mut config = ClientConfig::new(Arc::new(QuicClientConfig::try_from(tls).expect("a cipher for QUIC")));
     config.transport_config(Arc::new(transport));
     config

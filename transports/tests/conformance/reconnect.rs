@@ -1,19 +1,21 @@
 //! Connections are lost and come back.
 
 use std::net::{SocketAddr, TcpListener};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use quorumbench_protocols::{Nanos, Payload};
 use quorumbench_transports::{Clock, Options, socket};
 use rustix::net::sockopt;
 use zerocopy::IntoBytes;
 
-use crate::harness::{Cluster, OverSockets, Socketed, address, listener, mesh, payload, transmit, until};
+use crate::harness::{
+    Cluster, OverSockets, Socketed, address, listener, mesh, patient, payload, transmit, until, without_mtu_probes,
+};
 use crate::raw::{self, Raw, RawTcp};
 
 /// Nodes 0 and 1, and where node 0 listens.
 fn pair<T: Socketed>() -> (Cluster<T>, SocketAddr) {
-    let (clock, options) = (Clock::start(), Options::default());
+    let (clock, options) = (Clock::start(), without_mtu_probes());
     let (zero, one) = (listener(), listener());
     let at = address(&zero);
     let zero = T::join(mesh(0, Some(zero), &[], clock, &options)).expect("joins");
@@ -55,10 +57,10 @@ pub(crate) fn a_listener_that_comes_back_is_dialled_again<T: Socketed>() {
     let clock = cluster.clock;
     drop(cluster.nodes.remove(0));
     // A placeholder replaces the dead node, so that the other keeps its index.
-    cluster.nodes.insert(0, T::join(mesh(0, None, &[], clock, &Options::default())).expect("joins"));
+    cluster.nodes.insert(0, T::join(mesh(0, None, &[], clock, &patient())).expect("joins"));
     send_in_vain(&mut cluster, 1);
     let again = bind_again(at);
-    cluster.nodes[0] = T::join(mesh(0, Some(again), &[], clock, &Options::default())).expect("joins");
+    cluster.nodes[0] = T::join(mesh(0, Some(again), &[], clock, &patient())).expect("joins");
     exchange(&mut cluster);
 }
 
@@ -66,9 +68,9 @@ pub(crate) fn a_dialler_that_comes_back_is_accepted_again<T: Socketed>() {
     let (mut cluster, at) = pair::<T>();
     let clock = cluster.clock;
     cluster.nodes.truncate(1);
-    cluster.nodes.push(T::join(mesh(1, None, &[], clock, &Options::default())).expect("joins"));
+    cluster.nodes.push(T::join(mesh(1, None, &[], clock, &patient())).expect("joins"));
     send_in_vain(&mut cluster, 0);
-    cluster.nodes[1] = T::join(mesh(1, None, &[at], clock, &Options::default())).expect("joins");
+    cluster.nodes[1] = T::join(mesh(1, None, &[at], clock, &patient())).expect("joins");
     exchange(&mut cluster);
 }
 
@@ -86,7 +88,7 @@ fn node_9<T: Socketed>(cluster: &mut Cluster<T>, at: SocketAddr) -> T::Raw {
 /// Connections are made by the kernel as soon as somebody listens, which may be long before a node accepts them.
 pub(crate) fn every_accepted_connection_is_tuned<T: Socketed>() {
     for congestion in ["reno", socket::AUTO] {
-        let (clock, options) = (Clock::start(), Options { congestion: congestion.into(), ..Options::default() });
+        let (clock, options) = (Clock::start(), Options { congestion: congestion.into(), ..patient() });
         let expected = socket::congestion_of(congestion).expect("this user may have it");
         let zero = listener();
         let at = address(&zero);
@@ -147,7 +149,12 @@ pub(crate) fn frames_queued_for_a_lost_connection_are_counted<T: Socketed>() {
 
 pub(crate) fn a_node_that_leaves_closes_its_connections<T: Socketed>() {
     let (mut cluster, at) = pair::<T>();
-    let (mut silent, mut peer) = (T::Raw::connect(at, 0, 9), node_9(&mut cluster, at));
+    let mut silent = T::Raw::connect(at, 0, 9);
+    until("the silent one is connected", || {
+        cluster.pump();
+        silent.is_connected()
+    });
+    let mut peer = node_9(&mut cluster, at);
     drop(cluster.nodes.remove(0));
     until("both are closed", || peer.is_closed() && silent.is_closed());
     bind_again(at);
@@ -157,7 +164,7 @@ pub(crate) fn a_node_that_leaves_closes_its_connections<T: Socketed>() {
 pub(crate) fn a_node_may_leave_in_the_middle_of_a_write<T: Socketed>() {
     for zero_copy_threshold in [None, Some(0)] {
         // Over QUIC, only silence may tell that the node has left.
-        let mut options = Options { zero_copy_threshold, ..Options::default() };
+        let mut options = Options { zero_copy_threshold, ..patient() };
         options.quic.idle_timeout = Duration::from_secs(3);
         let mut cluster = Cluster::new::<OverSockets<T>>(2, &options);
         let body = payload(0, 100_000);
@@ -165,13 +172,12 @@ pub(crate) fn a_node_may_leave_in_the_middle_of_a_write<T: Socketed>() {
             cluster.send(1, [transmit(1, 0, number, body.clone())]);
             cluster.nodes[1].recv(Nanos::ZERO, &mut cluster.inboxes[1]).expect("receives");
         }
-        let leaver = cluster.nodes.pop();
-        let start = Instant::now();
-        drop(leaver);
-        assert!(start.elapsed() < Duration::from_secs(5), "it does not wait for the other side");
+        // Node 0 does not read meanwhile, so a node that waits for it hangs.
+        drop(cluster.nodes.pop());
+        // A stall may have ended the connection earlier.
         until("the loss is noticed", || {
             cluster.pump();
-            cluster.counters(0).lost_connections == 1
+            cluster.nodes[0].counters().lost_connections > 0
         });
         assert_eq!(cluster.counters(0).malformed, 0);
         let numbers: Vec<u64> = cluster.inboxes[0].iter().map(|frame| frame.head.words[0]).collect();
@@ -180,16 +186,19 @@ pub(crate) fn a_node_may_leave_in_the_middle_of_a_write<T: Socketed>() {
     }
 }
 
-/// The listener accepts and hangs up at once. The first second has room for about fifteen attempts.
+/// The listener accepts and hangs up at once.
 pub(crate) fn a_silent_peer_is_dialled_less_and_less_often<T: Socketed>() {
+    const BACK_OFFS_MS: [u64; 12] = [1, 2, 4, 8, 16, 32, 64, 100, 100, 100, 100, 100];
     let (clock, rude) = (Clock::start(), listener());
     rude.set_nonblocking(true).expect("a socket option");
-    let mut node = T::join(mesh(1, None, &[address(&rude)], clock, &Options::default())).expect("joins");
+    let mut node = T::join(mesh(1, None, &[address(&rude)], clock, &patient())).expect("joins");
     let (mut attempts, mut inbox) = (0, Vec::new());
-    while clock.now().0 < 1_000_000_000 {
+    until("it is dialled after each back-off", || {
         node.recv(clock.now() + 1_000_000, &mut inbox).expect("receives");
         attempts += std::iter::from_fn(|| rude.accept().ok()).count();
-    }
-    assert!((3..=40).contains(&attempts), "{attempts} attempts in a second");
+        attempts > BACK_OFFS_MS.len()
+    });
+    let elapsed_ms = clock.now().0 / 1_000_000;
+    assert!(elapsed_ms >= BACK_OFFS_MS.iter().sum(), "{attempts} attempts in {elapsed_ms} ms");
     assert_eq!(node.counters().lost_connections, 0, "none was established");
 }

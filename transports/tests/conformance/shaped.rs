@@ -6,7 +6,7 @@ use std::time::Duration;
 use quorumbench_transports::shape::{LinkModel, LinkState, Shape};
 use quorumbench_transports::{Clock, Options};
 
-use crate::harness::{Cluster, UnderTest, payload, transmit, until};
+use crate::harness::{Cluster, UnderTest, patient, payload, transmit, until};
 
 /// Any subject, on links with delay and jitter.
 pub(crate) struct Shaped<S>(PhantomData<S>);
@@ -19,6 +19,7 @@ impl<S: UnderTest> UnderTest for Shaped<S> {
     const SOCKETS: bool = S::SOCKETS;
     const COPIES: u64 = S::COPIES;
     const MIN_CHUNK_BYTES: usize = S::MIN_CHUNK_BYTES;
+    const QUIC: bool = S::QUIC;
 
     fn seats(nodes: usize, clock: Clock, options: &Options) -> Vec<Self::Seat> {
         let seats = S::seats(nodes, clock, options);
@@ -36,7 +37,7 @@ impl<S: UnderTest> UnderTest for Shaped<S> {
 /// Both ways, small frames and large ones; and in the order sent.
 pub(crate) fn nothing_is_early<S: UnderTest>() {
     const EACH: usize = 500;
-    let mut cluster = Cluster::new::<Shaped<S>>(2, &Options::default());
+    let mut cluster = Cluster::new::<Shaped<S>>(2, &patient());
     let (mut sent, mut come) = ([const { Vec::new() }; 2], [0; 2]);
     until("all has come", || {
         for (from, sent) in sent.iter_mut().enumerate() {

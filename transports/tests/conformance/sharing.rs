@@ -6,9 +6,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use quorumbench_protocols::{Nanos, Payload};
 use quorumbench_transports::idle::Idle;
-use quorumbench_transports::{Clock, Options, Transport, Wait};
+use quorumbench_transports::{Clock, Transport, Wait};
 
-use crate::harness::{Cluster, UnderTest, transmit, until};
+use crate::harness::{Cluster, UnderTest, patient, transmit, until};
 
 /// The node that has a thread of its own.
 const CALLER: u32 = 2;
@@ -38,7 +38,7 @@ fn round(nodes: &mut [impl Transport], idle: &mut Idle, now: Nanos, deadline: Na
 /// The thread would sleep for longer than the test may take. The caller connects, and sends, only once it does.
 pub(crate) fn a_shared_thread_wakes_for_each_of_its_nodes<S: UnderTest>() {
     let clock = Clock::start();
-    let mut seats = S::seats(3, clock, &Options::default());
+    let mut seats = S::seats(3, clock, &patient());
     let seat = seats.remove(CALLER as usize);
     let caller = thread::spawn(move || {
         thread::sleep(Duration::from_millis(30));
@@ -63,12 +63,17 @@ pub(crate) fn a_shared_thread_wakes_for_each_of_its_nodes<S: UnderTest>() {
     while numbers.len() < 4 {
         numbers.extend(round(&mut nodes, &mut idle, clock.now(), Nanos::NEVER));
     }
+    // QUIC may have paced the last echo.
+    until("the caller ends", || {
+        numbers.extend(round(&mut nodes, &mut idle, clock.now(), clock.now() + 1_000_000));
+        caller.is_finished()
+    });
     caller.join().expect("the caller ends well");
     assert_eq!(numbers, [0, 1, 2, 3]);
 }
 
 pub(crate) fn a_shared_thread_without_input_sleeps_until_its_deadline<S: UnderTest>() {
-    let Cluster { mut nodes, clock, .. } = Cluster::new::<S>(2, &Options::default());
+    let Cluster { mut nodes, clock, .. } = Cluster::new::<S>(2, &patient());
     let mut idle = Idle::new(clock, Wait::Block, nodes.len()).expect("an event descriptor");
     let deadline = clock.now() + 200_000_000;
     let mut rounds = 0;

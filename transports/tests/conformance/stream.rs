@@ -5,7 +5,7 @@ use std::thread;
 use quorumbench_protocols::{Head, Payload, Prng};
 use quorumbench_transports::{Clock, Options, Transport, Wait};
 
-use crate::harness::{OverSockets, Socketed, UnderTest, is_payload, payload, transmit, until};
+use crate::harness::{OverSockets, Socketed, UnderTest, is_payload, patient, payload, transmit, until};
 
 /// Maximum bytes sent and not acknowledged.
 const AHEAD: usize = 8 << 20;
@@ -16,18 +16,18 @@ const NOT_YET: u64 = u64::MAX;
 const SOON_NS: u64 = 1_000_000;
 
 pub(crate) fn it_arrives_intact_and_in_order<T: Socketed>() {
-    stream::<T>(&Options::default(), size(30 << 20, 300 << 20), 20_000);
+    stream::<T>(&patient(), size(30 << 20, 300 << 20), 20_000);
 }
 
 pub(crate) fn it_arrives_through_chunks_shorter_than_its_frames<T: Socketed>() {
     for chunk_bytes in [4096, 1000] {
-        let options = Options { max_body: 9000, chunk_bytes, chunks: 64, ..Options::default() };
+        let options = Options { max_body: 9000, chunk_bytes, chunks: 64, ..patient() };
         stream::<T>(&options, size(3 << 20, 30 << 20), 9000);
     }
 }
 
 pub(crate) fn it_arrives_by_spinning_and_by_zero_copy<T: Socketed>() {
-    let options = Options { wait: Wait::Spin, zero_copy_threshold: Some(16 << 10), ..Options::default() };
+    let options = Options { wait: Wait::Spin, zero_copy_threshold: Some(16 << 10), ..patient() };
     stream::<T>(&options, size(5 << 20, 50 << 20), 30_000);
 }
 

@@ -1,22 +1,20 @@
-//! The waiting of `recv`. Upper bounds are generous, because the machine is shared; those that mean something are on a
-//! median of many.
+//! The waiting of `recv`. The precision of its timeouts is tested where they are computed, in `sleep` and
+//! `tokio_tcp::alarm`.
 
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use quorumbench_protocols::{Nanos, Payload};
+use quorumbench_protocols::Payload;
 use quorumbench_transports::{Clock, Options, Transport, Wait};
 
-use crate::harness::{Cluster, UnderTest, transmit, until};
+use crate::harness::{Cluster, HOUR_NS, UnderTest, patient, transmit, until, without_mtu_probes};
 
 const ALL: [Wait; 3] = [Wait::Block, Wait::Spin, Wait::Yield];
 /// A deadline that the protocols set.
 const SHORT_NS: u64 = 200_000;
-/// A tick of a millisecond must not pass for [`SHORT_NS`]; a busy machine may.
-const TICK: Duration = Duration::from_millis(1);
 
 fn options(wait: Wait) -> Options {
-    Options { wait, ..Options::default() }
+    Options { wait, ..patient() }
 }
 
 pub(crate) fn without_frames_it_waits_for_the_deadline<S: UnderTest>() {
@@ -35,24 +33,29 @@ pub(crate) fn without_frames_it_waits_for_the_deadline<S: UnderTest>() {
     }
 }
 
+/// The looks are so many that even a wait of some milliseconds in each is a hang. A node that yields may lose its core
+/// in each look, so it takes fewer, and a wait shows in its system calls.
 pub(crate) fn a_deadline_in_the_past_only_looks<S: UnderTest>() {
-    for wait in ALL {
-        let mut cluster = Cluster::new::<S>(2, &options(wait));
-        let start = Instant::now();
-        for _ in 0..100 {
-            cluster.nodes[1].recv(Nanos::ZERO, &mut cluster.inboxes[1]).expect("receives");
-        }
-        assert!(start.elapsed() < Duration::from_secs(5), "it does not wait");
+    for (wait, looks) in [(Wait::Block, 10_000), (Wait::Spin, 10_000), (Wait::Yield, 100)] {
+        let mut cluster = Cluster::new::<S>(2, &Options { wait, ..without_mtu_probes() });
+        let mut left = looks;
+        until("all looks return", || {
+            cluster.look(1);
+            left -= 1;
+            left == 0
+        });
+        let syscalls = cluster.counters(1).syscalls;
+        assert!(syscalls < 4 * looks, "{syscalls} system calls in {looks} looks");
         assert!(cluster.inboxes[1].is_empty());
         cluster.send(0, [transmit(0, 1, 7, Payload::EMPTY)]);
         until("a look finds the frame", || {
-            cluster.nodes[1].recv(Nanos::ZERO, &mut cluster.inboxes[1]).expect("receives");
+            cluster.look(1);
             !cluster.inboxes[1].is_empty()
         });
     }
 }
 
-/// Node 1 sends once node 0 has been waiting for a while; node 0 would wait for half a minute.
+/// Node 1 sends once node 0 has been waiting for a while; node 0 would wait for an hour.
 pub(crate) fn a_frame_ends_the_wait<S: UnderTest>() {
     for wait in ALL {
         let clock = Clock::start();
@@ -79,7 +82,7 @@ pub(crate) fn a_frame_ends_the_wait<S: UnderTest>() {
             node.recv(clock.now() + 1_000_000, &mut inbox).expect("receives");
             node.counters().sent_frames > 0
         });
-        let deadline = clock.now() + 30_000_000_000;
+        let deadline = clock.now() + HOUR_NS;
         until("a frame comes", || {
             // After a stall, it has come already.
             if inbox.is_empty() {
@@ -87,7 +90,6 @@ pub(crate) fn a_frame_ends_the_wait<S: UnderTest>() {
             }
             !inbox.is_empty()
         });
-        assert!(clock.now() < deadline, "long before the deadline");
         until("the other has heard that", || {
             node.send(&mut vec![transmit(0, 1, 8, Payload::EMPTY)]).expect("sends");
             node.recv(clock.now() + 1_000_000, &mut inbox).expect("receives");
@@ -97,37 +99,49 @@ pub(crate) fn a_frame_ends_the_wait<S: UnderTest>() {
     }
 }
 
-pub(crate) fn short_deadlines_are_kept<S: UnderTest>() {
-    let Cluster { mut nodes, clock, .. } = Cluster::new::<S>(2, &options(Wait::Block));
-    until("a short deadline is kept", || {
-        let median = median(|| {
-            let (deadline, mut inbox) = (clock.now() + SHORT_NS, Vec::new());
+/// The echo answers only when asked, so nothing but the short deadline can end the second wait.
+pub(crate) fn a_short_deadline_after_a_long_one_is_kept<S: UnderTest>() {
+    with_echo::<S>(|node, clock| {
+        for number in 1..=20 {
+            ping(node, clock, number, HOUR_NS);
+            let deadline = clock.now() + SHORT_NS;
             while clock.now() < deadline {
-                nodes[0].recv(deadline, &mut inbox).expect("receives");
+                node.recv(deadline, &mut Vec::new()).expect("receives");
             }
-        });
-        median < TICK
+        }
     });
 }
 
-/// Two nodes that answer each other and have a deadline every 200 us, as protocols do.
-pub(crate) fn a_ping_pong_under_short_deadlines_does_not_wait_for_them<S: UnderTest>() {
-    /// The deadlines of both nodes after an even ping, and after an odd one, which shows the speed of this machine.
-    const WAITS_NS: [u64; 2] = [SHORT_NS, 100_000_000];
+/// Timers of short deadlines expire between the frames. A frame that then fails to wake a node leaves it asleep for an
+/// hour.
+pub(crate) fn a_ping_pong_does_not_wait_for_deadlines<S: UnderTest>() {
+    with_echo::<S>(|node, clock| {
+        for number in 1..=200 {
+            ping(node, clock, number, wait_ns_after(number));
+        }
+    });
+}
+
+/// Returns how long both nodes wait at a time after the ping with this number.
+fn wait_ns_after(number: u64) -> u64 {
+    if number.is_multiple_of(2) { SHORT_NS } else { HOUR_NS }
+}
+
+/// Runs `test` with node 0, while node 1 returns its frames on another thread.
+fn with_echo<S: UnderTest>(test: impl FnOnce(&mut S::Node, Clock)) {
+    const LAST: u64 = u64::MAX;
     let clock = Clock::start();
     let mut seats = S::seats(2, clock, &options(Wait::Block));
     let (one, zero) = (seats.remove(1), seats.remove(0));
     let echo = thread::spawn(move || {
         let (mut node, mut inbox) = (S::sit(one), Vec::new());
-        let mut wait_ns = SHORT_NS;
-        until("the last ping comes", || {
-            node.recv(clock.now() + wait_ns, &mut inbox).expect("receives");
-            wait_ns = inbox.last().map_or(wait_ns, |ping| WAITS_NS[(ping.head.words[0] % 2) as usize]);
-            let last = inbox.iter().any(|frame| frame.head.words[0] == u64::MAX);
+        let mut number = 0;
+        while number != LAST {
+            node.recv(clock.now() + wait_ns_after(number), &mut inbox).expect("receives");
+            number = inbox.last().map_or(number, |ping| ping.head.words[0]);
             let pongs = inbox.drain(..).map(|ping| transmit(1, 0, ping.head.words[0], ping.body));
             node.send(&mut pongs.collect()).expect("sends");
-            last
-        });
+        }
     });
     let (mut node, mut inbox) = (S::sit(zero), Vec::new());
     until("the echo is there", || {
@@ -135,37 +149,21 @@ pub(crate) fn a_ping_pong_under_short_deadlines_does_not_wait_for_them<S: UnderT
         node.recv(clock.now() + SHORT_NS, &mut inbox).expect("receives");
         !inbox.is_empty()
     });
-    let mut number = 0;
-    until("short deadlines add no tick to a round trip", || {
-        let [short, long] = [0, 1].map(|parity| {
-            median(|| {
-                number += 2;
-                node.send(&mut vec![transmit(0, 1, number + parity, Payload::EMPTY)]).expect("sends");
-                until("the pong comes", || {
-                    inbox.clear();
-                    node.recv(clock.now() + WAITS_NS[parity as usize], &mut inbox).expect("receives");
-                    inbox.iter().any(|pong| pong.head.words[0] == number + parity)
-                });
-            })
-        });
-        short < TICK.max(long + TICK / 4) && long < Duration::from_nanos(WAITS_NS[1] / 2)
-    });
+    test(&mut node, clock);
+    node.send(&mut vec![transmit(0, 1, LAST, Payload::EMPTY)]).expect("sends");
     until("the echo ends", || {
-        node.send(&mut vec![transmit(0, 1, u64::MAX, Payload::EMPTY)]).expect("sends");
         node.recv(clock.now() + SHORT_NS, &mut inbox).expect("receives");
         echo.is_finished()
     });
     echo.join().expect("it ends well");
 }
 
-/// The median time of 101 steps. A busy machine spoils some medians, and a timer that is too coarse all of them.
-fn median(mut step: impl FnMut()) -> Duration {
-    let mut once = || {
-        let start = Instant::now();
-        step();
-        start.elapsed()
-    };
-    let mut elapsed: Vec<Duration> = (0..101).map(|_| once()).collect();
-    elapsed.sort();
-    elapsed[elapsed.len() / 2]
+/// Sends a frame to the echo, and waits for its return, `wait_ns` at a time.
+fn ping(node: &mut impl Transport, clock: Clock, number: u64, wait_ns: u64) {
+    node.send(&mut vec![transmit(0, 1, number, Payload::EMPTY)]).expect("sends");
+    until("the pong comes", || {
+        let mut inbox = Vec::new();
+        node.recv(clock.now() + wait_ns, &mut inbox).expect("receives");
+        inbox.iter().any(|pong| pong.head.words[0] == number)
+    });
 }
