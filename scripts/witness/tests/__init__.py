@@ -1,0 +1,1 @@
+"""Tests of the witness on generated runs. They need neither root nor the program."""
