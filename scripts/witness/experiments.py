@@ -53,7 +53,8 @@ trials = 2
 # does much, and little can lie on the other side of the window's edges.
 COUNTED_CLOSED = ['arrival=closed', 'outstanding=4', 'batch.commands=2', 'run.until_answered=1600', 'duration=120s']
 COUNTED_OPEN = ['arrival=constant', 'rate=500', 'in_flight_limit=4', 'run.until_answered=600', 'duration=120s']
-TIMED_OPEN = ['arrival=constant', 'rate=1000', 'duration=2s']
+# Commands take a long way, through a follower and the logs, so that the client's part, which the wire does not show, is small.
+TIMED_OPEN = ['arrival=constant', 'rate=500', 'entry=forward', 'storage.durability=page-cache', 'duration=2s']
 TIMED_ONE_BY_ONE = ['arrival=closed', 'outstanding=1', 'duration=2s']
 # The segments are small, so that many are prepared in the window.
 SYNCED = ['transport=tokio-tcp', 'storage.durability=fsync', 'storage.segment=64KiB']
@@ -71,7 +72,7 @@ BUILT_IN = [
     counted('gossip over tokio-tcp', GOSSIP, []),
     timed('raft over uring', RAFT, ['transport=uring', *TIMED_OPEN]),
     timed('raft over tokio-tcp', RAFT, ['transport=tokio-tcp', *TIMED_OPEN]),
-    timed('raft over tokio-tcp, logs synced', RAFT, [*SYNCED, *TIMED_OPEN]),
+    timed('raft over tokio-tcp, logs synced', RAFT, [*TIMED_OPEN, *SYNCED]),
     timed('raft over quic', RAFT, ['transport=quic', *TIMED_OPEN]),
     timed('raft over uring, one command at a time', RAFT, ['transport=uring', *TIMED_ONE_BY_ONE]),
     timed('raft over uring, a process each, one at a time', RAFT, ['transport=uring', 'placement=processes', *TIMED_ONE_BY_ONE]),

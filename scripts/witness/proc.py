@@ -47,7 +47,7 @@ class Samples:
 
 
 def sample_until_exit(process):
-    """Returns samples of a process and its descendants."""
+    """Returns a list of samples of a process and its descendants."""
     samples = []
     # Keeps the last reading of tasks that have ended.
     tasks = {}
@@ -60,7 +60,7 @@ def sample_until_exit(process):
             totals[CLIENT_WAIT] += schedstat.waiting if role == 'client' else 0
         samples.append(Sample(time.time_ns(), totals))
         time.sleep(INTERVAL / SECOND)
-    return Samples(samples)
+    return samples
 
 
 def read_tasks(root):

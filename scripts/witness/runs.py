@@ -40,7 +40,8 @@ def run(program, experiment, folder):
             pass
     else:
         with highest_priority(), running(command, experiment.title) as process:
-            samples = proc.sample_until_exit(process)
+            sampled = proc.sample_until_exit(process)
+        samples = proc.Samples(sampled)
     return Run(experiment, began, time.time_ns(), results.read(folder / 'out'), trace_path, samples)
 
 
