@@ -107,16 +107,16 @@ def compare_messages(table, point, cluster, readings):
 
 def slots(point, cluster, readings):
     """Returns the slots of the replica that delivered most. Answers name the last slot that their sender has delivered."""
-    events = defaultdict(list)
+    answers_by_sender = defaultdict(list)
     last_slots = defaultdict(int)
     for stream in cluster.streams:
         moments = [packet.at for packet in stream.packets]
         for frame in stream.frames:
             if frame.kind == APPLIED:
-                events[stream.sender].append((frame, held(point, sending(moments, frame.began))))
+                answers_by_sender[stream.sender].append((frame, held(point, sending(moments, frame.began))))
     leading = []
     every = []
-    for sender, frames in events.items():
+    for sender, frames in answers_by_sender.items():
         own = []
         for frame, span in sorted(frames, key=lambda pair: pair[0].began):
             own.append(Event(span, max(0, frame.words[2] - last_slots[frame.group])))
@@ -159,13 +159,14 @@ def held(point, span):
 
 def system_calls(readings):
     """Returns the calls of the nodes' threads, and of the threads that write their logs."""
+    mutexes = trace.mutexes_of(readings.threads)
     ranges = []
     for thread in readings.threads:
         is_writer = thread.name == 'storage'
         if edges := edges_of_writer(thread, readings) if is_writer else readings.of_thread(thread):
             # A writer reads its CPU time after each write, and counts that.
-            spans = [span for call, span in calling(thread) if not call.is_incidental and (is_writer or not call.is_metering)]
-            ranges.append(count([Event(span, 1) for span in spans], edges))
+            calls = [(call, span) for call, span in calling(thread) if is_writer or not call.is_metering]
+            ranges.append(count([Event(span, 1) for call, span in calls if not call.is_incidental(mutexes)], edges))
     return total(ranges)
 
 

@@ -56,8 +56,9 @@ def compare_times(table, point, batches, samples):
     for batch in batches:
         by_client[batch.id.client].append(batch)
     clients = [Client(point, own, samples, len(by_client)) for own in by_client.values()]
-    if not 0 < result['commands'] <= sum(batch.commands for batch in batches):
-        table.add('commands', result['commands'], Range(1, sum(batch.commands for batch in batches)))
+    sent = sum(batch.commands for batch in batches)
+    if not 0 < result['commands'] <= sent:
+        table.add('commands', result['commands'], Range(1, sent))
         return
     # The commands of the window are the last that were sent. Among several clients, that is true only roughly.
     services = sorted((pair for client in clients for pair in client.service_times()), key=lambda pair: pair[0])
@@ -93,6 +94,7 @@ class Client:
         self.overhead = self.mean_overhead(point) / clients + MAX_WAKE_UP
         # The latest moment at which each command can have been due; empty without a constant schedule of its own.
         self.due = []
+        self.gap = None
         # The same for the first and the last command of each send.
         self.first_due = {}
         self.last_due = {}

@@ -32,15 +32,14 @@ class Call:
         return self.name == 'clock_gettime' or SCHEDSTAT in self.text
 
     @property
-    def is_incidental(self):
-        """Whether the call is no work of a transport or a log: it allocates, contends for a lock, or informs the conductor."""
-        if self.name == 'futex':
-            return bool(LOCK_FUTEX.search(self.text))
-        return self.name in ALLOCATOR_CALLS or self.name == 'write' and EVENTFD not in self.text
-
-    @property
     def is_sync(self):
         return self.name == 'fdatasync' or 'RWF_DSYNC' in self.text
+
+    def is_incidental(self, mutexes):
+        """Returns whether the call allocates, contends for a mutex or informs the conductor. Nodes do not count such calls."""
+        if futex := FUTEX.match(self.text):
+            return futex[1] in mutexes
+        return self.name in ALLOCATOR_CALLS or self.name == 'write' and EVENTFD not in self.text
 
     def log_file(self):
         """Returns the file that the call used; None unless it succeeded on a file of a log."""
@@ -74,7 +73,7 @@ def parse(text):
     for number, line in enumerate(text[:-1].split('\n'), 1):
         match = LINE.fullmatch(line)
         if not match:
-            raise Failure(f'line {number} of the log of strace is damaged, or strace is older than 5.15: {line[:80]!r}')
+            raise Failure(f'line {number} of the log of strace is damaged: {line[:80]!r}')
         task, name, seconds, microseconds, event = match.groups()
         at = int(seconds) * SECOND + int(microseconds) * US
         entry = ENTRY.match(event)
@@ -92,6 +91,16 @@ def parse(text):
             threads[task].name = decode(name)
             threads[task].calls.append(call)
     return list(threads.values())
+
+
+def mutexes_of(threads):
+    """Returns the addresses of contended mutexes. Unlike other futexes, a mutex is only ever awaited in one state."""
+    awaited = defaultdict(set)
+    for thread in threads:
+        for call in thread.calls:
+            if (futex := FUTEX.match(call.text)) and futex[2].startswith('WAIT'):
+                awaited[futex[1]].add(futex[3])
+    return {address for address, states in awaited.items() if states == {CONTENDED}}
 
 
 def durable_moments(threads, clients):
@@ -146,7 +155,8 @@ LOG_PATH = re.compile(r'/replica-([0-9]+)/[^/]*$')
 SCHEDSTAT = to_hex(b'/schedstat')
 EVENTFD = to_hex(b'[eventfd]')
 ALLOCATOR_CALLS = ('brk', 'madvise', 'mmap', 'mprotect', 'munmap')
-# A mutex waits while its state is 2, and wakes one thread. The condition variable of a log wakes all.
-LOCK_FUTEX = re.compile(r'FUTEX_WAIT_BITSET_PRIVATE, 2,|FUTEX_WAKE_PRIVATE, 1\b')
+FUTEX = re.compile(r'futex\((\w+), FUTEX_([^,]+), (\d+)')
+# The state of a contended mutex of Rust's standard library.
+CONTENDED = '2'
 MIN_BATCH_BYTES = 24
 MIN_COMMAND_BYTES = 4

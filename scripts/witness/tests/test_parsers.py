@@ -87,6 +87,15 @@ class Traces(unittest.TestCase):
         )
         self.assertEqual(trace.parse(''.join(strace_line(1, 0, event) for event in events)), [])
 
+    def test_calls_on_a_mutex_are_incidental_and_those_on_other_futexes_are_not(self):
+        events = (
+            '0x1, FUTEX_WAIT_BITSET_PRIVATE, 2, NULL', '0x1, FUTEX_WAKE_PRIVATE, 1',
+            '0x2, FUTEX_WAIT_BITSET_PRIVATE, 2, NULL', '0x2, FUTEX_WAIT_BITSET_PRIVATE, 3, NULL', '0x2, FUTEX_WAKE_PRIVATE, 1',
+        )
+        threads = trace.parse(''.join(strace_line(1, 0, f'futex({event}) = 0 <0.000001>') for event in events))
+        incidental = [call.is_incidental(trace.mutexes_of(threads)) for call in threads[0].calls]
+        self.assertEqual(incidental, [True, True, False, False, False])
+
     def test_a_batch_is_durable_once_a_later_sync_of_its_file_has_succeeded(self):
         file, other = (f'3<{escaped(b"/replica-1/" + name)}>' for name in (b'1.log', b'mark'))
         entry = frame(0x03, 0, body=BATCH)
