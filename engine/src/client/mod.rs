@@ -18,7 +18,7 @@ use crate::check::witness::ClientTrace;
 use crate::load::batch::BatchHead;
 use crate::load::{Arrivals, CommandStream};
 use crate::measure::live::Slot;
-use crate::measure::{Past, Recorder, Recording, Window, histogram};
+use crate::measure::{Answers, Past, Recorder, Recording, Window, histogram};
 use crate::spec::FaultKind;
 
 mod entry;
@@ -336,6 +336,15 @@ impl Client {
         self.shared.stage = Stage::Loading { pace, recorder, window, give_up_at };
     }
 
+    /// Ends the load earlier than [`start`](Self::start) said.
+    pub(crate) fn shorten(&mut self, shorter: Window, sooner: Nanos) {
+        if let Stage::Loading { recorder, window, give_up_at, .. } = &mut self.shared.stage {
+            recorder.shorten(shorter);
+            *window = shorter;
+            *give_up_at = sooner;
+        }
+    }
+
     /// Gives up all batches in flight. Their commands count as unanswered, and whether they were executed stays unknown. The
     /// next batch tells the replicas.
     pub fn give_up(&mut self, now: Nanos) {
@@ -350,6 +359,11 @@ impl Client {
     /// Takes the completed intervals, if any ended since the last call.
     pub(crate) fn take_past(&mut self) -> Option<Past> {
         if let Stage::Loading { recorder, .. } = &mut self.shared.stage { recorder.take_past() } else { None }
+    }
+
+    /// Takes the answers in the window since the last call, if there were any.
+    pub(crate) fn take_answers(&mut self) -> Option<Answers> {
+        if let Stage::Loading { recorder, .. } = &mut self.shared.stage { recorder.take_answers() } else { None }
     }
 
     /// Returns whether the window is over and every command was answered or given up.

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::client::Client;
 use crate::measure::live::{Live, Slot};
-use crate::measure::{Past, Window};
+use crate::measure::{Answers, Past, Window};
 
 /// Phase of a point.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,11 +54,13 @@ pub(super) enum Notice {
     Ready,
     /// A client has all its answers, or has given up on them.
     Finished,
+    /// A client has had more answers in the window, for a point that waits for them.
+    Answered(Answers),
     /// An event, such as an election or a fault.
     Event { at: Nanos, kind: EventKind, node: NodeId },
 }
 
-/// Schedule of the run, sent to all clients once every one is ready.
+/// Schedule of the run, sent to all nodes once every client is ready, and again if the window closes early.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) struct Begun {
     /// Start of the schedules of open loops, however late a client's thread learns of it.
@@ -72,6 +74,10 @@ struct Shared {
     stop: AtomicBool,
     /// Set once all clients are ready.
     begun: OnceLock<Begun>,
+    /// Replaces `begun` if the window closes early.
+    shortened: OnceLock<Begun>,
+    /// Answers to the commands that were sent from some time on.
+    answers: Mutex<Answers>,
     clients_ready: AtomicUsize,
     clients_finished: AtomicUsize,
     /// Finished intervals, of all clients together.
@@ -125,12 +131,14 @@ impl Control {
         self.shared.stop.load(Ordering::Relaxed)
     }
 
+    /// Sets the schedule. A second one closes the window early.
     pub(super) fn begin(&self, begun: Begun) {
-        self.shared.begun.set(begun).expect("a point begins once");
+        let set = self.shared.begun.set(begun).or_else(|begun| self.shared.shortened.set(begun));
+        set.expect("a window closes once");
     }
 
     pub(super) fn begun(&self) -> Option<Begun> {
-        self.shared.begun.get().copied()
+        self.shared.shortened.get().or_else(|| self.shared.begun.get()).copied()
     }
 
     pub(super) fn window(&self) -> Option<Window> {
@@ -153,6 +161,23 @@ impl Control {
         self.shared.clients_finished.load(Ordering::Relaxed)
     }
 
+    /// Passes on a client's answers since the last call.
+    pub(super) fn take_answers(&self, client: &mut Client) {
+        if let Some(answers) = client.take_answers() {
+            self.tell(Notice::Answered(answers));
+        }
+    }
+
+    /// Starts a new count, of the answers to commands that are sent from `at` on.
+    pub(super) fn count_answers_from(&self, at: Nanos) {
+        *self.shared.answers.lock() = Answers { commands: 0, first_sent: at };
+    }
+
+    /// Returns a lower bound on the answers in the current count.
+    pub(super) fn answered(&self) -> u64 {
+        self.shared.answers.lock().commands
+    }
+
     pub(super) fn note(&self, kind: EventKind, node: NodeId) {
         self.tell(Notice::Event { at: self.clock.now(), kind, node });
     }
@@ -169,6 +194,12 @@ impl Control {
         match notice {
             Notice::Ready => drop(self.shared.clients_ready.fetch_add(1, Ordering::Relaxed)),
             Notice::Finished => drop(self.shared.clients_finished.fetch_add(1, Ordering::Relaxed)),
+            Notice::Answered(more) => {
+                let mut answers = self.shared.answers.lock();
+                if more.first_sent >= answers.first_sent {
+                    answers.commands += more.commands;
+                }
+            }
             Notice::Event { at, kind, node } => self.shared.events.lock().push((at, kind, node)),
         }
     }

@@ -204,9 +204,14 @@ impl Task {
 
 #[cfg(test)]
 mod tests {
-    use quorumbench_transports::Counters;
+    use std::time::Duration;
+
+    use quorumbench_protocols::Frame;
+    use quorumbench_transports::{Clock, Counters, Options, mem};
 
     use super::*;
+    use crate::cluster::control::Begun;
+    use crate::measure::Window;
     use crate::spec::Spec;
 
     #[test]
@@ -226,6 +231,49 @@ mod tests {
             ids.sort_by_key(|&id| rank(&point, NodeId(id)));
             assert_eq!(ids, expected, "{set:?}");
         }
+    }
+
+    /// Reports whatever its meter would have read: the CPU time of the whole thread.
+    struct Metered(Vec<Frame>);
+
+    impl RunningNode for Metered {
+        fn inbox(&mut self) -> &mut Vec<Frame> {
+            &mut self.0
+        }
+
+        fn deadline(&self, _: Nanos) -> Nanos {
+            Nanos::ZERO
+        }
+
+        fn turn(&mut self, _: Nanos, _: &mut dyn Transport) -> io::Result<()> {
+            std::thread::sleep(Duration::from_millis(2));
+            Ok(())
+        }
+
+        fn report(self: Box<Self>) -> NodeReport {
+            NodeReport { usage: Usage { cpu_ns: 1000, ..Usage::default() }, ..NodeReport::default() }
+        }
+    }
+
+    #[test]
+    fn a_node_is_charged_for_its_own_turns_in_the_window_and_not_for_the_whole_thread() {
+        let control = Control::new(Clock::start());
+        let mut task = Task {
+            id: NodeId(0),
+            name: String::new(),
+            node: Box::new(Metered(Vec::new())),
+            transport: Box::new(mem::mesh(1, control.clock(), &Options::default()).remove(0)),
+            deadline: Nanos::ZERO,
+            load: Load { is_client: false, busy_ns: 0 },
+        };
+        task.turn(control.clock().now(), &control).expect("a turn");
+        assert_eq!(task.load.busy_ns, 0, "before the window");
+        let window = Window { from: Nanos::ZERO, until: Nanos::NEVER };
+        control.begin(Begun { load_from: Nanos::ZERO, window, give_up_at: Nanos::NEVER });
+        let began = control.clock().now();
+        let ended = task.turn(began, &control).expect("a turn").expect("it was due");
+        assert!(task.load.busy_ns >= 2_000_000 && began + task.load.busy_ns == ended, "{:?}", task.load);
+        assert_eq!(task.report(Usage { cpu_ns: 300, ..Usage::default() }).1.usage.cpu_ns, 300);
     }
 
     #[test]

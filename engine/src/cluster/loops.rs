@@ -70,12 +70,14 @@ fn replica_loop(
     while !shared.control.stopped() {
         injector.link.recv(node.deadline(clock.now()), node.inbox())?;
         if injector.obey(&mut *node.replica, node.log.as_mut()).is_break() {
-            break;
+            return Ok(());
         }
         let now = clock.now();
         node.turn(now, &mut injector.link)?;
         injector.after_turn(now, &mut *node.replica);
     }
+    // A thread that stood still may have missed the end of the window.
+    node.read_meter(clock.now(), &injector.link);
     Ok(())
 }
 

@@ -50,7 +50,7 @@ pub use control::Phase;
 use control::{Begun, Control};
 pub(crate) use event::voters_up;
 pub use event::{Event, EventKind, VotersUp};
-use faults::FaultPlan;
+use faults::{FaultPlan, Pacer, Progress};
 pub use faults::{FaultReport, Side, SplitReport};
 pub use node_report::{Memory, Usage};
 pub use outcome::Outcome;
@@ -73,6 +73,9 @@ pub struct Extras {
 
 /// Time limit for a fresh cluster to answer its first request, and for clients to end after their own deadline.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(15);
+
+/// Time between two checks whether a point has had the answers that it waits for.
+const POLL_NS: u64 = 1_000_000;
 
 /// Runs `point` once, on a fresh cluster, with all randomness from `seed`.
 ///
@@ -214,8 +217,9 @@ fn conduct(
 
     let load_from = cluster.now() + cluster.lead_ns();
     let from = load_from + run.warmup.as_nanos() as u64;
-    let window = Window { from, until: from + run.duration.as_nanos() as u64 };
-    let give_up_at = window.until + drain_limit_ns(point);
+    let mut window = Window { from, until: from + run.duration.as_nanos() as u64 };
+    let mut give_up_at = window.until + drain_limit_ns(point);
+    let pacer = Pacer::of(point, window, cluster.control());
     cluster.begin(Begun { load_from, window, give_up_at });
     wait(cluster, Phase::WarmingUp, &mut |cluster| Ok((cluster.now() < window.from).then_some(window.from)))?;
 
@@ -223,6 +227,28 @@ fn conduct(
     let cores_before = CoreTimes::read(&root, &cores);
     let cpu_before = host::process_cpu_ns();
     let mut plan = FaultPlan::new(faults, point, window, seed);
+    if let Some(mut pacer) = pacer {
+        let mut progress = Progress::Waiting;
+        wait(cluster, Phase::Measuring, &mut |cluster| {
+            let now = cluster.now();
+            progress = pacer.progress(now, &plan, cluster.control());
+            let is_waiting = progress == Progress::Waiting;
+            if now >= window.until || !is_waiting && plan.is_over() {
+                return Ok(None);
+            }
+            plan.postpone(if is_waiting { now + POLL_NS } else { now });
+            plan.turn(now, cluster)?;
+            Ok(Some(window.until.min(plan.next_at(now)).min(now + POLL_NS)))
+        })?;
+        let until = cluster.now() + cluster.lead_ns();
+        if until < window.until {
+            window.until = until;
+            if progress == Progress::OutOfService {
+                give_up_at = until + drain_limit_ns(point);
+            }
+            cluster.begin(Begun { load_from, window, give_up_at });
+        }
+    }
     wait(cluster, Phase::Measuring, &mut |cluster| {
         let now = cluster.now();
         plan.turn(now, cluster)?;
@@ -254,4 +280,74 @@ fn drain_limit_ns(point: &Point) -> u64 {
         .max(Duration::from_secs(2))
         .max(point.load.timeout.unwrap_or_default())
         .as_nanos() as u64
+}
+
+#[cfg(test)]
+mod tests {
+    use super::control::Notice;
+    use super::faults::FaultTarget;
+    use super::orders::{Order, ReplicaStatus};
+    use super::outcome::ClusterReport;
+    use super::*;
+    use crate::spec::Spec;
+
+    /// A cluster on a test clock, whose client stands still once it is ready.
+    struct Frozen {
+        control: Control,
+        now: Nanos,
+    }
+
+    impl Cluster for Frozen {
+        fn now(&self) -> Nanos {
+            self.now
+        }
+
+        fn run_until(&mut self, until: Nanos) {
+            self.now = until.min(self.now + 100_000_000);
+        }
+
+        fn begin(&mut self, begun: Begun) {
+            self.control.begin(begun);
+        }
+
+        fn check(&mut self) -> Result<(), DriveError> {
+            Ok(())
+        }
+
+        fn end(self: Box<Self>) -> Result<ClusterReport, DriveError> {
+            Ok(ClusterReport::default())
+        }
+    }
+
+    impl FaultTarget for Frozen {
+        fn control(&self) -> &Control {
+            &self.control
+        }
+
+        fn status(&self, _: usize) -> Option<ReplicaStatus> {
+            None
+        }
+
+        fn kill(&mut self, _: usize) -> Result<(), DriveError> {
+            Ok(())
+        }
+
+        fn restart(&mut self, _: usize) -> Result<(), DriveError> {
+            Ok(())
+        }
+
+        fn order(&mut self, _: usize, _: Order) {}
+    }
+
+    #[test]
+    fn a_client_that_stands_still_is_not_waited_for_for_ever() {
+        let spec = Spec::parse("name = 'x'", "x.toml", &[]).expect("a config");
+        let mut cluster = Frozen { control: Control::new(Clock::start()), now: Nanos::ZERO };
+        cluster.control.hear(Notice::Ready);
+        let conducted = conduct(&mut cluster, &spec.points()[0], spec.run(), 1, &[], &false.into(), &mut |_| ());
+        let error = conducted.err().expect("the client never ends").to_string();
+        assert!(error.contains("a client has not ended 15 s after"), "{error}");
+        let give_up_at = cluster.control.begun().expect("it began").give_up_at;
+        assert_eq!(cluster.now.saturating_since(give_up_at), 15_100_000_000);
+    }
 }

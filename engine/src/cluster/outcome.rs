@@ -97,7 +97,7 @@ impl ClusterReport {
         let mut recordings = self.nodes.iter_mut().filter_map(|node| node.recording.take());
         let mut recording = recordings.next()?;
         recordings.for_each(|more| recording.merge(&more));
-        let recording = recording.with(control.past());
+        let recording = recording.with(control.past().within(window));
         let timeline = recording.timeline.as_deref();
         let faults = timeline.map(|timeline| faults::reports(plan, point, window, timeline, &events));
         let timings: Timings = self.nodes.iter().flat_map(|node| &node.timings).sum();

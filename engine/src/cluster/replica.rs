@@ -32,7 +32,7 @@ pub(super) trait Replica: Send {
     fn keep_trace(&mut self);
     fn take_traces(&mut self) -> Vec<ReplicaTrace>;
 
-    /// Starts to measure the staleness of writes in `window`, if the replica merges.
+    /// Measures the staleness of writes in `window`, if the replica merges. A later call changes only the window.
     fn measure_staleness(&mut self, _window: Window) {}
 
     /// Ends that measurement.
@@ -219,7 +219,8 @@ impl Replica for MeasuredStore {
     }
 
     fn measure_staleness(&mut self, window: Window) {
-        self.measurement = Some((window, Staleness { times: histogram(), expected: 0 }));
+        let staleness = self.take_staleness().unwrap_or_else(|| Staleness { times: histogram(), expected: 0 });
+        self.measurement = Some((window, staleness));
     }
 
     fn take_staleness(&mut self) -> Option<Staleness> {

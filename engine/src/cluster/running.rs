@@ -30,7 +30,7 @@ pub(super) trait Cluster: FaultTarget {
         LEAD_NS
     }
 
-    /// Tells all clients when load and window begin.
+    /// Tells all nodes when load and window begin and end. A second call closes the window early.
     fn begin(&mut self, begun: Begun);
 
     /// Checks that every node still runs. Call it every few milliseconds.

@@ -41,13 +41,28 @@ pub(super) struct RunningReplica {
     /// True if the replica led in its last turn, so that no new leader is noted.
     pub(super) led: bool,
     id: NodeId,
-    knows_window: bool,
+    /// The window as of the last turn.
+    window: Option<Window>,
     shared: Arc<Shared>,
 }
 
 impl RunningReplica {
     pub(super) fn new(body: ReplicaWithLog, meter: Meter, led: bool, id: NodeId, shared: Arc<Shared>) -> Self {
-        Self { replica: body.replica, log: body.log, meter, led, id, knows_window: false, shared }
+        Self { replica: body.replica, log: body.log, meter, led, id, window: None, shared }
+    }
+
+    /// Lets the meter take a reading if one is due, and publishes it.
+    #[inline(always)]
+    pub(super) fn read_meter(&mut self, now: Nanos, transport: &dyn Transport) {
+        let Self { replica, log, meter, shared, .. } = self;
+        let counters = || transport.counters().plus(log.as_ref().map_or_else(Counters::default, Log::counters));
+        if meter.turn(now, shared.control.window(), counters, || (replica.stats(), replica.groups_led())) {
+            let times = log.as_mut().map_or_else(Vec::new, Log::take_times);
+            meter.wrote(&times);
+            if let Some(stats_slot) = &shared.stats_slot {
+                stats_slot.write(&meter.report(replica.stats()), replica.applied_slots(), &times);
+            }
+        }
     }
 }
 
@@ -62,14 +77,14 @@ impl RunningNode for RunningReplica {
     }
 
     fn turn(&mut self, now: Nanos, transport: &mut dyn Transport) -> io::Result<()> {
-        let Self { replica, log, meter, shared, .. } = self;
+        let Self { replica, log, shared, .. } = self;
         let window = shared.control.window();
         let cpu_ns = if cfg!(feature = "slowdown") { thread_cpu_ns() } else { 0 };
         if let Some(log) = log {
             log.take(now, window, transport, &mut **replica)?;
         }
-        if let Some(window) = window.filter(|_| !self.knows_window) {
-            self.knows_window = true;
+        if let Some(window) = window.filter(|_| self.window != window) {
+            self.window = Some(window);
             replica.measure_staleness(window);
         }
         replica.turn(now);
@@ -77,17 +92,10 @@ impl RunningNode for RunningReplica {
             log.give(now, transport, &mut **replica)?;
         }
         transport.send(replica.transmits())?;
-        let counters = || transport.counters().plus(log.as_ref().map_or_else(Counters::default, Log::counters));
-        if meter.turn(now, window, counters, || (replica.stats(), replica.groups_led())) {
-            let times = log.as_mut().map_or_else(Vec::new, Log::take_times);
-            meter.wrote(&times);
-            if let Some(stats_slot) = &shared.stats_slot {
-                stats_slot.write(&meter.report(replica.stats()), replica.applied_slots(), &times);
-            }
-        }
-        let leads = replica.leader() == Some(self.id);
+        self.read_meter(now, transport);
+        let leads = self.replica.leader() == Some(self.id);
         if leads && !self.led {
-            shared.control.note(EventKind::Leader, self.id);
+            self.shared.control.note(EventKind::Leader, self.id);
         }
         self.led = leads;
         if cfg!(feature = "slowdown") {
@@ -123,6 +131,8 @@ pub(super) struct RunningClient {
     pace: Option<Box<dyn FnOnce(Nanos) -> Pace + Send>>,
     window: Option<Window>,
     is_ready: bool,
+    /// True if the conductor waits for answers.
+    reports_answers: bool,
     /// The input of a finished client.
     ignored: Vec<Frame>,
     /// The recording and the traces of a finished client.
@@ -142,6 +152,7 @@ impl RunningClient {
             pace: Some(Box::new(setup.pace(point))),
             window: None,
             is_ready: false,
+            reports_answers: point.until_answered.is_some(),
             ignored: Vec::new(),
             results: NodeReport::default(),
             shared,
@@ -176,9 +187,12 @@ impl RunningNode for RunningClient {
             self.ignored.clear();
             return Ok(());
         };
-        if let Some((at, pace)) = control.begun().and_then(|at| Some((at, self.pace.take()?))) {
+        if let Some(at) = control.begun().filter(|at| Some(at.window) != self.window) {
             self.window = Some(at.window);
-            client.start(pace(at.load_from), at.window, at.give_up_at);
+            match self.pace.take() {
+                Some(pace) => client.start(pace(at.load_from), at.window, at.give_up_at),
+                None => client.shorten(at.window, at.give_up_at),
+            }
         }
         while self.window.is_some()
             && let Some(Order::Fault { kind, on }) = orders.take()
@@ -191,6 +205,9 @@ impl RunningNode for RunningClient {
         transport.send(client.transmits())?;
         if self.meter.turn(now, self.window, || transport.counters(), Default::default) {
             control.take_past(client);
+            if self.reports_answers {
+                control.take_answers(client);
+            }
         }
         if !self.is_ready && client.ready() {
             self.is_ready = true;

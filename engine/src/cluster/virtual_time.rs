@@ -223,6 +223,9 @@ impl World {
         member.leads = leads;
         if let Actor::Client(client) = &mut member.actor {
             self.control.take_past(client);
+            if self.point.until_answered.is_some() {
+                self.control.take_answers(client);
+            }
         }
         let (departs, deadline) = (member.busy_until, member.actor.deadline());
         if let Some(written) = member.actor.take_written() {
@@ -288,10 +291,12 @@ impl Cluster for World {
     }
 
     fn begin(&mut self, begun: Begun) {
+        let has_begun = self.control.begun().is_some();
         self.control.begin(begun);
         for index in 0..self.members.len() {
             match &mut self.members[index].actor {
                 Actor::Replica(replica) => replica.measure_staleness(begun.window),
+                Actor::Client(client) if has_begun => client.shorten(begun.window, begun.give_up_at),
                 Actor::Client(client) => {
                     let pace = setup::pace(&self.point, index - self.point.cluster.replicas, self.prng.next_u64());
                     client.start(pace(begun.load_from), begun.window, begun.give_up_at);

@@ -9,7 +9,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::measure::live::Slot;
 
+mod answers;
 mod fates;
+mod intervals;
 pub mod live;
 mod packed;
 mod staleness;
@@ -17,7 +19,11 @@ mod timeline;
 mod transactions;
 pub(crate) mod v2;
 
+pub(crate) use answers::Answers;
 pub(crate) use fates::{Ending, Fate};
+pub use intervals::Interval;
+pub(crate) use intervals::Past;
+use intervals::merge_intervals;
 pub use packed::Packed;
 pub use staleness::Staleness;
 pub use timeline::{BIN_NS, Bin, SLICE_NS, Timeline};
@@ -48,6 +54,8 @@ pub struct Recorder {
     /// Commands currently in flight.
     in_flight: u64,
     in_flight_since: Nanos,
+    /// Answers in the window that were not taken yet.
+    answers: Answers,
     /// Live counters, which also cover the time outside the window.
     slot: Option<Arc<Slot>>,
     /// Measurements of transactions, which the client adds at its end.
@@ -89,15 +97,6 @@ impl Tally {
     pub(crate) fn is_void(&self) -> bool {
         self.unanswered >= self.intended
     }
-}
-
-/// The results of one second of the window.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Interval {
-    /// Commands answered in the interval.
-    pub completed: u64,
-    /// Response times of these commands. The last interval also has those answered after the window or given up.
-    pub response: Packed,
 }
 
 /// The length of an interval.
@@ -158,6 +157,7 @@ impl Recorder {
             tally: Tally::default(),
             in_flight: 0,
             in_flight_since: window.from,
+            answers: Answers::default(),
             slot: None,
             transactions: None,
         }
@@ -203,6 +203,7 @@ impl Recorder {
         }
         if self.window.contains(now) {
             self.tally.completed += commands;
+            self.answers.add(sent, commands);
             self.tally.service_sum_ns += u128::from(now.saturating_since(sent)) * u128::from(commands);
         }
     }
@@ -282,6 +283,17 @@ impl Recorder {
         }
     }
 
+    /// Closes the window earlier than planned.
+    pub(crate) fn shorten(&mut self, window: Window) {
+        self.window = window;
+        self.current_until = window.end_of_interval(self.closed());
+    }
+
+    /// Takes the answers in the window since the last call, if there were any.
+    pub(crate) fn take_answers(&mut self) -> Option<Answers> {
+        Some(std::mem::take(&mut self.answers)).filter(|answers| answers.commands > 0)
+    }
+
     /// Takes the completed intervals, if any ended since the last call.
     pub(crate) fn take_past(&mut self) -> Option<Past> {
         if self.past.intervals.is_empty() {
@@ -303,6 +315,7 @@ impl Recorder {
     /// Ends the recording. Returns the totals, and the intervals that were not taken before.
     pub(crate) fn end(mut self) -> (Recording, Past) {
         self.account_in_flight(self.window.until);
+        self.push_interval();
         while self.closed() < self.window.intervals() {
             self.push_interval();
         }
@@ -405,37 +418,6 @@ impl Recording {
         mine.late += theirs.late;
         mine.in_flight_ns += theirs.in_flight_ns;
         mine.service_sum_ns += theirs.service_sum_ns;
-    }
-}
-
-/// Completed intervals and the timeline of the same period, of one client or of all. Merging them during the run keeps
-/// memory independent of the number of clients.
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Past {
-    /// The index of the first interval.
-    first: usize,
-    intervals: Vec<Interval>,
-    timeline: Option<Box<Timeline>>,
-}
-
-impl Past {
-    /// Adds a part of a client's intervals to the sum since the start of the window.
-    pub(crate) fn merge(&mut self, part: &Self) {
-        merge_intervals(&mut self.intervals, part.first, &part.intervals);
-        if let Some(part) = &part.timeline {
-            self.timeline.get_or_insert_with(|| Box::new(part.whole())).merge(part);
-        }
-    }
-}
-
-/// Adds a client's intervals to the sum. `first` is the index of the first one.
-fn merge_intervals(all: &mut Vec<Interval>, first: usize, more: &[Interval]) {
-    if all.len() < first + more.len() {
-        all.resize_with(first + more.len(), Interval::default);
-    }
-    for (sum, interval) in all[first..].iter_mut().zip(more) {
-        sum.completed += interval.completed;
-        sum.response.merge(&interval.response);
     }
 }
 

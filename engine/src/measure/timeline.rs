@@ -73,6 +73,12 @@ impl Timeline {
         Self::new(self.window)
     }
 
+    /// Drops the bins of a whole timeline beyond a window that closed early.
+    pub(super) fn shorten(&mut self, window: Window) {
+        self.window = window;
+        self.bins.truncate(window.length_ns().div_ceil(BIN_NS) as usize);
+    }
+
     /// Records commands answered now.
     pub fn answered(&mut self, now: Nanos, commands: u64) {
         if commands == 0 || !self.window.contains(now) {

@@ -116,11 +116,12 @@ fn pass_on_privileges() -> rustix::io::Result<()> {
 
 #[cfg(test)]
 mod tests {
+    use quorumbench_testing::{or_skip, wait_until};
+
     use super::*;
     use std::fs::read_to_string;
     use std::io::Read as _;
     use std::net::{TcpListener, TcpStream};
-    use std::time::{Duration, Instant};
 
     const MTU: usize = 1400;
 
@@ -142,10 +143,7 @@ mod tests {
 
     #[test]
     fn each_reaches_each_in_packets_and_nothing_is_left() {
-        let namespaces = match build(3, MTU) {
-            Ok(namespaces) => namespaces,
-            Err(why) => return println!("skipped: {why}"),
-        };
+        let Some(namespaces) = or_skip("packets", build(3, MTU)) else { return };
         // No node sends anything unasked.
         assert!(namespaces.iter().flat_map(sent).all(|(.., packets)| packets == 0));
         let long = vec![7; 1 << 20];
@@ -175,11 +173,7 @@ mod tests {
         let mut namespaces = namespaces;
         namespaces.truncate(1);
         // The devices disappear with their other ends, whose namespaces are gone.
-        let begin = Instant::now();
-        while self::sent(&namespaces[0]).len() > 1 {
-            assert!(begin.elapsed() < Duration::from_secs(30), "{:?}", self::sent(&namespaces[0]));
-            thread::sleep(Duration::from_millis(1));
-        }
+        wait_until("only loopback is left", || self::sent(&namespaces[0]).len() == 1);
         let here = read_to_string("/proc/thread-self/net/dev").expect("devices");
         assert!(!here.contains(DEVICE), "no device was ever here: {here}");
     }

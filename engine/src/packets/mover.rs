@@ -268,6 +268,24 @@ mod tests {
     }
 
     #[test]
+    fn packets_are_due_after_their_delay_and_their_time_on_the_wire_and_no_later() {
+        const SECOND_NS: u64 = 1_000_000_000;
+        let (ends, devices) = devices(2);
+        let clock = Clock::start();
+        // At a byte a second, a packet takes 24 s.
+        let model = LinkModel { rate: Some(1), ..LinkModel::late(Duration::from_secs(3600)) };
+        let mut mover = Mover::new(&devices, links(2, &model), MTU, clock);
+        let before = clock.now();
+        (0..2).for_each(|number| _ = ends[0].send(&packet(1, number)).expect("sent"));
+        mover.take(0).expect("read");
+        let after = clock.now();
+        for takes_ns in [3624 * SECOND_NS, 3648 * SECOND_NS] {
+            let (due, _) = mover.leaving.pop_due(Nanos::NEVER).expect("a packet");
+            assert!((before + takes_ns..=after + takes_ns).contains(&due), "{due:?} after {before:?}");
+        }
+    }
+
+    #[test]
     fn losses_are_counted_and_queues_are_bounded() {
         let (ends, devices) = devices(2);
         let clock = Clock::start();

@@ -151,6 +151,8 @@ impl Discipline {
 
 #[cfg(test)]
 mod tests {
+    use quorumbench_testing::{or_skip, skip};
+
     use super::*;
     use std::net::UdpSocket;
     use std::time::Duration;
@@ -214,12 +216,12 @@ mod tests {
             Namespace::alone()?.within(|| mesh::batch("tc", &format!("qdisc add dev lo root netem {arguments}\n")))?
         };
         let (plain, seeds) = (tried("limit 1"), takes_seeds());
-        let Ok(seeds) = seeds else { return println!("skipped: {seeds:?}") };
+        let Some(seeds) = or_skip("packets", seeds) else { return };
         // Without `netem` in the kernel, valid arguments fail with `UNKNOWN` and nothing else.
         let there = match plain {
             Ok(()) => true,
             Err(why) if why.to_string().contains(UNKNOWN) => false,
-            Err(why) => return println!("skipped: {why}"),
+            Err(why) => return skip("packets", why),
         };
         for (_, seed, arguments) in links() {
             let taken = tried(arguments).map_err(|why| why.to_string());
@@ -233,10 +235,7 @@ mod tests {
     /// Uses another queueing discipline, because the kernel may lack `netem`.
     #[test]
     fn sent_packets_are_counted_per_link() {
-        let namespaces = match mesh::build(3, 1500) {
-            Ok(namespaces) => namespaces,
-            Err(why) => return println!("skipped: {why}"),
-        };
+        let Some(namespaces) = or_skip("packets", mesh::build(3, 1500)) else { return };
         let lines: String = [0, 2].map(|to| format!("qdisc add dev {} root pfifo\n", mesh::device(to))).concat();
         namespaces[1].within(|| mesh::batch("tc", &lines)).expect("a namespace").expect("every kernel has it");
         let sender =

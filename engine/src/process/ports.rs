@@ -4,7 +4,7 @@ use std::io;
 use std::net::{SocketAddr, TcpListener, UdpSocket};
 use std::os::fd::OwnedFd;
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rustix::net::{AddressFamily, SocketFlags, SocketType, getsockname, ipproto, socket_with, sockopt};
 
@@ -48,17 +48,17 @@ fn hold_for_datagrams(wanted: SocketAddr) -> io::Result<ReservedPort> {
 /// Binds the port of a replica that has died. Its listener may outlive it briefly, because the kernel releases the resources
 /// of a ring asynchronously.
 pub(crate) fn bind_again(address: SocketAddr) -> io::Result<TcpListener> {
-    let begin = Instant::now();
-    loop {
+    for _ in 1..MAX_TRIES {
         match bind(address) {
-            Err(error) if error.kind() == io::ErrorKind::AddrInUse && begin.elapsed() < LET_GO => thread::sleep(RETRY),
+            Err(error) if error.kind() == io::ErrorKind::AddrInUse => thread::sleep(RETRY),
             bound => return bound,
         }
     }
+    bind(address)
 }
 
-/// Longest time to wait for a port to become free.
-const LET_GO: Duration = Duration::from_secs(2);
+/// Most tries to bind a port: about two seconds of them, not counting a stall of the machine.
+const MAX_TRIES: u32 = 2000;
 
 const RETRY: Duration = Duration::from_millis(1);
 

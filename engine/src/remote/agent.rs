@@ -12,7 +12,7 @@ use std::os::unix::process::ExitStatusExt as _;
 use std::process::{self, Child};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::thread::{self, JoinHandle};
+use std::thread;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -24,10 +24,10 @@ use super::connection::SILENCE;
 use super::echo::{self, Echo};
 use super::logs::Logs;
 use super::message::{FromAgent, Hello, Question, ToAgent};
+use super::observer::Observer;
 use crate::host::disk::Disk;
 use crate::host::doctor::{Counts, Deltas, examine, try_out};
-use crate::host::{self, CoreTimes, CoreUse, Root};
-use crate::measure::Window;
+use crate::host::{self, Root};
 use crate::process::channel::{Inlet, Outlet};
 use crate::process::child::{self, ChildError};
 use crate::process::ports::{self, ReservedPort};
@@ -98,8 +98,7 @@ struct Agent {
 struct PointState {
     ports: Vec<ReservedPort>,
     echoes: Vec<Echo>,
-    /// Thread that reads the use of the cores in the window.
-    observer: Option<JoinHandle<Option<CoreUse>>>,
+    observer: Option<Observer>,
     /// Removed last, when no process writes to it any more.
     logs: Option<Logs>,
 }
@@ -224,13 +223,15 @@ impl Agent {
                 encode(&Disk::probe(Logs::create(&within)?.path(), direct, logs)?)
             }
             Question::Observe(window) => {
-                let observer = thread::Builder::new().name("cores".into()).spawn(move || observe(window))?;
-                self.point.lock().observer = Some(observer);
+                match &mut self.point.lock().observer {
+                    Some(observer) => observer.shorten(window),
+                    none => *none = Some(Observer::start(window)?),
+                }
                 encode(&())
             }
             Question::CoreUse => {
                 let observer = self.point.lock().observer.take();
-                encode(&observer.and_then(|observer| observer.join().ok()?))
+                encode(&observer.and_then(Observer::finish))
             }
             Question::Echo { at, datagrams } => {
                 let echo = Echo::listen(at, datagrams)?;
@@ -302,14 +303,4 @@ impl Running {
 
 fn encode(answer: &impl Serialize) -> io::Result<Vec<u8>> {
     postcard::to_allocvec(answer).map_err(io::Error::other)
-}
-
-/// Reads the use of this host's cores in `window`; `None` if the host does not tell.
-fn observe(window: Window) -> Option<CoreUse> {
-    let cores = host::core_ids();
-    let [before, after] = [window.from, window.until].map(|at| {
-        thread::sleep(Duration::from_nanos(at.saturating_since(now())));
-        CoreTimes::read(&Root::default(), &cores)
-    });
-    after.used_since(&before)
 }

@@ -71,7 +71,7 @@ pub(super) enum Question {
     Release,
     /// Measures the disk of a folder: `Disk`.
     Disk { within: PathBuf, direct: bool, logs: usize },
-    /// Observes the use of the host's cores in this window, on the host's monotonic clock.
+    /// Observes the use of the host's cores in this window, on the host's monotonic clock. A second window closes the first early.
     Observe(Window),
     /// The use of the cores in the observed window: `Option<CoreUse>`.
     CoreUse,

@@ -32,6 +32,7 @@ mod judge;
 mod list;
 mod logs;
 mod message;
+mod observer;
 mod point;
 mod reach;
 

@@ -130,8 +130,8 @@ impl StoredRun {
         let resolved = Spec::from_resolved(stored, "manifest.json").map(|spec| spec.resolved());
         let spec = resolved.as_ref().unwrap_or(stored);
         let condition = |(name, pointer): (&'static str, &str)| {
-            let is_empty = |value: &&Json| value.as_array().is_some_and(Vec::is_empty);
-            (name, spec.pointer(pointer).filter(|value| !is_empty(value)).cloned().unwrap_or_default())
+            let is_unset = |value: &&Json| value.as_array().is_some_and(Vec::is_empty) || value.as_u64() == Some(0);
+            (name, spec.pointer(pointer).filter(|value| !is_unset(value)).cloned().unwrap_or_default())
         };
         Some(CONDITIONS.into_iter().map(condition).collect())
     }
@@ -150,8 +150,13 @@ impl StoredRun {
 }
 
 /// Settings that define an experiment but are no axes, with their places in a spec (RFC 6901).
-const CONDITIONS: [(&str, &str); 4] =
-    [("run.warmup", "/run/warmup"), ("run.duration", "/run/duration"), ("links", "/links"), ("faults", "/faults")];
+const CONDITIONS: [(&str, &str); 5] = [
+    ("run.warmup", "/run/warmup"),
+    ("run.duration", "/run/duration"),
+    ("run.until_answered", "/run/until_answered"),
+    ("links", "/links"),
+    ("faults", "/faults"),
+];
 
 /// Returns the default value of an axis, for configs that leave it out; `None` without a default, or for an unknown axis.
 pub(crate) fn default_of(axis: &str) -> Option<String> {

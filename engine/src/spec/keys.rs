@@ -187,6 +187,9 @@ table! {
         /// duration of the measurement
         DURATION = key("duration", duration(Duration::from_millis(1), DAY), "5s")
             .applied_by(|to, value| to.run.duration = value.duration());
+        /// answers after which the measurement ends, with the duration as its limit; each start and end of a fault waits for as many; 0 for the whole duration
+        UNTIL_ANSWERED = key("until_answered", count(0, i64::MAX as u64), "0")
+            .applied_by(|to, value| to.point.until_answered = Some(value.get()).filter(|&commands| commands > 0));
         /// runs of each point, each on a fresh cluster
         REPETITIONS = key("repetitions", count(1, 1000), "1")
             .applied_by(|to, value| to.run.repetitions = value.count());

@@ -54,6 +54,9 @@ pub struct Point {
     pub database: Database,
     /// Updates and faults for `crdt` and `database`.
     pub replication: Replication,
+    /// Answers after which the window closes and faults go on; `None` if only the clock counts.
+    #[serde(default)]
+    pub(crate) until_answered: Option<u64>,
     /// Value of each axis that applies to this point, in the table's order.
     #[serde(skip)]
     pub(super) coordinates: Vec<(&'static str, Value)>,

@@ -11,5 +11,6 @@ mod sim;
 mod spec_errors;
 mod transactions;
 mod unanswered;
+mod until_answered;
 mod virtual_faults;
 mod virtual_time;

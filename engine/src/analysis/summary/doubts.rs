@@ -106,6 +106,10 @@ fn say_checked(rows: &[Row<'_>], say: &mut dyn FnMut(&str)) {
         let but =
             if runs.iter().any(|run| run.axis("scheme") == "none") { ", except with the scheme none" } else { "" };
         say(&format!(" all runs were checked: transactions are atomic and strictly serializable{but}"));
+        let unsettled: u64 = runs.iter().filter_map(|run| Some(run.transactions.as_ref()?.unsettled)).sum();
+        if unsettled > 0 {
+            say(&format!(" termination (AC5) was not checked for {unsettled} that were unsettled at the end"));
+        }
     } else if unverified == 0 {
         say(&format!(" all runs were checked and are linearizable{stale}"));
     } else {

@@ -195,6 +195,16 @@ const PAUSE: Duration = Duration::from_micros(200);
 mod tests {
     use super::*;
 
+    /// A stopped process learns of a pause only from its end.
+    #[test]
+    fn bytes_of_catching_up_count_from_the_end_of_a_fault() {
+        for kind in [FaultKind::Pause, FaultKind::Partition] {
+            let mut faults = ActiveFaults { received: 100, ..ActiveFaults::default() };
+            faults.switch(kind, false, 9_000);
+            assert_eq!(faults.received, 9_000, "{kind:?}");
+        }
+    }
+
     #[test]
     fn each_fault_is_caught_up_with_by_itself() {
         let behind = [(100, 7_000), (200, 9_000)].map(|(slot, received)| CatchUpTarget { slot, received });

@@ -63,6 +63,7 @@ pub(crate) struct FaultPlan {
     change: Option<(usize, WantedVoters)>,
     /// Events of the whole cluster, which no single replica reports.
     pub(crate) events: Vec<(Nanos, EventKind, NodeId)>,
+    turned_at: Nanos,
     sampled_at: Nanos,
     prng: Prng,
 }
@@ -92,6 +93,13 @@ pub(crate) struct Done {
     pub(super) died_since: PeerSet,
     /// Samples of the replica's lag and log from then on, until the next fault.
     pub(crate) samples: Vec<Sample>,
+}
+
+impl Done {
+    /// Returns the time of the order that ended the fault, or else of the one that started it.
+    pub(super) fn last_step(&self) -> Option<Nanos> {
+        self.ended.or(self.began)
+    }
 }
 
 /// Lag and log size of the replica hit by a fault, compared with the others.
@@ -130,6 +138,7 @@ impl FaultPlan {
             removed: PeerSet::EMPTY,
             change: None,
             events: Vec::new(),
+            turned_at: Nanos::ZERO,
             sampled_at: Nanos::ZERO,
             prng: Prng::new(seed),
         }
@@ -149,6 +158,7 @@ impl FaultPlan {
     /// Starts and ends faults that are due. A fault waits while it has no target, or while another of its kind is in
     /// progress on its target, so that each has a start and an end of its own. Later faults wait with it.
     pub(crate) fn turn(&mut self, now: Nanos, cluster: &mut dyn FaultTarget) -> Result<(), DriveError> {
+        self.turned_at = now;
         self.sample(now, cluster);
         while let Some((_, index)) = self.ends.pop_if(|(at, _)| *at <= now) {
             self.end(now, index, cluster)?;
@@ -163,6 +173,25 @@ impl FaultPlan {
         }
         self.reconfigure(now, cluster);
         Ok(())
+    }
+
+    /// Delays the next start or end of a fault until `earliest`, and all later ones by as much. Call it before a turn.
+    pub(crate) fn postpone(&mut self, earliest: Nanos) {
+        // A fault that was due in the last turn waits for its target, which a later step may bring back.
+        let steps = self.begins.iter_mut().chain(&mut self.ends).map(|(at, _)| at);
+        let mut steps: Vec<_> = steps.filter(|at| **at > self.turned_at).collect();
+        let delay_ns = steps.iter().map(|at| earliest.saturating_since(**at)).max().unwrap_or_default();
+        steps.iter_mut().for_each(|at| **at += delay_ns);
+    }
+
+    /// Returns whether no fault is left to start or end.
+    pub(crate) fn is_over(&self) -> bool {
+        self.begins.is_empty() && self.ends.is_empty()
+    }
+
+    /// Lists each fault with its record so far.
+    pub(super) fn records(&self) -> impl Iterator<Item = (&Fault, &Done)> {
+        self.faults.iter().zip(&self.done)
     }
 
     /// Returns each fault with its record.
@@ -356,7 +385,7 @@ impl FaultPlan {
     /// Returns the faults in progress on a replica.
     fn going_on(&self, node: usize) -> impl Iterator<Item = (&Fault, &Done)> {
         let goes_on = move |done: &Done| done.node == Some(node) && done.ended.is_none();
-        self.faults.iter().zip(&self.done).filter(move |(_, done)| goes_on(done))
+        self.records().filter(move |(_, done)| goes_on(done))
     }
 
     /// Returns whether a fault of this kind is in progress: on this replica and with an end, or on the whole cluster.

@@ -1,0 +1,99 @@
+//! Pacing of a point by its answers: `run.until_answered`.
+//!
+//! A *step* is the start or the end of a fault, or the end of the window. Each step waits until the one before has taken
+//! effect, and the cluster has answered enough commands that were sent after that. So a stall of the machine delays a point,
+//! and does not change what happens in it.
+
+use quorumbench_protocols::{Nanos, NodeId};
+
+use super::plan::{Done, FaultPlan};
+use crate::cluster::control::Control;
+use crate::cluster::event::{Event, EventKind, voters_up};
+use crate::measure::Window;
+use crate::spec::{Fault, FaultKind, Point, Target};
+
+/// Decides when a point may take its next step.
+pub(crate) struct Pacer<'a> {
+    point: &'a Point,
+    /// Answers to wait for after each step.
+    commands: u64,
+    window: Window,
+    /// Time of the step whose answers are being counted; `None` before the first.
+    counted_step: Option<Nanos>,
+}
+
+/// State of a point since its last step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Progress {
+    /// The step has not taken effect, or answers are missing.
+    Waiting,
+    /// Enough commands were answered.
+    Answered,
+    /// The step has taken effect, and the faults may allow no answers.
+    OutOfService,
+}
+
+impl<'a> Pacer<'a> {
+    /// Creates the pacer of a point; `None` if the clock alone paces it.
+    pub(crate) fn of(point: &'a Point, window: Window, control: &Control) -> Option<Self> {
+        let commands = point.until_answered?;
+        control.count_answers_from(window.from);
+        Some(Self { point, commands, window, counted_step: None })
+    }
+
+    pub(crate) fn progress(&mut self, now: Nanos, plan: &FaultPlan, control: &Control) -> Progress {
+        let events = control.events(&plan.events);
+        let last_step = plan.records().filter_map(|(_, done)| done.last_step()).max();
+        let stepped = || plan.records().filter(|(_, done)| last_step.is_some() && done.last_step() == last_step);
+        if self.counted_step != last_step {
+            if !stepped().all(|(fault, done)| self.has_taken_effect(fault, done, plan, &events)) {
+                return Progress::Waiting;
+            }
+            self.counted_step = last_step;
+            control.count_answers_from(now);
+        }
+        if !self.can_answer(plan, &events) {
+            return Progress::OutOfService;
+        }
+        let has_recovered = stepped().all(|(fault, done)| has_recovered(fault, done, plan, &events));
+        if has_recovered && control.answered() >= self.commands { Progress::Answered } else { Progress::Waiting }
+    }
+
+    /// Returns whether the target has reported the last step of a fault, or cannot.
+    fn has_taken_effect(&self, fault: &Fault, done: &Done, plan: &FaultPlan, events: &[Event]) -> bool {
+        let (Some(node), Some(ordered)) = (done.node, done.last_step()) else { return true };
+        let node = NodeId(node as u32);
+        let name = EventKind::of_fault(fault.kind, done.ended.is_none()).name();
+        let ordered_ns = ordered.saturating_since(self.window.from).cast_signed();
+        let is_reported = |event: &Event| event.node == node && event.kind.name() == name && event.at_ns >= ordered_ns;
+        events.iter().any(is_reported) || is_held_up(node, done, plan)
+    }
+
+    /// Returns whether no fault is in progress, or the clients and a majority of the voters are known to be up.
+    fn can_answer(&self, plan: &FaultPlan, events: &[Event]) -> bool {
+        let has_majority = voters_up(self.point, events).last().is_some_and(|(_, voters)| voters.is_majority());
+        in_progress(plan).all(|(fault, _)| has_majority && fault.target != Target::Client)
+    }
+}
+
+/// Returns whether a change of membership is committed, and the replicas that a fault left behind have caught up.
+fn has_recovered(fault: &Fault, done: &Done, plan: &FaultPlan, events: &[Event]) -> bool {
+    let is_its = |kind| matches!(kind, EventKind::CaughtUp { slot, .. } if Some(slot) == done.behind);
+    let has_caught_up = |node| events.iter().any(|event| event.node == node && is_its(event.kind));
+    let is_changing = matches!(fault.kind, FaultKind::Reconfigure { .. }) && done.ended.is_none();
+    let behind = done.catching_up.minus(done.died_since);
+    !is_changing && behind.iter().all(|node| has_caught_up(node) || is_held_up(node, done, plan))
+}
+
+/// Returns whether a fault other than `own` may keep a node from obeying, or from catching up.
+fn is_held_up(node: NodeId, own: &Done, plan: &FaultPlan) -> bool {
+    in_progress(plan).filter(|(_, done)| !std::ptr::eq(*done, own)).any(|(fault, done)| match fault.kind {
+        FaultKind::Kill | FaultKind::Pause | FaultKind::Partition => done.node == Some(node.0 as usize),
+        FaultKind::Split { .. } => true,
+        _ => false,
+    })
+}
+
+fn in_progress(plan: &FaultPlan) -> impl Iterator<Item = (&Fault, &Done)> {
+    plan.records().filter(|(_, done)| done.began.is_some() && done.ended.is_none())
+}

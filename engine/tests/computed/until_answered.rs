@@ -1,0 +1,98 @@
+//! Points that end on their answers, in virtual time.
+
+use std::time::Duration;
+
+use quorumbench::cluster::{EventKind, Fault, FaultKind, Outcome, Target};
+
+use crate::support::desk::{Desk, fails};
+use crate::support::measure;
+
+const MS: u64 = 1_000_000;
+
+/// Measures one command per millisecond, each answered after 2 ms, until 100 are answered.
+fn paced(duration: &str, faults: &[Fault]) -> Outcome {
+    let config = format!(
+        "cluster = {{ transport = 'sim', election_timeout = '300ms', heartbeat = '10ms' }}
+        load = {{ arrival = 'constant', rate = 1000, resend = '10ms' }}
+        network = {{ delay = '1ms', client_delay = '0us' }}
+        run = {{ warmup = '50ms', duration = '{duration}', until_answered = 100 }}"
+    );
+    measure(&config, faults)
+}
+
+fn ms(milliseconds: u64) -> Duration {
+    Duration::from_millis(milliseconds)
+}
+
+/// Returns the first event of a kind in the window, in milliseconds.
+fn first_ms(outcome: &Outcome, name: &str) -> u64 {
+    let event = outcome.events.iter().find(|event| event.at_ns >= 0 && event.kind.name() == name);
+    event.unwrap_or_else(|| panic!("no {name} in {:?}", outcome.events)).at_ns.cast_unsigned() / MS
+}
+
+#[test]
+fn the_window_closes_on_the_answers_and_its_figures_are_of_that_length() {
+    let outcome = paced("1m", &[]);
+    let (tally, length_ms) = (outcome.recording.tally, outcome.window_ns / MS);
+    assert!((101..=104).contains(&length_ms), "{length_ms} ms");
+    assert!(tally.completed.abs_diff(length_ms) <= 1 && tally.intended.abs_diff(length_ms) <= 1, "{tally:?}");
+    assert!(outcome.busiest.commands.abs_diff(length_ms) <= 1, "{:?}", outcome.busiest);
+    assert_eq!((tally.unanswered, outcome.recording.intervals.len()), (0, 1));
+}
+
+#[test]
+fn the_duration_is_the_limit() {
+    assert_eq!(paced("40ms", &[]).window_ns, 40 * MS);
+}
+
+#[test]
+fn each_step_of_a_fault_waits_for_answers_to_commands_sent_after_the_last() {
+    let outcome = paced("1m", &[Fault::new(Duration::ZERO, FaultKind::Kill).lasting(ms(1))]);
+    let [killed, leader, restarted] = ["killed", "leader", "restarted"].map(|name| first_ms(&outcome, name));
+    assert!((101..=104).contains(&killed) && leader > killed + 280, "{:?}", outcome.events);
+    assert!((leader..leader + 110).contains(&restarted), "{:?}", outcome.events);
+    assert!((100..120).contains(&(outcome.window_ns / MS - restarted)), "{} ns", outcome.window_ns);
+    assert!(outcome.faults[0].catch_up_ns.is_some() && outcome.faults[0].gap_ns > Some(280 * MS));
+}
+
+#[test]
+fn faults_keep_their_order_and_at_least_their_distances() {
+    let pause = Fault::new(ms(500), FaultKind::Pause).on(Target::Id(2)).lasting(ms(1000));
+    let slow = Fault::new(ms(501), FaultKind::Slow { factor: 2 }).on(Target::Id(1));
+    let outcome = paced("1m", &[pause, slow]);
+    let [paused, slowed, resumed] = ["paused", "slowed", "resumed"].map(|name| first_ms(&outcome, name));
+    assert!(paused == 500 && (600..606).contains(&slowed) && resumed == slowed + 999, "{:?}", outcome.events);
+}
+
+#[test]
+fn a_fault_that_waits_for_its_target_does_not_hold_up_the_end_that_frees_it() {
+    let pause = |at| Fault::new(ms(at), FaultKind::Pause).on(Target::Id(2)).lasting(ms(200));
+    let outcome = paced("1m", &[pause(0), pause(100)]);
+    assert_eq!(outcome.events.iter().filter(|event| event.kind == EventKind::Resumed).count(), 2);
+    assert!(outcome.window_ns < 1000 * MS, "{} ns", outcome.window_ns);
+}
+
+#[test]
+fn no_answers_are_awaited_without_a_majority() {
+    let kills = [1, 2].map(|id| Fault::new(Duration::ZERO, FaultKind::Kill).on(Target::Id(id)));
+    let for_good = paced("1m", &kills);
+    assert!(for_good.window_ns < 110 * MS && for_good.recording.tally.unanswered > 0, "{} ns", for_good.window_ns);
+    let for_a_while = paced("1m", &kills.map(|kill| kill.lasting(ms(50))));
+    assert_eq!(first_ms(&for_a_while, "restarted"), first_ms(&for_a_while, "killed") + 50);
+    assert_eq!(for_a_while.recording.tally.unanswered, 0);
+}
+
+#[test]
+fn the_key_is_refused_without_clients_and_named_when_two_runs_differ_in_it() {
+    let desk = Desk::new(
+        "name = 'x'\ncluster.transport = 'sim'\nload.rate = 500\nrun = { warmup = '1ms', duration = '50ms' }",
+    );
+    fails(&desk.run(&["run", "swim", "--set", "until_answered=5"]), 2, &["`run.until_answered` does nothing with"]);
+    let [whole, short] = ["0", "5"].map(|answers| {
+        let said = desk.run(&["run", "x.toml", "--out", answers, "--set", &format!("until_answered={answers}")]);
+        assert_eq!(said.code, Some(0), "{said:?}");
+        desk.only_run(answers).display().to_string()
+    });
+    let said = desk.run(&["compare", &whole, &short]).out.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(said.contains("run.until_answered is none in base and 5 in new"), "{said}");
+}
