@@ -4,6 +4,7 @@
 mod any_node;
 mod bundled;
 mod check;
+mod ci;
 mod cli;
 mod computed;
 mod consumers;

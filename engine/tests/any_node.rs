@@ -82,10 +82,12 @@ fn any_node_answers_over_tcp() {
         cluster = { protocol = ['raft', 'multipaxos'], machine = 'kv', observers = 1, entry = 'forward' }
         load = { rate = 500, reads = 0.5, keys = 'uniform:5' }
         reads = { mode = 'index', followers = true }
-        run = { warmup = '10ms', duration = '1s' }",
+        run = { warmup = '10ms' }",
     );
-    let said = desk.run(&["run", "x.toml", "--quiet", "--check", "--set", "election_timeout=2s"]);
+    let said =
+        desk.run(&[vec!["run", "x.toml", "--quiet", "--check"], support::set_arguments(support::PATIENT)].concat());
     assert_eq!(said.code, Some(0), "{said:?}");
+    assert_eq!(support::points_on_disk(&desk.only_run("results")).len(), 2);
 }
 
 #[test]

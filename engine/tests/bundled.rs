@@ -83,7 +83,9 @@ fn builds_in_turn_and_processes_take_a_bundled_config() {
 
     let desk = Desk::new("");
     let processes = ["--set", "placement=processes", "--set", "transport=tokio-tcp", "--point", "1"];
-    let said = desk
-        .run(&[&["run", "quickstart", "--quiet"], &SHORT[2..], &processes, &["--set", "run.duration=1200ms"]].concat());
+    let said = desk.run(
+        &[&["run", "quickstart", "--quiet"], &SHORT[2..], &processes, &support::set_arguments(support::PATIENT)]
+            .concat(),
+    );
     assert_eq!(said.code, Some(0), "{said:?}");
 }

@@ -9,13 +9,14 @@ use crate::support::desk::program;
 use quorumbench::check::witness::{Asked, Trace};
 use quorumbench::cluster::{EventKind, Fault, FaultKind, Outcome};
 use quorumbench::spec::MachineName;
-use support::checked::{CONFIG, NULL, PATIENT, checked};
-use support::points_on_disk;
+use support::checked::{CONFIG, NULL, checked};
+use support::{PATIENT, points_on_disk, set_arguments};
 
-fn leader_dies(transport: &str, down_for_ms: u64, more: &[&str]) -> (Outcome, Trace) {
-    let fault = Fault::new(Duration::from_millis(200), FaultKind::Kill).lasting(Duration::from_millis(down_for_ms));
+fn leader_dies(transport: &str, more: &[&str]) -> (Outcome, Trace) {
+    let fault = Fault::new(Duration::ZERO, FaultKind::Kill).lasting(Duration::from_millis(1));
     let transport = format!("transport={transport}");
-    let (outcome, trace) = checked(&[&[&*transport, "duration=3s"], more].concat(), &[fault]);
+    let (outcome, trace) = checked(&[&[&*transport], more].concat(), &[fault]);
+    support::assert_succeeded(&outcome);
     assert!(outcome.events.iter().any(|event| event.kind == EventKind::Restarted), "{:?}", outcome.events);
     let replicated = trace.replicas.iter().filter(|replica| !replica.applied.is_empty()).count();
     assert_eq!(replicated, 3, "the trace of a replica outlives its thread");
@@ -26,8 +27,8 @@ fn leader_dies(transport: &str, down_for_ms: u64, more: &[&str]) -> (Outcome, Tr
 #[ignore = "long"]
 fn a_leader_that_dies_and_returns_breaks_nothing() {
     for transport in ["mem", "tokio-tcp"] {
-        leader_dies(transport, 250, NULL);
-        leader_dies(transport, 250, &[]);
+        leader_dies(transport, NULL);
+        leader_dies(transport, &[]);
     }
 }
 
@@ -36,7 +37,7 @@ fn a_leader_that_dies_and_returns_breaks_nothing() {
 fn a_leader_that_returns_to_a_shorter_log_is_sent_a_snapshot() {
     for machine in [NULL, &[]] {
         let (outcome, trace) =
-            leader_dies("mem", 2000, &[machine, &["snapshot_slots=64", "window=32", "duration=5s"]].concat());
+            leader_dies("mem", &[machine, &["snapshot_slots=64", "window=32", "until_answered=2000"]].concat());
         let totals = &outcome.totals;
         assert!(totals.iter().any(|stats| stats.restored > 0), "{totals:?}");
         assert!(totals.iter().map(|stats| stats.snapshots).sum::<u64>() > 1, "{totals:?}");
@@ -69,7 +70,7 @@ fn snapshots_all_the_time_change_no_answer() {
 
 #[test]
 fn leadership_that_is_handed_over_breaks_nothing() {
-    let faults = [50, 120, 190].map(|at| Fault::new(Duration::from_millis(at), FaultKind::Transfer));
+    let faults = [0, 10, 20].map(|at| Fault::new(Duration::from_millis(at), FaultKind::Transfer));
     checked(&[], &faults);
 }
 
@@ -83,16 +84,17 @@ fn floors_hold_while_nothing_happens_to_them() {
 
 #[test]
 fn a_real_run_that_is_tampered_with_is_found_out() {
-    let (_, honest) = checked(&[], &[]);
+    let (_, honest) = checked(&["until_answered=1000"], &[]);
     let property = |mutate: &dyn Fn(&mut Trace)| {
         let mut trace = honest.clone();
         mutate(&mut trace);
         trace.verify(MachineName::Kv).expect_err("it was tampered with").property()
     };
-    let longest = (0..3).max_by_key(|&replica| honest.replicas[replica].applied.len()).expect("three replicas");
+    let mut by_length = [0, 1, 2];
+    by_length.sort_by_key(|&replica| honest.replicas[replica].applied.len());
+    let [_, other, longest] = by_length;
     let only = |trace: &mut Trace| trace.replicas = vec![trace.replicas[longest].clone()];
-    let other = (longest + 1) % 3;
-    assert!(honest.replicas[other].applied.len() > 20, "the followers follow");
+    assert!(honest.replicas[other].applied.len() > 20, "a majority follows");
     assert_eq!(property(&|trace| trace.replicas[other].applied.swap(10, 11)), "state machine safety");
     let twice = |trace: &mut Trace| {
         only(trace);
@@ -117,7 +119,7 @@ fn a_real_run_that_is_tampered_with_is_found_out() {
     assert_eq!(property(&late), "real-time order");
     let lied_to = |trace: &mut Trace| {
         let told = |asked: &&mut Asked| asked.answered_ns != Asked::UNANSWERED && asked.commands > 0;
-        trace.clients[1].asked.iter_mut().rfind(told).expect("some").told ^= 1 << 40;
+        trace.clients.iter_mut().flat_map(|client| &mut client.asked).rfind(told).expect("some").told ^= 1 << 40;
     };
     assert_eq!(property(&lied_to), "results");
 }
@@ -130,7 +132,7 @@ fn the_result_says_that_it_was_checked_only_if_it_was() {
         let out = folder.path().join(format!("out-{expected}"));
         let mut command = program();
         command.args(["run", "x.toml", "--quiet", "--out"]).arg(&out).args(arguments).current_dir(&folder);
-        command.args(PATIENT.iter().flat_map(|set| ["--set", set]));
+        command.args(set_arguments(PATIENT));
         let output = command.output().expect("the program can be run");
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         let table = String::from_utf8(output.stdout).expect("UTF-8");

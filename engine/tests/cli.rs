@@ -4,24 +4,21 @@ use crate::support;
 
 use std::ffi::OsStr;
 use std::fs::{self, File};
-use std::io::{BufRead, BufReader, PipeWriter, Read, Write};
+use std::io::PipeWriter;
 use std::net::TcpListener;
-use std::os::fd::AsRawFd;
 use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::time::Duration;
 
-use rustix::fs::OFlags;
+use quorumbench_testing::skip;
 use rustix::process::Signal;
 use serde_json::Value as Json;
 use support::alive::wait_until;
-use support::desk::{Desk, PROGRAM, Said, end, fails, one_server, signal, whole};
+use support::desk::{Desk, MANY_POINTS, PROGRAM, Said, end, fails, one_server, pipe_with_room, signal, whole};
 use support::{manifest, points_on_disk};
 
 fn five_points() -> String {
-    one_server("five", &[1000, 1100, 1200, 1300, 1400], "10ms", "1s")
+    one_server("five", &[1000, 1100, 1200, 1300, 1400])
 }
 
 #[test]
@@ -271,110 +268,79 @@ fn folders_are_named_by_time_and_experiment_and_never_shared() {
     }
 }
 
-fn stopped_in_the_third_of_five(by: Signal) {
+/// Starts a run of 5,000 points through `env`, whose option says what SIGHUP does.
+fn long_run(desk: &Desk, hangups: &str) -> Child {
+    let mut command = Command::new("env");
+    command.args([hangups, PROGRAM, "run", "x.toml"]).args(MANY_POINTS).current_dir(&desk.folder);
+    command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("run")
+}
+
+fn stopped_after_two_points(by: Signal) {
     let desk = Desk::new(&five_points());
-    let mut child = desk.command(&["run", "x.toml", "--set", "run.duration=1s"]).spawn().expect("run");
-    let mut err = BufReader::new(child.stderr.take().expect("piped"));
-    let mut lines = String::new();
-    while lines.matches("commands/s").count() < 2 {
-        assert!(err.read_line(&mut lines).expect("UTF-8") > 0, "{lines}");
-    }
+    let child = long_run(&desk, "--default-signal=HUP");
+    let before = desk.wait_for_points(2);
     signal(&child, by);
-    err.read_to_string(&mut lines).expect("UTF-8");
     let said = end(child);
-    assert_eq!(said.code, Some(1), "{said:?} {lines}");
+    assert_eq!(said.code, Some(1), "{said:?}");
     let dir = desk.only_run("results");
-    assert_eq!(points_on_disk(&dir).len(), 2);
+    let points = points_on_disk(&dir);
+    assert!(points.len() >= before && points.iter().all(|point| point.commands >= 20 && point.errors == 0));
     let manifest = manifest(&dir);
-    assert_eq!((manifest["state"].as_str(), manifest["finished_points"].as_u64()), (Some("interrupted"), Some(2)));
+    assert_eq!((&manifest["state"], &manifest["finished_points"]), (&"interrupted".into(), &points.len().into()));
     assert!(dir.join("report.html").exists(), "what was finished is drawn");
-    assert_eq!((manifest["planned_points"].as_u64(), manifest["error"].as_str()), (Some(5), Some("interrupted")));
+    assert_eq!((manifest["planned_points"].as_u64(), manifest["error"].as_str()), (Some(5000), Some("interrupted")));
     let name = dir.file_name().and_then(OsStr::to_str).expect("UTF-8");
-    let where_it_is = format!("2 of 5 points are finished and stored in results/{name}");
-    assert!(lines.contains("error: interrupted") && lines.contains(&where_it_is), "{lines}");
+    let where_it_is = format!("{} of 5000 points are finished and stored in results/{name}", points.len());
+    assert!(said.err.contains("error: interrupted") && said.err.contains(&where_it_is), "{}", said.err);
     assert!(!dir.join("manifest.json.new").exists());
     assert!(said.out.contains(&format!("Results: results/{name}")), "the table of what there is: {}", said.out);
 }
 
 #[test]
 fn ctrl_c_keeps_what_was_finished() {
-    stopped_in_the_third_of_five(Signal::INT);
+    stopped_after_two_points(Signal::INT);
 }
 
 #[test]
 #[ignore = "long"]
 fn sigterm_keeps_what_was_finished() {
-    stopped_in_the_third_of_five(Signal::TERM);
+    stopped_after_two_points(Signal::TERM);
 }
 
 #[test]
 #[ignore = "long"]
 fn a_terminal_that_goes_away_keeps_what_was_finished() {
-    if ignores_hangups() {
-        return println!("skipped: whoever runs this is to be left running, and so is what it starts");
-    }
-    stopped_in_the_third_of_five(Signal::HUP);
-}
-
-/// Returns whether this process ignores SIGHUP, as under `nohup`.
-fn ignores_hangups() -> bool {
-    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:")).map(str::trim);
-    let set = ignored.and_then(|set| u64::from_str_radix(set, 16).ok()).unwrap_or(0);
-    set & 1 << (Signal::HUP.as_raw() - 1) != 0
+    stopped_after_two_points(Signal::HUP);
 }
 
 #[test]
 #[ignore = "long"]
 fn a_run_that_ignores_sighup_survives_its_terminal() {
     let desk = Desk::new(&five_points());
-    let script = "trap '' HUP; exec \"$@\"";
-    let mut command = Command::new("sh");
-    command.args(["-c", script, "sh", PROGRAM, "run", "x.toml"]).current_dir(&desk.folder);
-    let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("a shell");
-    let mut line = String::new();
-    let mut err = BufReader::new(child.stderr.take().expect("piped"));
-    while !line.contains("commands/s") {
-        assert!(err.read_line(&mut line).expect("UTF-8") > 0, "{line}");
-    }
+    let child = long_run(&desk, "--ignore-signal=HUP");
+    desk.wait_for_points(1);
     signal(&child, Signal::HUP);
-    err.read_to_string(&mut line).expect("UTF-8");
-    assert_eq!(end(child).code, Some(0), "{line}");
-    assert_eq!(points_on_disk(&desk.only_run("results")).len(), 5);
-}
-
-/// Fills a pipe that nobody reads, so that the next write to it blocks.
-fn fill(writer: &PipeWriter) {
-    // Opens the pipe again, so that the program's own end stays blocking.
-    let path = format!("/proc/self/fd/{}", writer.as_raw_fd());
-    let flags = OFlags::NONBLOCK.bits().cast_signed();
-    let mut own = File::options().write(true).custom_flags(flags).open(path).expect("a pipe");
-    while own.write(b".").is_ok() {}
+    // An interrupted run stores at most the point that it had just measured.
+    desk.wait_for_points(desk.wait_for_points(1) + 3);
+    signal(&child, Signal::INT);
+    assert_eq!(end(child).code, Some(1));
 }
 
 #[test]
 #[ignore = "long"]
 fn a_second_ctrl_c_ends_it_at_once() {
     let desk = Desk::new(&five_points());
-    let (reader, writer) = std::io::pipe().expect("a pipe");
-    let mut command = desk.command(&["run", "x.toml", "--set", "run.duration=1500ms"]);
-    let mut child = command.stderr(writer.try_clone().expect("a copy")).spawn().expect("run");
-    let has_stored = |count: usize| {
-        let run = fs::read_dir(desk.path("results")).into_iter().flatten().flatten().next();
-        let text = run.and_then(|run| fs::read_to_string(run.path().join("points.jsonl")).ok());
-        text.is_some_and(|text| text.matches('\n').count() >= count)
-    };
-    wait_until("a first point", || has_stored(1));
-    assert!(BufReader::new(&reader).lines().any(|line| line.expect("UTF-8").contains("commands/s")));
-    // The full pipe blocks the report of the second point, so the first signal has no effect.
-    fill(&writer);
-    wait_until("a second point", || has_stored(2));
+    // The full pipe blocks the table that follows the first signal.
+    let (_reader, writer) = pipe_with_room(0);
+    let mut child = desk.command(&["run", "x.toml"]).args(MANY_POINTS).stdout(writer).spawn().expect("run");
+    desk.wait_for_points(2);
     signal(&child, Signal::INT);
-    std::thread::sleep(Duration::from_secs(1));
-    assert!(child.try_wait().expect("a child").is_none(), "it would clean up, if it could");
+    wait_until("the run is closed", || desk.stored("manifest.json").contains("\"interrupted\""));
+    assert!(child.try_wait().expect("a child").is_none(), "it would print its table, if it could");
     signal(&child, Signal::INT);
     assert_eq!(end(child).code, Some(1));
-    assert_eq!(points_on_disk(&desk.only_run("results")).len(), 2);
+    let run = desk.only_run("results");
+    assert_eq!(manifest(&run)["finished_points"], points_on_disk(&run).len());
 }
 
 /// Checks a run that filled the disk: one error message, and no incomplete lines.
@@ -392,8 +358,7 @@ fn ran_out_of_room(said: &Said, dir: &Path) {
     assert!(said.err.contains(&format!("{points} of 40 points are finished and stored in ")), "{}", said.err);
 }
 
-const FORTY_POINTS: [&str; 8] =
-    ["--set", "repetitions=8", "--set", "run.duration=20ms", "--set", "run.warmup=0ms", "--set", "in_flight_limit=100"];
+const FORTY_POINTS: [&str; 4] = ["--set", "repetitions=8", "--set", "transport=sim"];
 
 #[test]
 fn a_full_disk_leaves_whole_points() {
@@ -413,7 +378,7 @@ fn a_full_disk_leaves_whole_points() {
             assert!(said.err.contains("No space left on device") && said.err.contains("--out DIR"), "{said:?}");
             ran_out_of_room(&said, &desk.only_run("copy"));
         }
-        no_mount => println!("skipped: no small disk can be mounted here: {no_mount:?}"),
+        no_mount => skip("mounts", format!("no small disk can be mounted here: {no_mount:?}")),
     }
 }
 
@@ -471,10 +436,8 @@ fn a_port_in_use_is_named() {
 fn descriptors_that_run_out_are_a_message() {
     let desk = Desk::new(&five_points());
     for limit in 5..=8 {
-        let script = format!("ulimit -n {limit}; exec \"$@\"");
-        let mut command = Command::new("sh");
-        command.args(["-c", &script, "sh", PROGRAM, "run", "x.toml", "--set", "transport=uring", "--set", "rate=500"]);
-        let said = Said::from(command.current_dir(&desk.folder).output().expect("a shell"));
+        let run = ["run", "x.toml", "--set", "transport=uring", "--set", "rate=500"];
+        let said = Said::from(desk.limited("-n", &limit.to_string(), &run).output().expect("a shell"));
         assert_eq!(said.code, Some(1), "{limit}: {said:?}");
         assert_eq!(said.err.matches("error: ").count(), 1, "{limit}: {}", said.err);
         assert!(!said.err.contains("panicked"), "{limit}: {}", said.err);

@@ -1,10 +1,9 @@
-//! Closed loops with more nodes than cores: the nodes of a core take turns on one thread.
+//! Closed loops with more nodes than cores: the nodes of a core take turns on one thread. The unit tests of
+//! `cluster/core_thread.rs` check how its CPU time is divided.
 
 use crate::support;
 
-use std::fs;
 use std::path::Path;
-use std::process::Command;
 use std::sync::atomic::AtomicBool;
 use std::thread;
 
@@ -12,14 +11,14 @@ use quorumbench::results::PointResult;
 use quorumbench::run::{self, Experiment, NoObserver};
 use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
 use serde_json::Value as Json;
-use support::desk::{PROGRAM, Said};
+use support::desk::{Desk, Said};
 use support::{spec_with, uring_works};
 
 const CONFIG: &str = "name = 'shared'
-    cluster = { protocol = 'raft', transport = 'mem', election_timeout = '2s' }
+    cluster = { protocol = 'raft', transport = 'mem', election_timeout = '10m' }
     batch = { commands = 4 }
     load = { arrival = 'closed', outstanding = 16 }
-    run = { warmup = '20ms', duration = '1s' }";
+    run = { warmup = '20ms', duration = '2m', until_answered = 200 }";
 
 /// Runs `work` on at most `cores` cores. Returns its result with the number of cores that it had.
 fn on_cores<T: Send>(cores: usize, work: impl FnOnce() -> T + Send) -> (T, usize) {
@@ -41,6 +40,7 @@ fn run_on(cores: usize, config: &str, set: &[&str]) -> (PointResult, usize) {
         let experiment = Experiment { spec: &spec, config, out: out.path(), command_line: Vec::new(), check: true };
         let mut finished = run::run(&experiment, &AtomicBool::new(false), &mut NoObserver).expect("it runs");
         assert!(finished.failure.is_none(), "{set:?}: {:?}", finished.failure);
+        support::assert_no_hang(finished.points[0].window_ns);
         finished.points.remove(0)
     })
 }
@@ -48,13 +48,10 @@ fn run_on(cores: usize, config: &str, set: &[&str]) -> (PointResult, usize) {
 fn orders_and_accounts(cores: usize, set: &[&str]) {
     let (point, cores) = run_on(cores, CONFIG, set);
     assert_eq!(point.chosen.get("threads"), Some(&Json::from(cores)), "{set:?}");
-    assert!(point.checked && point.commands > 0 && point.errors == 0, "{set:?}: {:?}", point.warnings);
+    assert!(point.checked && point.commands >= 200 && point.errors == 0, "{set:?}: {:?}", point.warnings);
     let cost = &point.cost;
     let (replicas, clients) = (cost.replica_cpu_ns_per_command, cost.client_cpu_ns_per_command);
     assert!(replicas > 0.0 && clients > 0.0, "{set:?}: {cost:?}");
-    // Other tests add to the process's CPU time, so only the cores bound that of the nodes. A stall delays their last reading.
-    let busy_cores = (replicas + clients) * point.completed_per_s / 1e9;
-    assert!(busy_cores < 1.5 * cores as f64, "{set:?}: a thread is counted once, and not {busy_cores} cores");
 }
 
 #[test]
@@ -82,7 +79,7 @@ fn nodes_share_threads_over_sockets_and_in_every_way_to_wait() {
 #[test]
 fn a_node_keeps_its_own_thread_if_the_config_needs_or_asks_for_that() {
     let faulty = format!("{CONFIG}\n[[faults]]\nat = '100ms'\nkind = 'pause'\ntarget = 'follower'\nfor = '50ms'");
-    let open = CONFIG.replace("arrival = 'closed', outstanding = 16", "rate = 500");
+    let open = CONFIG.replace("arrival = 'closed', outstanding = 16", "rate = 5000");
     let cases: [(&str, &[&str]); 5] = [
         (CONFIG, &["pin=spread"]),
         (CONFIG, &["transport=tokio-tcp"]),
@@ -102,14 +99,11 @@ fn an_error_on_a_shared_thread_names_its_node_and_the_remedy() {
     if !uring_works() {
         return;
     }
-    let folder = tempfile::tempdir().expect("a temporary folder");
-    fs::write(folder.path().join("x.toml"), CONFIG).expect("the folder is ours");
+    let desk = Desk::new(CONFIG);
     let mut errors = Vec::new();
     // Enough descriptors for the replicas' ports, and too few for the rings and connections of all nodes.
     for limit in 17..=22 {
-        let script = format!("ulimit -n {limit} && exec \"$@\"");
-        let mut command = Command::new("sh");
-        command.args(["-c", &script, "sh", PROGRAM, "run", "x.toml", "--set", "transport=uring"]).current_dir(&folder);
+        let mut command = desk.limited("-n", &limit.to_string(), &["run", "x.toml", "--set", "transport=uring"]);
         let (said, _) = on_cores(1, || Said::from(command.output().expect("a shell")));
         let error = said.err.lines().find(|line| line.starts_with("error: ")).expect("an error");
         assert!(error.ends_with("`ulimit -n`"), "{limit}: {error}");

@@ -400,8 +400,9 @@ transport = 'mem'
 [load]
 arrival = 'closed'
 [run]
-warmup = '10ms'
-duration = '1200ms'
+warmup = '110ms'
+duration = '2m'
+until_answered = 20
 ";
 
 #[test]
@@ -445,9 +446,7 @@ fn a_run_that_computes_has_nothing_to_fear_from_the_machine() {
 #[ignore = "long"]
 fn synced_logs_are_looked_at_once() {
     let desk = Desk::new(SHORT);
-    // A busy disk takes longer than the config's window for a few syncs.
-    let set = ["protocol=raft", "replicas=3", "storage.durability=fsync", "run.duration=1s", "election_timeout=2s"];
-    let set: Vec<&str> = set.iter().flat_map(|set| ["--set", set]).collect();
+    let set = support::set_arguments(&["protocol=raft", "replicas=3", "storage.durability=fsync"]);
     let said = desk.run(&[&["run", "x.toml"], &set[..]].concat());
     assert_eq!(said.code, Some(0), "{said:?}");
     let findings = manifest(&desk.only_run("results"))["doctor"]["findings"].clone();
@@ -489,5 +488,5 @@ fn tuning_is_part_of_the_fingerprint_and_older_runs_are_still_read() {
     assert!(said.code == Some(2) && said.err.contains("transparent_hugepages"), "{said:?}");
     rewrite(&|manifest| drop(manifest["host"].as_object_mut().expect("an object").remove("tuning")));
     let said = compare();
-    assert!([Some(0), Some(3)].contains(&said.code), "they compare, whatever comes of it: {said:?}");
+    assert_eq!(said.code, Some(0), "they compare, and one repetition shows no change: {said:?}");
 }

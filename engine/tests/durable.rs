@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use quorumbench::check::witness::Claim;
+use quorumbench::check::witness::{Claim, Trace};
 use quorumbench::cluster::{self, EventKind, Fault, FaultKind, Outcome, Target};
 use quorumbench::spec::{Point, Spec};
 use support::desk::PROGRAM;
@@ -30,8 +30,9 @@ fn point(folder: &Path, overrides: &[&str]) -> (Spec, Point) {
         keys = 'uniform:20'
         resend = '200ms'
         [run]
-        warmup = '100ms'
-        duration = '2500ms'";
+        warmup = '20ms'
+        duration = '2m'
+        until_answered = 200";
     let mut overrides: Vec<_> = overrides.iter().map(|&each| each.to_owned()).collect();
     overrides.push(format!("storage.path={}", folder.display()));
     let spec = Spec::parse(config, "durable.toml", &overrides).unwrap_or_else(|error| panic!("{error}"));
@@ -39,15 +40,20 @@ fn point(folder: &Path, overrides: &[&str]) -> (Spec, Point) {
     (spec, point)
 }
 
+fn ms(milliseconds: u64) -> Duration {
+    Duration::from_millis(milliseconds)
+}
+
 /// Runs a point and verifies that it was linearizable.
-fn checked((spec, point): (Spec, Point), faults: &[Fault]) -> Outcome {
+fn checked((spec, point): (Spec, Point), faults: &[Fault]) -> (Outcome, Trace) {
     let never = AtomicBool::new(false);
     let (outcome, trace) = cluster::measure_and_trace(&point, spec.run(), 1, faults, true, &never, &mut |_| ())
         .unwrap_or_else(|error| panic!("{error}"));
     let claim = Claim::of(&point, outcome.recording.tally.completed);
     let verified = trace.verify_claim(point.cluster.machine, claim).unwrap_or_else(|breach| panic!("{breach}"));
     assert!(verified.commands > 0);
-    outcome
+    support::assert_no_hang(outcome.window_ns);
+    (outcome, trace)
 }
 
 /// Killed replicas recover from their logs, on every transport, with every kind of storage and placement. No acknowledged
@@ -57,9 +63,8 @@ fn checked((spec, point): (Spec, Point), faults: &[Fault]) -> Outcome {
 fn a_killed_replica_recovers_from_its_log() {
     cluster::set_program(PROGRAM);
     let folder = tempfile::tempdir().expect("a folder");
-    let lasts = Some(Duration::from_millis(100));
-    let kill = |at, target| Fault { at: Duration::from_millis(at), kind: FaultKind::Kill, target, lasts };
-    let kills = [kill(200, Target::Leader), kill(600, Target::Follower), kill(1000, Target::Any)];
+    let kill = |at, target| Fault::new(ms(at), FaultKind::Kill).on(target).lasting(ms(5));
+    let kills = [kill(0, Target::Leader), kill(10, Target::Follower), kill(20, Target::Any)];
     for protocol in ["raft", "multipaxos", "zab", "paxos"] {
         for more in [
             &["transport=uring"][..],
@@ -73,36 +78,42 @@ fn a_killed_replica_recovers_from_its_log() {
                 continue;
             }
             let protocol = format!("protocol={protocol}");
-            let overrides = [&[protocol.as_str()], more].concat();
-            let outcome = checked(point(folder.path(), &overrides), &kills);
+            let overrides = [&[protocol.as_str(), "commands=1", "outstanding=16"], more].concat();
+            let (outcome, trace) = checked(point(folder.path(), &overrides), &kills);
             let back = outcome.events.iter().filter(|event| event.kind == EventKind::Restarted).count();
             assert_eq!(back, 3, "{overrides:?}: {:?}", outcome.events);
             let counters = outcome.replicas.counters;
             let synced = !more.contains(&"durability=page-cache");
             assert!(counters.file_writes > 0 && (counters.file_syncs > 0) == synced, "{overrides:?}: {counters:?}");
             assert!(!outcome.log_writes.is_empty(), "{overrides:?}");
-            // Every replica was killed and replayed its log. Replayed commands are counted once.
-            let (once, counted) = (outcome.recording.tally.completed, outcome.busiest.commands);
-            assert!(counted < once + once / 4, "{overrides:?}: {counted} commands were delivered, and {once} answered");
+            // The last victim replays a thousand slots or more, which count once. Only resent batches follow the last applied one.
+            let last = trace.replicas.iter().flat_map(|replica| &replica.applied).map(|batch| batch.slot).max();
+            let counted = outcome.totals.iter().map(|stats| stats.slots).max();
+            assert!(
+                counted < last.map(|last| last + 500),
+                "{overrides:?}: {counted:?} slots were counted, of {last:?}"
+            );
         }
     }
     assert_eq!(fs::read_dir(folder.path()).map(Iterator::count).unwrap_or_default(), 0, "logs go with their run");
 }
 
-/// The counters of a replica that is killed for good are in the result, almost up to its death.
+/// A replica is killed for good after 500 commands, one at a time over links that delay them. It has published its counters
+/// many times by then.
 #[test]
 #[ignore = "long"]
 fn counters_of_a_killed_replica_are_in_the_result() {
     cluster::set_program(PROGRAM);
     let folder = tempfile::tempdir().expect("a folder");
-    let fault = Fault::new(Duration::from_millis(1800), FaultKind::Kill).on(Target::Id(1));
+    let fault = Fault::new(Duration::ZERO, FaultKind::Kill).on(Target::Id(1));
+    // No command is answered without the second of two replicas.
+    let slow = ["replicas=2", "election_timeout=10m", "outstanding=1", "emulation=shape", "delay=1ms"];
     for placement in ["placement=threads", "placement=processes"] {
-        let overrides = ["transport=tokio-tcp", "durability=page-cache", placement];
-        let outcome = checked(point(folder.path(), &overrides), &[fault]);
-        let commands: Vec<_> = outcome.totals.iter().map(|each| each.commands).collect();
-        assert!(commands[1] > commands[0] / 4, "{placement}: {commands:?}");
+        let overrides = ["transport=tokio-tcp", "durability=page-cache", "until_answered=500", placement];
+        let (outcome, _) = checked(point(folder.path(), &[&slow[..], &overrides].concat()), &[fault]);
+        assert!(outcome.totals[1].commands > 250, "{placement}: {:?}", outcome.totals);
         let slots = [outcome.together.slots, outcome.busiest.slots];
-        assert!(slots[0] > slots[1] * 9 / 4, "{placement}: of all, and of one: {slots:?}");
+        assert!(slots[0] > slots[1] + 250, "{placement}: of both, and of one: {slots:?}");
     }
 }
 
@@ -113,28 +124,20 @@ fn logs_do_not_grow_for_ever() {
     let folder = tempfile::tempdir().expect("a folder");
     let often =
         ["transport=mem", "durability=page-cache", "snapshot_slots=50", "segment=64KiB", "payload=256B", "commands=4"];
-    let kill = Fault {
-        at: Duration::from_millis(700),
-        kind: FaultKind::Kill,
-        target: Target::Leader,
-        lasts: Some(Duration::from_millis(100)),
-    };
-    let outcome = checked(point(folder.path(), &often), &[kill]);
+    // Of two replicas, neither can fall behind.
+    let set = [&often[..], &["replicas=2", "until_answered=2000"]].concat();
+    let kill = Fault::new(Duration::ZERO, FaultKind::Kill).lasting(ms(5));
+    let (outcome, _) = checked(point(folder.path(), &set), &[kill]);
     assert!(outcome.totals.iter().all(|stats| stats.snapshots > 2), "{:?}", outcome.totals);
 }
 
-/// A slow disk delays the writes during the fault, and no longer.
 #[test]
 #[ignore = "long"]
-fn a_slow_disk_is_slow_for_as_long_as_it_is_told() {
+fn a_slow_disk_delays_the_writes_of_its_replica() {
     let folder = tempfile::tempdir().expect("a folder");
-    let slow = Fault {
-        at: Duration::from_millis(300),
-        kind: FaultKind::SlowDisk { extra: Duration::from_millis(50) },
-        target: Target::Leader,
-        lasts: Some(Duration::from_secs(1)),
-    };
-    let outcome = checked(point(folder.path(), &["transport=mem", "durability=page-cache"]), &[slow]);
+    let slow = Fault::new(Duration::ZERO, FaultKind::SlowDisk { extra: ms(50) }).lasting(ms(5));
+    let (outcome, _) =
+        checked(point(folder.path(), &["transport=mem", "durability=page-cache", "replicas=1"]), &[slow]);
     assert!(outcome.log_writes.max() >= 50_000_000, "{} ns", outcome.log_writes.max());
     let kinds: Vec<_> = outcome.events.iter().filter(|event| event.at_ns >= 0).map(|event| event.kind).collect();
     assert!(kinds.contains(&EventKind::Slowed) && kinds.contains(&EventKind::Recovered), "{kinds:?}");

@@ -1,6 +1,6 @@
 //! Whole points on real threads: every protocol on every transport, stored and read back, and faults of the leader.
 //!
-//! The tests do not depend on the machine's speed: windows are short, and only counts are bounded.
+//! The tests do not depend on the machine's speed: each point ends on its answers.
 
 use crate::support;
 
@@ -25,7 +25,7 @@ fn everything(transport: &str) -> Spec {
         protocol = ['echo', 'star', 'raft']
         transport = '{transport}'
         machine = ['null', 'kv']
-        election_timeout = '2s'
+        election_timeout = '10m'
         heartbeat = '20ms'
         [load]
         arrival = 'closed'
@@ -37,7 +37,8 @@ fn everything(transport: &str) -> Spec {
         commands = 8
         [run]
         warmup = '20ms'
-        duration = '1s'"
+        duration = '2m'
+        until_answered = 1000"
     ))
 }
 
@@ -53,7 +54,7 @@ fn every_protocol(transport: &str) {
     for point in &points {
         point_is_whole(point);
         assert!(planned.contains(&point.axes), "the full coordinates, and no others: {:?}", point.axes);
-        floors_are_where_they_must_be(point);
+        ratios_are_those_to_the_floors(point, &points);
     }
     intervals_add_up(&ran.finished.dir, &points);
     log_is_readable(&ran.finished.dir, &points);
@@ -123,21 +124,32 @@ fn point_is_whole(point: &PointResult) {
     assert!(cost.bytes_per_slot.is_some_and(|bytes| (bytes > 64.0) == talks), "{cost:?}");
 }
 
-fn floors_are_where_they_must_be(point: &PointResult) {
-    let ratios = point.floor.map(|floor| {
-        let echo = [floor.echo_throughput_ratio, floor.echo_p50_ratio, floor.echo_p99_ratio];
-        let star = [floor.star_throughput_ratio, floor.star_p50_ratio, floor.star_p99_ratio];
-        [echo, star].map(|ratios| ratios.map(|ratio| ratio.is_some_and(|ratio| ratio > 0.0 && ratio.is_finite())))
-    });
-    // On a busy machine a floor may be slower than the protocol above it. Then there is no ratio to it.
-    let is_there = |floor: &str| !point.warnings.iter().any(|text| text.starts_with(&format!("slow_floor: {floor} ")));
-    let [echo, star] = ["echo", "star"].map(|floor| [is_there(floor); 3]);
-    let expected = match point.axis("protocol").as_str() {
-        "echo" => None,
-        "star" => Some([echo, [false; 3]]),
-        _ => Some([echo, star]),
-    };
-    assert_eq!(ratios, expected, "{}", point.axis("protocol"));
+/// Checks that a point has its true ratios to each floor below it, or else a warning that the floor was slower.
+fn ratios_are_those_to_the_floors(point: &PointResult, points: &[PointResult]) {
+    let protocol = point.axis("protocol");
+    assert_eq!(point.floor.is_none(), protocol == "echo");
+    let Some(floor) = point.floor else { return };
+    let echo = [floor.echo_throughput_ratio, floor.echo_p50_ratio, floor.echo_p99_ratio];
+    let star = [floor.star_throughput_ratio, floor.star_p50_ratio, floor.star_p99_ratio];
+    let figures = |of: &PointResult| [of.completed_per_s, of.response_ns.p50 as f64, of.response_ns.p99 as f64];
+    for (name, ratios) in [("echo", echo), ("star", star)] {
+        let is_it =
+            |other: &&PointResult| other.axis("protocol") == name && other.axis("machine") == point.axis("machine");
+        let theirs = figures(points.iter().find(is_it).expect("the floor ran"));
+        let is_slow = point.warnings.iter().any(|text| text.starts_with(&format!("slow_floor: {name} ")));
+        let expected = [0, 1, 2].map(|at| (!is_slow && protocol != name).then(|| figures(point)[at] / theirs[at]));
+        assert_eq!(ratios, expected, "{protocol} to {name}");
+    }
+}
+
+#[test]
+fn in_virtual_time_no_floor_is_slower_than_the_protocols_above_it() {
+    let points = run_spec(&everything("sim")).finished.points;
+    assert_eq!(points.len(), 6);
+    for point in &points {
+        assert!(!point.warnings.concat().contains("slow_floor"), "{:?}", point.warnings);
+        ratios_are_those_to_the_floors(point, &points);
+    }
 }
 
 /// Checks that a point's time series adds up to its totals.
@@ -177,17 +189,19 @@ fn log_is_readable(dir: &Path, points: &[PointResult]) {
         LogEntry::Interval(interval) => Some(interval),
         _ => None,
     });
-    let mut logged = Vec::new();
+    let mut logged: BTreeMap<String, u64> = BTreeMap::new();
     for interval in intervals {
         let tag = interval.tag().expect("the tag is the metric").as_str().to_owned();
         assert!(tag.starts_with("protocol=") && tag.ends_with("/response"), "{tag}");
-        logged.push(decode_histogram(interval.encoded_histogram()).expect("a histogram").len());
+        *logged.entry(tag).or_default() += decode_histogram(interval.encoded_histogram()).expect("a histogram").len();
     }
-    assert_eq!(logged, points.iter().map(|point| point.commands).collect::<Vec<_>>());
+    let tag =
+        |point: &PointResult| format!("protocol={}/machine={}/response", point.axis("protocol"), point.axis("machine"));
+    assert_eq!(logged, points.iter().map(|point| (tag(point), point.commands)).collect());
 }
 
 /// A Raft cluster with short election timeouts, under a small closed loop.
-fn raft(transport: &str, duration: &str) -> String {
+fn raft(transport: &str) -> String {
     format!(
         "[cluster]
         protocol = 'raft'
@@ -203,7 +217,8 @@ fn raft(transport: &str, duration: &str) -> String {
         commands = 4
         [run]
         warmup = '50ms'
-        duration = '{duration}'"
+        duration = '2m'
+        until_answered = 200"
     )
 }
 
@@ -217,19 +232,15 @@ fn nothing_is_lost_or_done_twice(outcome: &Outcome) {
 }
 
 fn restart_the_leader(transport: &str) {
-    let at = Duration::from_millis(300);
-    let dies = Fault::new(at, FaultKind::Kill).lasting(Duration::from_secs(2));
-    let outcome = measure(&raft(transport, "4s"), &[dies]);
+    let dies = Fault::new(Duration::ZERO, FaultKind::Kill).lasting(Duration::from_millis(1));
+    let outcome = measure(&raft(transport), &[dies]);
     nothing_is_lost_or_done_twice(&outcome);
     let events = &outcome.events;
     let find = |kind: EventKind| events.iter().position(|event| event.kind == kind);
     let (killed, restarted) = (find(EventKind::Killed).expect("killed"), find(EventKind::Restarted).expect("back"));
     assert!(killed < restarted && events[killed].node == events[restarted].node, "{events:?}");
-    // The death is recorded when the thread has ended. On a busy machine, other replicas may notice it earlier.
-    let follows = |event: &&cluster::Event| event.kind == EventKind::Leader && event.at_ns > at.as_nanos() as i64;
-    assert!(events.iter().filter(follows).any(|event| event.node != events[killed].node), "{events:?}");
-    let later = &outcome.recording.intervals[1..];
-    assert!(later.iter().any(|second| second.completed > 0), "commands go on being answered: {events:?}");
+    support::assert_succeeded(&outcome);
+    assert!(outcome.recording.tally.completed >= 3 * 200, "commands go on being answered: {events:?}");
 }
 
 #[test]
@@ -262,8 +273,8 @@ fn a_leader_that_dies_and_returns_loses_nothing_on_quic() {
 #[ignore = "long"]
 fn leadership_is_handed_over_and_the_result_says_so() {
     // A transfer is given up after an election timeout.
-    let config = raft("mem", "1200ms").replace("'60ms'", "'2s'");
-    let faults = [100, 700].map(|at| Fault::new(Duration::from_millis(at), FaultKind::Transfer));
+    let config = raft("mem").replace("'60ms'", "'10m'");
+    let faults = [0, 10].map(|at| Fault::new(Duration::from_millis(at), FaultKind::Transfer));
     let outcome = measure(&config, &faults);
     nothing_is_lost_or_done_twice(&outcome);
     let of = |kind: EventKind| outcome.events.iter().filter(move |event| event.kind == kind).collect::<Vec<_>>();
@@ -285,8 +296,9 @@ fn leadership_is_handed_over_and_the_result_says_so() {
 #[ignore = "long"]
 fn a_client_that_outlives_the_cluster_gives_up() {
     for transport in ["mem", "tokio-tcp"] {
-        let config = raft(transport, "1s").replace("[cluster]", "[cluster]\nreplicas = 1");
-        let outcome = measure(&config, &[Fault::new(Duration::from_millis(500), FaultKind::Kill)]);
+        let config = raft(transport).replace("[cluster]", "[cluster]\nreplicas = 1");
+        let config = config.replace("'closed'", "'constant'").replace("outstanding = 32", "rate = 2000");
+        let outcome = measure(&config, &[Fault::new(Duration::ZERO, FaultKind::Kill)]);
         let tally = outcome.recording.tally;
         assert!(tally.completed > 0 && tally.unanswered > 0, "{transport}: {tally:?}");
         assert_eq!(outcome.recording.response.len(), tally.intended, "what was given up is counted with its time");
@@ -294,34 +306,43 @@ fn a_client_that_outlives_the_cluster_gives_up() {
 }
 
 /// Cluster sizes and loads that the test of all protocols does not cover.
+const LOADS: [&str; 6] = [
+    "cluster.replicas = 1\nload.arrival = 'closed'\nload.outstanding = 8",
+    "cluster.replicas = 5\nload.arrival = 'closed'\nload.outstanding = 7\nload.clients = 3",
+    "cluster.replicas = 5\nload.arrival = 'poisson'\nload.rate = 2000\nload.clients = 2",
+    "load.arrival = 'constant'\nload.rate = 1000\nload.clients = 3",
+    "load.arrival = 'constant'\nload.rate = 2000\nload.clients = 1\nbatch.linger = '5ms'",
+    // Only one replica and one client: with more spinning threads than cores, they would starve each other.
+    "cluster.wait = 'spin'\ncluster.replicas = 1\nload.arrival = 'closed'\nload.outstanding = 4\nload.clients = 1",
+];
+
+/// Runs a load, and checks that an open loop offered what its schedule says.
+fn follows_its_schedule(transport: &str, lines: &str) -> Outcome {
+    let common = "cluster.election_timeout = '10m'\nrun = { warmup = '20ms', duration = '2m', until_answered = 500 }";
+    let outcome = measure(&format!("{lines}\ncluster.transport = '{transport}'\n{common}"), &[]);
+    nothing_is_lost_or_done_twice(&outcome);
+    let tally = outcome.recording.tally;
+    assert!(tally.intended > 0 && tally.completed >= 500, "{lines}");
+    if let Some(rate) = spec(lines).points()[0].load.arrival.rate() {
+        let offered = rate * outcome.window_ns as f64 / 1e9;
+        // Five standard deviations of a Poisson count. A constant schedule is exact to one command per client.
+        let slack = if lines.contains("poisson") { 5.0 * offered.sqrt() } else { 3.0 };
+        assert!((tally.intended as f64 - offered).abs() <= slack, "{lines}: {} of {offered}", tally.intended);
+    }
+    outcome
+}
+
 #[test]
 #[ignore = "long"]
 fn sizes_clients_and_loads() {
-    for lines in [
-        "cluster.replicas = 1\nload.arrival = 'closed'\nload.outstanding = 8",
-        "cluster.replicas = 5\nload.arrival = 'closed'\nload.outstanding = 7\nload.clients = 3",
-        // Only one replica and one client: with more spinning threads than cores, they would starve each other.
-        "cluster.wait = 'spin'\ncluster.replicas = 1\nload.arrival = 'closed'\nload.outstanding = 4\nload.clients = 1",
-        "cluster.replicas = 5\nload.arrival = 'poisson'\nload.rate = 2000\nload.clients = 2",
-        "load.arrival = 'constant'\nload.rate = 1000\nload.clients = 3",
-        "load.arrival = 'constant'\nload.rate = 2000\nload.clients = 1\nbatch.linger = '5ms'",
-    ] {
-        let common = "cluster.transport = 'mem'\ncluster.protocol = 'raft'\ncluster.election_timeout = '2s'\ncluster.heartbeat = '20ms'\nrun = { warmup = '20ms', duration = '1500ms' }";
-        let outcome = measure(&format!("{lines}\n{common}"), &[]);
-        nothing_is_lost_or_done_twice(&outcome);
-        let tally = outcome.recording.tally;
-        assert!(tally.intended > 0 && tally.completed > 0, "{lines}");
-        if let Some(rate) = spec(lines).points()[0].load.arrival.rate() {
-            let offered = rate * 1.5;
-            // Five standard deviations of a Poisson count. A constant schedule is exact to one command per client.
-            let slack = if lines.contains("poisson") { 5.0 * offered.sqrt() } else { 3.0 };
-            assert!((tally.intended as f64 - offered).abs() <= slack, "{lines}: {} of {offered}", tally.intended);
-        }
-        if lines.contains("linger") {
-            let each = outcome.busiest.commands as f64 / outcome.busiest.slots as f64;
-            assert!(each > 3.0, "company came while they lingered: {each} commands a slot");
-        }
-    }
+    LOADS.into_iter().for_each(|lines| _ = follows_its_schedule("mem", lines));
+}
+
+#[test]
+fn commands_that_linger_for_5_ms_at_2000_a_second_share_a_slot_with_ten_others() {
+    let stats = follows_its_schedule("sim", LOADS[4]).busiest;
+    let each = stats.commands as f64 / stats.slots as f64;
+    assert!((10.0..=11.0).contains(&each), "{each} commands a slot");
 }
 
 /// Open and closed loops are summarized separately.
@@ -347,11 +368,13 @@ fn frames_within_the_window_are_not_dropped() {
     let deep = "batch.commands = 1\nbatch.window = 20_000\nload.outstanding = 40_000\ncluster.transport = 'mem'";
     let wide = "batch.commands = 2\nbatch.bytes = '4MiB'\nload.payload = '2000KB'\nload.outstanding = 60\ncluster.transport = 'tokio-tcp'";
     let read = "batch.commands = 4096\nload.payload = '8KiB'\nload.outstanding = 4096\ncluster.transport = 'tokio-tcp'\ncluster.machine = 'kv'\nload.reads = 0.999\nload.keys = 'uniform:4'";
-    for (lines, protocol) in [(deep, "star"), (wide, "star"), (wide, "echo"), (read, "echo")] {
+    for (lines, protocol, answers) in
+        [(deep, "star", 80_000), (wide, "star", 120), (wide, "echo", 120), (read, "echo", 8192)]
+    {
         let outcome = measure(
             &format!(
-                "{lines}\ncluster.protocol = '{protocol}'\nload.arrival = 'closed'\nload.resend = '5s'
-                run = {{ warmup = '0ms', duration = '800ms' }}"
+                "{lines}\ncluster.protocol = '{protocol}'\nload.arrival = 'closed'\nload.resend = '10m'
+                run = {{ warmup = '0ms', duration = '2m', until_answered = {answers} }}"
             ),
             &[],
         );

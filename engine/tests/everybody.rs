@@ -3,7 +3,7 @@
 use crate::support;
 
 use std::env::consts::ARCH;
-use std::fs::{self, File};
+use std::fs;
 use std::os::unix::fs::chown;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
@@ -21,19 +21,16 @@ use seccompiler::{
 };
 use serde_json::Value as Json;
 use support::desk::{Desk, PROGRAM, Said, fails};
-use support::{manifest, reported};
-
-/// The id of an unprivileged user.
-const NOBODY: u32 = 65534;
+use support::{NOBODY, PATIENT, manifest, points_on_disk, reported, set_arguments};
 
 const GOSSIP: &str = "name = 'gossip'\ncluster = { protocol = 'gossip', nodes = 10 }\n\
                       gossip = { style = 'rumor', interval = '10ms', trials = 2 }\n";
 
 /// A load that half a core of a busy machine can answer.
-const LOAD: [&str; 6] = ["run", "x.toml", "--set", "run.warmup=20ms", "--set", "load.rate=2000"];
-
-/// The exit code of a run in which nothing was answered.
-const INVALID: Option<i32> = Some(5);
+fn load() -> Vec<&'static str> {
+    let light = ["run.warmup=20ms", "load.rate=2000", "until_answered=20"];
+    [vec!["run", "x.toml"], set_arguments(PATIENT), set_arguments(&light)].concat()
+}
 
 fn quickstart() -> Desk {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../bench-configs/quickstart.toml");
@@ -45,21 +42,14 @@ fn lines(desk: &Desk) -> Vec<Json> {
     reported::lines(&desk.only_run("results"))
 }
 
-/// Runs the quickstart, with longer windows until something is answered, and checks the transport of each point.
+/// Runs the quickstart, and checks the transport of each point.
 fn runs_over(transport: &str, set: &[&str], run: impl Fn(&Desk, &[&str]) -> Said) -> (Desk, Said) {
-    for duration in ["run.duration=100ms", "run.duration=1s", "run.duration=10s"] {
-        let desk = quickstart();
-        let set: Vec<_> = set.iter().chain([&duration]).flat_map(|set| ["--set", set]).collect();
-        let said = run(&desk, &[&LOAD[..], &set].concat());
-        if said.code == INVALID {
-            continue;
-        }
-        assert_eq!(said.code, Some(0), "{said:?}");
-        let lines = lines(&desk);
-        assert!(!lines.is_empty() && lines.iter().all(|line| line["axes"]["transport"] == transport), "{lines:?}");
-        return (desk, said);
-    }
-    panic!("nothing was answered");
+    let desk = quickstart();
+    let said = run(&desk, &[load(), set_arguments(set)].concat());
+    assert_eq!(said.code, Some(0), "{said:?}");
+    let points = points_on_disk(&desk.only_run("results"));
+    assert!(!points.is_empty() && points.iter().all(|point| point.axis("transport") == transport), "{points:?}");
+    (desk, said)
 }
 
 /// Returns the transport that `cluster.transport = "tcp"` selects on this machine.
@@ -74,11 +64,7 @@ fn ordinary(desk: &Desk, arguments: &[&str]) -> Said {
 
 /// Like [`ordinary`], with a resource limit set by `ulimit`.
 fn limited(desk: &Desk, resource: &str, limit: &str, arguments: &[&str]) -> Said {
-    // The folders above the program may be closed to other users, so it is passed as an open file.
-    let program = File::open(PROGRAM).expect("the program");
-    let mut command = Command::new("sh");
-    command.args(["-c", "ulimit \"$1\" \"$2\" && shift 2 && exec /proc/self/fd/0 \"$@\"", "sh", resource, limit]);
-    command.args(arguments).current_dir(&desk.folder).stdin(program);
+    let mut command = desk.limited(resource, limit, arguments);
     if getuid().is_root() {
         chown(&desk.folder, Some(NOBODY), Some(NOBODY)).expect("root may");
         command.uid(NOBODY).gid(NOBODY);
@@ -165,9 +151,8 @@ fn where_no_memory_may_be_locked_tcp_does_without_rings() {
 /// Returns whether rings count towards an unprivileged user's limit on locked memory. They do in Linux 6.14, but not in every
 /// later kernel, so this tries a ring without any.
 fn ordinary_rings_are_counted() -> bool {
-    let set = ["--set", "transport=uring", "--set", "protocol=echo", "--set", "run.duration=100ms"];
-    let said = limited(&quickstart(), "-l", "0", &[&LOAD[..], &set].concat());
-    uring::probe().is_ok() && ![Some(0), INVALID].contains(&said.code)
+    let set = set_arguments(&["transport=uring", "protocol=echo"]);
+    uring::probe().is_ok() && limited(&quickstart(), "-l", "0", &[load(), set].concat()).code != Some(0)
 }
 
 /// Runs the program under a seccomp filter that answers these system calls with `errno`.
@@ -273,7 +258,7 @@ impl Drop for HalfACore {
 fn a_quota_of_half_a_core_is_enough() {
     let group = match HalfACore::new() {
         Ok(group) => group,
-        Err(why) => return skip("cgroup", &why),
+        Err(why) => return skip("cgroup", why),
     };
     runs_over(tcp(), &[], |desk, arguments| group.run(desk, arguments));
 }

@@ -3,15 +3,37 @@
 use crate::support;
 
 use std::fs;
+use std::process::Command;
 
+use quorumbench_testing::skip;
+use rustix::thread::{CpuSet, sched_getaffinity};
 use serde_json::Value as Json;
-use support::desk::{Desk, fails};
+use support::desk::{Desk, PROGRAM, Said, fails};
 
 /// Writes a benchmark: a script that prints response times around `median_ns`, slightly different in each repetition.
 fn benchmark(desk: &Desk, name: &str, median_ns: u64) {
     let times: Vec<String> = (0..20).map(|step| format!("$(({} + QUORUMBENCH_SEED))", median_ns + step * 10)).collect();
     let line = format!(r#"{{\"window_ns\": 1000000, \"response_ns\": [{}]}}"#, times.join(", "));
     desk.script(name, &format!("echo warming up\necho \"{line}\""));
+}
+
+/// Runs the program on one core of a machine that does nothing else: a file whose counts stand still hides `/proc/stat`.
+/// Returns `None` if nothing can be mounted.
+fn on_a_quiet_machine(desk: &Desk, arguments: &[&str]) -> Option<Said> {
+    let allowed = sched_getaffinity(None).expect("the kernel says");
+    let core = (0..CpuSet::MAX_CPU).find(|&core| allowed.is_set(core)).expect("there is one");
+    fs::write(desk.path("stat"), format!("cpu{core} 100 0 100 800 0 0 0 0 0 0\n")).expect("written");
+    let run = |program: &str, arguments: &[&str]| {
+        let script = format!("mount --bind stat /proc/stat && exec taskset --cpu-list {core} \"$@\"");
+        let mut command = Command::new("unshare");
+        command.args(["--mount", "--map-root-user", "sh", "-c", &script, "sh", program]).args(arguments);
+        command.current_dir(&desk.folder).output().map(Said::from)
+    };
+    match run("true", &[]) {
+        Ok(Said { code: Some(0), .. }) => return Some(run(PROGRAM, arguments).expect("it ran before")),
+        refused => skip("mounts", format!("{refused:?}")),
+    }
+    None
 }
 
 #[test]
@@ -21,34 +43,18 @@ fn a_program_that_got_slower_fails_the_gate() {
     benchmark(&desk, "new", 130_000);
     let measure = |program: &str, out: &str| {
         let commits = ["--commit", "feature", "--base-commit", "main"];
-        let arguments =
-            ["measure", "--quiet", "--metric", "p99", "--out", out, "--base", "./old"].into_iter().chain(commits);
-        desk.run(&arguments.chain([program, "--some", "arguments"]).collect::<Vec<_>>())
+        let arguments = ["measure", "--quiet", "--metric", "p99", "--out", out, "--base", "./old"];
+        on_a_quiet_machine(&desk, &[&arguments[..], &commits, &[program, "--some", "arguments"]].concat())
     };
-    let mut said = measure("./new", "slower");
-    // Other tests may have disturbed one side more than the other.
-    for _ in 0..3 {
-        if said.out.contains("worse (doubtful)") {
-            fs::remove_dir_all(desk.only_run("slower")).expect("the run's folder");
-            said = measure("./new", "slower");
-        }
-    }
-    let is_doubtful = said.out.contains("worse (doubtful)");
-    assert_eq!(said.code, Some(if is_doubtful { 0 } else { 3 }), "{said:?}");
+    let Some(said) = measure("./new", "slower") else { return };
+    assert!(said.code == Some(3) && !said.out.contains("doubtful"), "{said:?}");
     let run = desk.only_run("slower");
     let side = |name: &str| run.join(name).display().to_string();
-    for name in ["base", "new"] {
-        support::edit_points(&run.join(name), |_, line| {
-            line["interference"] = Json::Null;
-            line["core_round_trip_ns"] = vec![0.0; 2].into();
-        });
-    }
     let comment = desk.run(&["compare", &side("base"), &side("new"), "--markdown"]);
     assert_eq!(comment.code, Some(3), "{comment:?}");
     assert!(comment.out.contains("base is commit `main`, new is commit `feature`"), "{comment:?}");
     assert!(run.join("report.html").is_file());
-    let said = measure("./old", "same");
-    assert_eq!(said.code, Some(0), "the same program is no worse: {said:?}");
+    assert_eq!(measure("./old", "same").map(|said| said.code), Some(Some(0)), "the same program is no worse");
 }
 
 #[test]

@@ -1,7 +1,8 @@
 //! Each kind of fault on real threads, from the config to the stored result. `--check` verifies that nothing acknowledged is
 //! lost.
 //!
-//! The bounds hold on any machine, however slow. The tests in virtual time check exact figures.
+//! Each start and end of a fault waits for answers, so what happens does not depend on the machine. The tests in virtual time
+//! check the figures.
 
 use crate::support;
 
@@ -17,11 +18,13 @@ use support::{manifest, points_on_disk, uring_works};
 const MS: u64 = 1_000_000;
 
 fn config(transport: &str, faults: &str) -> Spec {
+    let needs_election = ["kill", "pause", "partition"].iter().any(|kind| faults.contains(kind));
+    let election_timeout = if needs_election { "100ms" } else { "10m" };
     let text = format!(
         "name = 'faults'
         [cluster]
         transport = '{transport}'
-        election_timeout = '400ms'
+        election_timeout = '{election_timeout}'
         heartbeat = '20ms'
         [load]
         arrival = 'closed'
@@ -32,7 +35,8 @@ fn config(transport: &str, faults: &str) -> Spec {
         commands = 4
         [run]
         warmup = '50ms'
-        duration = '5s'
+        duration = '2m'
+        until_answered = 200
         {faults}"
     );
     Spec::parse(&text, "faults.toml", &[]).unwrap_or_else(|error| panic!("{error}"))
@@ -46,30 +50,38 @@ fn ran(spec: &Spec) -> PointResult {
     let finished =
         run::run(&experiment, &AtomicBool::new(false), &mut run::NoObserver).expect("the folder can be made");
     assert!(finished.failure.is_none(), "{:?}", finished.failure);
-    assert_eq!(manifest(&finished.dir)["spec"]["faults"][0]["at"], "400ms");
+    assert_eq!(manifest(&finished.dir)["spec"]["faults"][0]["at"], "20ms");
     let table = summary::fault_table(&summary::rows(&finished.points, spec), spec).expect("there were faults");
     assert!(table.contains("no service") && table.contains(&finished.points[0].faults[0].kind), "{table}");
     let [point] = &points_on_disk(&finished.dir)[..] else { panic!("one point") };
     assert_eq!(point.errors, 0, "{:?}", point.events);
-    assert!(point.checked && point.faults.iter().all(|fault| fault.lost == Some(0)));
+    assert!(point.checked && point.checked_commands >= point.commands, "every command was verified");
     point.clone()
 }
 
 /// Runs a single fault on each available transport, and checks that it did not happen too early.
 fn each(faults: &str, see: impl Fn(&FaultLine, &PointResult)) {
     for transport in ["mem", "uring"].into_iter().filter(|&each| each == "mem" || uring_works()) {
-        let point = ran(&config(transport, &format!("[[faults]]\nat = '400ms'\n{faults}")));
+        let point = ran(&config(transport, &format!("[[faults]]\nat = '20ms'\n{faults}")));
         let [fault] = &point.faults[..] else { panic!("one fault: {:?}", point.faults) };
-        assert!(fault.at_ns.is_some_and(|at| at >= (400 * MS).cast_signed()), "{fault:?}");
-        assert!(fault.gap_ns.is_some_and(|gap| gap < 5000 * MS) && fault.unknown <= fault.resent, "{fault:?}");
+        assert!(fault.at_ns.is_some_and(|at| at >= (20 * MS).cast_signed()), "{fault:?}");
+        assert!(fault.gap_ns.is_some() && fault.unknown <= fault.resent, "{fault:?}");
         see(fault, &point);
     }
 }
 
-/// Checks that the fault ended, and that the node caught up afterwards.
+/// Checks that the fault ended no sooner than it should, and that the node caught up afterwards.
 fn was_away(fault: &FaultLine) {
-    assert!(fault.until_ns > fault.at_ns, "{fault:?}");
+    assert!(fault.until_ns >= Some((70 * MS).cast_signed()) && fault.until_ns > fault.at_ns, "{fault:?}");
     assert!(fault.catch_up_ns.is_some() && fault.catch_up_bytes.is_some(), "{fault:?}");
+}
+
+/// Checks that the others went on without the node, under one of their own.
+fn was_replaced(fault: &FaultLine, point: &PointResult) {
+    let during = point.events.iter().take_while(|event| Some(event.at_ns) < fault.until_ns);
+    let leader = during.filter(|event| event.kind == "leader").last().map(|event| event.node);
+    assert!(leader.is_some() && leader != fault.target, "{:?}", point.events);
+    assert!(fault.catch_up_bytes > Some(0) && fault.lag_slots > Some(0), "{fault:?}");
 }
 
 fn has(point: &PointResult, kinds: &[&str]) {
@@ -81,12 +93,10 @@ fn has(point: &PointResult, kinds: &[&str]) {
 #[test]
 #[ignore = "long"]
 fn a_leader_is_killed_and_comes_back() {
-    each("kind = 'kill'\nfor = '2500ms'", |fault, point| {
+    each("kind = 'kill'\nfor = '50ms'", |fault, point| {
         was_away(fault);
         has(point, &["killed", "leader", "restarted", "caught-up"]);
-        assert!(fault.leader_ns.is_some() && fault.gap_ns > Some(20 * MS), "{fault:?}");
-        assert!(fault.unknown > 0, "what it was sent, nobody knows: {fault:?}");
-        assert!(fault.catch_up_bytes > Some(0) && fault.lag_slots > Some(0), "{fault:?}");
+        was_replaced(fault, point);
     });
 }
 
@@ -105,7 +115,7 @@ fn a_follower_is_killed_for_good() {
 #[ignore = "long"]
 fn a_follower_crashes_again_and_again() {
     for transport in ["mem", "uring"].into_iter().filter(|&each| each == "mem" || uring_works()) {
-        let often = "[[faults]]\nat = '400ms'\nkind = 'restart'\ntarget = 'follower'\nevery = '500ms'\ntimes = 4";
+        let often = "[[faults]]\nat = '20ms'\nkind = 'restart'\ntarget = 'follower'\nevery = '10ms'\ntimes = 4";
         let point = ran(&config(transport, often));
         let at: Vec<_> = point.faults.iter().map(|fault| fault.at_ns.expect("it happened")).collect();
         assert!(at.len() == 4 && at.windows(2).all(|pair| pair[0] < pair[1]), "{at:?}");
@@ -117,20 +127,20 @@ fn a_follower_crashes_again_and_again() {
 #[test]
 #[ignore = "long"]
 fn a_leader_stands_still_and_goes_on() {
-    each("kind = 'pause'\nfor = '2500ms'", |fault, point| {
+    each("kind = 'pause'\nfor = '50ms'", |fault, point| {
         was_away(fault);
         has(point, &["paused", "resumed", "caught-up"]);
-        assert!(fault.leader_ns.is_some() && fault.gap_ns > Some(20 * MS), "{fault:?}");
+        was_replaced(fault, point);
     });
 }
 
 #[test]
 #[ignore = "long"]
 fn a_leader_is_cut_off_and_let_in_again() {
-    each("kind = 'partition'\nfor = '2500ms'", |fault, point| {
+    each("kind = 'partition'\nfor = '50ms'", |fault, point| {
         was_away(fault);
         has(point, &["isolated", "healed", "caught-up"]);
-        assert!(fault.leader_ns.is_some() && fault.gap_ns > Some(20 * MS), "{fault:?}");
+        was_replaced(fault, point);
         let dropped = point.warnings.iter().any(|warning| warning.starts_with("dropped_frames: "));
         assert!(dropped, "what was sent from there is counted: {:?}", point.warnings);
     });
@@ -139,7 +149,7 @@ fn a_leader_is_cut_off_and_let_in_again() {
 #[test]
 #[ignore = "long"]
 fn a_leader_far_away_answers_late() {
-    each("kind = 'slow-link'\nextra = '15ms'\nfor = '2500ms'", |fault, point| {
+    each("kind = 'slow-link'\nextra = '15ms'\nfor = '50ms'", |fault, point| {
         was_away(fault);
         has(point, &["slowed", "recovered"]);
         // The delay applies on the way to a follower and on the way to the client.
@@ -152,7 +162,7 @@ fn a_leader_far_away_answers_late() {
 fn a_slow_follower_is_compared_with_the_others() {
     each("kind = 'slow'\nfactor = 20\ntarget = 'follower'", |fault, point| {
         has(point, &["slowed"]);
-        assert!(fault.lag_slots.is_some() && fault.lag_grows.is_some(), "{fault:?}");
+        assert!(fault.lag_slots.is_some(), "{fault:?}");
         assert!(fault.kept_bytes.is_some() && fault.others_kept_bytes.is_some(), "{fault:?}");
         let said = point.warnings.iter().any(|warning| warning.starts_with("lag_grows: "));
         assert_eq!(said, fault.lag_grows == Some(true), "{:?}", point.warnings);

@@ -135,12 +135,12 @@ fn a_run_stores_what_was_real() {
     assert!(table.contains("wire/node") && table.contains("over the wire") && table.contains("time p99"), "{table}");
 }
 
-/// No two threads handle 5000 turns in each cycle of 1 ms, so some are more than half a cycle late.
+/// No two threads handle 20,000 turns in each cycle of 1 ms, so some are more than half a cycle late.
 #[test]
 #[ignore = "long"]
 fn late_rounds_are_counted_and_said() {
     let spec = spec(
-        "cluster = { protocol = 'gossip', transport = 'mem', nodes = 5000, hosts = 2 }
+        "cluster = { protocol = 'gossip', transport = 'mem', nodes = 20_000, hosts = 2 }
         gossip = { style = 'anti-entropy', interval = '1ms', trials = 2 }",
     );
     let ran = run_spec(&spec).finished;

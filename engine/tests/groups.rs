@@ -12,7 +12,7 @@ use quorumbench::cluster::{self, EventKind, Fault, FaultKind, Outcome, Target};
 use quorumbench::run::{self, Experiment};
 use quorumbench::spec::{ProtocolName, Spec};
 use support::desk::{Desk, PROGRAM, fails};
-use support::{points_on_disk, uring_works};
+use support::{PATIENT, points_on_disk, uring_works};
 
 const GROUPS: u32 = 8;
 
@@ -42,11 +42,12 @@ const CONFIG: &str = "name = 'groups'
 
 /// Runs and traces the only point. Verifies every group, and that each has ordered more than the clients' search.
 fn held(set: &[&str], faults: &[Fault]) -> (Outcome, Trace) {
-    let spec = support::spec_with(CONFIG, support::checked::PATIENT, set);
+    let spec = support::spec_with(CONFIG, &[PATIENT, &["until_answered=1000"]].concat(), set);
     let [point] = &spec.points()[..] else { panic!("one point") };
     let (outcome, trace) =
         cluster::measure_and_trace(point, spec.run(), 1, faults, true, &AtomicBool::new(false), &mut |_| ())
             .unwrap_or_else(|error| panic!("{set:?}: {error}"));
+    support::assert_no_hang(outcome.window_ns);
     let claim = Claim::of(point, outcome.recording.tally.completed);
     trace
         .verify_claim(point.cluster.machine, claim)
@@ -88,9 +89,7 @@ fn every_group_holds_under_every_protocol_and_on_every_transport() {
 #[test]
 #[ignore = "long"]
 fn leaders_are_spread_over_the_replicas() {
-    // The election timeout is far longer than a start on any machine, so a replica that starts late does not change the
-    // first leader.
-    let patient = ["election_timeout=5s", "heartbeat=500ms", "replicas=5"];
+    let patient = ["election_timeout=10m", "replicas=5"];
     for transport in ["mem", "sim"] {
         for protocol in ["raft", "multipaxos", "zab", "echo", "star"] {
             let (transport, protocol) = (format!("transport={transport}"), format!("protocol={protocol}"));
@@ -109,20 +108,28 @@ fn kill(at: u64, target: Target) -> Fault {
     Fault::new(Duration::from_millis(at), FaultKind::Kill).on(target).lasting(Duration::from_millis(200))
 }
 
+const ELECTIONS: [&str; 2] = ["election_timeout=100ms", "heartbeat=20ms"];
+
 #[test]
 #[ignore = "long"]
 fn a_replica_that_dies_takes_no_group_with_it() {
-    for transport in ["mem", "uring", "sim"].into_iter().filter(|&each| each != "uring" || uring_works()) {
-        for protocol in ["raft", "multipaxos", "zab"] {
-            let (transport, protocol) = (format!("transport={transport}"), format!("protocol={protocol}"));
-            let duration = if transport == "transport=sim" { "duration=1s" } else { "duration=2s" };
-            let set = [&*transport, &*protocol, duration, "election_timeout=100ms", "heartbeat=20ms"];
-            let (outcome, _) = checked(&set, &[kill(300, Target::Leader)]);
+    for protocol in ["protocol=raft", "protocol=multipaxos", "protocol=zab"] {
+        let set = [&ELECTIONS[..], &[protocol, "duration=1s"]].concat();
+        let (outcome, _) = checked(&set, &[kill(300, Target::Leader)]);
+        assert_eq!(outcome.groups_led.iter().map(|led| led[1]).sum::<u32>(), GROUPS, "{protocol}");
+    }
+}
+
+/// Clients use the groups in turn, with 16 batches in flight, so a thousand answers include some of every group.
+#[test]
+#[ignore = "long"]
+fn every_group_answers_while_a_replica_is_dead() {
+    for transport in ["mem", "uring"].into_iter().filter(|&each| each != "uring" || uring_works()) {
+        for protocol in ["protocol=raft", "protocol=multipaxos", "protocol=zab"] {
+            let transport = format!("transport={transport}");
+            let (outcome, _) = checked(&[&ELECTIONS[..], &[&transport, protocol]].concat(), &[kill(0, Target::Leader)]);
             let kinds: Vec<_> = outcome.events.iter().map(|event| event.kind).collect();
             assert!(kinds.contains(&EventKind::Killed) && kinds.contains(&EventKind::Restarted), "{kinds:?}");
-            let led: Vec<_> = outcome.groups_led.iter().map(|led| led[1]).collect();
-            // On a machine that stalls, a group may have no leader at that moment.
-            assert!(transport != "transport=sim" || led.iter().sum::<u32>() == GROUPS, "{set:?}: {led:?}");
         }
     }
 }
@@ -134,7 +141,7 @@ fn a_killed_replica_recovers_all_groups_from_its_log() {
     cluster::set_program(PROGRAM);
     let folder = tempfile::tempdir().expect("a folder");
     let path = format!("storage.path={}", folder.path().display());
-    let kills = [kill(200, Target::Leader), kill(800, Target::Follower), kill(1400, Target::Any)];
+    let kills = [kill(0, Target::Leader), kill(210, Target::Follower), kill(420, Target::Any)];
     for protocol in ["raft", "multipaxos", "zab", "paxos"] {
         for more in [
             &["transport=uring", "durability=fsync"][..],
@@ -145,10 +152,8 @@ fn a_killed_replica_recovers_all_groups_from_its_log() {
                 continue;
             }
             let protocol = format!("protocol={protocol}");
-            let set =
-                [&protocol, &path, "segment=256KiB", "duration=3500ms", "election_timeout=100ms", "heartbeat=20ms"];
-            // Commands delayed by a slow disk may be given up, with an unknown outcome.
-            let (outcome, _) = held(&[&set[..], more].concat(), &kills);
+            let set = [&protocol, &path, "segment=256KiB"];
+            let (outcome, _) = checked(&[&set[..], &ELECTIONS, more].concat(), &kills);
             let back = outcome.events.iter().filter(|event| event.kind == EventKind::Restarted).count();
             assert_eq!(back, 3, "{more:?}: {:?}", outcome.events);
             if more.contains(&"snapshot_slots=80") {
@@ -164,7 +169,7 @@ fn a_killed_replica_recovers_all_groups_from_its_log() {
 #[ignore = "long"]
 fn groups_take_snapshots_where_nothing_is_written() {
     for protocol in ["raft", "multipaxos", "zab"] {
-        for (transport, duration) in [("sim", "duration=200ms"), ("mem", "duration=1s")] {
+        for (transport, duration) in [("sim", "duration=200ms"), ("mem", "until_answered=8000")] {
             let (transport, protocol) = (format!("transport={transport}"), format!("protocol={protocol}"));
             let (outcome, _) =
                 held(&[&*transport, &*protocol, duration, "snapshot_slots=80", "snapshot_basis=delivered"], &[]);
@@ -182,7 +187,7 @@ fn groups_share_their_syncs() {
         let folder = tempfile::tempdir().expect("a folder");
         let path = format!("storage.path={}", folder.path().display());
         // The linger gathers records, however fast the disk is.
-        let set = ["transport=uring", "storage_linger=5ms", "durability=fsync", "segment=256KiB", "duration=1s", &path];
+        let set = ["transport=uring", "storage_linger=5ms", "durability=fsync", "segment=256KiB", &path];
         let (outcome, _) = held(&set, &[]);
         let counters = outcome.replicas.counters;
         let files = std::fs::read_dir(folder.path()).map(Iterator::count).unwrap_or_default();
@@ -200,9 +205,10 @@ fn groups_share_their_syncs() {
 #[ignore = "long"]
 fn reads_beside_the_log_ask_their_own_group() {
     for mode in ["index", "lease", "stale"] {
-        for transport in ["mem", "sim"] {
-            let (mode, transport) = (format!("mode={mode}"), format!("transport={transport}"));
-            let (outcome, trace) = checked(&[&mode, &transport], &[]);
+        // In real time, only a single client is sure to have its turn.
+        for world in [["transport=mem", "clients=1"], ["transport=sim", "clients=3"]] {
+            let mode = format!("mode={mode}");
+            let (outcome, trace) = checked(&[&mode, world[0], world[1]], &[]);
             assert!(trace.clients.iter().all(|client| !client.served.is_empty()), "{mode}: in every group");
             assert!(outcome.together.reads > 0, "{mode}");
         }

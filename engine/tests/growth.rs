@@ -1,11 +1,14 @@
-//! The time to process a sweep's results grows linearly with the points: artificial results of 200 and 2,000 points.
+//! The work to process a sweep's results grows linearly with the points: artificial results of 40 and 400 points.
+//!
+//! Each test runs itself under Callgrind, whose count of instructions does not depend on the machine's speed.
 
 use crate::support;
 
-use std::fs;
+use std::hint::black_box;
 use std::path::Path;
+use std::process::Command;
 use std::slice::from_ref;
-use std::time::Duration;
+use std::{env, fs};
 
 use clap::ValueEnum as _;
 use quorumbench::analysis::export::{Format, export, wide};
@@ -13,13 +16,15 @@ use quorumbench::analysis::report::Report;
 use quorumbench::analysis::summary;
 use quorumbench::results::{PointResult, StoredRun};
 use quorumbench::spec::Spec;
-use rustix::time::{ClockId, clock_gettime};
+use quorumbench_testing::or_skip;
 use serde_json::{Value as Json, json};
 use support::{run_spec, spec};
 use tempfile::TempDir;
 
-/// The largest accepted factor for ten times the points: on a logarithmic scale, less than halfway from linear to quadratic.
-const MAX_GROWTH: f64 = 25.0;
+/// The largest accepted factor for ten times the points. Sorting them takes 16 times as long.
+const MAX_GROWTH: f64 = 16.0;
+/// Set in the process that runs under Callgrind.
+const COUNTING: &str = "QUORUMBENCH_TEST_IS_COUNTED";
 
 /// An artificial run with its temporary folder.
 struct MadeUp {
@@ -65,23 +70,18 @@ fn write(folder: &Path, manifest: &Json, lines: &[Json]) {
     fs::write(folder.join("points.jsonl"), lines).expect("written");
 }
 
-/// Returns the least CPU time that this thread takes for `work` in a few attempts, which excludes other programs.
-fn cpu_time(attempts: usize, work: &dyn Fn()) -> Duration {
-    let now = || Duration::try_from(clock_gettime(ClockId::ThreadCPUTime)).expect("since the thread began");
-    let attempt = |_| {
-        let begin = now();
-        work();
-        now().saturating_sub(begin)
-    };
-    (0..attempts).map(attempt).min().expect("an attempt")
+/// Does the work whose instructions are counted. Callgrind finds this function by its name.
+#[inline(never)]
+fn counted_step(step: &Step, run: &MadeUp) {
+    black_box(step)(run);
+    // Keeps the call from becoming a jump, which would leave this function early.
+    black_box(());
 }
 
 /// A step in processing the results of a sweep.
 type Step = Box<dyn Fn(&MadeUp)>;
 
-/// Checks that ten times the points take about ten times as long.
-fn grows_as_the_points(small: &MadeUp, large: &MadeUp) {
-    assert_eq!((small.points.len(), large.points.len()), (200, 2000));
+fn steps() -> Vec<(String, Step)> {
     let mut steps: Vec<(String, Step)> = vec![
         ("config".into(), Box::new(|run| _ = spec(&run.config))),
         ("rows".into(), Box::new(|run| _ = summary::rows(&run.points, &run.spec))),
@@ -93,16 +93,34 @@ fn grows_as_the_points(small: &MadeUp, large: &MadeUp) {
     for &format in Format::value_variants() {
         steps.push((format!("{format:?}"), Box::new(move |run| _ = export(from_ref(&run.stored), format))));
     }
+    steps
+}
+
+/// Checks that ten times the points take about ten times the instructions. `test` is the name of the caller.
+fn grows_as_the_points(test: &str, config: impl Fn(usize) -> String) {
+    if env::var_os(COUNTING).is_some() {
+        let runs = [40, 400].map(|points| made_up(&config(points)));
+        assert_eq!(runs.each_ref().map(|run| run.points.len()), [40, 400]);
+        return steps().iter().for_each(|(_, step)| runs.iter().for_each(|run| counted_step(step, run)));
+    }
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let mut command = Command::new("valgrind");
+    command.args(["--tool=callgrind", "--callgrind-out-file=counts", "--collect-atstart=no"]);
+    command.args(["--toggle-collect=all::growth::counted_step", "--dump-after=all::growth::counted_step"]);
+    command.arg(env::current_exe().expect("this test")).args(["--exact", &format!("growth::{test}"), "--ignored"]);
+    let Some(output) = or_skip("valgrind", command.env(COUNTING, "1").current_dir(&folder).output()) else { return };
+    assert!(output.status.success(), "{}", support::desk::all_text(&output));
+    let instructions = |dump: usize| -> f64 {
+        let text = fs::read_to_string(folder.path().join(format!("counts.{dump}"))).expect("a dump after each step");
+        text.lines().find_map(|line| line.strip_prefix("totals: ")?.parse().ok()).expect("a total")
+    };
     let mut slow = Vec::new();
-    for (name, step) in &steps {
-        let measure = || (cpu_time(3, &|| step(small)), cpu_time(1, &|| step(large)));
-        // The speed of a virtual machine changes from one second to the next, so both sizes are measured again.
-        let is_linear = |(few, many): &(Duration, Duration)| *many <= few.mul_f64(MAX_GROWTH);
-        let (few, many) = std::iter::repeat_with(measure).take(2).find(is_linear).unwrap_or_else(measure);
-        let growth = many.as_secs_f64() / few.as_secs_f64();
-        println!("{name}: {few:?} for 200 points, {many:?} for 2,000: {growth:.1} times");
-        if growth > MAX_GROWTH {
-            slow.push(format!("{name}: {growth:.0} times"));
+    for (index, (name, _)) in steps().iter().enumerate() {
+        let [few, many] = [1, 2].map(|dump| instructions(2 * index + dump));
+        println!("{name}: {few} instructions for 40 points, {many} for 400: {:.1} times", many / few);
+        assert!(few > 0.0, "{name}: nothing was counted");
+        if many > MAX_GROWTH * few {
+            slow.push(format!("{name}: {:.0} times", many / few));
         }
     }
     assert!(slow.is_empty(), "ten times the points take {}", slow.join(", "));
@@ -115,27 +133,25 @@ fn rates(count: usize) -> String {
 
 #[test]
 #[ignore = "long"]
-fn ten_times_the_points_of_one_axis_take_ten_times_as_long() {
-    let run = |count| {
-        made_up(&format!(
+fn ten_times_the_points_of_one_axis_take_ten_times_the_work() {
+    grows_as_the_points("ten_times_the_points_of_one_axis_take_ten_times_the_work", |points| {
+        format!(
             "cluster = {{ protocol = 'raft', transport = 'sim' }}
             load = {{ arrival = 'poisson', rate = [{}] }}",
-            rates(count)
-        ))
-    };
-    grows_as_the_points(&run(200), &run(2000));
+            rates(points)
+        )
+    });
 }
 
 #[test]
 #[ignore = "long"]
-fn ten_times_the_points_of_several_axes_take_ten_times_as_long() {
-    let run = |count| {
-        made_up(&format!(
+fn ten_times_the_points_of_several_axes_take_ten_times_the_work() {
+    grows_as_the_points("ten_times_the_points_of_several_axes_take_ten_times_the_work", |points| {
+        format!(
             "cluster = {{ protocol = ['raft', 'zab'], transport = 'sim' }}
-            batch = {{ commands = [1, 2, 4, 8, 16], window = [1, 2, 4, 8] }}
+            batch = {{ commands = [1, 2], window = [1, 2] }}
             load = {{ arrival = 'poisson', rate = [{}] }}",
-            rates(count)
-        ))
-    };
-    grows_as_the_points(&run(5), &run(50));
+            rates(points / 8)
+        )
+    });
 }

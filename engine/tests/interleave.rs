@@ -147,7 +147,7 @@ fn a_program_that_measures_nothing_is_named() {
 fn the_build_that_is_measured_ends_with_who_measures_it() {
     let desk = Desk::new(CONFIG);
     let set = ["--set", "protocol=raft", "--set", "transport=tokio-tcp", "--set", "placement=processes"];
-    let run = ["run", "x.toml", "--quiet", "--interleave", PROGRAM, "--set", "run.duration=60s"];
+    let run = ["run", "x.toml", "--quiet", "--interleave", PROGRAM, "--set", "run.duration=1h"];
     let run = desk.command(&[&run[..], &set].concat()).spawn().expect("run");
     let mut processes = Vec::new();
     wait_until("a build and its nodes", || {

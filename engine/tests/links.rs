@@ -21,8 +21,8 @@ const ONE_AT_A_TIME: &str = "[batch]\ncommands = 1\n[load]\narrival = 'closed'\n
 
 fn shaped(cluster: &str, network: &str, more: &str) -> String {
     format!(
-        "[cluster]\nelection_timeout = '1s'\nheartbeat = '100ms'\n{cluster}\n[network]\nemulation = 'shape'\n{network}\n\
-         {more}\n[run]\nwarmup = '300ms'\nduration = '1500ms'"
+        "[cluster]\nelection_timeout = '10m'\nheartbeat = '100ms'\n{cluster}\n[network]\nemulation = 'shape'\n{network}\n\
+         {more}\n[run]\nwarmup = '20ms'\nduration = '2m'\nuntil_answered = 20"
     )
 }
 
@@ -100,22 +100,23 @@ fn across_regions_the_nearest_majority_decides() {
 #[ignore = "long"]
 fn a_narrow_link_is_the_limit() {
     let network = "delay = '0us'\nclient_delay = '0us'\nbandwidth = '200KB'";
-    let load = "[batch]\ncommands = 1\n[load]\narrival = 'closed'\noutstanding = 64\npayload = '936B'";
-    let outcome = measure(&shaped("transport = 'mem'\nprotocol = 'echo'", network, load), &[]);
-    // The link from client to server carries 200 kB per second, plus the 64 commands under way when the window began.
-    let bytes = 64 + 24 + 4 + 936;
-    let most = (200_000 * 15 / 10) / bytes + 1 + 64;
-    assert!((1..=most).contains(&outcome.recording.tally.completed), "{} of {most}", outcome.recording.tally.completed);
+    let load = "[batch]\ncommands = 1\n[load]\narrival = 'closed'\noutstanding = 64\npayload = '936B'\nresend = '10m'";
+    let config = shaped("transport = 'mem'\nprotocol = 'echo'", network, load);
+    let outcome = measure(&config.replace("until_answered = 20", "until_answered = 400"), &[]);
+    // The link from client to server carries 200 kB per second. Up to 64 commands were under way when the window began.
+    let bytes = (outcome.recording.tally.completed - 65) * (64 + 24 + 4 + 936);
+    assert!(outcome.window_ns >= bytes * 1_000_000_000 / 200_000, "{bytes} bytes in {} ns", outcome.window_ns);
     assert_eq!(outcome.clients.counters.dropped_frames, 0, "within what a link holds");
 }
 
 #[test]
 #[ignore = "long"]
 fn far_links_hold_all_that_may_be_in_flight() {
-    let load = "[load]\narrival = 'closed'\noutstanding = 4096\n[batch]\nwindow = 256";
+    let load = "[load]\narrival = 'closed'\noutstanding = 4096\nresend = '10m'\n[batch]\nwindow = 256";
     for transport in ["mem", "tokio-tcp", "quic"] {
         let network = "delay = '20ms'\nclient_delay = '1ms'\njitter = '1ms'\njitter_distribution = 'pareto'";
-        let outcome = measure(&shaped(&format!("transport = '{transport}'"), network, load), &[]);
+        let config = shaped(&format!("transport = '{transport}'"), network, load);
+        let outcome = measure(&config.replace("until_answered = 20", "until_answered = 10_000"), &[]);
         assert!(quickest_ms(&outcome) >= 42.0, "{transport}: {}", quickest_ms(&outcome));
         assert_eq!(outcome.replicas.counters.lost_connections, 0, "{transport}");
         // Over sockets, a node that joins late does not receive earlier frames.
@@ -135,8 +136,7 @@ fn faults_stand_on_top() {
         "delay = '2ms'\nclient_delay = '1ms'",
         "[load]\narrival = 'closed'\noutstanding = 8\nresend = '100ms'",
     );
-    let config =
-        config.replace("'1s'", "'60ms'").replace("'100ms'\ntransport", "'10ms'\ntransport").replace("1500ms", "3s");
+    let config = config.replace("'10m'", "'60ms'").replace("'100ms'\ntransport", "'10ms'\ntransport");
     let outcome = measure(&config, &[slow, kill]);
     let seen = |kind| outcome.events.iter().any(|event| event.kind == kind);
     assert!([EventKind::Slowed, EventKind::Recovered, EventKind::Killed, EventKind::Restarted].into_iter().all(seen));
@@ -231,7 +231,7 @@ fn the_configured_leader_leads_on_real_transports_and_in_processes() {
                 [format!("transport={transport}"), format!("placement={placement}"), format!("protocol={protocol}")];
             let set: Vec<&str> = set.iter().map(String::as_str).collect();
             let near = ["round_trips=off", "jitter=0us", "leader=2", "groups=3", "rate=1000"];
-            let outcome = run_point(&continents(&[&set[..], &near].concat()), 1);
+            let outcome = run_point(&continents(&[&set[..], &near, support::PATIENT].concat()), 1);
             let led: Vec<u32> = outcome.groups_led.iter().map(|led| led[0]).collect();
             assert_eq!(led, [0, 0, 3], "{set:?}: {:?}", outcome.events);
         }

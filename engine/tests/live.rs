@@ -6,59 +6,69 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::process::{Child, ChildStderr};
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
-use std::time::{Duration, Instant};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Instant;
 
-use quorumbench::cluster::{self, Extras, Phase};
+use quorumbench::cluster::{self, DriveError, Extras, Outcome, Phase};
 use quorumbench::measure::live::{Gauge, Live};
-use quorumbench::spec::Point;
-use support::desk::{Desk, PATIENCE, Said, end, fails, one_server};
+use quorumbench_testing::wait_until;
+use rustix::process::Signal;
+use support::desk::{Desk, ENDLESS, MANY_POINTS, PATIENCE, Said, end, fails, one_server, signal};
 use support::spec;
 
-/// The clients' live counters match their recorded results.
+/// Measures one server with live counters.
+fn watched(
+    place: &str,
+    run: &str,
+    live: &Arc<Live>,
+    interrupted: &AtomicBool,
+    progress: &mut dyn FnMut(Phase),
+) -> Result<Outcome, DriveError> {
+    cluster::set_program(support::desk::PROGRAM);
+    let spec = spec(&format!(
+        "cluster = {{ protocol = 'echo', replicas = 1, {place} }}
+        load = {{ arrival = 'constant', rate = 5000, clients = 2 }}
+        run = {{ warmup = '0ms', {run} }}"
+    ));
+    let extras = Extras { live: Some(Arc::clone(live)), ..Extras::default() };
+    let measured = cluster::measure_with(&spec.points()[0], spec.run(), 1, &[], extras, interrupted, progress);
+    measured.map(|(outcome, _)| outcome)
+}
+
 #[test]
-fn live_figures_match_the_recording() {
-    let closed = "[cluster]\nprotocol = 'echo'\nreplicas = 1\nTRANSPORT\n[load]\narrival = 'closed'\noutstanding = 8\nclients = 2\n[run]\nwarmup = '1ms'\nduration = '2s'";
-    for transport in ["transport = 'mem'", "transport = 'tokio-tcp'\nplacement = 'processes'"] {
-        cluster::set_program(support::desk::PROGRAM);
-        let spec = spec(&closed.replace("TRANSPORT", transport));
-        let live = Arc::new(Live::default());
-        let (mut gauge, mut looks) = (Gauge::new(Arc::clone(&live)), Vec::new());
-        let mut last = Instant::now();
+fn threads_and_processes_show_their_figures_while_they_run() {
+    for place in ["transport = 'mem'", "transport = 'tokio-tcp', placement = 'processes'"] {
+        let (live, interrupted) = (Arc::default(), AtomicBool::new(false));
+        let mut gauge = Gauge::new(Arc::clone(&live));
+        let mut completed = 0;
         let progress = &mut |phase: Phase| {
-            if last.elapsed() > Duration::from_millis(40) {
-                last = Instant::now();
-                looks.push((phase, gauge.look(last, phase.is_measured())));
+            let figures = gauge.look(Instant::now(), phase.is_measured());
+            if phase == Phase::Measuring {
+                assert!(figures.completed >= completed, "{place}: {figures:?} after {completed}");
+                completed = figures.completed;
+                let is_shown = completed > 1000 && figures.throughput > 0.0 && figures.p99_ns > Some(0);
+                interrupted.store(is_shown, Ordering::Relaxed);
             }
         };
-        let point: &Point = &spec.points()[0];
-        let extras = Extras { live: Some(Arc::clone(&live)), ..Extras::default() };
-        let (outcome, _) = cluster::measure_with(point, spec.run(), 1, &[], extras, &AtomicBool::new(false), progress)
-            .unwrap_or_else(|error| panic!("{error}"));
-        let shown = looks.iter().filter(|(phase, _)| *phase == Phase::Measuring).map(|(_, figures)| figures);
-        let shown: Vec<_> = shown.collect();
-        assert!(shown.len() > 2, "{looks:?}");
-        assert!(
-            shown.iter().any(|figures| figures.throughput > 0.0 && figures.p99_ns > Some(0)),
-            "{transport}: {shown:?}"
-        );
-        assert!(shown.windows(2).all(|pair| pair[0].completed <= pair[1].completed), "{shown:?}");
-        // Counters of clients in other processes are up to a tenth of a second old. Those of threads are complete.
-        let (seen, recorded) = (live.read(), &outcome.recording);
-        if transport.contains("mem") {
-            assert_eq!(seen.completed, recorded.tally.sent, "all that was sent was answered");
-            assert_eq!((seen.errors, seen.late), (recorded.tally.unanswered, recorded.tally.late));
-            let [shown, exact] =
-                [seen.quantile_ns(0.5).expect("times") as f64, recorded.response.value_at_quantile(0.5) as f64];
-            assert!((shown / exact - 1.0).abs() < 0.5, "the median, but for a millisecond: {shown}, {exact}");
-        } else {
-            assert!(seen.completed > 0 && seen.completed <= recorded.tally.sent);
-        }
+        let ended = watched(place, "duration = '2m'", &live, &interrupted, progress);
+        assert!(matches!(ended, Err(DriveError::Interrupted)), "{place}: no figures were shown");
     }
 }
 
+#[test]
+fn live_figures_match_the_recording() {
+    let (live, run) = (Arc::default(), "duration = '2m', until_answered = 1000");
+    let outcome = watched("transport = 'mem'", run, &live, &AtomicBool::new(false), &mut |_| ()).expect("it runs");
+    let (seen, recorded) = (live.read(), &outcome.recording);
+    assert_eq!(seen.completed, recorded.tally.sent, "all that was sent was answered");
+    assert_eq!((seen.errors, seen.late), (recorded.tally.unanswered, recorded.tally.late));
+    let [shown, exact] =
+        [seen.quantile_ns(0.5).expect("times") as f64, recorded.response.value_at_quantile(0.5) as f64];
+    assert!((shown / exact - 1.0).abs() < 0.5, "the median of the same commands: {shown}, {exact}");
+}
+
 fn long() -> String {
-    one_server("long", &[2000, 3000], "200ms", "3s")
+    one_server("long", &[2000, 3000])
 }
 
 /// Starts a run that serves its figures. Returns the process, the address and the standard error.
@@ -73,7 +83,7 @@ fn begin(desk: &Desk, more: &[&str]) -> (Child, SocketAddr, BufReader<ChildStder
     (child, address, said)
 }
 
-/// Sends `request` and returns the answer, if there is one.
+/// Sends `request` and returns the answer. There is none if the request took longer than the server waits for one.
 fn ask(address: SocketAddr, request: &[u8]) -> Option<String> {
     let mut stream = TcpStream::connect(address).ok()?;
     stream.set_read_timeout(Some(PATIENCE)).expect("a timeout");
@@ -100,52 +110,48 @@ fn sample(text: &str, name: &str, parts: &[&str]) -> Option<f64> {
     Some(value)
 }
 
-fn finished(child: Child, mut said: BufReader<ChildStderr>) -> Said {
+/// Interrupts a run, and checks that nothing else had ended it.
+fn interrupt(child: Child, mut said: BufReader<ChildStderr>) -> Said {
+    signal(&child, Signal::INT);
     let mut err = String::new();
     said.read_to_string(&mut err).expect("UTF-8");
-    Said { err, ..end(child) }
+    let said = Said { err, ..end(child) };
+    assert!(
+        said.code == Some(1) && said.err.contains("error: interrupted") && !said.err.contains("panicked"),
+        "{said:?}"
+    );
+    said
 }
 
 #[test]
 #[ignore = "long"]
 fn a_run_can_be_watched_from_outside() {
     let desk = Desk::new(&long());
-    let (child, address, said) = begin(&desk, &[]);
-    let measuring = "phase=\"measuring\"";
-    let begin = Instant::now();
-    let (mut watched, mut second) = (None, false);
-    while let Some(text) = scrape(address) {
-        assert!(begin.elapsed() < PATIENCE, "{text}");
-        let in_window = sample(&text, "quorumbench_phase", &[measuring]) == Some(1.0);
-        let p99 = sample(&text, "quorumbench_response_seconds_p99", &["protocol=\"echo\""]);
-        if in_window && p99.is_some() && sample(&text, "quorumbench_commands", &[]) > Some(500.0) {
-            watched = Some(text.clone());
-        }
-        second |= sample(&text, "quorumbench_point_index", &[]) == Some(1.0);
-        std::thread::sleep(Duration::from_millis(50));
-    }
-    let text = watched.expect("it was seen while it was measured");
+    let (child, address, said) = begin(&desk, &[&MANY_POINTS[..], &["--set", "until_answered=1500"]].concat());
     let labels = ["experiment=\"long\"", "protocol=\"echo\"", "rate=\"", "transport=\"mem\""];
-    let throughput = sample(&text, "quorumbench_throughput_commands_per_second", &labels).expect("a throughput");
-    assert!((1.0..20_000.0).contains(&throughput), "offered are two or three thousand: {throughput}");
+    let mut text = String::new();
+    wait_until("a later point is shown with the throughput that it is offered", || {
+        text = scrape(address).unwrap_or_default();
+        let throughput = sample(&text, "quorumbench_throughput_commands_per_second", &labels);
+        sample(&text, "quorumbench_point_index", &[]) >= Some(1.0)
+            && sample(&text, "quorumbench_phase", &["phase=\"measuring\""]) == Some(1.0)
+            && sample(&text, "quorumbench_commands", &[]) > Some(500.0)
+            && throughput.is_some_and(|per_s| (1000.0..6000.0).contains(&per_s))
+    });
     let [p50, p99] = ["p50", "p99"].map(|name| sample(&text, &format!("quorumbench_response_seconds_{name}"), &labels));
     assert!(p50 > Some(0.0) && p50 <= p99, "{p50:?} {p99:?}");
-    assert_eq!(sample(&text, "quorumbench_points_total", &[]), Some(2.0));
-    assert!(sample(&text, "quorumbench_left_seconds", &[]) < Some(60.0), "{text}");
-    assert!(
-        sample(&text, "quorumbench_errors", &labels) >= Some(0.0)
-            && sample(&text, "quorumbench_late", &labels).is_some()
-    );
-    assert!(second, "the second point was seen");
-    let said = finished(child, said);
-    assert_eq!(said.code, Some(0), "{said:?}");
+    assert_eq!(sample(&text, "quorumbench_points_total", &[]), Some(2000.0));
+    assert!(sample(&text, "quorumbench_left_seconds", &[]) > Some(0.0), "{text}");
+    assert_eq!(sample(&text, "quorumbench_errors", &labels), Some(0.0));
+    assert!(sample(&text, "quorumbench_late", &labels).is_some());
+    interrupt(child, said);
 }
 
 #[test]
 #[ignore = "long"]
 fn no_http_request_stops_the_run() {
     let desk = Desk::new(&long());
-    let (child, address, said) = begin(&desk, &["--set", "rate=2000"]);
+    let (child, address, said) = begin(&desk, &ENDLESS);
     // Clients that connect and send nothing.
     let silent: Vec<_> = (0..3).map(|_| TcpStream::connect(address).expect("it listens")).collect();
     let flood = b"a".repeat(1 << 20);
@@ -170,22 +176,23 @@ fn no_http_request_stops_the_run() {
         let _ = (&stream).read_to_end(&mut answer);
         assert!(answer.is_empty() || answer.starts_with(b"HTTP/1.1 "), "{}", String::from_utf8_lossy(&answer));
     }
-    assert!(ask(address, b"GET / HTTP/1.1\r\n\r\n").is_some_and(|answer| answer.starts_with("HTTP/1.1 404")));
-    assert!(scrape(address).is_some_and(|text| sample(&text, "quorumbench_points_total", &[]) == Some(1.0)));
+    let is_not_found = |answer: String| answer.starts_with("HTTP/1.1 404");
+    wait_until("an answer", || ask(address, b"GET / HTTP/1.1\r\n\r\n").is_some_and(is_not_found));
+    let has_points = |text: String| sample(&text, "quorumbench_points_total", &[]) == Some(2.0);
+    wait_until("figures", || scrape(address).is_some_and(has_points));
     drop(silent);
-    let said = finished(child, said);
-    assert_eq!(said.code, Some(0), "{said:?}");
-    assert!(!said.err.contains("panicked"), "{said:?}");
+    interrupt(child, said);
 }
 
 #[test]
 #[ignore = "long"]
 fn a_quiet_run_says_where_it_can_be_watched() {
     let desk = Desk::new(&long());
-    let (child, address, said) = begin(&desk, &["--quiet", "--set", "rate=2000"]);
-    assert!(scrape(address).is_some());
-    let said = finished(child, said);
-    assert_eq!((said.code, said.err.as_str()), (Some(0), ""), "and nothing else");
+    let (child, address, said) = begin(&desk, &[&MANY_POINTS[..], &["--quiet"]].concat());
+    wait_until("figures", || scrape(address).is_some());
+    desk.wait_for_points(1);
+    let said = interrupt(child, said);
+    assert!(said.err.starts_with("error: interrupted"), "and nothing else: {said:?}");
 }
 
 #[test]

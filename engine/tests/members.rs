@@ -2,6 +2,7 @@
 
 use quorumbench::cluster::VotersUp;
 
+use crate::support::PATIENT;
 use crate::support::desk::{Desk, fails};
 use crate::support::story::Story;
 
@@ -12,13 +13,14 @@ const STEADY: &str = "name = 'steady'
 
 #[test]
 fn every_change_is_committed_and_new_members_catch_up() {
-    let story = Story::checked("members", &["transport=sim", "rate=500", "repetitions=1"]);
+    let story = Story::checked("members", &["transport=sim", "rate=500", "repetitions=1", "delay=5ms"]);
     story.opens_with("Replacing members one at a time takes ");
     let point = &story.points[0];
     assert_eq!((point.errors, point.axis("replicas").as_str()), (0, "3"));
-    for (fault, voters) in point.faults.iter().zip([3, 3, 3, 4]) {
+    // Round trips of 10 ms: one for each entry that changes the members, and up to three for a learner to catch up.
+    for (fault, (voters, round_trips)) in point.faults.iter().zip([(3, 6..9), (3, 4..7), (3, 2..4), (4, 1..2)]) {
         assert_eq!(fault.voters, Some(VotersUp { up: voters, of: voters }));
-        assert!(fault.change_ns.is_some_and(|ns| ns < 300_000_000), "{fault:?}");
+        assert!(fault.change_ns.is_some_and(|ns| round_trips.contains(&(ns / 10_000_000))), "{fault:?}");
         // About a thousand keys have a value of 16 bytes by then.
         assert_eq!(fault.catch_up_bytes > Some(15_000), fault.kind != "remove", "{fault:?}");
         assert_eq!(fault.leader_ns.is_some(), fault.kind == "remove", "{fault:?}");
@@ -52,9 +54,9 @@ fn service_goes_on_without_any_of_the_first_replicas() {
 fn a_process_with_a_log_is_replaced_under_check() {
     let config = format!("{STEADY}faults = [{{ at = '100ms', kind = 'replace', target = 'follower' }}]");
     let real = ["transport=tcp", "placement=processes", "durability=page-cache", "segment=256KiB"];
-    let patient = ["election_timeout=1s", "duration=4s", "rate=100"];
-    let fault = Story::of_text(&config, &[&real[..], &patient].concat()).points.remove(0).faults.remove(0);
-    assert!(fault.change_ns.is_some() && fault.lost == Some(0), "{fault:?}");
+    let point = Story::of_text(&config, &[&real[..], PATIENT].concat()).points.remove(0);
+    assert!(point.faults[0].change_ns.is_some() && point.faults[0].catch_up_bytes > Some(0), "{:?}", point.faults);
+    assert!(point.errors == 0 && point.checked_commands >= point.commands, "every command was verified");
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Bugs from real systems, planted one at a time. The simulator must find each, and name the violated property.
 //!
-//! Needs the feature: `cargo test -p quorumbench --features mutants --test all mutants:: -- --nocapture`.
+//! Needs the feature: `cargo test --profile optimised -p quorumbench --features mutants --test all mutants:: -- --nocapture`.
+
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
@@ -50,10 +51,10 @@ fn worlds(mutant: Mutant) -> ScenarioOverrides {
     ScenarioOverrides { cluster: Some(cluster), strong, without, reads: Some(reads), ..ScenarioOverrides::default() }
 }
 
-/// Returns the wanted bugs of consensus, each with its protocol. Those of atomic commit are in `protocols/tests`.
+/// Returns the wanted bugs of consensus, each with its protocol.
 fn of_consensus() -> impl Iterator<Item = (Mutant, ProtocolName)> {
-    let bugs = wanted().filter(|&&mutant| !is_of_swim(mutant) && Scheme::named(mutant.protocol()).is_none());
-    bugs.map(|&mutant| (mutant, ProtocolName::named(mutant.protocol()).expect("a protocol")))
+    let bugs = wanted().into_iter().filter(|&mutant| !is_of_swim(mutant));
+    bugs.map(|mutant| (mutant, ProtocolName::named(mutant.protocol()).expect("a protocol")))
 }
 
 fn run(protocol: ProtocolName, seed: u64, overrides: &ScenarioOverrides) -> Outcome {
@@ -70,12 +71,31 @@ fn first_to_fail(protocol: ProtocolName, overrides: &ScenarioOverrides, seeds: u
     failed.into_inner().expect("nobody panicked in there")
 }
 
-/// Returns the bugs that `MUTANTS` names, separated by spaces; without it, all.
-fn wanted() -> impl Iterator<Item = &'static Mutant> {
-    let wanted = std::env::var("MUTANTS").ok();
-    Mutant::ALL.iter().filter(move |mutant| {
-        wanted.as_ref().is_none_or(|names| names.split_whitespace().any(|name| name == mutant.name()))
-    })
+/// Returns the bugs that `MUTANTS` names, separated by spaces; without it, all but those of atomic commit.
+fn wanted() -> Vec<Mutant> {
+    bugs_named(std::env::var("MUTANTS").ok().as_deref()).unwrap_or_else(|why| panic!("MUTANTS: {why}"))
+}
+
+fn bugs_named(names: Option<&str>) -> Result<Vec<Mutant>, String> {
+    let is_of_commit = |mutant: &Mutant| Scheme::named(mutant.protocol()).is_some();
+    let Some(names) = names else {
+        return Ok(Mutant::ALL.iter().copied().filter(|each| !is_of_commit(each)).collect());
+    };
+    let named = |name| match Mutant::ALL.iter().find(|mutant| mutant.name() == name) {
+        None => Err(format!("there is no bug `{name}`; docs/planted-bugs.md lists them")),
+        Some(mutant) if is_of_commit(mutant) => Err(format!("{name} is planted by the test program `commit_search`")),
+        Some(&mutant) => Ok(mutant),
+    };
+    let bugs = names.split_whitespace().map(named).collect::<Result<Vec<_>, _>>()?;
+    if bugs.is_empty() { Err("it names no bug".into()) } else { Ok(bugs) }
+}
+
+#[test]
+fn a_list_that_would_plant_nothing_is_refused() {
+    assert_eq!(bugs_named(Some("R1 SW1")), Ok(vec![Mutant::R1, Mutant::SW1]));
+    for (names, cause) in [("R1 R0", "no bug `R0`"), ("T1", "`commit_search`"), (" ", "names no bug")] {
+        assert!(bugs_named(Some(names)).is_err_and(|why| why.contains(cause)), "{names}");
+    }
 }
 
 fn is_of_swim(mutant: Mutant) -> bool {
@@ -84,7 +104,7 @@ fn is_of_swim(mutant: Mutant) -> bool {
 
 #[test]
 fn every_planted_bug_of_swim_is_found_by_the_right_name() {
-    for &mutant in wanted().filter(|&&mutant| is_of_swim(mutant)) {
+    for mutant in wanted().into_iter().filter(|&mutant| is_of_swim(mutant)) {
         let name = mutant.name();
         let found = (1..=300).find_map(|seed| Some((seed, swim::run(seed, Switch::on(mutant)).violation?)));
         let (seed, violation) = found.unwrap_or_else(|| panic!("{name}: no seed finds it"));

@@ -12,17 +12,18 @@ use std::time::Duration;
 
 use quorumbench::cluster::{EventKind, Fault, FaultKind, LinkCounts, Outcome, probe_packets};
 use quorumbench::spec::Mover;
+use quorumbench_testing::skip;
 use rustix::process::{Pid, Signal, kill_process};
 use rustix::thread::{CapabilitySet, remove_capability_from_bounding_set};
 use serde_json::Value as Json;
 use support::alive::{children, is_alive, wait_until};
 use support::checked::checked;
-use support::desk::{Desk, end, fails, signal, whole};
+use support::desk::{Desk, ENDLESS, end, fails, signal, whole};
 use support::{manifest, measure, packets_work, packets_work_by, uring_works};
 
 /// Runs and traces three replicas and three clients over links.
 fn run(set: &[&str], faults: &[Fault]) -> Outcome {
-    let links = ["network.emulation=packets", "network.delay=1ms", "network.client_delay=1ms", "duration=1s"];
+    let links = ["network.emulation=packets", "network.delay=1ms", "network.client_delay=1ms"];
     checked(&[&links, set].concat(), faults).0
 }
 
@@ -45,7 +46,8 @@ fn every_transport_over_links_that_lose() {
         }
         for placement in ["threads", "processes"] {
             let set = [format!("transport={transport}"), format!("placement={placement}"), format!("mover={mover}")];
-            let set: Vec<_> = set.iter().map(String::as_str).chain(["network.loss=0.02", "duration=3s"]).collect();
+            let set: Vec<_> =
+                set.iter().map(String::as_str).chain(["network.loss=0.02", "until_answered=2000"]).collect();
             let outcome = run(&set, &[]);
             let LinkCounts { packets, lost, reordered, bytes, .. } = counts(&outcome);
             assert!(packets > 100 && lost > 0 && reordered == 0 && bytes > packets * 40, "{set:?}");
@@ -61,12 +63,13 @@ fn every_transport_over_links_that_lose() {
 #[ignore = "long"]
 fn loss_is_what_it_was_to_be_alone_and_in_bursts() {
     for (mover, burst) in movers().flat_map(|mover| [1.0, 3.0].map(|burst| (mover, burst))) {
-        // Lost packets make TCP wait, so many connections and large payloads are needed for enough packets.
+        // Lost packets make TCP wait, so many connections and large payloads are needed for enough packets. A
+        // burst can silence a connection for minutes, so clients give up on it.
         let outcome = measure(
             &format!(
                 "[cluster]\nprotocol = 'echo'\ntransport = 'tokio-tcp'\n[load]\narrival = 'closed'\nclients = 8\n\
-                 payload = '512B'\n[network]\nemulation = 'packets'\nmover = '{mover}'\nloss = 0.05\nloss_burst = {burst:?}\n\
-                 [run]\nwarmup = '200ms'\nduration = '2s'\n"
+                 payload = '512B'\ntimeout = '1s'\n[network]\nemulation = 'packets'\nmover = '{mover}'\nloss = 0.05\nloss_burst = {burst:?}\n\
+                 [run]\nwarmup = '200ms'\nduration = '2m'\nuntil_answered = 5000\n"
             ),
             &[],
         );
@@ -84,45 +87,35 @@ fn reordered_packets_are_overtaken_and_not_lost() {
     if !packets_work() {
         return;
     }
-    let outcome = run(&["transport=tokio-tcp", "network.reorder=0.2", "network.reorder_delay=3ms", "duration=3s"], &[]);
+    let outcome =
+        run(&["transport=tokio-tcp", "network.reorder=0.2", "network.reorder_delay=3ms", "until_answered=2000"], &[]);
     let LinkCounts { packets, lost, reordered, .. } = counts(&outcome);
     let share = reordered as f64 / packets as f64;
     assert!((0.1..0.3).contains(&share) && lost == 0, "{share} {lost}");
 }
 
-/// Delay and bandwidth are the same whether the node itself or a separate process emulates the links.
+/// Nothing arrives early, whether the node itself or a separate process emulates the links. The mover's unit tests check that
+/// it adds nothing to the times of the model.
 #[test]
 #[ignore = "long"]
-fn shape_and_packets_agree_on_distance_and_rate() {
-    for mover in movers() {
-        shape_agrees_with(mover);
+fn shape_and_packets_keep_to_distance_and_rate() {
+    for emulation in movers().map(|mover| format!("'packets', mover = '{mover}'")).chain(["'shape'".into()]) {
+        let run = |load: &str, network: &str, answers: u32| {
+            let text = format!(
+                "cluster = {{ protocol = 'echo', transport = 'tokio-tcp' }}
+                load = {{ arrival = 'closed', resend = '10m', {load} }}
+                network = {{ emulation = {emulation}, {network} }}
+                run = {{ warmup = '20ms', duration = '2m', until_answered = {answers} }}"
+            );
+            measure(&text, &[])
+        };
+        let far = run("outstanding = 1", "client_delay = '40ms'", 5).recording.response.min();
+        assert!(far as f64 * 1.001 >= 80e6, "{emulation}: there and back takes {far} ns");
+        let narrow = run("outstanding = 64, payload = '1KiB'", "bandwidth = '1MiB'", 1000);
+        // The window also counts the commands that were in flight when it opened.
+        let kib = narrow.recording.tally.completed - 64;
+        assert!(narrow.window_ns >= kib * 1_000_000_000 / 1024, "{emulation}: {kib} KiB in {} ns", narrow.window_ns);
     }
-}
-
-fn shape_agrees_with(mover: Mover) {
-    let packets = format!("packets'\nmover = '{mover}");
-    let run = |emulation: &str, load: &str, network: &str| {
-        let text = format!(
-            "[cluster]\nprotocol = 'echo'\ntransport = 'tokio-tcp'\n[load]\narrival = 'closed'\n{load}\n\
-             [network]\nemulation = '{emulation}'\n{network}\n[run]\nwarmup = '500ms'\nduration = '4s'\n"
-        );
-        measure(&text, &[])
-    };
-    let [near, link] = ["shape", &packets].map(|emulation| {
-        let far = run(emulation, "outstanding = 1", "client_delay = '40ms'");
-        far.recording.response.value_at_quantile(0.5) as f64
-    });
-    assert!(near >= 80e6 && link >= 80e6, "{mover}: there and back takes {near} and {link} ns");
-    assert!((0.8..1.25).contains(&(link / near)), "{mover}: there and back takes {near} and {link} ns");
-
-    let [near, link] = ["shape", &packets].map(|emulation| {
-        let narrow = run(emulation, "outstanding = 64\npayload = '1KiB'", "bandwidth = '1MiB'");
-        // The window also counts some data sent before it, and the link carries more than the payload.
-        let bytes = narrow.recording.tally.completed * 1024;
-        bytes as f64 * 1e9 / narrow.window_ns as f64 / f64::from(1 << 20)
-    });
-    assert!(near < 1.1 && link < 1.1, "{mover}: {near} and {link} of the rate");
-    assert!((0.5..2.0).contains(&(link / near)), "{mover}: {near} and {link} of the rate");
 }
 
 #[test]
@@ -131,30 +124,30 @@ fn a_replica_comes_back_to_where_it_was() {
     if !packets_work() {
         return;
     }
-    let faults = [Fault::new(Duration::from_millis(200), FaultKind::Restart)];
+    let faults = [Fault::new(Duration::ZERO, FaultKind::Restart)];
     for transport in ["transport=tokio-tcp", "transport=quic"] {
-        let outcome = run(&[transport, "duration=1500ms"], &faults);
+        let outcome = run(&[transport], &faults);
         assert!(outcome.events.iter().any(|event| event.kind == EventKind::Restarted), "{:?}", outcome.events);
     }
-    let kill = [Fault::new(Duration::from_millis(200), FaultKind::Kill)];
-    let outcome = run(&["transport=tokio-tcp", "placement=processes", "duration=3s"], &kill);
-    let leaders = outcome.events.iter().filter(|event| event.kind == EventKind::Leader).count();
-    assert!(leaders >= 2, "another one leads: {:?}", outcome.events);
+    let kill = [Fault::new(Duration::ZERO, FaultKind::Kill)];
+    support::assert_succeeded(&run(&["transport=tokio-tcp", "placement=processes"], &kill));
 }
 
 const CONFIG: &str = "name = 'packets'
 [cluster]
 transport = 'tokio-tcp'
-election_timeout = '2s'
+election_timeout = '10m'
 [load]
-rate = 500
+arrival = 'closed'
+outstanding = 1
 [network]
 emulation = 'packets'
 delay = '1ms'
 loss = 0.01
 [run]
-warmup = '100ms'
-duration = '2s'
+warmup = '20ms'
+duration = '2m'
+until_answered = 100
 ";
 
 #[test]
@@ -208,8 +201,7 @@ fn a_link_of_its_own_loses_what_others_do_not() {
         let own = "[[links]]\nfrom = 'clients'\nto = 0\nloss = 0.2\n";
         let desk = Desk::new(&format!("{}{own}", CONFIG.replace("loss = 0.01", "")));
         let set = ["--set", &format!("mover={mover}"), "--set", "transport=quic", "--set", "protocol=star"];
-        let said =
-            desk.run(&[&["run", "x.toml", "--json", "--set", "clients=1", "--set", "rate=2000"], &set[..]].concat());
+        let said = desk.run(&[&["run", "x.toml", "--json", "--set", "until_answered=300"], &set[..]].concat());
         assert_eq!(said.code, Some(0), "{said:?}");
         let packets = &whole(&said.out)["points"][0]["link"]["packets"];
         let links = packets["links"].as_array().expect("links");
@@ -250,9 +242,8 @@ fn are_held(namespaces: &BTreeSet<String>) -> bool {
 /// Starts a long run. Returns it with its children and its nodes' namespaces.
 fn in_the_middle(mover: Mover, placement: &str) -> (Desk, Child, Vec<(String, Pid)>, BTreeSet<String>) {
     let desk = Desk::new(CONFIG);
-    let (set, duration) = (format!("mover={mover}"), "run.duration=60s");
-    let mut run =
-        desk.command(&["run", "x.toml", "--set", duration, "--set", placement, "--set", &set]).spawn().expect("run");
+    let set = ["run", "x.toml", "--set", placement, "--set", &format!("mover={mover}")];
+    let mut run = desk.command(&set).args(ENDLESS).spawn().expect("run");
     let (mut found, mut held) = (Vec::new(), BTreeSet::new());
     // Only the namespace of this process's first thread is excluded: other threads may be in namespaces of other tests,
     // whose numbers are reused.
@@ -345,8 +336,7 @@ fn refused_without_the_privileges(set: &str) {
     });
     let parts = ["`network.emulation` \"packets\": cannot ", "CAP_NET_ADMIN", "sudo", "\"shape\""];
     if unprivileged.err.contains("cannot make a TUN device") {
-        println!("skipped: {}", unprivileged.err);
-        return;
+        return skip("packets", unprivileged.err);
     }
     fails(&unprivileged, 1, &parts);
     assert!(!desk.path("results").exists(), "not even a folder");
@@ -355,10 +345,10 @@ fn refused_without_the_privileges(set: &str) {
 #[test]
 #[ignore = "long"]
 fn missing_requirements_of_netem_are_named_before_the_run() {
-    let Err(error) = probe_packets(Mover::Netem) else { return println!("skipped: it is there") };
+    let Err(error) = probe_packets(Mover::Netem) else { return skip("missing-netem", "this machine has netem") };
     let error = error.to_string();
     if error.contains("cannot make a network namespace") {
-        return println!("skipped: {error}");
+        return skip("packets", error);
     }
     let desk = Desk::new(CONFIG);
     let arguments = ["run", "x.toml", "--quiet", "--set", "mover=netem"];

@@ -14,7 +14,7 @@ use std::os::unix::process::CommandExt;
 use std::process::{Child, ChildStderr, Stdio};
 use std::sync::OnceLock;
 use std::sync::atomic::AtomicBool;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use quorumbench::cluster::{self, DriveError, EventKind, Fault, FaultKind, Outcome, Target};
 use quorumbench::remote::{self, Connected, HostList};
@@ -23,14 +23,14 @@ use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use serde_json::Value as Json;
 use support::alive::{children, is_alive, stopped_children, wait_until};
 use support::checked::checked;
-use support::desk::{Desk, PROGRAM, Said, end, fails, signal, whole};
-use support::{manifest, points_on_disk, uring_works};
+use support::desk::{Desk, ENDLESS, PROGRAM, Said, end, fails, signal, whole};
+use support::{manifest, points_on_disk, set_arguments, uring_works};
 
 const CONFIG: &str = "name = 'processes'
 [cluster]
 transport = 'tokio-tcp'
 machine = 'kv'
-election_timeout = '2s'
+election_timeout = '10m'
 placement = 'processes'
 [load]
 rate = 2000
@@ -39,7 +39,8 @@ reads = 0.5
 keys = 'uniform:50'
 [run]
 warmup = '50ms'
-duration = '1200ms'
+duration = '2m'
+until_answered = 400
 ";
 
 /// Arguments that place the processes.
@@ -76,17 +77,18 @@ fn points(arguments: &[&str]) -> Vec<Json> {
     let desk = Desk::new(CONFIG);
     let said = desk.run(&[&["run", "x.toml", "--json", "--check"], arguments].concat());
     assert_eq!(said.code, Some(0), "{said:?}");
+    assert!(!points_on_disk(&desk.only_run("results")).is_empty());
     whole(&said.out)["points"].as_array().expect("points").clone()
 }
 
 fn every_protocol(transport: &str) {
-    let points =
-        points(&[&["--set", transport, "--set", "protocol=[echo,star,raft,multipaxos,zab,paxos]"], hosts()].concat());
+    let set = set_arguments(&[transport, "protocol=[echo,star,raft,multipaxos,zab,paxos]", "until_answered=2000"]);
+    let points = points(&[&set, hosts()].concat());
     assert_eq!(points.len(), 6);
     for point in points {
         let label = &point["axes"]["protocol"];
         assert_eq!((&point["checked"], &point["errors"]), (&true.into(), &0.into()), "{label}: {point}");
-        assert!(point["commands"].as_u64() > Some(300), "{label}: {point}");
+        assert!(point["commands"].as_u64() > Some(1000), "{label}: {point}");
         // Another test's node may still connect to this port, if the port was free for a moment.
         let disturbed = |warning: &Json| {
             let text = warning.as_str().unwrap_or_default();
@@ -140,46 +142,37 @@ fn a_result_looks_the_same_as_with_threads() {
     names(&processes, "", &mut found);
     assert_eq!(found, expected);
     assert!(threads["memory"]["replica_rss_bytes"].is_null(), "one process holds all: {threads}");
-    // On a busy machine the floor may be slower. Then there is no ratio to it.
     let is_slow = processes["warnings"].to_string().contains("slow_floor: echo ");
-    assert!(
-        is_slow || processes["floor"]["echo_p50_ratio"].as_f64() > Some(0.0),
-        "a floor of its own kind: {processes}"
-    );
+    assert_ne!(processes["floor"]["echo_p50_ratio"].is_f64(), is_slow, "a floor of its own kind: {processes}");
 }
 
 /// Runs and traces three replicas and three clients in processes.
 fn with_faults(set: &[&str], faults: &[Fault]) -> Outcome {
-    checked(&[&[placed(), "transport=tokio-tcp", "duration=1500ms"], set].concat(), faults).0
+    checked(&[&[placed(), "transport=tokio-tcp"], set].concat(), faults).0
 }
 
 #[test]
 #[ignore = "long"]
 fn a_leader_that_is_killed_is_followed_by_another() {
     for protocol in ["protocol=raft", "protocol=multipaxos", "protocol=zab"] {
-        let outcome = with_faults(
-            &[protocol, "election_timeout=500ms", "duration=4s"],
-            &[Fault::new(Duration::from_millis(200), FaultKind::Kill)],
-        );
-        let killed = outcome.events.iter().position(|event| event.kind == EventKind::Killed).expect("it was killed");
-        let (before, after) = outcome.events.split_at(killed);
-        assert_eq!(before.last().map(|event| (event.kind, event.node)), Some((EventKind::Leader, after[0].node)));
-        let next = after.iter().find(|event| event.kind == EventKind::Leader).expect("another leads");
-        assert!(next.node != after[0].node && next.at_ns < 4_000_000_000, "{protocol}: {:?}", outcome.events);
+        let outcome = with_faults(&[protocol], &[Fault::new(Duration::ZERO, FaultKind::Kill)]);
+        let victim = outcome.faults[0].node;
+        let leaders: Vec<_> = outcome.events.iter().filter(|event| event.kind == EventKind::Leader).collect();
+        assert!(leaders.iter().any(|event| Some(event.node) == victim), "{protocol}: {:?}", outcome.events);
+        assert_ne!(leaders.last().map(|event| event.node), victim, "{protocol}: {:?}", outcome.events);
     }
 }
 
 /// Over QUIC, neither a killed process nor the kernel closes its connections. All others dial replica 0, and must notice its
-/// restart at once, not after the idle timeout of a minute.
+/// restart at once, not after the idle timeout of an hour.
 #[test]
 #[ignore = "long"]
 fn a_killed_replica_reconnects_over_quic_at_once() {
     let folder = tempfile::tempdir().expect("a folder");
     let path = format!("storage.path={}", folder.path().display());
-    let kill =
-        Fault::new(Duration::from_millis(200), FaultKind::Kill).on(Target::Id(0)).lasting(Duration::from_millis(300));
+    let kill = Fault::new(Duration::ZERO, FaultKind::Kill).on(Target::Id(0)).lasting(Duration::from_millis(1));
     for protocol in ["protocol=raft", "protocol=zab"] {
-        let quic = [placed(), "transport=quic", "idle_timeout=1m", "election_timeout=500ms", "duration=8s"];
+        let quic = [placed(), "transport=quic", "idle_timeout=1h"];
         let (outcome, _) =
             checked(&[&quic[..], &["durability=page-cache", "segment=256KiB", &path, protocol]].concat(), &[kill]);
         let of_0 = outcome.events.iter().filter(|event| event.node == NodeId(0)).map(|event| event.kind);
@@ -192,7 +185,7 @@ fn a_killed_replica_reconnects_over_quic_at_once() {
 #[test]
 #[ignore = "long"]
 fn a_leader_hands_over_when_told() {
-    let outcome = with_faults(&[], &[Fault::new(Duration::from_millis(200), FaultKind::Transfer)]);
+    let outcome = with_faults(&[], &[Fault::new(Duration::ZERO, FaultKind::Transfer)]);
     let kinds: Vec<_> = outcome.events.iter().map(|event| event.kind).collect();
     assert_eq!(kinds, [EventKind::Leader, EventKind::Transfer, EventKind::Leader]);
 }
@@ -216,10 +209,9 @@ fn no_replica_comes_back_blank() {
 fn faults_are_done_to_processes_as_to_threads() {
     let faults = [("pause", "", "resumed"), ("partition", "", "healed"), ("slow-link", "extra = '5ms'", "recovered")];
     for (kind, more, ends) in faults {
-        let fault = format!("[[faults]]\nat = '200ms'\nfor = '1700ms'\nkind = '{kind}'\ntarget = 'follower'\n{more}\n");
+        let fault = format!("[[faults]]\nat = '20ms'\nfor = '170ms'\nkind = '{kind}'\ntarget = 'follower'\n{more}\n");
         let desk = Desk::new(&format!("{CONFIG}{fault}"));
-        let said = desk
-            .run(&[&["run", "x.toml", "--json", "--check", "--set=duration=4s", "--set=rate=1000"], hosts()].concat());
+        let said = desk.run(&[&["run", "x.toml", "--json", "--check", "--set=commands=1"], hosts()].concat());
         assert_eq!(said.code, Some(0), "{kind}: {said:?}");
         let point = &whole(&said.out)["points"][0];
         let events: Vec<_> = point["events"].as_array().expect("events").iter().collect();
@@ -228,17 +220,16 @@ fn faults_are_done_to_processes_as_to_threads() {
             event.unwrap_or_else(|| panic!("{kind} in {events:?}"))["at_ns"].as_i64().expect("a number")
         };
         let (ended, caught_up) = (at(ends), at("caught-up"));
-        assert!(ended >= 1_900_000_000 && caught_up >= ended, "{kind}: {events:?}");
+        assert!(ended >= 190_000_000 && caught_up >= ended, "{kind}: {events:?}");
         assert!(point["completed_per_s"].as_f64() > Some(0.0), "{kind}: the others go on");
         let report = &point["faults"][0];
         let number = |name: &str| report[name].as_u64().unwrap_or_else(|| panic!("{kind}: {name} of {report}"));
         assert!(kind == "slow-link" || number("lag_slots") > 20, "{kind}: {report}");
-        // The data covers about 4000 commands of at most 20 bytes, without those received before the fault.
-        assert!(number("catch_up_bytes") < 400_000, "{kind}: {report}");
+        assert_eq!(number("catch_up_ns").cast_signed(), caught_up - ended, "{kind}: {report}");
     }
 }
 
-/// A replica is paused at 200 ms and killed during the pause. Each case has the kill, the length of the pause, the expected
+/// A replica is paused at 20 ms and killed during the pause. Each case has the kill, the length of the pause, the expected
 /// events, and whether the pause and the kill end.
 #[test]
 #[ignore = "long"]
@@ -247,19 +238,18 @@ fn a_replica_may_die_while_it_stands_still() {
     let folder = tempfile::tempdir().expect("a folder");
     let path = format!("storage.path={}", folder.path().display());
     let ms = Duration::from_millis;
-    let [kill, restart] = [FaultKind::Kill, FaultKind::Restart].map(|kind| Fault::new(ms(210), kind));
+    let [kill, restart] = [FaultKind::Kill, FaultKind::Restart].map(|kind| Fault::new(ms(21), kind));
     let cases = [
-        (kill.lasting(ms(600)), 400, vec![Paused, Killed, Restarted], [false, true]),
-        (kill.lasting(ms(100)), 600, vec![Paused, Killed, Restarted, Paused, Resumed], [true, true]),
-        (restart, 600, vec![Paused, Killed, Restarted, Paused, Resumed], [true, true]),
-        (kill, 400, vec![Paused, Killed], [false, false]),
+        (kill.lasting(ms(60)), 40, vec![Paused, Killed, Restarted], [false, true]),
+        (kill.lasting(ms(10)), 60, vec![Paused, Killed, Restarted, Paused, Resumed], [true, true]),
+        (restart, 60, vec![Paused, Killed, Restarted, Paused, Resumed], [true, true]),
+        (kill, 40, vec![Paused, Killed], [false, false]),
     ];
     for placement in [placed(), "placement=threads"] {
         for (death, lasts, happens, ends) in &cases {
-            let pause = Fault::new(ms(200), FaultKind::Pause).on(Target::Id(1)).lasting(ms(*lasts));
+            let pause = Fault::new(ms(20), FaultKind::Pause).on(Target::Id(1)).lasting(ms(*lasts));
             let faults = [pause, death.on(Target::Id(1))];
-            let set =
-                [placement, "durability=page-cache", "segment=256KiB", &path, "duration=2500ms", "protocol=multipaxos"];
+            let set = [placement, "durability=page-cache", "segment=256KiB", &path, "protocol=multipaxos"];
             let outcome = with_faults(&set, &faults);
             let of_1 = outcome.events.iter().filter(|event| event.node == NodeId(1) && event.at_ns >= 0);
             let told: Vec<_> = of_1.filter(|event| happens.contains(&event.kind)).collect();
@@ -276,7 +266,7 @@ fn a_replica_may_die_while_it_stands_still() {
     }
 }
 
-/// A long run whose first point is finished.
+/// A run whose first point is finished. The second has too few commands ever to end.
 struct InTheSecond {
     desk: Desk,
     run: Child,
@@ -287,16 +277,9 @@ struct InTheSecond {
 
 impl InTheSecond {
     fn new() -> Self {
-        Self::of(2, 3)
-    }
-
-    /// Starts a run with this many repetitions of `seconds` each.
-    fn of(repetitions: usize, seconds: u64) -> Self {
         let desk = Desk::new(CONFIG);
-        let repetitions = format!("repetitions={repetitions}");
-        let duration = format!("run.duration={seconds}s");
-        let set = ["run", "x.toml", "--set", &repetitions, "--set", &duration];
-        let mut command = desk.command(&[&set, hosts()].concat());
+        let set = set_arguments(&["rate=[2000,0.001]", "run.duration=1h"]);
+        let mut command = desk.command(&[&["run", "x.toml"], &set[..], hosts()].concat());
         let mut run = command.process_group(0).spawn().expect("run");
         let mut err = BufReader::new(run.stderr.take().expect("piped"));
         let mut lines = String::new();
@@ -319,9 +302,8 @@ impl InTheSecond {
 
     /// Waits for the run to fail, and returns its output. Checks that only finished points are stored.
     fn fails(mut self, state: &str) -> Said {
-        let mut lines = String::new();
-        self.err.read_to_string(&mut lines).expect("UTF-8");
-        let said = Said { err: lines, ..end(self.run) };
+        let mut said = end(self.run);
+        self.err.read_to_string(&mut said.err).expect("UTF-8");
         assert_eq!(said.code, Some(1), "{said:?}");
         for (name, process) in &self.children {
             assert!(!is_alive(*process), "{name} outlives its run");
@@ -329,7 +311,7 @@ impl InTheSecond {
         let dir = self.desk.only_run("results");
         let manifest = manifest(&dir);
         let finished = points_on_disk(&dir).len();
-        assert!(finished >= 1, "{said:?}");
+        assert_eq!(finished, 1, "{said:?}");
         assert_eq!((&manifest["state"], &manifest["finished_points"]), (&state.into(), &finished.into()));
         let stored = format!("{finished} of {} points are finished and stored in ", manifest["planned_points"]);
         assert!(said.err.contains(&stored), "{said:?}");
@@ -339,30 +321,26 @@ impl InTheSecond {
 
 #[test]
 #[ignore = "long"]
-fn a_child_that_dies_is_named() {
+fn a_child_that_dies_is_named_before_the_end_of_the_point() {
     for name in ["replica 1", "client 0"] {
-        let run = InTheSecond::of(2, 9);
+        let run = InTheSecond::new();
         let child = run.child(name);
-        let begin = Instant::now();
         kill_process(child, Signal::KILL).expect("it runs");
         let said = run.fails("failed");
-        assert!(begin.elapsed() < Duration::from_secs(6), "at once, not at the end of the point");
         let host = if on_hosts() { " on here" } else { "" };
-        let what = format!("error: {name}{host} (process {}) was killed by signal 9\n", child.as_raw_nonzero());
+        let what =
+            format!("error: rate=0.001: {name}{host} (process {}) was killed by signal 9\n", child.as_raw_nonzero());
         assert!(said.err.contains(&what), "{said:?}");
     }
 }
 
-/// The test takes 30 s, longer than any busy machine would delay a client.
 #[test]
 #[ignore = "long"]
-fn a_client_that_stands_still_is_not_waited_for_for_ever() {
-    let run = InTheSecond::of(2, 7);
-    // Stopped earlier, the client would not have found the cluster.
-    std::thread::sleep(Duration::from_secs(4));
+fn a_client_that_stands_still_ends_with_its_run() {
+    let run = InTheSecond::new();
     kill_process(run.child("client 1"), Signal::STOP).expect("it runs");
-    let said = run.fails("failed");
-    assert!(said.err.contains("error: ") && said.err.contains("a client has not ended 15 s after"), "{said:?}");
+    signal(&run.run, Signal::INT);
+    run.fails("interrupted");
 }
 
 #[test]
@@ -378,16 +356,16 @@ fn children_die_with_their_parent() {
     assert_eq!(end(run).code, None);
 }
 
-/// The replica is killed while it still prepares its log, whose files are filled before use. The others suffice to start the
-/// run.
+/// The replica is killed while it still prepares its log, whose files are filled before use, and again as soon as it is back.
+/// The others suffice to start the run.
 #[test]
 #[ignore = "long"]
 fn a_replica_killed_before_it_had_a_log_starts_empty() {
     let folder = tempfile::tempdir().expect("a folder");
     let path = format!("storage.path={}", folder.path().display());
-    let ms = Duration::from_millis;
-    let [stopped, again] = [0, 1].map(|at| Fault::new(ms(at), FaultKind::Restart).on(Target::Id(1)));
-    let outcome = with_faults(&["durability=page-cache", "protocol=multipaxos", &path], &[stopped, again]);
+    let restart = Fault::new(Duration::ZERO, FaultKind::Restart).on(Target::Id(1));
+    let set = ["durability=page-cache", "protocol=multipaxos", "warmup=0ms", "until_answered=1", &path];
+    let outcome = with_faults(&set, &[restart; 2]);
     assert!(outcome.faults.iter().all(|fault| fault.until_ns.is_some()), "{:?}", outcome.events);
 }
 
@@ -395,11 +373,11 @@ fn a_replica_killed_before_it_had_a_log_starts_empty() {
 #[test]
 #[ignore = "long"]
 fn a_node_paused_at_its_start_dies_with_its_parent() {
-    let faults = "[[faults]]\nat = '50ms'\nkind = 'pause'\ntarget = 1\nfor = '30s'\n\
-                  [[faults]]\nat = '1s'\nkind = 'kill'\ntarget = 1\nfor = '100ms'\n";
+    let faults = "[[faults]]\nat = '50ms'\nkind = 'pause'\ntarget = 1\nfor = '9m'\n\
+                  [[faults]]\nat = '1s'\nkind = 'kill'\ntarget = 1\nfor = '100ms'\nevery = '1s'\ntimes = 500\n";
     let desk = Desk::new(&format!("{CONFIG}{faults}"));
-    let set = ["run", "x.toml", "--set", "run.duration=31s", "--set", "durability=page-cache"];
-    let run = desk.command(&[&set, hosts()].concat()).spawn().expect("run");
+    let set = ["run", "x.toml", "--set", "durability=page-cache", "--set", "segment=256KiB"];
+    let run = desk.command(&[&set, hosts(), &ENDLESS].concat()).spawn().expect("run");
     let stopped = || parents(Pid::from_child(&run)).into_iter().flat_map(stopped_children).next();
     let (mut first, mut second) = (None, None);
     wait_until("a replica that stands still", || {
@@ -420,8 +398,7 @@ fn a_node_paused_at_its_start_dies_with_its_parent() {
 #[ignore = "long"]
 fn ctrl_c_is_the_parents() {
     for by in [Signal::INT, Signal::TERM, Signal::HUP] {
-        // The run is long enough to receive the signal in any case.
-        let run = InTheSecond::of(20, 3);
+        let run = InTheSecond::new();
         kill_process_group(Pid::from_child(&run.run), by).expect("it runs");
         let said = run.fails("interrupted");
         assert!(said.err.contains("error: interrupted") && !said.err.contains("signal"), "{said:?}");

@@ -10,10 +10,12 @@ use quorumbench::cluster::{Fault, FaultKind, Target};
 use quorumbench::spec::{MachineName, ReadsMode};
 use support::{points_on_disk, run_spec};
 
+const MEM: &[&str] = &["transport=mem", "until_answered=1000"];
+const TCP: &[&str] = &["transport=tokio-tcp", "until_answered=1000"];
+
 /// Runs and checks a mode. Some batches must be answered without the log, unless the mode is `log`.
-fn checked(transport: &str, mode: ReadsMode, duration: &str, faults: &[Fault]) -> Trace {
-    let set = [format!("transport={transport}"), format!("mode={mode}"), format!("duration={duration}")];
-    let (outcome, trace) = support::checked::checked(&set.each_ref().map(String::as_str), faults);
+fn checked(world: &[&str], mode: ReadsMode, faults: &[Fault]) -> Trace {
+    let (outcome, trace) = support::checked::checked(&[world, &[&format!("mode={mode}")]].concat(), faults);
     assert_eq!(outcome.recording.tally.unanswered, 0, "{mode}: everything is accounted for");
     let beside = trace.clients.iter().any(|client| !client.served.is_empty());
     assert_eq!(beside, mode != ReadsMode::Log, "{mode}");
@@ -23,9 +25,9 @@ fn checked(transport: &str, mode: ReadsMode, duration: &str, faults: &[Fault]) -
 #[test]
 #[ignore = "long"]
 fn every_mode_is_whole_and_holds() {
-    for (transport, duration) in [("mem", "1200ms"), ("tokio-tcp", "1200ms"), ("sim", "30ms")] {
+    for world in [MEM, TCP, &["transport=sim", "duration=30ms"]] {
         for &mode in ReadsMode::ALL {
-            checked(transport, mode, duration, &[]);
+            checked(world, mode, &[]);
         }
     }
 }
@@ -36,7 +38,7 @@ fn a_leader_that_dies_and_returns_answers_no_read_wrongly() {
     for &mode in ReadsMode::ALL {
         // Only one replica dies: it returns empty, so a second death could lose commands that only these two had.
         let dies = Fault::new(Duration::from_millis(200), FaultKind::Kill).lasting(Duration::from_millis(250));
-        checked("mem", mode, "3s", &[dies]);
+        checked(MEM, mode, &[dies]);
     }
 }
 
@@ -45,26 +47,30 @@ fn a_leader_that_dies_and_returns_answers_no_read_wrongly() {
 fn leadership_that_is_handed_over_answers_no_read_wrongly() {
     for mode in [ReadsMode::Index, ReadsMode::Lease] {
         let faults = [50, 120, 190].map(|at| Fault::new(Duration::from_millis(at), FaultKind::Transfer));
-        checked("mem", mode, "1200ms", &faults);
+        checked(MEM, mode, &faults);
     }
 }
 
-/// In ZAB, followers and observers ask the leader which slot a read must see. This also works on real threads.
+/// In ZAB, followers and observers ask the leader which slot a read must see.
+#[test]
+fn under_zab_every_replica_answers_linearizable_reads() {
+    let set = ["protocol=zab", "mode=index", "transport=sim", "observers=1", "duration=30ms"];
+    let (outcome, _) = support::checked::checked(&set, &[]);
+    assert!(outcome.totals.iter().all(|replica| replica.reads > 0), "{:?}", outcome.totals);
+}
+
+/// Only the replicas of a quorum are sure to have joined before the point ends.
 #[test]
 #[ignore = "long"]
-fn under_zab_every_replica_answers_linearizable_reads() {
-    let lasts = Some(Duration::from_millis(250));
-    let death = Fault { lasts, ..Fault::new(Duration::from_millis(200), FaultKind::Kill) };
-    for (transport, observers, duration, faults) in [
-        ("mem", 1, "1200ms", &[][..]),
-        ("tokio-tcp", 1, "1200ms", &[]),
-        ("sim", 1, "30ms", &[]),
-        ("mem", 0, "3s", &[death]),
-    ] {
-        let set = [format!("transport={transport}"), format!("observers={observers}"), format!("duration={duration}")];
-        let set: Vec<_> = ["protocol=zab", "mode=index"].into_iter().chain(set.iter().map(String::as_str)).collect();
+fn under_zab_followers_answer_linearizable_reads_on_real_threads() {
+    let death = Fault::new(Duration::ZERO, FaultKind::Kill).lasting(Duration::from_millis(1));
+    for (world, observers, faults) in
+        [(MEM, "observers=1", &[][..]), (TCP, "observers=1", &[]), (MEM, "observers=0", &[death])]
+    {
+        let set = [world, &["protocol=zab", "mode=index", observers]].concat();
         let (outcome, _) = support::checked::checked(&set, faults);
-        assert!(outcome.totals.iter().all(|replica| replica.reads > 0), "{set:?}: {:?}", outcome.totals);
+        let reading = outcome.totals.iter().filter(|replica| replica.reads > 0).count();
+        assert!(reading >= 2, "{set:?}: {:?}", outcome.totals);
     }
 }
 
@@ -72,7 +78,7 @@ fn under_zab_every_replica_answers_linearizable_reads() {
 #[test]
 #[ignore = "long"]
 fn stale_reads_that_are_taken_for_linearizable_are_found_out() {
-    let honest = checked("sim", ReadsMode::Stale, "100ms", &[]);
+    let honest = checked(&["transport=sim", "duration=100ms"], ReadsMode::Stale, &[]);
     let mut claimed = honest.clone();
     claimed.clients.iter_mut().for_each(|client| client.stale = false);
     assert_eq!(claimed.verify(MachineName::Kv).expect_err("some lag").property(), "real-time order");
@@ -103,15 +109,16 @@ fn a_clients_stale_reads_do_not_go_back_wherever_they_are_answered() {
 #[test]
 #[ignore = "long"]
 fn a_replica_that_is_slow_or_comes_back_empty_shows_no_client_what_is_old() {
+    let worlds = [&MEM[..1], &TCP[..1], &["transport=sim", "duration=550ms"]];
     let follower = |kind| Fault::new(Duration::from_millis(150), kind).lasting(Duration::from_millis(300));
     for kind in [FaultKind::Slow { factor: 30 }, FaultKind::Pause, FaultKind::Kill] {
-        for transport in ["mem", "tokio-tcp", "sim"] {
-            checked(transport, ReadsMode::Stale, "550ms", &[follower(kind).on(Target::Follower)]);
+        for world in worlds {
+            checked(world, ReadsMode::Stale, &[follower(kind).on(Target::Follower)]);
         }
     }
     let far = FaultKind::SlowLink { extra: Duration::from_millis(10) };
-    for transport in ["mem", "tokio-tcp", "sim"] {
-        checked(transport, ReadsMode::Stale, "550ms", &[follower(far).on(Target::Leader)]);
+    for world in worlds {
+        checked(world, ReadsMode::Stale, &[follower(far).on(Target::Leader)]);
     }
 }
 

@@ -57,7 +57,7 @@ impl Page {
 
     /// Waits until an expression has the expected value.
     fn wait(&self, expression: &str, expected: &Json) {
-        let late = Instant::now() + Duration::from_secs(30);
+        let late = Instant::now() + support::desk::PATIENCE;
         while self.ask(expression) != *expected {
             assert!(Instant::now() < late, "{expression} is {}, not {expected}", self.ask(expression));
             thread::sleep(Duration::from_millis(20));
@@ -114,7 +114,7 @@ impl Page {
 
     /// Waits until the first chart contains exactly this colour, or no longer does.
     fn wait_for_colour(&self, [red, green, blue]: [u8; 3], there: bool) {
-        let late = Instant::now() + Duration::from_secs(30);
+        let late = Instant::now() + support::desk::PATIENCE;
         let is_it = format!("red === {red} && green === {green} && blue === {blue}");
         while (self.pixels(0, &is_it) > 20) != there {
             assert!(Instant::now() < late, "{red} {green} {blue}: {}", self.pixels(0, &is_it));

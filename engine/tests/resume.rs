@@ -3,12 +3,11 @@
 use crate::support;
 
 use std::fs;
-use std::io::{BufRead, BufReader};
 use std::path::Path;
 
-use rustix::process::{Pid, Signal, WaitOptions, waitpid};
+use rustix::process::Signal;
 use serde_json::json;
-use support::desk::{Desk, Said, end, fails, one_server, signal, whole};
+use support::desk::{Desk, MANY_POINTS, Said, end, fails, one_server, signal, whole};
 use support::{edit_manifest, manifest, points_on_disk};
 
 /// Six runs in virtual time, with the same results every time.
@@ -53,7 +52,7 @@ repetitions = 2
 
 /// Three points in real time.
 fn real() -> String {
-    one_server("real", &[1000, 1100, 1200], "10ms", "1s")
+    one_server("real", &[1000, 1100, 1200])
 }
 
 fn text(path: &Path) -> String {
@@ -203,21 +202,18 @@ fn chosen_points_and_checks_are_remembered() {
 #[ignore = "long"]
 fn of_two_processes_in_one_folder_the_second_is_refused() {
     let desk = Desk::new(&real());
-    let mut child = desk.command(&["run", "x.toml", "--set", "run.duration=1s"]).spawn().expect("run");
-    let mut lines = String::new();
-    let mut err = BufReader::new(child.stderr.take().expect("piped"));
-    while !lines.contains("commands/s") {
-        assert!(err.read_line(&mut lines).expect("UTF-8") > 0, "{lines}");
-    }
-    signal(&child, Signal::STOP);
-    waitpid(Some(Pid::from_child(&child)), WaitOptions::UNTRACED).expect("it stops");
+    let mut child = desk.command(&["run", "x.toml", "--quiet"]).args(MANY_POINTS).spawn().expect("run");
+    desk.wait_for_points(1);
     let run = desk.only_run("results");
     fails(&resume(&desk, &run, &[]), 1, &["another `quorumbench run` is measuring there"]);
     // A killed run leaves no lock behind.
     child.kill().expect("it runs");
     assert_eq!(end(child).code, None);
-    let said = resume(&desk, &run, &["--quiet"]);
-    assert_eq!((said.code, points_on_disk(&run).len()), (Some(0), 3), "{said:?}");
+    let before = desk.wait_for_points(1);
+    let child = desk.command(&["run", "--quiet", "--resume"]).arg(&run).spawn().expect("run");
+    desk.wait_for_points(before + 1);
+    signal(&child, Signal::INT);
+    assert_eq!(end(child).code, Some(1));
 }
 
 #[test]
@@ -248,7 +244,8 @@ arrival = 'closed'
 outstanding = 4
 [run]
 warmup = '10ms'
-duration = '1s'
+duration = '2m'
+until_answered = 20
 repetitions = 3
 ";
 
@@ -312,16 +309,12 @@ fn a_point_that_cannot_run_ends_nothing() {
 #[ignore = "long"]
 fn a_run_whose_folder_is_removed_says_so() {
     let desk = Desk::new(&real());
-    let mut child = desk.command(&["run", "x.toml"]).spawn().expect("run");
-    let mut lines = String::new();
-    let mut err = BufReader::new(child.stderr.take().expect("piped"));
-    while !lines.contains("commands/s") {
-        assert!(err.read_line(&mut lines).expect("UTF-8") > 0, "{lines}");
-    }
+    let child = desk.command(&["run", "x.toml"]).args(MANY_POINTS).spawn().expect("run");
+    desk.wait_for_points(1);
     let folder = desk.only_run("results");
     // Removal is repeated, because the run may still create a file in the folder.
     while fs::remove_dir_all(&folder).is_err() && folder.exists() {}
-    std::io::Read::read_to_string(&mut err, &mut lines).expect("UTF-8");
-    assert_eq!(end(child).code, Some(1), "{lines}");
-    assert!(lines.contains("was the run's folder removed?") && lines.contains(" is gone"), "{lines}");
+    let said = end(child);
+    assert_eq!(said.code, Some(1), "{said:?}");
+    assert!(said.err.contains("was the run's folder removed?") && said.err.contains(" is gone"), "{said:?}");
 }

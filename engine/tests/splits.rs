@@ -1,9 +1,13 @@
 //! Splits, lost majorities and clients that give up, held against what the protocols promise.
 
-use quorumbench::cluster::{SplitReport, VotersUp};
+use std::time::Duration;
+
+use quorumbench::check::witness::Claim;
+use quorumbench::cluster::{Fault, FaultKind, SplitReport, VotersUp};
 
 use crate::support::desk::{Desk, fails};
 use crate::support::story::Story;
+use crate::support::{UNTIL_ANSWERED, checked};
 
 const VIRTUAL: [&str; 3] = ["transport=sim", "rate=100", "repetitions=1"];
 
@@ -41,7 +45,9 @@ fn consensus_stays_consistent_through_a_split_and_replicas_that_merge_stay_avail
         let SplitReport { small, large } = split(&story, index);
         assert_eq!(point.availability, Some(1.0));
         for side in [small, large] {
-            assert!(side.stale_ns > Some(1_800_000_000) && side.rolled_back == Some(0), "{side:?}");
+            // Only a command in the last moment of the split is answered after it.
+            assert!(side.sent > 50 && side.answered + 1 >= side.sent && side.refused == 0, "{side:?}");
+            assert!(side.stale_ns.is_some_and(|ns| (1_800_000_000..2_000_000_000).contains(&ns)), "{side:?}");
         }
         assert!(point.faults[0].catch_up_ns.is_some_and(|ns| ns < 1_000_000_000), "{:?}", point.faults);
     }
@@ -79,9 +85,27 @@ fn no_acknowledged_write_is_lost_in_any_split() {
         run = { warmup = '10ms', duration = '1500ms' }\n";
     let config = config.to_owned() + &splits.collect::<Vec<_>>().concat();
     let story = Story::of_text(&config, &["protocol=[raft,multipaxos,zab,paxos]"]);
-    for fault in story.points.iter().flat_map(|point| &point.faults) {
-        assert_eq!((fault.lost, fault.split.map(|split| split.small.answered)), (Some(0), Some(0)), "{fault:?}");
+    for point in &story.points {
+        assert!(point.checked_commands >= point.commands - point.errors, "every answered command was verified");
+        for fault in &point.faults {
+            assert_eq!(fault.split.map(|split| split.small.answered), Some(0), "{fault:?}");
+        }
     }
+}
+
+#[test]
+fn the_check_finds_an_acknowledged_write_that_a_split_lost() {
+    let split = Fault::new(Duration::from_millis(20), FaultKind::Split { replicas: None });
+    let faults = [split.lasting(Duration::from_millis(300))];
+    let set = ["transport=sim", "duration=400ms", "delay=5ms", "client_delay=5ms"];
+    let (outcome, mut trace) = checked::checked(&set, &faults);
+    let point = &checked::spec(&set).points()[0];
+    let claim = Claim::of(point, outcome.recording.tally.completed).under(&faults, point);
+    // Every replica forgets the later half of the batches.
+    let kept = trace.clients.iter().flat_map(|client| &client.asked).filter(|asked| asked.commands > 0).count() / 2;
+    trace.replicas.iter_mut().for_each(|replica| replica.applied.truncate(kept));
+    let breach = trace.verify_claim(point.cluster.machine, claim).expect_err("writes are lost");
+    assert_eq!(breach.property(), "nothing acknowledged is lost");
 }
 
 #[test]
@@ -116,10 +140,10 @@ fn the_third_death_of_five_ends_the_service() {
 #[test]
 #[ignore = "long"]
 fn processes_are_split_too() {
-    let story = Story::checked("split-brain", &["protocol=raft", "rate=200", "repetitions=1", "placement=processes"]);
-    let small = split(&story, 0).small;
-    // A process that is stalled carries out its order late.
-    assert!(small.answered < small.sent / 4, "{small:?}");
+    let config = format!("{FIVE}faults = [{{ at = '0s', kind = 'split', for = '300ms' }}]");
+    let real = ["transport=tcp", "placement=processes", "rate=1000", "load.timeout=0s"];
+    let SplitReport { small, large } = split(&Story::of_text(&config, &[&real[..], UNTIL_ANSWERED].concat()), 0);
+    assert!(small.sent > 0 && small.answered == 0 && large.answered > 0, "{small:?} {large:?}");
 }
 
 const FIVE: &str = "name = 'five'

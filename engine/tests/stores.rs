@@ -103,6 +103,23 @@ fn a_write_reaches_a_store_that_never_hears_its_origin() {
 }
 
 #[test]
+fn each_side_of_a_split_reads_its_own_write_and_the_later_one_replaces_the_other_afterwards() {
+    for propagation in PROPAGATIONS {
+        let mut cluster = Cluster::new(propagation, NO_LIMIT, 1);
+        let values = |cluster: &mut Cluster| {
+            [0, 1, 2].map(|at| cluster.ask(at, &[KvCommand::Get(b"k")]).1.pieces().concat().pop().map(char::from))
+        };
+        for (at, value) in [(0, b"a"), (2, b"b")] {
+            cluster.ask(at, &[KvCommand::Put(b"k", value)]);
+            cluster.run(50, |from, to| u64::from(from != 2 && to != 2));
+        }
+        assert_eq!(values(&mut cluster), ['a', 'a', 'b'].map(Some), "{propagation:?}");
+        cluster.run(100, |_, _| 1);
+        assert_eq!(values(&mut cluster), [Some('b'); 3], "{propagation:?}");
+    }
+}
+
+#[test]
 fn a_store_is_busy_while_it_keeps_too_much_for_its_peers() {
     let mut cluster = Cluster::new(Propagation::Broadcast, LogSize { slots: 1, ..NO_LIMIT }, 1);
     let write = [KvCommand::Put(b"k", b"v")];
@@ -174,7 +191,7 @@ fn processes_answer_over_tcp_and_report_staleness() {
         "name = 'stores'
         cluster = { protocol = ['crdt-store', 'gossip-store'], transport = 'tokio-tcp', placement = 'processes' }
         load = { rate = 500, clients = 2 }
-        run = { warmup = '10ms', duration = '1s' }",
+        run = { warmup = '10ms', duration = '2m', until_answered = 100 }",
     );
     let said = desk.run(&["run", "x.toml", "--quiet"]);
     assert_eq!(said.code, Some(0), "{said:?}");

@@ -12,10 +12,12 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use quorumbench_testing::wait_until;
 use rustix::fs::{Mode, OFlags};
+use rustix::process::Signal;
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use rustix::termios::{LocalModes, Winsize, tcgetattr, tcsetwinsize};
-use support::desk::{Desk, PATIENCE, one_server};
+use support::desk::{Desk, MANY_POINTS, PATIENCE, one_server, signal};
 
 /// A pseudo-terminal whose other end the test controls.
 struct Terminal {
@@ -112,20 +114,23 @@ fn code(mut child: Child, terminal: &Terminal) -> Option<i32> {
 }
 
 fn two_points() -> String {
-    one_server("two", &[1000, 2000], "100ms", "1s")
+    one_server("two", &[1000, 2000])
 }
 
 #[test]
 fn a_terminal_gets_a_bar_with_figures() {
     let (desk, terminal) = (Desk::new(&two_points()), Terminal::new());
-    let child = terminal.run(&desk, &["run", "x.toml"]);
-    assert_eq!(code(child, &terminal), Some(0));
-    terminal.shows("Results: ");
-    let text = terminal.text();
-    for part in ["0/2 points", "1/2 points", "measuring  rate=1000", "measuring  rate=2000", "/s, p99 ", "s left"] {
-        assert!(text.contains(part), "no {part:?} in {text:?}");
+    let child = terminal.run(&desk, &[&["run", "x.toml", "--set", "until_answered=500"][..], &MANY_POINTS].concat());
+    for part in ["/2000 points", "measuring  rate=1000", "measuring  rate=2000", "/s, p99 ", " left"] {
+        terminal.shows(part);
     }
-    assert!(text.contains("rate=1000: ") && text.contains(" commands/s, p50 "), "{text:?}");
+    terminal.shows("rate=1000: ");
+    terminal.shows(" commands/s, p50 ");
+    let is_later = |done: u32| terminal.text().contains(&format!(" {done}/2000 points"));
+    wait_until("the bar advances", || (1..100).any(is_later));
+    signal(&child, Signal::INT);
+    assert_eq!(code(child, &terminal), Some(1));
+    terminal.shows("Results: ");
     assert!(terminal.is_cooked());
 }
 
@@ -154,16 +159,17 @@ fn a_screen_is_given_back_when_the_run_is_over() {
 fn q_and_control_c_stop_a_run_and_keep_what_was_finished() {
     for key in [b"q", b"\x03"] {
         let (desk, mut terminal) = (Desk::new(&two_points()), Terminal::new());
-        let child = terminal.run(&desk, &["run", "x.toml", "--tui", "--set", "run.duration=2s"]);
+        let child = terminal.run(&desk, &[&["run", "x.toml", "--tui"][..], &MANY_POINTS].concat());
         terminal.shows(" commands/s, p50 ");
         assert!(!terminal.is_cooked(), "keys come as they are typed");
         terminal.ours.write_all(key).expect("typed");
         assert_eq!(code(child, &terminal), Some(1));
-        terminal.shows("1 of 2 points are finished");
+        let finished = support::points_on_disk(&desk.only_run("results")).len();
+        assert!(finished > 0);
+        terminal.shows(&format!("{finished} of 2000 points are finished"));
         let text = terminal.text();
         let left = text.find(LEAVE).expect("it was left");
         assert!(text[left..].contains("error: interrupted") && terminal.is_cooked(), "{text:?}");
-        assert_eq!(support::points_on_disk(&desk.only_run("results")).len(), 1);
     }
 }
 
@@ -171,9 +177,9 @@ fn q_and_control_c_stop_a_run_and_keep_what_was_finished() {
 #[test]
 fn a_signal_and_a_failure_give_the_terminal_back() {
     let (desk, terminal) = (Desk::new(&two_points()), Terminal::new());
-    let child = terminal.run(&desk, &["run", "x.toml", "--tui"]);
+    let child = terminal.run(&desk, &[&["run", "x.toml", "--tui"][..], &MANY_POINTS].concat());
     terminal.shows("q stops");
-    support::desk::signal(&child, rustix::process::Signal::TERM);
+    signal(&child, Signal::TERM);
     assert_eq!(code(child, &terminal), Some(1));
     terminal.shows("points are finished");
     assert!(terminal.text().contains(LEAVE) && terminal.is_cooked());

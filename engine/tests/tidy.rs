@@ -3,40 +3,17 @@
 use crate::support;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use quorumbench::spec::question;
-use quorumbench_testing::skip;
 use support::desk::PROGRAM;
+use support::repository::{is_rust, root, tracked};
 
 const MAX_LINES: usize = 600;
 /// Most files that may import each other, directly or through others.
 const MAX_CIRCLE: usize = 5;
 /// The files that may contain `unsafe` code, because they call the kernel directly.
 const KERNEL: [&str; 2] = ["transports/src/tun.rs", "transports/src/uring/ring.rs"];
-
-fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the workspace").to_owned()
-}
-
-/// Returns all tracked text files with their paths in the repository. Outside a repository there are none, and nothing is
-/// checked.
-fn tracked() -> Vec<(String, String)> {
-    let listed = Command::new("git").args(["ls-files", "-z"]).current_dir(root()).output();
-    let Some(listed) = listed.ok().filter(|listed| listed.status.success()) else {
-        skip("git", "this is no git repository");
-        return Vec::new();
-    };
-    let paths = String::from_utf8(listed.stdout).expect("UTF-8");
-    let paths = paths.split('\0').filter(|path| !path.is_empty());
-    // A tracked file may be deleted but not committed yet, or may not be text.
-    paths.filter_map(|path| Some((path.to_owned(), std::fs::read_to_string(root().join(path)).ok()?))).collect()
-}
-
-fn is_rust(path: &str) -> bool {
-    Path::new(path).extension().is_some_and(|extension| extension == "rs")
-}
 
 fn sources() -> Vec<(String, String)> {
     let in_src = |path: &str| is_rust(path) && path.split('/').any(|part| part == "src");
@@ -368,17 +345,11 @@ fn the_readme_has_the_table_of_the_reference_run() {
 }
 
 #[test]
-fn tests_that_take_long_run_in_ci() {
-    let read = |path: &str| std::fs::read_to_string(root().join(path)).expect("a file");
-    let (manifest, ci) = (read("engine/Cargo.toml") + &read("protocols/Cargo.toml"), read(".ci/run"));
-    let tests =
-        manifest.split("\n\n").filter(|test| test.starts_with("[[test]]") && test.contains("required-features"));
-    let names: Vec<&str> = tests.filter_map(|test| test.split('"').nth(1)).collect();
-    assert!(!names.is_empty(), "{names:?}");
-    for name in names {
-        let runs = |line: &str| line.contains(&format!("--test {name} ")) && !line.contains("--no-run");
-        assert!(ci.lines().any(runs), "`.ci/run` does not run the tests in {name}.rs");
-    }
+fn tests_skip_only_through_the_shared_function() {
+    let is_elsewhere = |path: &str| is_rust(path) && !path.starts_with("transports/testing/");
+    let files: Vec<_> = tracked().into_iter().filter(|(path, _)| is_elsewhere(path)).collect();
+    let words = [concat!("\"skip", "ped"), concat!("\"not ", "tested")];
+    assert_eq!(lines_that(&files, |line| words.iter().any(|word| line.contains(word))), [""; 0]);
 }
 
 #[test]
@@ -387,6 +358,10 @@ fn every_file_of_tests_is_in_a_program() {
         ("protocols", "tests", &["all.rs"][..]),
         ("engine", "tests", &["all.rs"]),
         ("engine", "tests/computed", &["mod.rs"]),
+        ("engine", "tests/hosts", &["../hosts.rs"]),
+        ("transports", "tests/conformance", &["main.rs"]),
+        ("protocols", "tests/exhaustive", &["main.rs"]),
+        ("protocols", "tests/commit_search", &["main.rs"]),
     ] {
         let folder = root().join(package);
         let read = |name: &str| std::fs::read_to_string(folder.join(name)).expect(name);
@@ -397,7 +372,11 @@ fn every_file_of_tests_is_in_a_program() {
             let name = path.file_stem().and_then(|name| name.to_str()).expect("UTF-8");
             let is_listed =
                 all.contains(&format!("mod {name};\n")) || manifest.contains(&format!("[[test]]\nname = \"{name}\"\n"));
-            assert!(is_listed || path.is_dir() || name == "mod", "{package}/{tests}/{} has no `mod {name};`", lists[0]);
+            assert!(
+                is_listed || path.is_dir() || ["mod", "main"].contains(&name),
+                "{package}/{tests}/{} has no `mod {name};`",
+                lists[0]
+            );
         }
     }
 }

@@ -5,8 +5,9 @@ use crate::support;
 use std::cell::Cell;
 use std::convert::Infallible;
 use std::fs;
-use std::io::{BufRead, BufReader, Read};
+use std::io::{PipeReader, Read};
 use std::path::Path;
+use std::process::Child;
 
 use quorumbench::results::StoredRun;
 use quorumbench::tune::{
@@ -14,9 +15,10 @@ use quorumbench::tune::{
     search,
 };
 use quorumbench_protocols::Prng;
+use quorumbench_testing::wait_until;
 use rustix::process::{Pid, Signal, WaitOptions, waitpid};
 use serde_json::Value as Json;
-use support::desk::{Desk, Said, end, fails, signal, whole};
+use support::desk::{Desk, Said, end, fails, pipe_with_room, signal, whole};
 
 /// A queue whose capacity grows with the batch and the window, and whose delay grows with the batch. Under an SLO, neither
 /// the smallest nor the largest batch is the best.
@@ -472,19 +474,24 @@ fn the_fan_out_that_theory_says_is_found() {
     assert!((traffic - 5.0 * (1.0 - 0.0070)).abs() < 0.05, "{traffic}");
 }
 
+/// Starts a search, and waits for its first steps. It cannot end before its standard error is read, which has room for about
+/// 20 of its 84 lines.
+fn held_after_15_steps(desk: &Desk, arguments: &[&str]) -> (Child, PipeReader) {
+    let (reader, writer) = pipe_with_room(2000);
+    let child = desk.command(arguments).stderr(writer).spawn().expect("tune");
+    wait_until("15 steps", || desk.stored("steps.jsonl").matches('\n').count() >= 15);
+    (child, reader)
+}
+
 #[test]
 #[ignore = "long"]
 fn ctrl_c_keeps_everything_and_the_rest_is_done_later() {
     let desk = Desk::new(VIRTUAL);
     let all = ["tune", "x.toml", "--goal", "max-throughput", "--slo", "p99<150ms", "--set", "window=[1,4]"];
     let straight = document(&desk.run(&[&all[..], &["--quiet", "--json", "--out", "straight"]].concat()));
-    let mut child = desk.command(&all).spawn().expect("tune");
-    let mut err = BufReader::new(child.stderr.take().expect("piped"));
-    let mut lines = String::new();
-    while lines.lines().count() < 15 {
-        assert!(err.read_line(&mut lines).expect("UTF-8") > 0, "{lines}");
-    }
+    let (child, mut err) = held_after_15_steps(&desk, &all);
     signal(&child, Signal::INT);
+    let mut lines = String::new();
     err.read_to_string(&mut lines).expect("UTF-8");
     let said = end(child);
     assert_eq!((said.code, said.out.as_str()), (Some(1), ""), "{said:?} {lines}");
@@ -535,12 +542,9 @@ fn ctrl_c_keeps_everything_and_the_rest_is_done_later() {
 fn of_two_searches_in_one_folder_the_second_is_refused() {
     let desk = Desk::new(VIRTUAL);
     let arguments = ["tune", "x.toml", "--goal", "max-throughput", "--slo", "p99<150ms", "--set", "batch.window=[1,4]"];
-    let mut child = desk.command(&arguments).spawn();
-    let child = child.as_mut().expect("tune");
-    let mut first = String::new();
-    BufReader::new(child.stderr.as_mut().expect("piped")).read_line(&mut first).expect("UTF-8");
-    signal(child, Signal::STOP);
-    waitpid(Some(Pid::from_child(child)), WaitOptions::UNTRACED).expect("it stops");
+    let (mut child, _err) = held_after_15_steps(&desk, &arguments);
+    signal(&child, Signal::STOP);
+    waitpid(Some(Pid::from_child(&child)), WaitOptions::UNTRACED).expect("it stops");
     let dir = desk.only_run("results");
     let name = format!("results/{}", dir.file_name().expect("a name").to_string_lossy());
     let kept = || ["tune.json", "steps.jsonl"].map(|file| fs::read_to_string(dir.join(file)).expect("it is there"));

@@ -10,6 +10,7 @@ use quorumbench::replica::wal::{
     WalStats, read,
 };
 use quorumbench_protocols::{Head, Lsn, Nanos, NodeId, Payload, Prng, Record};
+use quorumbench_testing::PATIENCE;
 use rustix::fs::{FileType, Mode};
 use tempfile::TempDir;
 
@@ -279,11 +280,8 @@ fn a_directory_that_is_read_only_is_refused() {
     use std::os::unix::fs::PermissionsExt;
     let dir = tempfile::tempdir().expect("a directory");
     fs::set_permissions(dir.path(), fs::Permissions::from_mode(0o555)).expect("permissions");
-    if fs::write(dir.path().join("probe"), "").is_ok() {
-        println!("skipped: permissions do not bind this user");
-        return;
-    }
-    let error = Wal::create(small(dir.path()), IDENTITY).expect_err("nothing can be created there");
+    let create = || Wal::create(small(dir.path()), IDENTITY).expect_err("nothing can be created there");
+    let error = crate::support::as_ordinary_user(create);
     let problem = error.to_string();
     assert!(problem.contains(&dir.path().display().to_string()) && problem.contains("creating it"), "{problem}");
 }
@@ -385,7 +383,7 @@ fn a_segment_that_cannot_be_prepared_is_the_end() {
     let begun = Instant::now();
     let mut lsn = 0;
     let error = loop {
-        assert!(begun.elapsed() < Duration::from_secs(20), "it was not noticed");
+        assert!(begun.elapsed() < PATIENCE, "it was not noticed");
         lsn += 1;
         let _ = wal.append(Nanos(lsn), &mut vec![record(lsn, 8000)]);
         let mut writes = Vec::new();
@@ -410,7 +408,7 @@ fn read_whole(pipe: PathBuf) -> Vec<u8> {
     let (reader, read) = std::sync::mpsc::channel();
     // Opening the pipe blocks until there is a writer, possibly for ever.
     std::thread::spawn(move || reader.send(fs::read(pipe)));
-    read.recv_timeout(Duration::from_secs(20)).expect("somebody writes to it").expect("all of it")
+    read.recv_timeout(PATIENCE).expect("somebody writes to it").expect("all of it")
 }
 
 #[test]
@@ -430,7 +428,7 @@ fn nothing_behind_a_snapshot_is_durable_before_it_and_nobody_waits_for_its_file(
     let begun = Instant::now();
     let file = read_whole(path);
     let durable = loop {
-        assert!(begun.elapsed() < Duration::from_secs(20) && wal.deadline() < Nanos::NEVER);
+        assert!(begun.elapsed() < PATIENCE && wal.deadline() < Nanos::NEVER);
         if let Some(durable) = wal.submit(Nanos(2), &mut writes).expect("a log that works") {
             break durable;
         }
@@ -454,7 +452,7 @@ fn a_snapshot_that_cannot_be_set_aside_is_the_end() {
     let mut writes = Vec::new();
     let begun = Instant::now();
     let error = loop {
-        assert!(begun.elapsed() < Duration::from_secs(20), "it was not noticed");
+        assert!(begun.elapsed() < PATIENCE, "it was not noticed");
         match wal.submit(Nanos(2), &mut writes) {
             Err(error) => break error.to_string(),
             Ok(durable) => assert_eq!(durable, None),

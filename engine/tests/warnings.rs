@@ -298,12 +298,12 @@ fn percentiles_with_too_few_samples_are_named() {
     assert_eq!(text.as_deref(), Some("too_few_samples: p99.9, p99.99 from 360000 commands"));
 }
 
-/// A load far beyond any machine. The cluster falls behind and reports it, and the percentiles include every command that
+/// A load far beyond the cluster. The cluster falls behind and reports it, and the percentiles include every command that
 /// was due.
 #[test]
 #[ignore = "long"]
 fn a_flood_overloads() {
-    let lines = "[cluster]\nprotocol = 'raft'\ntransport = 'mem'\n[load]\narrival = 'constant'\nrate = 200_000_000\nin_flight_limit = 2000\nresend = '500ms'\n[run]\nwarmup = '0ms'\nduration = '20ms'";
+    let lines = "[cluster]\nprotocol = 'raft'\ntransport = 'sim'\n[load]\narrival = 'constant'\nrate = 200_000_000\nin_flight_limit = 2000\nresend = '500ms'\n[run]\nwarmup = '0ms'\nduration = '20ms'";
     let outcome = measure(lines, &[]);
     let codes = codes(&spec(lines).points()[0], &outcome);
     for code in ["overloaded", "late"] {
@@ -313,11 +313,14 @@ fn a_flood_overloads() {
     assert!(outcome.recording.tally.intended.abs_diff(4_000_000) <= 1, "{}", outcome.recording.tally.intended);
 }
 
-/// The number of commands in flight is not limited and the server only echoes, so the client is the bottleneck: it cannot
-/// send a command every ten nanoseconds.
+/// The number of commands in flight is not limited and the server only echoes, so the client is the bottleneck: each of its
+/// turns takes a millisecond, in which twice as many commands come due as it sends.
 #[test]
 fn a_starved_generator_says_so() {
-    let lines = "[cluster]\nprotocol = 'echo'\nreplicas = 1\ntransport = 'mem'\n[load]\narrival = 'constant'\nrate = 100_000_000\npayload = '0B'\nin_flight_limit = 16_000_000\nresend = '30s'\n[batch]\ncommands = 4096\n[run]\nwarmup = '0ms'\nduration = '10ms'";
+    let lines = "cluster = { protocol = 'echo', replicas = 1, transport = 'sim' }
+        load = { arrival = 'constant', rate = 2_048_000 }
+        cost = { turn = '1ms' }
+        run = { warmup = '0ms', duration = '30ms' }";
     let outcome = measure(lines, &[]);
     let codes = codes(&spec(lines).points()[0], &outcome);
     assert!(codes.contains(&"generator_limited".to_owned()), "{codes:?}");

@@ -112,13 +112,11 @@ fn less_than_a_hundredth_of_the_payload_is_copied() {
             continue;
         }
         let config = format!(
-            "name = 'x'\ncluster.transport = '{transport}'\nload = {{ arrival = 'closed', outstanding = 1024 }}
-            run = {{ warmup = '50ms', duration = '1200ms' }}"
+            "cluster = {{ transport = '{transport}', election_timeout = '10m' }}
+            load = {{ arrival = 'closed', outstanding = 1024 }}
+            run = {{ warmup = '50ms', duration = '2m', until_answered = 100_000 }}"
         );
-        let spec = quorumbench::spec::Spec::parse(&config, "x.toml", &[]).expect("a valid config");
-        let stop = std::sync::atomic::AtomicBool::new(false);
-        let point = &spec.points()[0];
-        let outcome = quorumbench::cluster::measure(point, spec.run(), 1, &[], &stop, &mut |_| ()).expect("it runs");
+        let outcome = support::measure(&config, &[]);
         let counters = outcome.replicas.counters.plus(outcome.clients.counters);
         let share = counters.copied_bytes as f64 / counters.sent_bytes as f64;
         assert!(share < 0.01, "{transport}: {} % of what was sent", share * 100.0);

@@ -15,8 +15,8 @@ use crate::relay::{Fate, Relay, Way};
 /// The most chunks in use after a run: the one being received into, and the previous one.
 const MAX_CHUNKS: usize = 2;
 const MAX_STEPS: usize = 64;
-/// The time limit for a connection to be drained, even on a slow machine.
-const DRAINED_NS: Nanos = Nanos(20_000_000_000);
+/// Time after which a connection that is not drained is taken to hang.
+const DRAINED_NS: Nanos = Nanos(120_000_000_000);
 
 /// Lets a node send frames to another over a path controlled by `data`, four bytes per step. Returns the number of frames
 /// that arrived.

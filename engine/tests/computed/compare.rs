@@ -640,7 +640,8 @@ fn two_builds_are_measured_in_turn() {
         .args(["run", "--interleave", PROGRAM, "--quiet", "--out"])
         .args([at.path(), &config])
         .args(["--set", "repetitions=2", "--set", "protocol=echo", "--set", "transport=mem"])
-        .args(["--set", "duration=1200ms", "--set", "warmup=20ms", "--fail-on", "inconclusive"])
+        .args(crate::support::set_arguments(crate::support::UNTIL_ANSWERED))
+        .args(["--set", "warmup=20ms", "--fail-on", "inconclusive"])
         .output()
         .expect("it runs");
     // Two repetitions are inconclusive.

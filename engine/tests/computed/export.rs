@@ -300,7 +300,7 @@ fn an_interrupted_run_takes_no_point_from_a_history() {
 #[test]
 #[ignore = "long"]
 fn different_machines_and_experiments_share_no_series() {
-    let (desk, run) = measured(&one_server("a-name", &[1000, 2000], "10ms", "500ms"));
+    let (desk, run) = measured(&one_server("a-name", &[1000, 2000]));
     let nights = nights(&desk, &run, 3);
     edit_manifest(&nights[1], |manifest| manifest["host"]["cpu"] = "Another 9000".into());
     let (rows, _) = otava(&desk, &nights);

@@ -6,13 +6,15 @@ use std::time::Duration;
 use quorumbench::check::transactions;
 use quorumbench::check::witness::{Claim, Violation};
 use quorumbench::cluster::{self, Fault, FaultKind, Outcome, Target};
-use quorumbench::results::TransactionResult;
+use quorumbench::results::{PointResult, TransactionResult};
 use quorumbench::spec::{Point, Spec};
 use quorumbench_protocols::commit::{History, Scheme};
+use quorumbench_protocols::mutant::Switch;
 use quorumbench_protocols::{NodeId, Prng};
 
 use crate::support;
 use crate::support::desk::Desk;
+use crate::support::story::Story;
 
 const CONFIG: &str = "name = 'bank'
     cluster = { transport = 'sim', machine = 'bank', replicas = 3, groups = 3, copies = 1 }
@@ -48,8 +50,13 @@ fn parse(faults: &str, set: &str) -> Result<Spec, String> {
 
 /// Runs and checks each point of the config with these settings.
 fn run(set: &str, faults: &[Fault]) -> Vec<Ran> {
+    run_with_bug(Switch::default(), set, faults)
+}
+
+fn run_with_bug(mutant: Switch, set: &str, faults: &[Fault]) -> Vec<Ran> {
     let spec = parse("", set).unwrap_or_else(|error| panic!("{error}"));
-    let run = |point: Point| {
+    let run = |mut point: Point| {
+        point.transactions.rules.mutant = mutant;
         let never = AtomicBool::new(false);
         let measured =
             cluster::measure_and_trace(&point, spec.run(), spec.run().seed, faults, true, &never, &mut |_| ());
@@ -84,6 +91,28 @@ fn times_throughput_and_messages_are_those_of_the_arithmetic() {
         ] {
             assert!(measured.abs_diff(expected.unwrap_or_default()) <= measured / 20, "{measured}: {result:?}");
         }
+    }
+}
+
+/// A trip to a participant and back takes 2 ms, and a commit of its log 2.2 ms, so T is 4.2 ms (`docs/transactions.md`).
+#[test]
+fn times_and_log_records_are_those_of_the_documented_table() {
+    for (scheme, [answered_us, settled_us, held_us], records) in [
+        ("scheme=none", [4200, 4200, 0], 3.0),
+        ("scheme=2pc", [8400, 12_600, 8400], 7.0),
+        ("scheme=2pc work=before", [12_600, 16_800, 12_600], 10.0),
+        ("scheme=3pc", [6200, 10_400, 4200], 6.0),
+        ("scheme=implicit", [4200, 8400, 4200], 6.0),
+    ] {
+        let Ran { outcome, result, .. } =
+            run(&format!("{scheme} copies=3 participants=3 duration=200ms"), &[]).remove(0);
+        let answered_ns = outcome.recording.response.value_at_quantile(0.5);
+        for (measured, expected_us) in
+            [(answered_ns, answered_us), (result.settled_ns.p50, settled_us), (result.held_ns.p50, held_us)]
+        {
+            assert!(measured.abs_diff(1000 * expected_us) <= 50 * expected_us, "{scheme}: {measured}: {result:?}");
+        }
+        assert_eq!(result.per_user.map(|mean| mean.records), Some(records), "{scheme}");
     }
 }
 
@@ -140,6 +169,28 @@ fn the_check_finds_that_three_phase_commit_disagrees_in_a_partition() {
     let ran = run(set, &[away]).remove(0);
     assert_eq!(ran.history.err().map(|breach| breach.property()), Some("AC1"));
     assert!(ran.result.split > 0);
+}
+
+/// A participant is cut off, so that only others finish their branches. Then their client stands still for longer than
+/// `recheck`, and another recovers its transactions.
+#[cfg(feature = "mutants")]
+#[test]
+fn the_check_of_a_run_finds_the_planted_bugs_of_recovery() {
+    use quorumbench_protocols::mutant::Mutant;
+
+    for mutant in [Mutant::T2, Mutant::T5] {
+        let set =
+            format!("scheme={} clients=2 outstanding=16 jitter=1ms recheck=20ms duration=200ms", mutant.protocol());
+        let faults = |at| {
+            let cut_off = Fault::new(ms(at), FaultKind::Partition).on(Target::Id(1)).lasting(ms(10));
+            [cut_off, Fault::new(ms(at + 10), FaultKind::Pause).on(Target::Client).lasting(ms(100))]
+        };
+        let breach = |mutant, at| run_with_bug(mutant, &set, &faults(at)).remove(0).history.err();
+        let found = (30..60).find_map(|at| Some((at, breach(Switch::on(mutant), at)?.property())));
+        let (at, property) = found.unwrap_or_else(|| panic!("{} is not found", mutant.name()));
+        assert!(mutant.breaks().contains(&property), "{}: {property}", mutant.name());
+        assert!(breach(Switch::default(), at).is_none(), "{}: also without the bug", mutant.name());
+    }
 }
 
 /// Timers are so short that recovery races with living coordinators, and snapshots replace most of each log.
@@ -210,8 +261,10 @@ fn a_dead_participant_leaves_one_open_attempt_a_user() {
         load = { arrival = 'closed', outstanding = 4 }
         run = { warmup = '1ms', duration = '100ms' }
         faults = [{ at = '10ms', kind = 'kill', target = 2 }]";
-    let point = support::story::Story::of_text(config, &[]).points.remove(0);
-    let unsettled = point.transactions.expect("a bank").unsettled;
+    let story = Story::of_text(config, &[]);
+    let unsettled = story.points[0].transactions.as_ref().expect("a bank").unsettled;
+    let left_out = format!("termination (AC5) was not checked for {unsettled} that were unsettled");
+    assert!(story.said.contains(&left_out), "{}", story.said);
     // A user may also leave a committed transaction behind.
     assert!((4..=8).contains(&unsettled), "{unsettled}");
 }
@@ -228,7 +281,8 @@ fn threads_and_processes_pass_the_check_when_a_client_restarts() {
     let desk = Desk::new("");
     let config = format!("{CONFIG}\n[[faults]]\nat = '50ms'\nkind = 'restart'\ntarget = 'client'");
     std::fs::write(desk.path("bank.toml"), config).expect("written");
-    let set = "transport=tokio-tcp placement=[threads,processes] arrival=constant rate=100 recheck=50ms duration=1s";
+    let set = "transport=tokio-tcp placement=[threads,processes] arrival=constant rate=100 recheck=50ms \
+               vote_timeout=1m election_timeout=10m duration=2m until_answered=30";
     let set = set.split(' ').flat_map(|setting| ["--set", setting]);
     let said = desk.run(&["run", "bank.toml", "--check"].into_iter().chain(set).collect::<Vec<_>>());
     assert_eq!(said.code, Some(0), "{said:?}");
@@ -236,15 +290,48 @@ fn threads_and_processes_pass_the_check_when_a_client_restarts() {
     assert_eq!(points.iter().filter(|point| point.checked && point.transactions.is_some()).count(), 2);
 }
 
+/// Returns the point of a scheme that has this value on another axis.
+fn point_of<'a>(story: &'a Story, scheme: &str, [axis, value]: [&str; 2]) -> &'a PointResult {
+    let is_it = |point: &&PointResult| point.axis("scheme") == scheme && point.axis(axis) == value;
+    story.points.iter().find(is_it).expect("it was run")
+}
+
+/// T is 1.13 ms: two round trips of 500 us, a sync of 100 us, and the turns.
 #[test]
 #[ignore = "long"]
-fn the_bundled_configs_answer_their_questions() {
-    for (config, set, answer) in [
-        ("atomic-commit", ["duration=10ms", "warmup=5ms"], "A transaction over shards is answered after"),
-        ("hot-accounts", ["duration=20ms", "outstanding=2"], "Transactions a second with 80 accounts"),
-        ("coordinator-dies", ["duration=1010ms", "outstanding=1"], "Transactions in doubt with recheck=1s"),
-    ] {
-        let said = Desk::new("").run(&["run", config, "--set", set[0], "--set", set[1]]);
-        assert!(said.code == Some(0) && said.out.contains(answer) && said.out.contains("theory"), "{said:?}");
+fn atomic_commit_answers_with_the_times_and_records_of_the_table() {
+    let story = Story::of("atomic-commit", &["duration=10ms", "warmup=5ms"]);
+    story.opens_with(
+        "A transaction over shards is answered after 1.13 ms with none, 2.26 ms with 2pc, 3.39 ms with XA, 1.64 ms with 3pc \
+         and 1.13 ms with implicit (p50). Its log records: 2 with none, 5 with 2pc, 7 with XA, 4 with 3pc and 4 with implicit.",
+    );
+    assert!(story.said.contains("theory"), "{}", story.said);
+}
+
+/// Without locks, 32 users who wait 4 ms each make 8,000 transactions a second. Two-phase commit takes twice as long.
+#[test]
+#[ignore = "long"]
+fn hot_accounts_answers_with_the_throughput_that_conflicts_leave() {
+    let story = Story::of("hot-accounts", &["duration=1s"]);
+    let per_s = |scheme, accounts| point_of(&story, scheme, ["accounts", accounts]).completed_per_s;
+    for (measured, expected) in [(per_s("none", "80"), 8000.0), (per_s("2pc", "80000"), 4000.0)] {
+        assert!((measured / expected - 1.0).abs() < 0.02, "{measured} for {expected}");
     }
+    assert!(per_s("2pc", "80") < per_s("2pc", "80000") / 2.0);
+    let [none, two_phase] = ["none", "2pc"].map(|scheme| per_s(scheme, "80"));
+    let opening = format!("Transactions a second with 80 accounts: {none:.0} with none, {two_phase:.0} with 2pc");
+    assert!(story.said.replace(',', "").starts_with(&opening.replace(',', "")), "{}", story.said);
+}
+
+#[test]
+#[ignore = "long"]
+fn coordinator_dies_answers_with_the_stored_doubts_and_waits() {
+    let story = Story::of("coordinator-dies", &["recheck=1s", "duration=1600ms"]);
+    let of = |scheme| point_of(&story, scheme, ["recheck", "1s"]).transactions.as_ref().expect("a bank");
+    let doubt_s = of("2pc").longest_doubt_ns.expect("some were in doubt") as f64 / 1e9;
+    assert!((1.0..1.3).contains(&doubt_s), "a little more than `recheck`: {doubt_s}");
+    story.opens_with(&format!("Transactions in doubt are settled after at most {doubt_s:.2} s with 2pc"));
+    let [two_phase, three_phase, implicit] = ["2pc", "3pc", "implicit"].map(|scheme| of(scheme).counts.blocked);
+    let waits = format!("locked accounts: {two_phase} with 2pc, {three_phase} with 3pc and {implicit} with implicit.");
+    assert!(two_phase > 0 && implicit > 0 && story.said.contains(&waits), "{}", story.said);
 }

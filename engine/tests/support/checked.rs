@@ -6,7 +6,9 @@ use quorumbench::check::witness::{Claim, Trace};
 use quorumbench::cluster::{self, Fault, FaultKind, Outcome};
 use quorumbench::spec::Spec;
 
-/// The common config, to which each test adds its settings.
+use super::{PATIENT, UNTIL_ANSWERED, assert_no_hang};
+
+/// The common config, to which each test adds its settings. Its duration is that of virtual time.
 pub const CONFIG: &str = "name = 'checked'
     [cluster]
     transport = 'mem'
@@ -30,9 +32,6 @@ pub const CONFIG: &str = "name = 'checked'
 /// Settings for the null machine, which has no reads.
 pub const NULL: &[&str] = &["machine=null", "reads=0"];
 
-/// Settings with which a stalled thread neither deposes a leader nor misses the whole window.
-pub const PATIENT: &[&str] = &["election_timeout=2s", "duration=1200ms"];
-
 /// Returns the config with the given settings.
 pub fn spec(set: &[&str]) -> Spec {
     super::spec_with(CONFIG, PATIENT, set)
@@ -41,11 +40,12 @@ pub fn spec(set: &[&str]) -> Spec {
 /// Runs and traces a single point, and verifies it. Every command sent must be in the order that the check finds.
 pub fn checked(set: &[&str], faults: &[Fault]) -> (Outcome, Trace) {
     let needs_election = faults.iter().any(|fault| fault.kind != FaultKind::Transfer);
-    let spec = super::spec_with(CONFIG, if needs_election { &[] } else { PATIENT }, set);
+    let spec = super::spec_with(CONFIG, if needs_election { UNTIL_ANSWERED } else { PATIENT }, set);
     let [point] = &spec.points()[..] else { panic!("one point") };
     let never = AtomicBool::new(false);
     let (outcome, trace) = cluster::measure_and_trace(point, spec.run(), 1, faults, true, &never, &mut |_| ())
         .unwrap_or_else(|error| panic!("{set:?}: {error}"));
+    assert_no_hang(outcome.window_ns);
     let claim = Claim::of(point, outcome.recording.tally.completed);
     let verified = trace
         .verify_claim(point.cluster.machine, claim)

@@ -1,11 +1,16 @@
 //! Runs the program as a script would: in its own folder, with signals, and with its output captured.
 
-use std::fs;
+use std::fs::{self, File};
+use std::io::{self, PipeReader, PipeWriter, Read as _, Write as _};
+use std::os::fd::AsRawFd as _;
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
 pub use quorumbench_testing::PATIENCE;
+use quorumbench_testing::wait_until;
+use rustix::fs::OFlags;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value as Json;
 use tempfile::TempDir;
@@ -60,6 +65,30 @@ impl Desk {
         self.command(arguments).output().expect("the program can be run").into()
     }
 
+    /// Returns a command that starts the program under a limit of `ulimit`, without the descriptors that this process
+    /// inherited. The program is passed as an open file, because the folders above it may be closed to other users.
+    pub fn limited(&self, resource: &str, limit: &str, arguments: &[&str]) -> Command {
+        let script = r#"for fd in {3..63}; do eval "exec $fd>&-"; done
+            ulimit "$1" "$2" && shift 2 && exec /proc/self/fd/0 "$@""#;
+        let mut command = Command::new("bash");
+        command.args(["-c", script, "bash", resource, limit]).args(arguments);
+        command.current_dir(&self.folder).stdin(File::open(PROGRAM).expect("the program"));
+        command
+    }
+
+    /// Returns the text of a file in the first run under `results`; empty while there is none.
+    pub fn stored(&self, file: &str) -> String {
+        let run = fs::read_dir(self.path("results")).into_iter().flatten().flatten().next();
+        run.and_then(|run| fs::read_to_string(run.path().join(file)).ok()).unwrap_or_default()
+    }
+
+    /// Waits until a running program has stored at least `count` points. Returns their number.
+    pub fn wait_for_points(&self, count: usize) -> usize {
+        let stored = || self.stored("points.jsonl").matches('\n').count();
+        wait_until("points are stored", || stored() >= count);
+        stored()
+    }
+
     /// Returns the only run in a folder of results.
     pub fn only_run(&self, results: &str) -> PathBuf {
         let runs = fs::read_dir(self.path(results)).expect("results");
@@ -69,8 +98,8 @@ impl Desk {
     }
 }
 
-/// Returns a config of one server over `mem`, with a point for each of `rates`: quick to start, on every machine.
-pub fn one_server(name: &str, rates: &[u32], warmup: &str, duration: &str) -> String {
+/// Returns a config of one server over `mem`, with a point for each of `rates`. Each ends after a few answers.
+pub fn one_server(name: &str, rates: &[u32]) -> String {
     format!(
         "name = '{name}'
 [cluster]
@@ -81,10 +110,32 @@ transport = 'mem'
 arrival = 'constant'
 rate = {rates:?}
 [run]
-warmup = '{warmup}'
-duration = '{duration}'
+warmup = '10ms'
+duration = '2m'
+until_answered = 20
 "
     )
+}
+
+/// Arguments with which a run stores one point after another, until the test ends it.
+pub const MANY_POINTS: [&str; 2] = ["--set", "repetitions=1000"];
+
+/// Arguments with which a run stays in its first point, until the test ends it.
+pub const ENDLESS: [&str; 4] = ["--set", "until_answered=0", "--set", "run.duration=10m"];
+
+/// Returns a pipe that takes only `room` more bytes, so that its writer blocks until the test reads. It begins with dots.
+pub fn pipe_with_room(room: usize) -> (PipeReader, PipeWriter) {
+    let (mut reader, mut writer) = io::pipe().expect("a pipe");
+    // Opens the pipe again, so that the program's own end stays blocking.
+    let path = format!("/proc/self/fd/{}", writer.as_raw_fd());
+    let flags = OFlags::NONBLOCK.bits().cast_signed();
+    let mut probe = File::options().write(true).custom_flags(flags).open(path).expect("a pipe");
+    let capacity = std::iter::from_fn(|| probe.write(&[b'.'; 1024]).ok()).sum();
+    let mut dots = vec![0; capacity];
+    reader.read_exact(&mut dots).expect("all that it took");
+    // The kernel adds a write to its last page only if all of it fits, so single bytes leave no gap.
+    dots[room..].chunks(1).for_each(|dot| writer.write_all(dot).expect("there is room"));
+    (reader, writer)
 }
 
 /// The exit code and the output of a program.

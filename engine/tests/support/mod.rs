@@ -6,12 +6,15 @@ use std::fs;
 use std::net::TcpListener;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
+use std::thread;
 
-use quorumbench::cluster::{self, Fault, Outcome};
+use quorumbench::cluster::{self, Event, EventKind, Fault, Outcome};
 use quorumbench::results::PointResult;
 use quorumbench::run::{self, Experiment, Finished, NoObserver};
 use quorumbench::spec::{Mover, Spec};
 use quorumbench_testing::or_skip;
+use rustix::process::{Uid, getuid};
+use rustix::thread::set_thread_uid;
 use serde_json::Value as Json;
 use tempfile::TempDir;
 
@@ -21,7 +24,27 @@ pub mod checked;
 pub mod desk;
 pub mod network;
 pub mod reported;
+pub mod repository;
 pub mod story;
+
+/// Settings with which a point ends on its answers, and not by the clock. The duration only limits a hang.
+pub const UNTIL_ANSWERED: &[&str] = &["run.duration=2m", "until_answered=200"];
+
+/// Like [`UNTIL_ANSWERED`], for points that need no election after the first: no stall deposes their leader.
+pub const PATIENT: &[&str] = &["run.duration=2m", "until_answered=200", "election_timeout=10m"];
+
+/// The id of an unprivileged user.
+pub const NOBODY: u32 = 65534;
+
+/// Checks that a window closed on its answers, and not at the limit for hangs.
+pub fn assert_no_hang(window_ns: u64) {
+    assert_ne!(window_ns, 120_000_000_000, "the answers that the point waited for never came");
+}
+
+/// Returns the arguments that override these settings.
+pub fn set_arguments<'a>(settings: &[&'a str]) -> Vec<&'a str> {
+    settings.iter().flat_map(|setting| ["--set", setting]).collect()
+}
 
 /// Returns `all` with the feature `thorough`, and otherwise `few`.
 pub fn tries<T>(all: T, few: T) -> T {
@@ -41,6 +64,17 @@ pub fn spec_with(config: &str, if_real: &[&str], set: &[&str]) -> Spec {
     };
     let spec = parse(set);
     if spec.points()[0].is_virtual() { spec } else { parse(&[if_real, set].concat()) }
+}
+
+/// Runs `work` on a thread that permissions bind: if this process is root's, as [`NOBODY`].
+pub fn as_ordinary_user<T: Send>(work: impl FnOnce() -> T + Send) -> T {
+    let body = || {
+        if getuid().is_root() {
+            set_thread_uid(Uid::from_raw(NOBODY)).expect("root may");
+        }
+        work()
+    };
+    thread::scope(|scope| scope.spawn(body).join().expect("the work is done"))
 }
 
 /// Occupies a port whose predecessor stays free: both are below those that the kernel hands out.
@@ -90,15 +124,24 @@ pub fn run_into(spec: &Spec, out: &Path) -> Finished {
 pub fn measure(text: &str, faults: &[Fault]) -> Outcome {
     let spec = spec(text);
     let [point] = &spec.points()[..] else { panic!("one point") };
-    cluster::measure(point, spec.run(), 1, faults, &AtomicBool::new(false), &mut |_| ())
-        .unwrap_or_else(|error| panic!("{error}"))
+    let outcome = cluster::measure(point, spec.run(), 1, faults, &AtomicBool::new(false), &mut |_| ())
+        .unwrap_or_else(|error| panic!("{error}"));
+    assert_no_hang(outcome.window_ns);
+    outcome
+}
+
+/// Checks that another replica took over from the one that the first fault hit.
+pub fn assert_succeeded(outcome: &Outcome) {
+    let is_successor = |event: &Event| event.kind == EventKind::Leader && Some(event.node) != outcome.faults[0].node;
+    assert!(outcome.events.iter().any(is_successor), "{:?}", outcome.events);
 }
 
 /// Reads a run's `points.jsonl`.
 pub fn points_on_disk(dir: &Path) -> Vec<PointResult> {
     let text = fs::read_to_string(dir.join("points.jsonl")).expect("points.jsonl");
     assert!(text.is_empty() || text.ends_with('\n'), "no line is half-written");
-    text.lines().map(|line| serde_json::from_str(line).expect("a point a line")).collect()
+    let points = text.lines().map(|line| serde_json::from_str(line).expect("a point a line"));
+    points.inspect(|point: &PointResult| assert_no_hang(point.window_ns)).collect()
 }
 
 /// Reads a run's `manifest.json`.

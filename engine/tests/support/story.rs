@@ -32,7 +32,7 @@ impl Story {
     }
 
     fn run(desk: &Desk, arguments: &[&str], set: &[&str]) -> Self {
-        let set: Vec<&str> = set.iter().flat_map(|set| ["--set", set]).collect();
+        let set = super::set_arguments(set);
         let said = desk.run(&[&["run", "--quiet"], arguments, &set].concat());
         assert_eq!(said.code, Some(0), "{said:?}");
         let points = super::points_on_disk(&desk.only_run("results"));
