@@ -7,6 +7,8 @@
 # In SCRIPT, `quorumbench` runs PROGRAM, and `on n1 COMMAND` runs a command on a host.
 set -euo pipefail
 export LAB=/run/lab
+# ssh takes the home from the password file, and `sudo` may have kept another.
+HOME=$(getent passwd "$(id -u)" | cut -d: -f6)
 
 # Set up in a new process namespace, so that everything ends with this command.
 if [ "${1-}" != inside ]; then

@@ -6,18 +6,19 @@ on:
 permissions:
   contents: read
 env:
-  CI: true
   # The kernels of runners may lack these.
-  QUORUMBENCH_SKIP: cgroup,netem,packets
+  QUORUMBENCH_SKIP: cgroup,packets
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    # Three times what `.ci/run` takes on two cores.
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v5
-      - run: rustup toolchain install stable --profile minimal --component rustfmt,clippy && rustup default stable
+      # A fixed version, because each release of Clippy has new lints.
+      - run: rustup toolchain install 1.95.0 --profile minimal --component rustfmt,clippy && rustup default 1.95.0
       # Links of packets and the outside witness need root.
-      - run: sudo --preserve-env=CI,QUORUMBENCH_SKIP env "PATH=$PATH" "HOME=$HOME" .ci/run
+      - run: sudo --preserve-env=QUORUMBENCH_SKIP env "PATH=$PATH" "HOME=$HOME" .ci/run
   oldest-rust:
     runs-on: ubuntu-24.04
     timeout-minutes: 30

@@ -1,6 +1,6 @@
 //! Exhaustive checks of atomic commit with three participants.
 //!
-//! `cargo test --release -p quorumbench-protocols --features thorough,mutants --test commit_search` runs them.
+//! `cargo test --profile optimised -p quorumbench-protocols --features thorough,mutants --test commit_search` runs them.
 
 #![allow(unreachable_pub)]
 

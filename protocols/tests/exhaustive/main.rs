@@ -1,7 +1,7 @@
 //! Exhaustive checks of three nodes with one to three commands, a crash, a lost frame and the few timeouts that an
 //! election takes. Every possible order is tried, not a sample.
 //!
-//! `cargo test --release -p quorumbench-protocols --features thorough --test exhaustive` runs them.
+//! `cargo test --profile optimised -p quorumbench-protocols --features thorough --test exhaustive` runs them.
 //!
 //! To add a protocol, implement [`Checked`] and write a test with its cases.
 

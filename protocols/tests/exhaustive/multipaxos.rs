@@ -42,7 +42,7 @@ fn three_commands_a_crash_and_a_loss() {
 }
 
 #[test]
-#[ignore = "millions of states: with --release and --include-ignored"]
+#[ignore = "millions of states"]
 fn a_loss() {
     let bounds = Bounds { commands: 1, timeouts: 1, losses: 1, ..Bounds::default() };
     check::<MultiPaxos>("multipaxos, a loss", Case::led(bounds));

@@ -30,13 +30,13 @@ fn in_competition() {
 }
 
 #[test]
-#[ignore = "millions of states: with --release and --include-ignored"]
+#[ignore = "millions of states"]
 fn in_competition_with_a_crash() {
     fine::<Paxos>("paxos, competition, a crash", competing(Bounds { crashes: 1, ..Bounds::default() }));
 }
 
 #[test]
-#[ignore = "millions of states: with --release and --include-ignored"]
+#[ignore = "millions of states"]
 fn in_competition_with_a_loss() {
     fine::<Paxos>("paxos, competition, a loss", competing(Bounds { losses: 1, ..Bounds::default() }));
 }
@@ -64,7 +64,7 @@ fn a_second_command_with_a_crash_and_a_loss() {
 }
 
 #[test]
-#[ignore = "millions of states: with --release and --include-ignored"]
+#[ignore = "millions of states"]
 fn a_second_and_a_third_command() {
     fine::<Paxos>("paxos, a second and a third command", decided(Bounds { commands: 2, ..Bounds::default() }));
 }
@@ -83,7 +83,7 @@ fn hurried() -> Case {
 }
 
 #[test]
-#[ignore = "millions of states: with --release and --include-ignored"]
+#[ignore = "millions of states"]
 fn with_a_crash_in_the_first_round() {
     fine::<Paxos>("paxos, a crash in the first round", hurried());
 }

@@ -46,7 +46,7 @@ fn split_vote() -> Case {
 }
 
 #[test]
-#[ignore = "millions of states: with --release and --include-ignored"]
+#[ignore = "millions of states"]
 fn with_a_split_vote_and_a_crash() {
     fine::<Raft>("raft, a split vote, a crash", split_vote());
 }
@@ -111,7 +111,7 @@ fn with_three_commands_a_crash_and_a_loss() {
 }
 
 #[test]
-#[ignore = "millions of states: with --release and --include-ignored"]
+#[ignore = "millions of states"]
 fn with_two_commands_a_crash_and_a_loss() {
     let bounds = Bounds { commands: 2, timeouts: 1, crashes: 1, losses: 1, ..Bounds::default() };
     check::<Raft>("raft, two commands, a crash and a loss", Case::led(bounds));

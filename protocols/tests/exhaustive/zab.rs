@@ -22,7 +22,7 @@ fn led(bounds: Bounds) -> Case {
 
 /// Two of three nodes have ended the election. The third may follow, or a heartbeat may pass.
 #[test]
-#[ignore = "millions of states: with --release and --include-ignored"]
+#[ignore = "millions of states"]
 fn elects() {
     const LATE: &[Prelude] = &[ALL, Prelude::Timeout(2), Prelude::Timeout(0)];
     let bounds = Bounds { timeouts: 1, ..Bounds::default() };
@@ -54,7 +54,7 @@ fn three_commands_and_a_loss() {
 }
 
 #[test]
-#[ignore = "millions of states: with --release and --include-ignored"]
+#[ignore = "millions of states"]
 fn three_commands_a_crash_and_a_loss() {
     let bounds = Bounds { commands: 3, crashes: 1, losses: 1, ..Bounds::default() };
     check::<Zab>("zab, three commands, a crash and a loss", led(bounds));

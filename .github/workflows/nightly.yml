@@ -1,0 +1,27 @@
+name: nightly
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+permissions:
+  contents: read
+env:
+  # The kernels of runners may lack this.
+  QUORUMBENCH_SKIP: cgroup
+jobs:
+  nightly:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [units, searches, seeds, hosts, netem, figures, fuzz, stalls]
+    steps:
+      - uses: actions/checkout@v5
+      - run: rustup toolchain install 1.95.0 --profile minimal && rustup default 1.95.0
+      # The runners' kernel has netem in a package of its own.
+      - if: matrix.part == 'netem'
+        run: sudo apt-get update && sudo apt-get install --yes "linux-modules-extra-$(uname -r)"
+      - env:
+          PART: ${{ matrix.part }}
+        run: sudo --preserve-env=QUORUMBENCH_SKIP env "PATH=$PATH" "HOME=$HOME" .ci/nightly "$PART"
