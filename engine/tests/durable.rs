@@ -110,7 +110,8 @@ fn counters_of_a_killed_replica_are_in_the_result() {
     let slow = ["replicas=2", "election_timeout=10m", "outstanding=1", "emulation=shape", "delay=1ms"];
     for placement in ["placement=threads", "placement=processes"] {
         let overrides = ["transport=tokio-tcp", "durability=page-cache", "until_answered=500", placement];
-        let (outcome, _) = checked(point(folder.path(), &[&slow[..], &overrides].concat()), &[fault]);
+        let (spec, point) = point(folder.path(), &[&slow[..], &overrides].concat());
+        let outcome = cluster::measure(&point, spec.run(), 1, &[fault], &false.into(), &mut |_| ()).expect("it runs");
         assert!(outcome.totals[1].commands > 250, "{placement}: {:?}", outcome.totals);
         let slots = [outcome.together.slots, outcome.busiest.slots];
         assert!(slots[0] > slots[1] + 250, "{placement}: of both, and of one: {slots:?}");

@@ -121,7 +121,8 @@ pub(super) fn plan_text(spec: &Spec, width: usize) -> String {
     let total =
         points.iter().map(|point| super::lasts(point, run)).sum::<Duration>().as_secs_f64() * run.repetitions as f64;
     let (name, repetitions) = (spec.name(), run.repetitions);
-    let mut text = format!("{name}: {} points x {repetitions} repetitions, about {total:.0} s\n", points.len());
+    let about = if points.iter().any(|point| point.until_answered.is_some()) { "up to" } else { "about" };
+    let mut text = format!("{name}: {} points x {repetitions} repetitions, {about} {total:.0} s\n", points.len());
     for (number, point) in (1..).zip(&points) {
         let _ = writeln!(text, "{number:3}  {}", object_text(&point.axes(), width));
     }
