@@ -240,10 +240,13 @@ fn conduct(
             plan.turn(now, cluster)?;
             Ok(Some(window.until.min(plan.next_at(now)).min(now + POLL_NS)))
         })?;
-        let until = cluster.now() + cluster.lead_ns();
+        plan.begin_no_more();
+        // The effects of a last fault that may allow no answers need time to show.
+        let is_out_of_service = progress == Progress::OutOfService;
+        let until = cluster.now() + cluster.lead_ns() + if is_out_of_service { drain_limit_ns(point) } else { 0 };
         if until < window.until {
             window.until = until;
-            if progress == Progress::OutOfService {
+            if is_out_of_service {
                 give_up_at = until + drain_limit_ns(point);
             }
             cluster.begin(Begun { load_from, window, give_up_at });

@@ -6,18 +6,22 @@ use quorumbench::cluster::{EventKind, Fault, FaultKind, Outcome, Target};
 
 use crate::support::desk::{Desk, fails};
 use crate::support::measure;
+use crate::support::story::Story;
 
 const MS: u64 = 1_000_000;
 
 /// Measures one command per millisecond, each answered after 2 ms, until 100 are answered.
 fn paced(duration: &str, faults: &[Fault]) -> Outcome {
-    let config = format!(
+    measure(&config(duration), faults)
+}
+
+fn config(duration: &str) -> String {
+    format!(
         "cluster = {{ transport = 'sim', election_timeout = '300ms', heartbeat = '10ms' }}
         load = {{ arrival = 'constant', rate = 1000, resend = '10ms' }}
         network = {{ delay = '1ms', client_delay = '0us' }}
         run = {{ warmup = '50ms', duration = '{duration}', until_answered = 100 }}"
-    );
-    measure(&config, faults)
+    )
 }
 
 fn ms(milliseconds: u64) -> Duration {
@@ -41,8 +45,29 @@ fn the_window_closes_on_the_answers_and_its_figures_are_of_that_length() {
 }
 
 #[test]
-fn the_duration_is_the_limit() {
-    assert_eq!(paced("40ms", &[]).window_ns, 40 * MS);
+fn at_the_limit_waiting_faults_never_begin_and_the_result_says_so() {
+    for (duration, is_cut_short) in [("40ms", true), ("1m", false)] {
+        let config = format!("name = 'x'\n{}\nfaults = [{{ at = '10ms', kind = 'kill' }}]", config(duration));
+        let story = Story::of_text(&config, &[]);
+        let point = &story.points[0];
+        assert_eq!([point.window_ns == 40 * MS, point.faults[0].at_ns.is_none()], [is_cut_short; 2], "{duration}");
+        assert_eq!(story.said.contains("limit_reached"), is_cut_short, "{}", story.said);
+    }
+}
+
+#[test]
+fn a_replica_that_was_removed_while_it_was_down_is_not_waited_for() {
+    let faults = "faults = [{ at = '0s', kind = 'kill', target = 1, for = '20ms' }, { at = '10ms', kind = 'remove', target = 1 }]";
+    let story = Story::of_text(&format!("name = 'x'\n{}\n{faults}", config("5s")), &[]);
+    assert!(story.points[0].window_ns < 500 * MS, "{:?}", story.points[0].events);
+}
+
+#[test]
+fn no_answers_are_awaited_from_a_majority_that_is_no_quorum() {
+    let flexible = config("5s").replace("transport", "protocol = 'multipaxos', transport")
+        + "\nquorum = { phase1 = 1, phase2 = 3 }";
+    let outcome = measure(&flexible, &[Fault::new(Duration::ZERO, FaultKind::Kill).on(Target::Id(1)).lasting(ms(50))]);
+    assert_eq!(first_ms(&outcome, "restarted"), first_ms(&outcome, "killed") + 50);
 }
 
 #[test]
@@ -76,7 +101,12 @@ fn a_fault_that_waits_for_its_target_does_not_hold_up_the_end_that_frees_it() {
 fn no_answers_are_awaited_without_a_majority() {
     let kills = [1, 2].map(|id| Fault::new(Duration::ZERO, FaultKind::Kill).on(Target::Id(id)));
     let for_good = paced("1m", &kills);
-    assert!(for_good.window_ns < 110 * MS && for_good.recording.tally.unanswered > 0, "{} ns", for_good.window_ns);
+    assert!(
+        (2000..2005).contains(&(for_good.window_ns / MS - first_ms(&for_good, "killed"))),
+        "{}",
+        for_good.window_ns
+    );
+    assert!(for_good.recording.tally.unanswered >= 2000 && for_good.faults[0].throughput_back_ns.is_none());
     let for_a_while = paced("1m", &kills.map(|kill| kill.lasting(ms(50))));
     assert_eq!(first_ms(&for_a_while, "restarted"), first_ms(&for_a_while, "killed") + 50);
     assert_eq!(for_a_while.recording.tally.unanswered, 0);

@@ -4,6 +4,7 @@
 //! effect, and the cluster has answered enough commands that were sent after that. So a stall of the machine delays a point,
 //! and does not change what happens in it.
 
+use quorumbench_protocols::quorum::majority;
 use quorumbench_protocols::{Nanos, NodeId};
 
 use super::plan::{Done, FaultPlan};
@@ -69,19 +70,25 @@ impl<'a> Pacer<'a> {
         events.iter().any(is_reported) || is_held_up(node, done, plan)
     }
 
-    /// Returns whether no fault is in progress, or the clients and a majority of the voters are known to be up.
+    /// Returns whether no fault is in progress, or the clients and enough voters for every quorum are known to be up.
     fn can_answer(&self, plan: &FaultPlan, events: &[Event]) -> bool {
-        let has_majority = voters_up(self.point, events).last().is_some_and(|(_, voters)| voters.is_majority());
-        in_progress(plan).all(|(fault, _)| has_majority && fault.target != Target::Client)
+        let quorums = self.point.quorums();
+        // A protocol whose members change has only majorities.
+        let largest = |voters| {
+            if voters == self.point.voters() { quorums.phase1().max(quorums.phase2()) } else { majority(voters) }
+        };
+        let has_quorum =
+            voters_up(self.point, events).last().is_some_and(|(_, voters)| voters.up >= largest(voters.of));
+        in_progress(plan).all(|(fault, _)| has_quorum && fault.target != Target::Client)
     }
 }
 
-/// Returns whether a change of membership is committed, and the replicas that a fault left behind have caught up.
+/// Returns whether a change of membership is committed, and the members that a fault left behind have caught up.
 fn has_recovered(fault: &Fault, done: &Done, plan: &FaultPlan, events: &[Event]) -> bool {
     let is_its = |kind| matches!(kind, EventKind::CaughtUp { slot, .. } if Some(slot) == done.behind);
     let has_caught_up = |node| events.iter().any(|event| event.node == node && is_its(event.kind));
     let is_changing = matches!(fault.kind, FaultKind::Reconfigure { .. }) && done.ended.is_none();
-    let behind = done.catching_up.minus(done.died_since);
+    let behind = done.catching_up.minus(done.died_since | plan.removed);
     !is_changing && behind.iter().all(|node| has_caught_up(node) || is_held_up(node, done, plan))
 }
 

@@ -58,7 +58,7 @@ pub(crate) struct FaultPlan {
     /// Replicas that were never members.
     spares: PeerSet,
     /// Replicas that are members no more. They run on, and are left alone.
-    removed: PeerSet,
+    pub(super) removed: PeerSet,
     /// Index and aim of the change of membership in progress.
     change: Option<(usize, WantedVoters)>,
     /// Events of the whole cluster, which no single replica reports.
@@ -182,6 +182,11 @@ impl FaultPlan {
         let mut steps: Vec<_> = steps.filter(|at| **at > self.turned_at).collect();
         let delay_ns = steps.iter().map(|at| earliest.saturating_since(**at)).max().unwrap_or_default();
         steps.iter_mut().for_each(|at| **at += delay_ns);
+    }
+
+    /// Gives up the faults that have not begun.
+    pub(crate) fn begin_no_more(&mut self) {
+        self.begins.clear();
     }
 
     /// Returns whether no fault is left to start or end.

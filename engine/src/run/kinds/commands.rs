@@ -60,6 +60,9 @@ impl Kind for Commands {
     }
 }
 
+const LIMIT_REACHED: &str = "limit_reached: run.duration ended the window while the point waited for run.until_answered, \
+                             or for a fault; raise the duration";
+
 /// Runs a fresh cluster under load, and checks the run if the experiment asks for it.
 fn measure(job: &mut Job<'_>) -> Result<(PointResult, Outcome), RunError> {
     let Job { experiment, point, point_run, label, interrupted, ref mut observer, ref mut references, .. } = *job;
@@ -90,6 +93,9 @@ fn measure(job: &mut Job<'_>) -> Result<(PointResult, Outcome), RunError> {
     }
     let warnings = warnings(point, &outcome, disk.as_ref(), round_trip);
     let mut result = figures::result(experiment.spec.name(), point, point_run, &outcome, &warnings);
+    if point.until_answered.is_some() && u128::from(outcome.window_ns) == run.duration.as_nanos() {
+        result.warnings.push(LIMIT_REACHED.into());
+    }
     result.tcp_congestion = tcp_congestion;
     (result.checked, result.checked_commands) = (check, checked_commands);
     // The check has just verified that no acknowledged command is lost.
