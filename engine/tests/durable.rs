@@ -125,7 +125,7 @@ fn logs_do_not_grow_for_ever() {
     let folder = tempfile::tempdir().expect("a folder");
     let often =
         ["transport=mem", "durability=page-cache", "snapshot_slots=50", "segment=64KiB", "payload=256B", "commands=4"];
-    // Of two replicas, neither can fall behind.
+    // A quorum of two replicas needs both, so neither can fall behind.
     let set = [&often[..], &["replicas=2", "until_answered=2000"]].concat();
     let kill = Fault::new(Duration::ZERO, FaultKind::Kill).lasting(ms(5));
     let (outcome, _) = checked(point(folder.path(), &set), &[kill]);

@@ -45,7 +45,7 @@ fn two_builds_take_turns_on_the_hosts() {
     }
 }
 
-/// What a search finds depends on the machine's speed, so this one is interrupted. `tune.rs` checks findings in virtual time.
+/// The search is interrupted, because its findings depend on the machine's speed. `tune.rs` checks findings in virtual time.
 #[test]
 #[ignore = "long"]
 fn tune_searches_on_the_hosts() {

@@ -50,8 +50,9 @@ trials = 2
 '''
 
 # A counted window ends after some answers, so that a stall takes none away. Few commands are in flight, so that no turn of a node
-# does much, and little can lie on the other side of the window's edges.
-COUNTED_CLOSED = ['arrival=closed', 'outstanding=4', 'batch.commands=2', 'run.until_answered=1600', 'duration=120s']
+# does much, and little can lie on the other side of the window's edges. The warm-up is short, because a follower that is late delivers
+# its slots in the window.
+COUNTED_CLOSED = ['arrival=closed', 'outstanding=4', 'batch.commands=2', 'warmup=50ms', 'run.until_answered=3200', 'duration=120s']
 COUNTED_OPEN = ['arrival=constant', 'rate=500', 'in_flight_limit=4', 'run.until_answered=600', 'duration=120s']
 # Commands take a long way, through a follower and the logs, so that the client's part, which the wire does not show, is small.
 TIMED_OPEN = ['arrival=constant', 'rate=500', 'entry=forward', 'storage.durability=page-cache', 'duration=2s']

@@ -113,6 +113,11 @@ fn take_turns(mut tasks: Vec<Task>, wait: Wait, control: &Control) -> Result<Rep
             idle.end(began);
         }
     }
+    let now = control.clock().now();
+    for task in &mut tasks {
+        task.node.read_meter(now, &*task.transport);
+    }
+    meter.turn(now, control.window(), || idle.counters(), Default::default);
     let loads: Vec<_> = tasks.iter().map(|task| task.load).collect();
     let shares = divide(meter.report(NodeStats::default()).usage, &loads);
     Ok(tasks.into_iter().zip(shares).map(|(task, share)| task.report(share)).collect())
@@ -204,6 +209,8 @@ impl Task {
 
 #[cfg(test)]
 mod tests {
+    use std::cell::Cell;
+    use std::rc::Rc;
     use std::time::Duration;
 
     use quorumbench_protocols::Frame;
@@ -234,11 +241,15 @@ mod tests {
     }
 
     /// Reports whatever its meter would have read: the CPU time of the whole thread.
-    struct Metered(Vec<Frame>);
+    #[derive(Default)]
+    struct Metered {
+        inbox: Vec<Frame>,
+        read_at: Rc<Cell<Option<Nanos>>>,
+    }
 
     impl RunningNode for Metered {
         fn inbox(&mut self) -> &mut Vec<Frame> {
-            &mut self.0
+            &mut self.inbox
         }
 
         fn deadline(&self, _: Nanos) -> Nanos {
@@ -250,22 +261,41 @@ mod tests {
             Ok(())
         }
 
+        fn read_meter(&mut self, now: Nanos, _: &dyn Transport) {
+            self.read_at.set(Some(now));
+        }
+
         fn report(self: Box<Self>) -> NodeReport {
             NodeReport { usage: Usage { cpu_ns: 1000, ..Usage::default() }, ..NodeReport::default() }
         }
     }
 
-    #[test]
-    fn a_node_is_charged_for_its_own_turns_in_the_window_and_not_for_the_whole_thread() {
-        let control = Control::new(Clock::start());
-        let mut task = Task {
+    fn task_of(node: Metered, control: &Control) -> Task {
+        Task {
             id: NodeId(0),
             name: String::new(),
-            node: Box::new(Metered(Vec::new())),
+            node: Box::new(node),
             transport: Box::new(mem::mesh(1, control.clock(), &Options::default()).remove(0)),
             deadline: Nanos::ZERO,
             load: Load { is_client: false, busy_ns: 0 },
-        };
+        }
+    }
+
+    #[test]
+    fn a_node_that_gets_no_turn_after_the_window_still_reads_its_meter() {
+        let control = Control::new(Clock::start());
+        let node = Metered::default();
+        let read_at = node.read_at.clone();
+        let stopped_at = control.clock().now();
+        control.stop();
+        take_turns(vec![task_of(node, &control)], Wait::default(), &control).expect("reports");
+        assert!(read_at.get() >= Some(stopped_at), "{read_at:?}");
+    }
+
+    #[test]
+    fn a_node_is_charged_for_its_own_turns_in_the_window_and_not_for_the_whole_thread() {
+        let control = Control::new(Clock::start());
+        let mut task = task_of(Metered::default(), &control);
         task.turn(control.clock().now(), &control).expect("a turn");
         assert_eq!(task.load.busy_ns, 0, "before the window");
         let window = Window { from: Nanos::ZERO, until: Nanos::NEVER };

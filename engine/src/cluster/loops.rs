@@ -76,7 +76,6 @@ fn replica_loop(
         node.turn(now, &mut injector.link)?;
         injector.after_turn(now, &mut *node.replica);
     }
-    // A thread that stood still may have missed the end of the window.
     node.read_meter(clock.now(), &injector.link);
     Ok(())
 }

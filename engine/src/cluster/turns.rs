@@ -29,6 +29,10 @@ pub(super) trait RunningNode {
     /// Handles the inbox, and sends what follows from it.
     fn turn(&mut self, now: Nanos, transport: &mut dyn Transport) -> io::Result<()>;
 
+    /// Lets the meter take a reading if one is due, and publishes it. Every turn does so. Call it once more when the point is
+    /// over, because a thread that stood still may have missed the end of the window.
+    fn read_meter(&mut self, now: Nanos, transport: &dyn Transport);
+
     /// Returns the node's results, once the point is over.
     fn report(self: Box<Self>) -> NodeReport;
 }
@@ -49,20 +53,6 @@ pub(super) struct RunningReplica {
 impl RunningReplica {
     pub(super) fn new(body: ReplicaWithLog, meter: Meter, led: bool, id: NodeId, shared: Arc<Shared>) -> Self {
         Self { replica: body.replica, log: body.log, meter, led, id, window: None, shared }
-    }
-
-    /// Lets the meter take a reading if one is due, and publishes it.
-    #[inline(always)]
-    pub(super) fn read_meter(&mut self, now: Nanos, transport: &dyn Transport) {
-        let Self { replica, log, meter, shared, .. } = self;
-        let counters = || transport.counters().plus(log.as_ref().map_or_else(Counters::default, Log::counters));
-        if meter.turn(now, shared.control.window(), counters, || (replica.stats(), replica.groups_led())) {
-            let times = log.as_mut().map_or_else(Vec::new, Log::take_times);
-            meter.wrote(&times);
-            if let Some(stats_slot) = &shared.stats_slot {
-                stats_slot.write(&meter.report(replica.stats()), replica.applied_slots(), &times);
-            }
-        }
     }
 }
 
@@ -102,6 +92,19 @@ impl RunningNode for RunningReplica {
             slow_down(cpu_ns);
         }
         Ok(())
+    }
+
+    #[inline(always)]
+    fn read_meter(&mut self, now: Nanos, transport: &dyn Transport) {
+        let Self { replica, log, meter, shared, .. } = self;
+        let counters = || transport.counters().plus(log.as_ref().map_or_else(Counters::default, Log::counters));
+        if meter.turn(now, shared.control.window(), counters, || (replica.stats(), replica.groups_led())) {
+            let times = log.as_mut().map_or_else(Vec::new, Log::take_times);
+            meter.wrote(&times);
+            if let Some(stats_slot) = &shared.stats_slot {
+                stats_slot.write(&meter.report(replica.stats()), replica.applied_slots(), &times);
+            }
+        }
     }
 
     fn report(mut self: Box<Self>) -> NodeReport {
@@ -218,6 +221,9 @@ impl RunningNode for RunningClient {
         }
         Ok(())
     }
+
+    /// Does nothing: a client finishes only in a turn after the window, which has read its meter.
+    fn read_meter(&mut self, _: Nanos, _: &dyn Transport) {}
 
     fn report(mut self: Box<Self>) -> NodeReport {
         self.finish(self.shared.control.clock().now());

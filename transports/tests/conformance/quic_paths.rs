@@ -275,7 +275,7 @@ pub(crate) fn the_bytes_of_datagrams_are_counted<T: Socketed>() {
     let before = [0, 1].map(|at| apart.cluster.nodes[at].counters());
     for number in 0..200 {
         apart.cluster.send(1, [transmit(1, 0, number, payload(number, 1000))]);
-        // One at a time, because a burst could overflow the relay's socket.
+        // Frames go one at a time, because a burst could overflow the relay's socket.
         until("the frame comes", || {
             apart.pump(|way, datagram| count(&mut seen, way, datagram));
             apart.cluster.inboxes[0].len() as u64 > number
