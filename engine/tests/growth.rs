@@ -70,7 +70,7 @@ fn write(folder: &Path, manifest: &Json, lines: &[Json]) {
     fs::write(folder.join("points.jsonl"), lines).expect("written");
 }
 
-/// Does the work whose instructions are counted. Callgrind finds this function by its name.
+/// Runs the step whose instructions are counted. Callgrind finds this function by its name.
 #[inline(never)]
 fn counted_step(step: &Step, run: &MadeUp) {
     black_box(step)(run);

@@ -222,7 +222,7 @@ impl RunningNode for RunningClient {
         Ok(())
     }
 
-    /// Does nothing: a client finishes only in a turn after the window, which has read its meter.
+    /// A client needs no last reading: it finishes only in a turn after the window, which has read its meter.
     fn read_meter(&mut self, _: Nanos, _: &dyn Transport) {}
 
     fn report(mut self: Box<Self>) -> NodeReport {
