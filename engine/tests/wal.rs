@@ -379,7 +379,8 @@ fn a_segment_that_cannot_be_prepared_is_the_end() {
     let dir: TempDir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("wal");
     let mut wal = Wal::create(small(&path), IDENTITY).expect("a new log");
-    fs::remove_dir_all(&path).expect("it is gone");
+    // Moves the directory in one step, because the log's thread adds files to it meanwhile.
+    fs::rename(&path, dir.path().join("moved")).expect("it is gone");
     let begun = Instant::now();
     let mut lsn = 0;
     let error = loop {
