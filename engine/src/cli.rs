@@ -11,6 +11,7 @@ use crate::analysis::history::cli::HistoryArgs;
 use crate::analysis::report::cli::ReportArgs;
 use crate::bundled;
 use crate::cluster::{self, ChildError};
+use crate::figures;
 use crate::host;
 use crate::host::doctor::cli::DoctorArgs;
 use crate::remote;
@@ -43,12 +44,13 @@ Examples:
   quorumbench report RUN                         draw the charts
   quorumbench list                               what there is to measure
 
-Exit codes: 0 done, 1 it failed, 2 bad usage or config, 3 something got worse, 4 nothing holds the SLO,
+Exit codes: 0 done, 1 it failed, 2 bad usage or config, 3 something got worse, 4 the SLO is not held,
 5 the run is invalid, 6 a comparison is inconclusive (with --fail-on inconclusive)";
 
 const LIST_EXAMPLES: &str = "\
 Examples:
   quorumbench list                          what there is to measure
+  quorumbench list figures                  what --metric and --slo can name
   quorumbench list quickstart > mine.toml   a config to begin with
 
 Change it, and `quorumbench run mine.toml`.";
@@ -68,7 +70,7 @@ enum Command {
     /// Lists protocols, transports, state machines, and the bundled configs with what each answers.
     #[command(after_help = LIST_EXAMPLES)]
     List {
-        /// Prints this bundled config instead
+        /// Prints this bundled config instead; `figures` lists the figures of results
         #[arg(value_name = "CONFIG")]
         config: Option<PathBuf>,
     },
@@ -102,11 +104,8 @@ impl Cli {
             Command::Report(arguments) => arguments.execute(),
             Command::Schema(arguments) => Ok(print(&arguments.text())),
             Command::Doctor(arguments) => examine(&arguments),
-            Command::List { config: None } => {
-                let list = bundled::list();
-                let lines = list.lines().map(|line| wrap(line, width(), &" ".repeat(second_column(line))) + "\n");
-                Ok(print(&lines.collect::<String>()))
-            }
+            Command::List { config: None } => Ok(print_list(&bundled::list())),
+            Command::List { config: Some(name) } if name.as_os_str() == "figures" => Ok(print_list(&figures::list())),
             Command::List { config: Some(path) } => bundled::text(&path).map(print).map_err(Failure::usage),
             Command::Sim(arguments) => return arguments.execute(),
             Command::Node => return child(cluster::node()),
@@ -115,6 +114,11 @@ impl Cli {
         };
         ended.unwrap_or_else(Failure::report).into()
     }
+}
+
+/// Prints a list of two columns, wrapped to the terminal. Returns the exit code.
+fn print_list(list: &str) -> u8 {
+    print(&list.lines().map(|line| wrap(line, width(), &" ".repeat(second_column(line))) + "\n").collect::<String>())
 }
 
 /// Wraps the help of a command and its subcommands at `width` columns.

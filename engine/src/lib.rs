@@ -5,6 +5,7 @@
 //! | folder | content |
 //! |---|---|
 //! | `text` | numbers and durations as text, and output to a terminal |
+//! | `figures` | the table of figures: name, definition, unit and stored place of each |
 //! | [`spec`] | a config: keys, parsing, points |
 //! | [`load`] | what clients send, and when: arrivals, commands, requests, batches |
 //! | [`replica`] | one replica without I/O: node, sessions, state machine, log |
@@ -65,6 +66,8 @@
 //! ```
 
 mod text;
+
+mod figures;
 
 pub mod spec;
 

@@ -5,7 +5,7 @@ use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema};
 use serde_json::Value as Json;
 
-use crate::results::{ConvergenceResult, DetectionResult, EpidemicResult, PointResult};
+use crate::results::{ConvergenceResult, DetectionResult, EpidemicResult, PointLine};
 use crate::spec::config_schema;
 
 /// Documents that have a schema.
@@ -31,7 +31,7 @@ impl Document {
     pub fn schema(self) -> Json {
         match self {
             Self::Config => config_schema(),
-            Self::Point => of::<PointResult>(),
+            Self::Point => of::<PointLine<'_>>(),
             Self::Epidemic => of::<EpidemicResult>(),
             Self::Convergence => of::<ConvergenceResult>(),
             Self::Detection => of::<DetectionResult>(),

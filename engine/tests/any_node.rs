@@ -9,6 +9,7 @@ use quorumbench::sim::{Scenario, ScenarioOverrides, protocols};
 use quorumbench::spec::{ProtocolName, ReadsMode};
 use support::checked::checked;
 use support::desk::{Desk, fails};
+use support::story::Story;
 
 const PROTOCOLS: [&str; 2] = ["protocol=raft", "protocol=multipaxos"];
 
@@ -110,12 +111,11 @@ fn the_simulator_checks_observers_forwarding_and_follower_reads_together() {
 #[test]
 fn the_bundled_configs_answer_their_questions() {
     for (config, more, first) in [
-        ("forwarding", "emulation=none", "Median response time of raft: 4.5"),
-        ("follower-reads", "outstanding=16", "Commands/s of raft: "),
+        ("forwarding", "emulation=none", "Median response time (p50) by entry: 4.5"),
+        ("follower-reads", "outstanding=16", "Commands answered a second (throughput) by followers"),
     ] {
-        let set = ["transport=sim", "protocol=raft", "warmup=10ms", "duration=30ms", more].map(|set| ["--set", set]);
-        let said = Desk::new("").run(&[&["run", config, "--quiet"], set.as_flattened()].concat());
-        assert!(said.out.trim_start().starts_with(first), "{said:?}");
+        let set = ["transport=sim", "protocol=raft", "warmup=10ms", "duration=30ms", more];
+        Story::of(config, &set).opens_with(first);
     }
 }
 

@@ -355,8 +355,8 @@ fn each_kind_of_loop_has_its_own_sentence() {
     let ran = run_spec(&spec);
     let rows = summary::rows(&ran.finished.points, &spec);
     let verdict = summary::verdict(&rows, &spec.varied());
-    assert!(verdict.starts_with("closed loop in virtual time: raft carries "), "{verdict}");
-    assert!(verdict.contains("open loop in virtual time: raft keeps up with 500 commands/s"), "{verdict}");
+    assert!(verdict.starts_with("Commands answered a second (throughput) in a closed loop: "), "{verdict}");
+    assert!(verdict.contains("Median response time (p50) in an open loop: "), "{verdict}");
     assert!(!summary::table(&rows, &spec).contains("(closed loop)"), "not all of them");
 }
 

@@ -132,7 +132,7 @@ fn a_run_stores_what_was_real() {
         );
     }
     let table = quorumbench::analysis::summary::epidemic_table(&lines, &spec).expect("a table");
-    assert!(table.contains("wire/node") && table.contains("over the wire") && table.contains("time p99"), "{table}");
+    assert!(table.contains("wire bytes") && table.contains("over the") && table.contains("time p99"), "{table}");
 }
 
 /// No two threads handle 20,000 turns in each cycle of 1 ms, so some are more than half a cycle late.

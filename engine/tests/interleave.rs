@@ -82,7 +82,7 @@ fn merged_turns_form_a_whole_run() {
     }
     let said = desk.run(&["report", run.join("base").to_str().expect("text"), "--out", "page.html"]);
     assert_eq!(said.code, Some(0), "{said:?}");
-    assert!(fs::read_to_string(desk.path("page.html")).expect("a page").contains("Second by second"));
+    assert!(fs::read_to_string(desk.path("page.html")).expect("a page").contains("Over time"));
 }
 
 /// The script counts its runs. From the second on, it reports another commit.

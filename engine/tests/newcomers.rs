@@ -5,6 +5,7 @@ use crate::support;
 use quorumbench::results::Epidemic;
 use quorumbench::spec::{Spec, SpecError};
 use support::desk::Desk;
+use support::reported::answer_of;
 
 /// Parses overrides that are separated by spaces.
 fn spec(settings: &str) -> Result<Spec, SpecError> {
@@ -77,13 +78,15 @@ fn among_three_nodes_only_both_exclusions_together_leave_nothing_to_chance() {
 
 #[test]
 fn the_bundled_config_answers_for_both_styles_together_and_for_each_alone() {
-    let said = Desk::new("").run(&["run", "gossip-newcomers", "--quiet", "--set", "nodes=80", "--set", "trials=2"]);
-    assert!(
-        said.out.trim_start().starts_with("By rumors and anti-entropy every 10 cycles, every newcomer"),
-        "{said:?}"
-    );
-    for sentence in ["By rumors alone, no newcomer hears", "By anti-entropy alone, every newcomer hears"] {
-        assert!(said.out.contains(sentence), "{said:?}");
+    let desk = Desk::new("");
+    desk.run(&["run", "gossip-newcomers", "--quiet", "--set", "nodes=80", "--set", "trials=2"]);
+    let answer = answer_of(&desk.only_run("results")).join(" ");
+    for cell in [
+        "100 % with anti-entropy",
+        " 0 % (missed nodes) with rumor anti_entropy_every=0",
+        "100 % with rumor anti_entropy_every=10",
+    ] {
+        assert!(answer.contains(cell), "{answer}");
     }
 }
 

@@ -187,7 +187,7 @@ fn assert_agree(measured: f64, computed: f64) {
 fn competing_proposers_take_rounds() {
     const PROPOSERS: [usize; 4] = [1, 2, 3, 5];
     let config = Path::new(env!("CARGO_MANIFEST_DIR")).join("../bench-configs/paxos-duel.toml");
-    let points = run_spec(&Spec::load(&config, &[]).expect("a bundled config")).finished.points;
+    let points = run_spec(&Spec::load(&config, &["repetitions=1".into()]).expect("a bundled config")).finished.points;
     let mut measured = String::new();
     for backoff in ["100us", "400us", "2ms"] {
         let mut row = format!("| {backoff} |");

@@ -242,7 +242,7 @@ fn values_are_those_of_the_lines() {
     let shown = shown.as_str().expect("text");
     assert!(shown.contains("echo (floor)") && shown.contains("rate=100"), "{shown}");
     let document = report(&[&ran.finished.dir]).document().clone();
-    let dot = &document.sections[0].figures[0].charts[0].series[0].dots[0];
+    let dot = &document.sections[1].figures[0].charts[0].series[0].dots[0];
     assert!(shown.contains(&dot.x.to_string()), "{shown}: {}", dot.x);
     page.press("Escape");
     page.wait("document.getElementById('hover').hidden", &json!(true));
@@ -266,7 +266,7 @@ fn a_mouse_near_a_dot_shows_it() {
     );
     assert_eq!(page.ask("document.getElementById('hover').hidden"), json!(false));
     let shown = page.ask("document.getElementById('hover').innerText");
-    assert!(shown.as_str().is_some_and(|text| text.contains("p50 response time: ")), "{shown}");
+    assert!(shown.as_str().is_some_and(|text| text.contains("p50: ")), "{shown}");
     page.run("document.querySelector('.chart .u-over').dispatchEvent(new PointerEvent('pointerleave'))");
     assert_eq!(page.ask("document.getElementById('hover').hidden"), json!(true));
     page.is_quiet();

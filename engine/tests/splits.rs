@@ -19,7 +19,8 @@ fn split(story: &Story, point: usize) -> SplitReport {
 #[ignore = "long"]
 fn only_the_majority_answers_and_the_old_leaders_tail_is_rolled_back() {
     let story = Story::checked("split-brain", &VIRTUAL);
-    story.opens_with("During the split, raft, multipaxos and zab answer only on the large side.");
+    story.says("No service on the small side for 2.");
+    story.says("(small-answered) by protocol: 0 with raft, 0 with multipaxos, 0 with zab.");
     for (index, point) in story.points.iter().enumerate() {
         let SplitReport { small, large } = split(&story, index);
         assert_eq!([small.replicas, small.clients, large.replicas, large.clients], [2, 2, 3, 3]);
@@ -36,10 +37,8 @@ fn only_the_majority_answers_and_the_old_leaders_tail_is_rolled_back() {
 #[ignore = "long"]
 fn consensus_stays_consistent_through_a_split_and_replicas_that_merge_stay_available() {
     let story = Story::of("minority", &VIRTUAL);
-    story.opens_with(
-        "During the split, raft, multipaxos and zab answer only on the large side; crdt-store and gossip-store answer on \
-         both sides, up to ",
-    );
+    story.says("No service on the small side for 2.");
+    story.says("; not at protocol=crdt-store or gossip-store.");
     for (index, point) in story.points.iter().enumerate().filter(|(_, point)| point.axis("protocol").ends_with("store"))
     {
         let SplitReport { small, large } = split(&story, index);
@@ -56,7 +55,7 @@ fn consensus_stays_consistent_through_a_split_and_replicas_that_merge_stay_avail
 #[test]
 fn an_even_split_has_no_majority() {
     let story = Story::checked("split-brain", &[&VIRTUAL[..], &["protocol=raft", "replicas=4", "clients=2"]].concat());
-    story.opens_with("During the split, raft answers on neither side.");
+    story.opens_with("No majority: 2 of 4 voters were up after the split. No service for 2.");
     assert_eq!(story.points[0].faults[0].minority(), Some(VotersUp { up: 2, of: 4 }));
     assert_eq!(split(&story, 0).small.clients, 1);
 }
@@ -112,7 +111,7 @@ fn the_check_finds_an_acknowledged_write_that_a_split_lost() {
 #[ignore = "long"]
 fn a_client_waits_no_longer_than_its_limit() {
     let story = Story::checked("client-timeout", &VIRTUAL);
-    story.opens_with("Commands answered before clients gave up");
+    story.says("Commands answered within load.timeout (availability) by client_timeout: ");
     // Two fifths of the commands in 2 of 5 s wait for the end of the split, and others for an election.
     for (limit, limit_ns, shares) in [("100ms", 1e8, 0.72..0.86), ("1s", 1e9, 0.88..0.95), ("3s", 3e9, 1.0..1.1)] {
         let point = story.points.iter().find(|point| point.axis("client_timeout") == limit).expect("a point");
@@ -131,9 +130,8 @@ fn a_client_that_gives_up_before_it_resends_finds_the_new_leader() {
 #[test]
 fn the_third_death_of_five_ends_the_service() {
     let story = Story::checked("lost-majority", &[&VIRTUAL[..], &["protocol=raft"]].concat());
-    story.opens_with(
-        "No majority: 2 of 5 replicas were up after a replica died (fault 3 of 3), and service ended for good.",
-    );
+    story.opens_with("No majority: 2 of 5 voters were up after a replica died (fault 3 of 3). No service for ");
+    story.says(", until the run ended, after a replica died (fault 3 of 3).");
     assert!(story.said.contains("3. kill: no majority") && !story.said.contains("overloaded"), "{}", story.said);
 }
 
@@ -161,8 +159,9 @@ fn a_split_and_other_faults_do_not_hide_each_other() {
         { at = '1500ms', kind = 'kill', target = 3 },
     ]";
     let story = Story::of_text(&format!("{FIVE}{faults}"), &[]);
-    story.opens_with("No majority: 2 of 5 replicas were up");
-    assert!(story.said.contains("Fault 5 never began") && story.said.contains("During the split"), "{}", story.said);
+    story.opens_with("No majority: 2 of 5 voters were up");
+    story.says("Fault 5 never began");
+    story.says("No service on the small side");
     assert!(story.points[0].faults[0].catch_up_ns.is_some());
 }
 

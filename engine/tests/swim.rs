@@ -128,16 +128,16 @@ fn over_real_transports_no_frame_is_malformed() {
 #[test]
 fn bundled_configs_answer_and_their_results_are_reported_exported_compared_and_resumed() {
     for (config, set, answer) in [
-        ("swim", "nodes=[8,12]", "A crash among 12 nodes is first detected after "),
-        ("swim-false-alarms", "nodes=4", " of the probes are false alarms, and "),
+        ("swim", "nodes=[8,12]", "(first-detection) by nodes: "),
+        ("swim-false-alarms", "nodes=4", "(false-alarms) by indirect and suspicion at "),
     ] {
         let desk = Desk::new("");
         let said = desk.run(&["run", config, "--quiet", "--set", set, "--set", "swim.trials=2"]);
-        assert!(said.code == Some(0) && said.out.contains(answer), "{said:?}");
+        assert!(said.code == Some(0) && said.out.contains("Failure detection"), "{said:?}");
         let run = desk.only_run("results");
         let page = inside(&fs::read_to_string(run.join("report.html")).expect("a report"));
-        assert!(page["answer"][0].as_str().is_some_and(|first| first.contains(answer)), "{}", page["answer"]);
-        assert_eq!(page["sections"][0]["id"], "crash");
+        assert!(page["answer"].to_string().contains(answer), "{}", page["answer"]);
+        assert_eq!(page["sections"][1]["id"], "crash");
         if config != "swim" {
             continue;
         }

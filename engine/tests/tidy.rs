@@ -86,8 +86,9 @@ fn every_bundled_config_asks_a_question_first() {
 }
 
 /// The folders and files of `engine/src`, lowest layer first. `lib.rs` describes each of them.
-const ROOMS: [&str; 25] = [
+const ROOMS: [&str; 26] = [
     "text",
+    "figures",
     "spec",
     "bundled",
     "load",

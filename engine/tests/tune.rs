@@ -354,7 +354,8 @@ fn document(said: &Said) -> Json {
 #[ignore = "long"]
 fn the_optimum_of_a_virtual_cluster_is_found_within_the_tolerance() {
     let desk = Desk::new(VIRTUAL);
-    let said = tune(&desk, &["--json"]);
+    // The default carries 50 commands a second, and a p99 needs 100.
+    let said = tune(&desk, &["--json", "--set", "duration=2s"]);
     assert_eq!(said.code, Some(0), "{said:?}");
     let document = document(&said);
     assert_eq!(document["recommendation"], "--set batch.commands=8 --set batch.window=4", "{document}");
@@ -410,9 +411,11 @@ fn an_slo_that_nothing_holds_ends_with_its_own_code() {
     let desk = Desk::new(VIRTUAL);
     let arguments =
         ["tune", "x.toml", "--goal", "max-throughput", "--slo", "p99<39ms", "--quiet", "--set", "batch.linger=0us"];
-    let said = desk.run(&[&arguments[..], &["--set", "batch.window=[1,2]"]].concat());
+    let said = desk.run(&[&arguments[..], &["--set", "batch.window=[1,2]", "--set", "duration=4s"]].concat());
     assert_eq!(said.code, Some(4), "{said:?}");
     assert!(said.out.contains("Not found: nothing that was tried holds p99<39ms (p99 40"), "{}", said.out);
+    assert!(said.out.contains("no rate below 25 commands/s was tried, because a p99 needs 100"), "{}", said.out);
+    assert!(said.out.lines().all(|line| line.chars().count() <= 80), "{}", said.out);
 }
 
 /// A turn of the client takes 10 ms, so commands are sent up to 10 ms late, which is more than allowed.
@@ -434,7 +437,7 @@ fn a_client_that_cannot_keep_its_schedule_ends_with_its_own_code() {
     let said = tune(&desk, &set);
     assert_eq!((said.code, said.err.as_str()), (Some(5), ""), "{said:?}");
     assert!(said.out.contains(
-        "\nGenerator-limited: the cluster could not be measured under p99<150ms (the load generator itself was late by "
+        "\nGenerator-limited: the cluster could not be measured under p99<150ms (the load\n  generator itself was late by "
     ));
     assert!(!said.out.contains("Recommended"), "{}", said.out);
 }
@@ -588,7 +591,7 @@ fn an_untunable_request_is_a_usage_error() {
         fails(&said, 2, &[says]);
     };
     refused("max-throughput", "pp99<5ms", &[], "did you mean `p99`?");
-    refused("min-traffic", "residue<1", &[], "only gossip has");
+    refused("min-traffic", "residue<1", &[], "which only gossip, swim, crdt and database have");
     refused("max-throughput", "p99<5ms", &["--set", "replicas=[3,5]"], "`replicas` has several values");
     refused("max-throughput", "p99<5ms", &["--set", "tune=[batch.windw]"], "did you mean `batch.window`?");
     refused("max-throughput", "p99<0ms", &[], "nothing can hold `p99<0ms`");

@@ -2,8 +2,12 @@
 
 pub(crate) mod answer;
 pub mod compare;
+pub(crate) mod estimate;
 pub mod export;
 pub mod history;
+pub(crate) mod limits;
 mod lists;
+mod points;
 pub mod report;
+mod rows;
 pub mod summary;

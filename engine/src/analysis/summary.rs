@@ -1,43 +1,46 @@
-//! Summaries of points over their repetitions, for tables and answers.
+//! Results as text for a terminal: tables of figures, and warnings.
 
-use crate::results::PointResult;
-use crate::spec::Spec;
+use super::points::{BadLine, Point, groups};
+use crate::figures::{COMMANDS, Figure};
+use crate::results::StoredRun;
 
-mod commands;
 mod doubts;
-mod faults;
-mod figures;
-mod medians;
-mod order;
-mod row;
-mod transactions;
-mod trials;
+mod tables;
+mod typed;
 
-use order::Order;
-use row::Coordinates;
-
-pub use crate::analysis::answer::verdict;
 pub use crate::text::{thousands, time_text};
-pub(crate) use commands::commands;
-pub use commands::table;
-pub use doubts::warnings_text;
-pub use faults::fault_table;
-pub(crate) use faults::faults;
-pub(crate) use row::LED_BY;
-pub use row::Row;
-pub(crate) use transactions::transactions;
-pub(crate) use trials::{CONVERGENCES, DETECTIONS, detection_warnings, epidemics};
-pub use trials::{convergence_table, epidemic_table, epidemic_warnings};
+use tables::Tables;
+pub use typed::{
+    Row, convergence_table, epidemic_table, epidemic_warnings, fault_table, rows, table, verdict, warnings_text,
+};
 
-/// Groups results by point, in the order of the config: points that differ only in their protocol are neighbours. If
-/// figures depend on the leader, repetitions with different leaders have separate rows: a median between them would
-/// be a value that no run had.
-pub fn rows<'a>(points: &'a [PointResult], spec: &Spec) -> Vec<Row<'a>> {
-    let order = Order::of(spec);
-    let axes: Vec<&Coordinates> = points.iter().map(|point| &point.axes).collect();
-    let ranks = order.places(&axes, &["protocol"]).into_iter().zip(order.places(&axes, &[]));
-    let mut ranked: Vec<_> = ranks.zip(points).collect();
-    ranked.sort_by_cached_key(|&(rank, point)| (rank, point.led_by(), point.repetition));
-    let rows = ranked.chunk_by(|(_, one), (_, next)| one.axes == next.axes && one.led_by() == next.led_by());
-    rows.map(|runs| Row { runs: runs.iter().map(|&(_, run)| run).collect() }).collect()
+/// The tables of a run, and the warnings that they leave out, a line each.
+#[derive(Debug, Default)]
+pub(crate) struct Summary {
+    pub(crate) tables: Vec<String>,
+    pub(crate) warnings: Vec<String>,
+}
+
+impl Summary {
+    /// Formats a run for `width` columns, which always show the figures that are `asked` for.
+    pub(crate) fn of(run: &StoredRun, asked: &[Figure], width: usize) -> Result<Self, BadLine> {
+        let mut summary = Self::default();
+        for group in &groups(std::slice::from_ref(run))? {
+            if group.family.key != COMMANDS.key {
+                summary.tables.extend(Tables::new(group, group.points.iter().collect(), asked, width).all());
+                summary.warnings.extend(doubts::by_kind(group));
+                continue;
+            }
+            // Measured and computed times have separate tables.
+            let (computed, measured): (Vec<&Point>, Vec<&Point>) =
+                group.points.iter().partition(|point| point.is_virtual());
+            summary.tables.extend(Tables::new(group, measured, asked, width).all());
+            let mut tables = Tables::new(group, computed, asked, width).all();
+            if let Some(first) = tables.first_mut() {
+                first.insert_str(0, "In virtual time; not to be compared with real results:\n");
+            }
+            summary.tables.extend(tables);
+        }
+        Ok(summary)
+    }
 }

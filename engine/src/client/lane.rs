@@ -15,7 +15,7 @@ use crate::check::witness::{Asked, ClientTrace, Served, digest};
 use crate::load::CommandStream;
 use crate::load::batch::{BatchHead, Writer};
 use crate::load::request::{Request, WindowLoad};
-use crate::measure::Recorder;
+use crate::measure::{Recorder, Stream, Wait, WaitTimer};
 
 /// A client's session with one consensus group. Batches are numbered from 0.
 #[derive(Debug)]
@@ -62,6 +62,8 @@ pub(super) struct Lane {
     seen_at: NodeId,
     /// A record of batches and answers, if the run is checked.
     trace: Option<Box<ClientTrace>>,
+    /// Timers of the batches for the log and of the reads without it, if the client keeps a timeline.
+    waits: Option<Box<[WaitTimer; 2]>>,
 }
 
 /// Commands of a closed loop that were sent together and answered together, to be recorded at once.
@@ -107,6 +109,7 @@ impl Lane {
             seen: Slot::ZERO,
             seen_at: NodeId(0),
             trace: None,
+            waits: None,
         }
     }
 
@@ -150,6 +153,17 @@ impl Lane {
 
     pub(super) fn take_trace(&mut self) -> Option<ClientTrace> {
         self.trace.take().map(|trace| *trace)
+    }
+
+    pub(super) fn keep_waits(&mut self) {
+        self.waits = Some(Box::default());
+    }
+
+    /// Records the waits that no answer has ended. Call this after all batches are given up.
+    pub(super) fn end_waits(&self, now: Nanos, shared: &mut Shared) {
+        for (timer, reads) in self.waits.iter().flat_map(|timers| timers.iter()).zip([false, true]) {
+            record_wait(self.group, reads, timer.unanswered(now), shared);
+        }
     }
 
     /// Returns whether the group has answered.
@@ -266,6 +280,9 @@ impl Lane {
         let mut flight = Flight::new(body, commands, reads, now, retry_at);
         flight.held_ns = held_ns;
         self.flights.push(flight);
+        if let Some(timers) = &mut self.waits {
+            timers[usize::from(reads)].sent(now);
+        }
         if open > 0 {
             self.flights.add_intended(self.due.drain(..open));
         }
@@ -367,6 +384,10 @@ impl Lane {
                 self.progress = Some((last.max(sequence), now));
             }
             shared.in_flight -= flight.commands as usize;
+            if let Some(timers) = &mut self.waits {
+                let wait = timers[usize::from(flight.reads)].answered(now, flight.sent);
+                record_wait(self.group, flight.reads, wait, shared);
+            }
             if let Some(trace) = &mut self.trace {
                 let asked = &mut trace.asked[sequence as usize];
                 (asked.answered_ns, asked.told, asked.overlapping) = (now.0, told, (next - sequence) as u32);
@@ -512,6 +533,9 @@ impl Lane {
         let Some((flight, _)) = self.flights.oldest() else { return };
         debug_assert!(!flight.answered, "each turn forgets what is settled");
         shared.in_flight -= flight.commands as usize;
+        if let Some(timers) = &mut self.waits {
+            timers[usize::from(flight.reads)].gave_up(now);
+        }
         if let Stage::Loading { recorder, .. } = &mut shared.stage {
             recorder.abandoned(now, flight.commands.into());
             if flight.copies != Copies::Unknown {
@@ -551,5 +575,11 @@ impl Lane {
         }
         timed_out.sort_unstable();
         timed_out
+    }
+}
+
+fn record_wait(group: u16, reads: bool, during: Option<Range<Nanos>>, shared: &mut Shared) {
+    if let (Some(during), Stage::Loading { recorder, .. }) = (during, &mut shared.stage) {
+        recorder.waited(Wait { stream: Stream { client: shared.options.id.0, group, reads }, during });
     }
 }

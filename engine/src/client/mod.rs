@@ -240,6 +240,7 @@ impl Client {
     /// Keeps a timeline of the window. Call this before [`start`](Self::start).
     pub fn keep_timeline(&mut self) {
         self.timeline = true;
+        self.lanes.iter_mut().for_each(Lane::keep_waits);
     }
 
     /// Also counts in `slot`, for live display. Call this before [`start`](Self::start).
@@ -392,6 +393,7 @@ impl Client {
             manager.end(now, &mut self.shared);
         }
         self.give_up(now);
+        self.lanes.iter().for_each(|lane| lane.end_waits(now, &mut self.shared));
         let Stage::Loading { pace, mut recorder, window, .. } = self.shared.stage else { return None };
         for &intended in self.lanes.iter().flat_map(Lane::due).chain(&self.due) {
             recorder.gave_up(now, intended, now, 1);

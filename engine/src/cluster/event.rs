@@ -117,13 +117,23 @@ impl VotersUp {
     }
 }
 
-/// Returns the time of each event, with the voters that were up from then on; nothing for a protocol without votes, or
-/// if each group has voters of its own.
-pub(crate) fn voters_up(point: &Point, events: &[Event]) -> Vec<(i64, VotersUp)> {
-    if !point.cluster.protocol.has_log() || point.is_sharded() {
+/// The voters that were up from an event on.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct VotersSince {
+    pub(crate) from_ns: i64,
+    pub(crate) voters: VotersUp,
+    /// The consensus group with the fewest, if each has voters of its own.
+    pub(crate) group: Option<u16>,
+}
+
+/// Returns the voters that were up after each event; nothing for a protocol without votes.
+pub(crate) fn voters_up(point: &Point, events: &[Event]) -> Vec<VotersSince> {
+    if !point.cluster.protocol.has_log() {
         return Vec::new();
     }
     let mut voters = PeerSet::first(point.voters());
+    let shards: Vec<PeerSet> =
+        (0..point.cluster.groups).filter(|_| point.is_sharded()).map(|group| point.voters_of(group)).collect();
     let [mut dead, mut paused, mut isolated, mut split_off] = [PeerSet::EMPTY; 4];
     let after = |&Event { at_ns, kind, node }: &Event| {
         match kind {
@@ -139,9 +149,14 @@ pub(crate) fn voters_up(point: &Point, events: &[Event]) -> Vec<(i64, VotersUp)>
             EventKind::Reconfigured { voters: new } => voters = new,
             _ => {}
         }
-        let running = voters.minus(dead | paused | isolated);
-        let beyond = running.minus(split_off).len();
-        (at_ns, VotersUp { up: beyond.max(running.len() - beyond), of: voters.len() })
+        let count = |voters: PeerSet| {
+            let running = voters.minus(dead | paused | isolated);
+            let beyond = running.minus(split_off).len();
+            VotersUp { up: beyond.max(running.len() - beyond), of: voters.len() }
+        };
+        let weakest = (0..).zip(&shards).map(|(group, &own)| (Some(group), count(own))).min_by_key(|(_, own)| own.up);
+        let (group, voters) = weakest.unwrap_or((None, count(voters)));
+        VotersSince { from_ns: at_ns, voters, group }
     };
     events.iter().filter(|event| (event.node.0 as usize) < point.cluster.replicas).map(after).collect()
 }

@@ -64,6 +64,8 @@ pub(super) struct NodeReport {
     /// Peak memory, if the node had a process of its own.
     pub(super) peak_rss_bytes: Option<u64>,
     pub(super) timings: Option<Timings>,
+    /// Writes that a replica of a store has, by the replica that accepted them.
+    pub(super) writes: Vec<u64>,
     /// Recording of a client that began, without its finished intervals.
     pub(super) recording: Option<Recording>,
     /// Traces of a replica, for each group and incarnation. Processes send traces in pieces instead.

@@ -7,11 +7,11 @@ use quorumbench_protocols::NodeId;
 
 use super::control::Control;
 use super::event::Event;
-use super::faults::{self, FaultPlan, FaultReport};
+use super::faults::{self, Evidence, FaultPlan, FaultReport};
 use super::node_report::{Memory, NodeReport, Timings, Usage};
 use crate::check::witness::Trace;
 use crate::host::Interference;
-use crate::measure::{Recording, Staleness};
+use crate::measure::{Recording, Staleness, Timeline, Window};
 use crate::packets::PacketsReport;
 use crate::remote::HostsReport;
 use crate::replica::node::NodeStats;
@@ -97,9 +97,9 @@ impl ClusterReport {
         let mut recordings = self.nodes.iter_mut().filter_map(|node| node.recording.take());
         let mut recording = recordings.next()?;
         recordings.for_each(|more| recording.merge(&more));
-        let recording = recording.with(control.past().within(window));
-        let timeline = recording.timeline.as_deref();
-        let faults = timeline.map(|timeline| faults::reports(plan, point, window, timeline, &events));
+        let mut recording = recording.with(control.past().within(window));
+        let timeline = recording.timeline.as_deref_mut();
+        let faults = timeline.map(|timeline| self.faults(point, plan, window, timeline, &events));
         let timings: Timings = self.nodes.iter().flat_map(|node| &node.timings).sum();
         let (packets, packet_lateness) = self.packets.unzip();
         let (replicas, clients) = self.nodes.split_at(point.cluster.replicas);
@@ -135,6 +135,24 @@ impl ClusterReport {
             trace.allow_clock_errors(hosts.clock_error_ns);
         }
         Some((outcome, trace))
+    }
+
+    /// Returns the reports of a plan's faults, and adds the service after each to the timeline.
+    fn faults(
+        &self,
+        point: &Point,
+        plan: FaultPlan,
+        window: Window,
+        timeline: &mut Timeline,
+        events: &[Event],
+    ) -> Vec<FaultReport> {
+        let done = plan.into_done();
+        let faults = faults::reports(&done, point, window, timeline, events);
+        let sides: Vec<_> = done.iter().map(|(_, done)| done.sides).collect();
+        let writes: Vec<&[u64]> = self.nodes[..point.cluster.replicas].iter().map(|node| &node.writes[..]).collect();
+        let evidence = Evidence { point, window, timeline, events, faults: &faults, sides: &sides, writes: &writes };
+        timeline.effects = evidence.effects();
+        faults
     }
 }
 

@@ -40,6 +40,11 @@ pub(super) trait Replica: Send {
         None
     }
 
+    /// Counts the writes that a replica which merges has, by the replica that accepted them.
+    fn writes(&self) -> Vec<u64> {
+        Vec::new()
+    }
+
     /// Asks for the next step towards these voters, where members can change.
     fn approach(&mut self, _: WantedVoters) {}
 
@@ -137,6 +142,8 @@ pub(super) struct MeasuredStore {
     id: NodeId,
     peers: u64,
     measurement: Option<(Window, Staleness)>,
+    /// Writes since the start, by the replica that accepted them.
+    writes: Vec<u64>,
     /// Always empty.
     records: Vec<Record>,
 }
@@ -145,7 +152,15 @@ impl MeasuredStore {
     pub(super) fn new(point: &Point, config: &Config, propagation: Propagation, seed: u64) -> Self {
         let limit = LogSize { slots: point.cluster.snapshot_slots, bytes: point.cluster.snapshot_bytes };
         let store = Store::new(config, propagation, point.cluster.machine, limit, seed);
-        Self { store, id: config.id, peers: config.peers().len() as u64, measurement: None, records: Vec::new() }
+        let writes = vec![0; point.cluster.replicas];
+        Self {
+            store,
+            id: config.id,
+            peers: config.peers().len() as u64,
+            measurement: None,
+            writes,
+            records: Vec::new(),
+        }
     }
 }
 
@@ -156,6 +171,11 @@ impl Replica for MeasuredStore {
 
     fn turn(&mut self, now: Nanos) {
         self.store.turn(now);
+        for merge in self.store.merges() {
+            if let Some(writes) = self.writes.get_mut(merge.origin.0 as usize) {
+                *writes += u64::from(merge.writes);
+            }
+        }
         let Some((window, staleness)) = &mut self.measurement else { return };
         for merge in self.store.merges().iter().filter(|merge| window.contains(merge.accepted_at)) {
             if merge.origin == self.id {
@@ -225,5 +245,9 @@ impl Replica for MeasuredStore {
 
     fn take_staleness(&mut self) -> Option<Staleness> {
         self.measurement.take().map(|(_, staleness)| staleness)
+    }
+
+    fn writes(&self) -> Vec<u64> {
+        self.writes.clone()
     }
 }

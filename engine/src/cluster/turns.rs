@@ -102,14 +102,15 @@ impl RunningNode for RunningReplica {
             let times = log.as_mut().map_or_else(Vec::new, Log::take_times);
             meter.wrote(&times);
             if let Some(stats_slot) = &shared.stats_slot {
-                stats_slot.write(&meter.report(replica.stats()), replica.applied_slots(), &times);
+                let report = NodeReport { writes: replica.writes(), ..meter.report(replica.stats()) };
+                stats_slot.write(&report, replica.applied_slots(), &times);
             }
         }
     }
 
     fn report(mut self: Box<Self>) -> NodeReport {
         self.meter.merged(self.replica.take_staleness().as_ref());
-        let counted = self.meter.report(self.replica.stats());
+        let counted = NodeReport { writes: self.replica.writes(), ..self.meter.report(self.replica.stats()) };
         NodeReport { timings: Some(self.meter.timings), applied: self.replica.take_traces(), ..counted }
     }
 }

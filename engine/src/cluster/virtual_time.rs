@@ -318,6 +318,7 @@ impl Cluster for World {
             match member.actor {
                 Actor::Replica(mut replica) => {
                     node.total = replica.stats();
+                    node.writes = replica.writes();
                     node.applied = replica.take_traces();
                     if let Some(staleness) = replica.take_staleness() {
                         node.timings.get_or_insert_default().merged(Some(&staleness));

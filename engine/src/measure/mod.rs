@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::measure::live::Slot;
 
 mod answers;
+mod effect;
 mod fates;
 mod intervals;
 pub mod live;
@@ -18,8 +19,10 @@ mod staleness;
 mod timeline;
 mod transactions;
 pub(crate) mod v2;
+mod waits;
 
 pub(crate) use answers::Answers;
+pub(crate) use effect::{Effect, Outage};
 pub(crate) use fates::{Ending, Fate};
 pub use intervals::Interval;
 pub(crate) use intervals::Past;
@@ -28,6 +31,7 @@ pub use packed::Packed;
 pub use staleness::Staleness;
 pub use timeline::{BIN_NS, Bin, SLICE_NS, Timeline};
 pub use transactions::{TransactionCounts, TransactionRecording};
+pub(crate) use waits::{MIN_WAIT_NS, Stream, Wait, WaitTimer};
 
 /// The measurements of one client at a point.
 ///
@@ -270,6 +274,13 @@ impl Recorder {
         if let Some(timeline) = self.past.timeline.as_mut().filter(|_| self.window.contains(sent)) {
             let [sent_ms, ended_ms] = [sent, now].map(|at| (at.saturating_since(self.window.from) / BIN_NS) as u32);
             Fate { client: client.0 as u8, ending, sent_ms, ended_ms, commands }.add_to(&mut timeline.fates);
+        }
+    }
+
+    /// Records a long wait in the timeline.
+    pub(crate) fn waited(&mut self, wait: Wait) {
+        if let Some(timeline) = &mut self.past.timeline {
+            timeline.waits.push(wait);
         }
     }
 

@@ -1,6 +1,7 @@
 //! Completions over time, in enough detail to see the effect of a fault. Kept only for points with faults.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use hdrhistogram::Histogram;
 use quorumbench_protocols::Nanos;
@@ -8,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::fates::Fate;
 use super::packed::Buckets;
-use super::{LONGEST_NS, Window};
+use super::{Effect, LONGEST_NS, Wait, Window};
 
 /// Completions over a window, of one client or of all.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -17,7 +18,7 @@ pub struct Timeline {
     /// The index of the first bin.
     first_bin: usize,
     bins: Vec<Bin>,
-    /// Response times for each tenth of a second before the current one.
+    /// Response times for each slice before the current one.
     slices: BTreeMap<usize, Buckets>,
     current_slice: usize,
     /// Response times of `current_slice`.
@@ -28,6 +29,10 @@ pub struct Timeline {
     /// Times at which a batch was first sent again, with the number of its commands.
     resent: Vec<(Nanos, u32)>,
     pub(crate) fates: Vec<Fate>,
+    pub(crate) waits: Vec<Wait>,
+    /// The service after each fault, once the timelines of all clients are merged.
+    #[serde(skip)]
+    pub(crate) effects: Vec<Effect>,
 }
 
 /// Completions in one millisecond of the window.
@@ -44,7 +49,7 @@ pub struct Bin {
 /// The length of a [`Bin`].
 pub const BIN_NS: u64 = 1_000_000;
 /// The length of the slices for which response times are kept.
-pub const SLICE_NS: u64 = 100_000_000;
+pub const SLICE_NS: u64 = 50_000_000;
 
 impl Timeline {
     /// Creates an empty timeline.
@@ -65,6 +70,8 @@ impl Timeline {
             unknown: Vec::new(),
             resent: Vec::new(),
             fates: Vec::new(),
+            waits: Vec::new(),
+            effects: Vec::new(),
         }
     }
 
@@ -146,6 +153,7 @@ impl Timeline {
         self.unknown.extend(&other.unknown);
         self.resent.extend(&other.resent);
         self.fates.extend(&other.fates);
+        self.waits.extend_from_slice(&other.waits);
     }
 
     /// The bins of the window, one per millisecond.
@@ -153,8 +161,17 @@ impl Timeline {
         &self.bins
     }
 
+    /// Returns the time from the last answer before a millisecond without any to the next, or to the edges of the window.
+    pub(crate) fn gap_around(&self, at_ns: u64) -> Range<u64> {
+        let (before, after) = self.bins.split_at((at_ns / BIN_NS) as usize);
+        let last = before.iter().enumerate().rfind(|(_, bin)| bin.completed > 0);
+        let next = (before.len()..).zip(after).find(|(_, bin)| bin.completed > 0);
+        let from = last.map_or(0, |(index, bin)| index as u64 * BIN_NS + u64::from(bin.last_ns));
+        from..next.map_or(self.window.length_ns(), |(index, bin)| index as u64 * BIN_NS + u64::from(bin.first_ns))
+    }
+
     /// The 99th percentile of the response times in these slices; `None` if nothing was answered.
-    pub fn p99(&self, slices: std::ops::Range<usize>) -> Option<u64> {
+    pub fn p99(&self, slices: Range<usize>) -> Option<u64> {
         let mut sum = coarse();
         self.slices.range(slices.clone()).for_each(|(_, times)| times.add_to(&mut sum));
         if slices.contains(&self.current_slice) {

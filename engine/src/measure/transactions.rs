@@ -22,7 +22,7 @@ pub struct TransactionRecording {
     /// Times from the reply with which a branch took its locks to the reply with which it released them.
     #[serde(with = "super::v2")]
     pub(crate) held: Histogram<u64>,
-    /// Transactions found undecided after `recheck`, each with the highest age at which it was not settled.
+    /// Transactions that another client found undecided after `recheck`, each with the highest age at which it was not settled.
     pub(crate) in_doubt: BTreeMap<TxnId, u64>,
     /// Transactions that committed at one participant and aborted at another.
     pub(crate) split: BTreeSet<TxnId>,

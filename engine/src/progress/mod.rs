@@ -5,13 +5,15 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use serde::Serialize;
+use serde_json::json;
 
 use crate::cluster::Phase;
+use crate::figures::{Family, Figure, Unit};
 use crate::measure::live::{Gauge, Live};
 use crate::results::{ConvergenceResult, DetectionResult, EpidemicResult, PointResult};
 use crate::text::console::note;
 use crate::text::terminal::{line_width, width, wrap};
-use crate::text::{thousands, time_text};
 
 mod forecast;
 pub mod metrics;
@@ -245,28 +247,32 @@ impl Observer for Progress<'_> {
         if let View::Screen(screen) = &mut self.view {
             screen.add(&self.status.label, result);
         }
-        let times = result.response_ns.if_any().map(|times| [times.p50, times.p99].map(|ns| time_text(ns as f64)));
-        let times = times.map(|[p50, p99]| format!(", p50 {p50}, p99 {p99}")).unwrap_or_default();
-        self.end(&result.name, &format!("{} commands/s{times}", thousands(result.completed_per_s)));
+        self.end(&result.name, &figures_text(result));
     }
 
-    fn spread(&mut self, EpidemicResult { name, epidemic, .. }: &EpidemicResult) {
-        let reach = match epidemic.rounds_last.mean {
-            rounds if rounds.is_nan() => "nobody was reached".into(),
-            rounds => format!("{rounds:.2} rounds, residue {:.3e}", epidemic.residue.mean),
-        };
-        self.end(name, &format!("{reach}, traffic {:.2}", epidemic.traffic.mean));
+    fn spread(&mut self, result: &EpidemicResult) {
+        self.end(&result.name, &figures_text(result));
     }
 
-    fn converged(&mut self, ConvergenceResult { name, convergence, .. }: &ConvergenceResult) {
-        let rounds = convergence.rounds.map_or("never".into(), |rounds| format!("in {:.2} rounds", rounds.mean));
-        self.end(name, &format!("agreed {rounds}, {} bytes an update", thousands(convergence.bytes.all.mean)));
+    fn converged(&mut self, result: &ConvergenceResult) {
+        self.end(&result.name, &figures_text(result));
     }
 
-    fn detected(&mut self, DetectionResult { name, detection, .. }: &DetectionResult) {
-        let first = detection.first_detection.map_or("never".into(), |first| format!("in {:.2} periods", first.mean));
-        self.end(name, &format!("detected {first}, {:.2} messages a period", detection.messages.mean));
+    fn detected(&mut self, result: &DetectionResult) {
+        self.end(&result.name, &figures_text(result));
     }
+}
+
+/// Lists the figures of a result that its family shows while a run goes on.
+fn figures_text(result: &impl Serialize) -> String {
+    let line = json!(result);
+    let text = |name: &&str| {
+        let figure = Figure::known(name);
+        let (title, value) = (figure.title(), figure.short_text(figure.of(&line)?));
+        Some(if figure.unit == Unit::PerSecond { format!("{value} {title}") } else { format!("{title} {value}") })
+    };
+    let figures: Vec<String> = Family::of(&line).progress.iter().filter_map(text).collect();
+    figures.join(", ")
 }
 
 #[cfg(test)]

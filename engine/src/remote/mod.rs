@@ -278,6 +278,17 @@ fn merged(all: &[Json]) -> Json {
     }
 }
 
+impl HostList {
+    /// Says which host each node of a point runs on, without connecting.
+    pub(crate) fn placement_text(&self, point: &Point) -> String {
+        let roles: Vec<_> = self.hosts.iter().map(|host| host.role).collect();
+        let places = places(&roles, point.cluster.replicas, point.load.clients);
+        let names: Vec<&str> = places.iter().map(|&host| self.hosts[host].name.as_str()).collect();
+        let (replicas, clients) = names.split_at(point.cluster.replicas);
+        format!("replicas on {}; clients on {}", replicas.join(", "), clients.join(", "))
+    }
+}
+
 /// Returns the index of the host for each node, replicas first.
 fn places(roles: &[Option<HostRole>], replicas: usize, clients: usize) -> Vec<usize> {
     let hosts = |fits: &dyn Fn(usize) -> bool| (0..roles.len()).filter(|&host| fits(host)).collect::<Vec<_>>();

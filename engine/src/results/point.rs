@@ -287,6 +287,13 @@ impl Leaders {
         leaders.next().filter(|_| leaders.next().is_none())
     }
 
+    /// Returns the names of the leaders if figures depend on them. With faults these are the first leaders, because their
+    /// successors are part of what is measured.
+    pub(crate) fn that_matter(&self, has_faults: bool) -> Option<String> {
+        let end = if has_faults { &self.start } else { &self.end };
+        self.uneven.then(|| Self { end: end.clone(), ..self.clone() }.names())
+    }
+
     /// Returns the replicas that led when the window opened, and those when it closed if they differ, by region or id.
     pub fn names(&self) -> String {
         let names = |led: &[u32]| {
@@ -328,7 +335,7 @@ pub struct FaultLine {
     pub at_ns: Option<i64>,
     /// The actual end, or the commit of a change of membership.
     pub until_ns: Option<i64>,
-    /// The longest time without a completed command.
+    /// The longest time without any completed command.
     pub gap_ns: Option<u64>,
     /// Time until a replica began to lead.
     pub leader_ns: Option<u64>,
@@ -353,8 +360,8 @@ pub struct FaultLine {
     pub unknown: u64,
     /// Commands that were sent again.
     pub resent: u64,
-    /// Acknowledged commands that are missing from the log. Only `--check` counts them, and a run with any is not
-    /// stored.
+    /// Acknowledged writes that are gone. Of a store, those that no survivor has of the replica that this fault killed.
+    /// With a log, only `--check` counts them, and a run with any is not stored.
     pub lost: Option<u64>,
     /// The deepest fall of throughput, in percent of what it had been.
     #[serde(default)]
@@ -365,7 +372,7 @@ pub struct FaultLine {
     /// Set if a change of membership went by joint consensus.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub joint: bool,
-    /// The voters that were up once the fault had begun.
+    /// The voters that were up once the fault had begun; if each group has its own, those of the group with the fewest.
     #[serde(default)]
     pub voters: Option<VotersUp>,
     /// The results of each side of a split.
@@ -404,7 +411,7 @@ impl PointResult {
     /// Returns the leaders that the figures depend on; `None` if any other leader would have given the same figures,
     /// or none leads.
     pub fn led_by(&self) -> Option<String> {
-        self.leaders_if_led().filter(|leaders| leaders.uneven).map(Leaders::names)
+        self.leaders_if_led()?.that_matter(!self.faults.is_empty())
     }
 
     /// Returns [`leaders`](Self::leaders) if the protocol has leaders.

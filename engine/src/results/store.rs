@@ -13,7 +13,7 @@ use serde::Serialize;
 use serde_json::{Value as Json, json};
 
 use super::stored::{ReadError, read_lines, read_manifest};
-use super::{ConvergenceResult, DetectionResult, EpidemicResult, Percentiles, PointResult, encode};
+use super::{ConvergenceResult, DetectionResult, EpidemicResult, Percentiles, PointLine, PointResult, encode};
 use crate::measure::{INTERVAL_NS, Recording};
 use crate::spec::SpecError;
 
@@ -174,8 +174,9 @@ impl RunDir {
         }
         let (intervals, latency) = (self.intervals.len, self.latency.len);
         let appended = self.intervals.append(csv.as_bytes());
-        let appended =
-            appended.and_then(|()| self.latency.append(&hlog)).and_then(|()| self.points.append(&line(result)));
+        let appended = appended
+            .and_then(|()| self.latency.append(&hlog))
+            .and_then(|()| self.points.append(&line(&PointLine::of(result, recording))));
         if appended.is_err() {
             self.intervals.cut_back(intervals);
             self.latency.cut_back(latency);

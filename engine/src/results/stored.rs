@@ -77,6 +77,15 @@ impl StoredRun {
         Ok(Self { path: path.to_owned(), points, fingerprint, commit: commit_of(&manifest), manifest })
     }
 
+    /// Creates a run from lines in memory. Lines without coordinates are left out.
+    pub(crate) fn of_lines(path: &Path, manifest: Json, lines: impl IntoIterator<Item = Json>) -> Self {
+        let mut points: BTreeMap<_, Vec<Json>> = BTreeMap::new();
+        for (at, line) in lines.into_iter().filter_map(|line| Some((coordinates(&line).ok()?, line))) {
+            points.entry(at).or_default().push(line);
+        }
+        Self { path: path.to_owned(), manifest, points, fingerprint: BTreeMap::new(), commit: String::new() }
+    }
+
     pub(crate) fn read_all(paths: &[PathBuf]) -> Result<Vec<Self>, ReadError> {
         paths.iter().map(|path| Self::read(path)).collect()
     }

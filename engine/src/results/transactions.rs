@@ -19,7 +19,7 @@ pub struct TransactionResult {
     pub per_user: Option<PerUser>,
     /// The counts behind these means, and others.
     pub counts: TransactionCounts,
-    /// Transactions of the whole run that were found undecided after `recheck`.
+    /// Transactions of the whole run that another client found undecided after `recheck`.
     pub in_doubt: u64,
     /// The longest time for which a transaction in doubt stayed unsettled; null without any.
     pub longest_doubt_ns: Option<u64>,

@@ -252,9 +252,9 @@ fn stops_client(point: &Point, outcome: &Outcome) -> bool {
 fn no_majority(point: &Point, outcome: &Outcome) -> Option<Warning> {
     let window_ns = outcome.window_ns.cast_signed();
     let history = voters_up(point, &outcome.events);
-    let begins = history.iter().map(|&(at_ns, _)| at_ns.clamp(0, window_ns));
+    let begins = history.iter().map(|state| state.from_ns.clamp(0, window_ns));
     let lengths = begins.clone().zip(begins.skip(1).chain([window_ns])).map(|(begin, end)| end.abs_diff(begin));
-    let spans = history.iter().map(|&(_, voters)| voters).zip(lengths);
+    let spans = history.iter().map(|state| state.voters).zip(lengths);
     let lacking = spans.filter(|&(voters, length)| !voters.is_majority() && length > 0);
     let (fewest, _) = lacking.clone().min_by_key(|(voters, _)| voters.up)?;
     Some(Warning::NoMajority { up: fewest.up, replicas: fewest.of, lasted_ns: lacking.map(|(_, ns)| ns).sum() })

@@ -17,6 +17,7 @@ use crate::analysis::compare::cli::{FailOn, THRESHOLD, gate, metric, percent};
 use crate::analysis::compare::{
     Design, InterleaveError, Interleaving, Metric, SIDES, end_with_conductor, interleave, least_observations,
 };
+use crate::analysis::limits::Limits;
 use crate::bundled;
 use crate::cluster;
 use crate::host::doctor::Watch;
@@ -69,6 +70,9 @@ pub(crate) struct RunArgs {
     /// linearizable. A violation ends the run: exit code 5
     #[arg(long)]
     check: bool,
+    /// Limits on figures, such as 'p99<5ms,no-service<2s': exit code 4 if any repetition of any point misses one
+    #[arg(long, value_name = "SLO", value_parser = Limits::parse, conflicts_with = "interleave")]
+    slo: Option<Limits>,
     /// Measures this build and another one in turn, and compares: exit code 3 if this one is worse. Taking turns
     /// cancels out drift in the machine's speed
     #[arg(long, value_name = "BASE_BINARY", conflicts_with_all = ["dry_run", "json", "check"])]
@@ -99,6 +103,7 @@ Examples:
   quorumbench run my-experiment.toml --dry-run
   quorumbench run smoke --json > smoke.json
   quorumbench run smoke --check --set machine=kv
+  quorumbench run failover --slo 'no-service<2s,errors<=0'
   quorumbench run peak --metrics 19100
   quorumbench run peak --interleave ./quorumbench-of-main --set repetitions=8
   quorumbench run --resume results/20261120T101500Z-peak
@@ -119,7 +124,7 @@ impl RunArgs {
         let specs = self.specs().map_err(Failure::usage)?;
         if self.dry_run {
             let width = terminal::line_width(io::stdout().is_terminal());
-            return Ok(print(&specs.iter().map(|spec| plan_text(spec, width)).collect::<String>()));
+            return Ok(print(&specs.iter().map(|spec| plan_text(spec, self.hosts.list(), width)).collect::<String>()));
         }
         if let Some(conflict) = self.conflict(&specs) {
             return Err(Failure::usage(conflict));
@@ -152,7 +157,7 @@ impl RunArgs {
                 let experiment = Experiment { spec, config, out: &self.out, command_line: typed(), check: self.check };
                 let run = |progress: &mut Progress<'_>| Ok(super::run(&experiment, &interrupted, progress)?);
                 let finished = self.with_progress(metrics.as_ref(), &interrupted, &run)?;
-                (show(&finished, spec, self.json), !finished.ended_early())
+                (show(&finished, spec, self.slo.as_ref(), self.json)?, !finished.ended_early())
             };
             if !goes_on {
                 return Ok(code);
@@ -175,6 +180,7 @@ impl RunArgs {
             })?;
             let (spec, left_out) = self.hosts.fitting(self.chosen(spec)?)?;
             self.hosts.check_placement(&spec)?;
+            self.slo.iter().try_for_each(|slo| slo.check(&spec))?;
             lines.extend(notes(&spec).into_iter().chain(bundled::note(config)).chain(left_out));
             specs.push(spec);
         }
@@ -207,16 +213,17 @@ impl RunArgs {
     /// Resumes the run in the folder `dir`. Returns the exit code.
     fn resume(&self, dir: &Path, metrics: Option<&Metrics>, interrupted: &Arc<AtomicBool>) -> Result<u8, Failure> {
         let run = StoppedRun::open(dir).map_err(Failure::usage)?;
+        self.slo.iter().try_for_each(|slo| slo.check(run.spec())).map_err(Failure::usage)?;
         if let Some(finished) = run.finished().map_err(Failure::usage)? {
             note(&format!("{}: the run is finished, all {} points are there", dir.display(), finished.planned));
-            return Ok(show(&finished, run.spec(), self.json));
+            return show(&finished, run.spec(), self.slo.as_ref(), self.json);
         }
         self.hosts.check_placement(run.spec()).map_err(Failure::usage)?;
         let _hosts = self.hosts.connect(std::slice::from_ref(run.spec()), self.quiet)?;
         let remedy = "begin a new run, or go on all the same with --across-hosts";
         check_origin(dir, &run.differences(), run.is_computed() || self.across_hosts, remedy)?;
         let finished = self.with_progress(metrics, interrupted, &|progress| Ok(run.resume(interrupted, progress)?))?;
-        Ok(show(&finished, run.spec(), self.json))
+        show(&finished, run.spec(), self.slo.as_ref(), self.json)
     }
 
     /// Shows the progress of `run`, and draws its report afterwards.

@@ -5,7 +5,7 @@ use serde_json::{Map, Value as Json};
 use super::job::PointRun;
 use crate::cluster::{self, FaultReport, LinkLine, Outcome, PacketsReport, Usage};
 use crate::host::disk::Disk;
-use crate::measure::Staleness;
+use crate::measure::{Effect, Staleness};
 use crate::results::warnings::Warning;
 use crate::results::{
     Cost, EventLine, FaultLine, Histograms, Leaders, Link, POINT_SCHEMA, Packets, Percentiles, PointResult, Polling,
@@ -27,6 +27,7 @@ pub(super) fn result(
     let times = |all| if tally.is_void() { Percentiles::default() } else { Percentiles::from(all) };
     let event =
         |event: &cluster::Event| EventLine { at_ns: event.at_ns, kind: event.kind.name().into(), node: event.node.0 };
+    let effects = recording.timeline.as_ref().map_or(&[][..], |timeline| &timeline.effects);
     PointResult {
         schema: POINT_SCHEMA.into(),
         name: name.into(),
@@ -62,9 +63,9 @@ pub(super) fn result(
         tcp_congestion: None,
         floor: None,
         leaders: Some(leaders(point, outcome)),
-        warnings: warnings.iter().map(ToString::to_string).collect(),
+        warnings: warnings.iter().map(|warning| warning_text(warning, outcome, effects)).collect(),
         events: outcome.events.iter().map(event).collect(),
-        faults: outcome.faults.iter().map(fault_line).collect(),
+        faults: outcome.faults.iter().zip(effects).map(fault_line).collect(),
         transactions: recording
             .transactions
             .as_ref()
@@ -75,6 +76,17 @@ pub(super) fn result(
             service: encode_histogram(&recording.service),
             send_lag: encode_histogram(&recording.send_lag),
         },
+    }
+}
+
+/// Formats a warning. One about a lost majority names the group, if each has voters of its own.
+fn warning_text(warning: &Warning, outcome: &Outcome, effects: &[Effect]) -> String {
+    let Warning::NoMajority { up, .. } = *warning else { return warning.to_string() };
+    let worst =
+        outcome.faults.iter().zip(effects).find(|(fault, _)| fault.voters.is_some_and(|voters| voters.up == up));
+    match worst.and_then(|(_, effect)| effect.group) {
+        Some(group) => format!("{warning}, in group {group}"),
+        None => warning.to_string(),
     }
 }
 
@@ -96,7 +108,7 @@ fn leaders(point: &Point, outcome: &Outcome) -> Leaders {
     Leaders { start: led(0), end: led(1), regions, uneven: point.is_uneven() }
 }
 
-fn fault_line(fault: &FaultReport) -> FaultLine {
+fn fault_line((fault, effect): (&FaultReport, &Effect)) -> FaultLine {
     let lasted_ns = fault.at_ns.zip(fault.until_ns).map(|(at, until)| until.abs_diff(at));
     FaultLine {
         kind: fault.kind.name().to_string(),
@@ -115,7 +127,7 @@ fn fault_line(fault: &FaultReport) -> FaultLine {
         others_kept_bytes: fault.others_kept_bytes,
         unknown: fault.unknown,
         resent: fault.resent,
-        lost: None,
+        lost: effect.lost,
         dip_percent: fault.dip_percent,
         change_ns: lasted_ns.filter(|_| matches!(fault.kind, FaultKind::Reconfigure { .. })),
         joint: matches!(fault.kind, FaultKind::Reconfigure { joint: true, .. }),

@@ -1,7 +1,7 @@
 //! Outcome of a run: its points, failed points, and the reason for an early end.
 
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
@@ -9,7 +9,7 @@ use serde_json::{Value as Json, json};
 use crate::check::witness::Violation;
 use crate::cluster::DriveError;
 use crate::progress::is_same_cause;
-use crate::results::{ConvergenceResult, DetectionResult, EpidemicResult, PointResult, StoreError};
+use crate::results::{ConvergenceResult, DetectionResult, EpidemicResult, PointResult, StoreError, read_lines};
 use crate::text::prefix;
 
 /// Completely or partly finished run, stored on disk.
@@ -56,8 +56,13 @@ impl Finished {
         self.points.len() + self.epidemics.len() + self.convergences.len() + self.detections.len()
     }
 
-    /// Returns the results of all kinds, as in `points.jsonl`.
-    pub(super) fn lines(&self) -> Vec<Json> {
+    /// Returns the lines of `points.jsonl`. If they cannot be read, the results stand in, which lack the effects of faults.
+    pub(crate) fn lines(&self) -> Vec<Json> {
+        let path = self.dir.join("points.jsonl");
+        let stored = fs::read(&path).ok().and_then(|text| read_lines(&path, &text).ok());
+        if let Some((lines, _)) = stored.filter(|(lines, _)| lines.len() == self.count()) {
+            return lines;
+        }
         let mut lines: Vec<_> = self.points.iter().map(|point| json!(point)).collect();
         lines.extend(self.epidemics.iter().map(|epidemic| json!(epidemic)));
         lines.extend(self.convergences.iter().map(|convergence| json!(convergence)));
@@ -68,6 +73,12 @@ impl Finished {
     /// Returns true if the run ended before all points were tried.
     pub fn ended_early(&self) -> bool {
         self.failure.as_ref().is_some_and(|failure| !failure.is_of_a_point())
+    }
+
+    /// Returns the reason why points are missing.
+    pub(super) fn error(&self) -> Option<String> {
+        let failure = self.failure.as_ref()?;
+        Some(if failure.is_of_a_point() { self.causes().join("; ") } else { failure.to_string() })
     }
 
     /// Returns each cause of failures, after the labels of its points.

@@ -11,6 +11,7 @@ use serde_json::{Value as Json, json};
 
 use crate::bundled;
 use crate::cluster;
+use crate::figures::described_figures;
 use crate::host;
 use crate::host::doctor::Watch;
 use crate::host::fingerprint::{fingerprint_hash, fingerprint_of};
@@ -156,13 +157,13 @@ impl Sweep<'_> {
         if !finished.failed.is_empty() {
             dir.note("failed", json!(finished.failed));
         }
-        let (ending, why) = match &finished.failure {
-            None => (Ending::Complete, None),
-            Some(failure @ RunError::Interrupted) => (Ending::Interrupted, Some(failure.to_string())),
-            Some(failure) if failure.is_of_a_point() => (Ending::Failed, Some(finished.causes().join("; "))),
-            Some(failure) => (Ending::Failed, Some(failure.to_string())),
+        dir.note("figures", described_figures(&finished.lines()));
+        let ending = match &finished.failure {
+            None => Ending::Complete,
+            Some(RunError::Interrupted) => Ending::Interrupted,
+            Some(_) => Ending::Failed,
         };
-        if let Err(error) = dir.finish(ending, why, finished.count())
+        if let Err(error) = dir.finish(ending, finished.error(), finished.count())
             && !finished.ended_early()
         {
             finished.failure = Some(error.into());

@@ -5,41 +5,63 @@ use std::fmt::Write as _;
 use std::path::Path;
 use std::time::Duration;
 
-use serde_json::json;
+use serde_json::{Map, Value as Json, json};
 
-use super::{Finished, RunError, kinds};
-use crate::analysis::answer::{answer, partial};
+use super::{Finished, RunError};
+use crate::analysis::answer::Answer;
+use crate::analysis::limits::{Judgement, Limits};
+use crate::analysis::report::BadLine;
 use crate::analysis::report::cli::{report_in, write};
-use crate::remote;
-use crate::results::RUN_SCHEMA;
-use crate::spec::Spec;
-use crate::text::console::{exit, note, print, say};
-use crate::text::terminal::{self, fill, wrap};
+use crate::analysis::summary::Summary;
+use crate::figures::Figure;
+use crate::remote::{self, HostList};
+use crate::results::{RUN_SCHEMA, StoredRun};
+use crate::spec::{Placement, Spec};
+use crate::text::console::{Failure, exit, note, print, say};
+use crate::text::terminal::{self, fill, visible, wrap};
 
-/// Prints the results of a run. Returns the exit code of the first failure.
-pub(super) fn show(finished: &Finished, spec: &Spec, as_json: bool) -> u8 {
-    let printed = print(&if as_json { json_text(finished) } else { table_text(finished, spec, terminal::width()) });
+/// Prints the results of a run: its tables, what ended it early, and last the answer and the paths, which so stay on the screen.
+/// Returns the exit code of the first failure.
+pub(super) fn show(finished: &Finished, spec: &Spec, limits: Option<&Limits>, as_json: bool) -> Result<u8, Failure> {
+    let lines = finished.lines();
+    let manifest = json!({"spec": spec.resolved(), "planned_points": finished.planned, "error": finished.error()});
+    let run = StoredRun::of_lines(&finished.dir, manifest, lines.clone());
+    let answer = Answer::of(&run)?;
+    let judgement = limits.map(|limits| limits.judge(&run)).transpose()?;
+    let printed = print(&if as_json {
+        json_text(finished, &lines, &answer, judgement.as_ref())
+    } else {
+        let asked: Vec<_> =
+            answer.figures.iter().copied().chain(limits.into_iter().flat_map(Limits::figures)).collect();
+        tables_text(&run, &asked, &finished.doubts, terminal::width())?
+    });
     let concluded = conclude(finished);
-    let places = if as_json { 0 } else { print(&places_text(&finished.dir)) };
-    [concluded, printed, places].into_iter().find(|&code| code != 0).unwrap_or_default()
+    let sentences = answer.sentences.into_iter().chain(judgement.as_ref().map(Judgement::sentence));
+    let answered = if as_json { 0 } else { print(&(answer_text(sentences) + &places_text(&finished.dir))) };
+    let missed = judgement.is_some_and(|judgement| !judgement.missed.is_empty()).then_some(exit::SLO_MISSED);
+    Ok([concluded, printed, answered].into_iter().find(|&code| code != 0).or(missed).unwrap_or_default())
 }
 
-/// Formats the answer, the tables and the warnings for `width` columns.
-fn table_text(finished: &Finished, spec: &Spec, width: usize) -> String {
-    let mut parts = Vec::new();
-    let answer = answer(&finished.points, &finished.epidemics, &finished.convergences, &finished.detections);
-    let answer = partial(answer, finished.count(), finished.planned);
-    if !answer.is_empty() {
-        parts.push(answer.iter().map(|line| wrap(line, width, "  ")).collect::<Vec<_>>().join("\n"));
-    }
-    parts.extend(kinds::ALL.iter().flat_map(|kind| kind.tables(finished, spec, width)));
-    let doubts = finished.doubts.iter().map(|doubt| format!("during the run, {}", doubt.trim_start_matches("during.")));
-    let warnings: String = kinds::ALL.iter().map(|kind| kind.warnings(finished, spec)).collect();
-    let notes: Vec<String> = warnings.lines().map(str::to_owned).chain(doubts).collect();
-    if !notes.is_empty() {
-        parts.push(notes.iter().map(|note| wrap(&format!(" {note}"), width, "   ")).collect::<Vec<_>>().join("\n"));
-    }
-    parts.iter().flat_map(|part| ["\n", part, "\n"]).collect()
+/// Formats the tables, the warnings and the `doubts` about the machine for `width` columns.
+pub(super) fn tables_text(
+    run: &StoredRun,
+    asked: &[Figure],
+    doubts: &[String],
+    width: usize,
+) -> Result<String, BadLine> {
+    let Summary { mut tables, warnings } = Summary::of(run, asked, width)?;
+    let doubts = doubts.iter().map(|doubt| format!("during the run, {}", doubt.trim_start_matches("during.")));
+    let notes: Vec<String> =
+        warnings.into_iter().chain(doubts).map(|note| wrap(&format!(" {note}"), width, "   ")).collect();
+    tables.extend((!notes.is_empty()).then(|| notes.join("\n")));
+    Ok(tables.iter().flat_map(|table| ["\n", table, "\n"]).collect())
+}
+
+/// Formats sentences for the terminal, after an empty line.
+pub(super) fn answer_text(sentences: impl IntoIterator<Item = String>) -> String {
+    let text: String =
+        sentences.into_iter().map(|line| wrap(&visible(&line), terminal::width(), "  ") + "\n").collect();
+    if text.is_empty() { text } else { format!("\n{text}") }
 }
 
 /// Names the folder of the results and, last, the report with a way to open it.
@@ -68,11 +90,14 @@ fn how_to_open(is_set: impl Fn(&str) -> bool) -> &'static str {
     }
 }
 
-fn json_text(finished: &Finished) -> String {
+fn json_text(finished: &Finished, lines: &[Json], answer: &Answer, judgement: Option<&Judgement>) -> String {
     let document = json!({
         "schema": RUN_SCHEMA,
         "run": finished.dir.display().to_string(),
-        "points": finished.lines(),
+        "answer": answer.sentences,
+        "cells": answer.cells,
+        "slo": judgement.map(Judgement::document),
+        "points": lines,
         "failed": finished.failed,
         "doubts": finished.doubts,
     });
@@ -114,8 +139,8 @@ fn conclude(finished: &Finished) -> u8 {
     0
 }
 
-/// Returns the list of points, wrapped at commas to `width` columns, and the whole config.
-pub(super) fn plan_text(spec: &Spec, width: usize) -> String {
+/// Returns the list of points with the axes that tell them apart, wrapped at commas to `width` columns, and the whole config.
+pub(super) fn plan_text(spec: &Spec, hosts: Option<&HostList>, width: usize) -> String {
     let points = spec.points();
     let run = spec.run();
     let total =
@@ -123,15 +148,21 @@ pub(super) fn plan_text(spec: &Spec, width: usize) -> String {
     let (name, repetitions) = (spec.name(), run.repetitions);
     let about = if points.iter().any(|point| point.until_answered.is_some()) { "up to" } else { "about" };
     let mut text = format!("{name}: {} points x {repetitions} repetitions, {about} {total:.0} s\n", points.len());
+    let varied = spec.varied();
     for (number, point) in (1..).zip(&points) {
-        let _ = writeln!(text, "{number:3}  {}", object_text(&point.axes(), width));
+        let mut axes = point.axes();
+        axes.retain(|axis, _| varied.contains(&axis.as_str()) || ["protocol", "transport"].contains(&axis.as_str()));
+        let _ = writeln!(text, "{number:3}  {}", object_text(&axes, width));
+        if let Some(hosts) = hosts.filter(|_| point.cluster.placement == Placement::Hosts) {
+            let _ = writeln!(text, "{}", wrap(&format!("     {}", hosts.placement_text(point)), width, "     "));
+        }
     }
     let _ = writeln!(text, "\n{}", spec.to_toml());
     text
 }
 
 /// Formats an object as JSON, wrapped to follow a number of three digits.
-fn object_text(object: &serde_json::Map<String, serde_json::Value>, width: usize) -> String {
+fn object_text(object: &Map<String, Json>, width: usize) -> String {
     const BEGIN: &str = "  1  {";
     let end = |index: usize| if index < object.len() { "," } else { "" };
     let members = (1..).zip(object).map(|(index, (key, value))| format!("\"{key}\":{value}{}", end(index)));
@@ -152,11 +183,11 @@ mod tests {
 
     #[test]
     fn disturbances_of_the_machine_are_printed_below_the_table() {
-        let spec = Spec::parse("name = 'x'", "x.toml", &[]).expect("a config");
+        let run = StoredRun::of_lines(Path::new("x"), Json::Null, []);
         let doubtful = Finished { doubts: vec!["during.steal: much".into()], ..nothing(None) };
-        assert_eq!(table_text(&doubtful, &spec, 80), "\n during the run, steal: much\n");
-        assert!(json_text(&doubtful).contains("\"doubts\":[\"during.steal: much\"]"));
-        assert_eq!(table_text(&nothing(None), &spec, 80), "");
+        assert_eq!(tables_text(&run, &[], &doubtful.doubts, 80).expect("tables"), "\n during the run, steal: much\n");
+        assert!(json_text(&doubtful, &[], &Answer::default(), None).contains("\"doubts\":[\"during.steal: much\"]"));
+        assert_eq!(tables_text(&run, &[], &[], 80).expect("tables"), "");
     }
 
     #[test]

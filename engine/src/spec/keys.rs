@@ -70,9 +70,21 @@ const MAX_GROUPS: u64 = 256;
 pub(super) static TUNE: Key =
     Key { doc: "the axes that `quorumbench tune` may change", ..key("tune", Kind::Label { max: 64 }, "") };
 
+pub(super) static FIGURES: Key = Key {
+    section: "question",
+    doc: "one to three figures that the answer gives; the first one decides on a winner",
+    ..key("figures", Kind::Label { max: 64 }, "")
+};
+
+pub(super) static BY: Key = Key {
+    section: "question",
+    doc: "the axis that is compared, then those that make the answer's rows; `a+b` compares the combinations of two",
+    ..key("by", Kind::Label { max: 64 }, "")
+};
+
 /// All keys of a config, except those of its [lists](super::tables).
 pub(super) fn all() -> impl Iterator<Item = &'static Key> + Clone {
-    TABLE.iter().copied().chain([&TUNE])
+    TABLE.iter().copied().chain([&TUNE, &FIGURES, &BY])
 }
 
 // A key must come after the keys that its `when` depends on.
@@ -323,7 +335,7 @@ pub(super) static TABLE: &[&Key] = &{
 
 /// Names of the sections, in the table's order.
 pub(super) fn sections() -> Vec<&'static str> {
-    let mut sections: Vec<_> = TABLE.iter().map(|key| key.section).filter(|section| !section.is_empty()).collect();
+    let mut sections: Vec<_> = all().map(|key| key.section).filter(|section| !section.is_empty()).collect();
     sections.dedup();
     sections
 }

@@ -15,6 +15,7 @@
 //! - Each `[[links]]` is a [`Link`]: it overrides `[network]` for one or several directed links.
 //! - Each `[[faults]]` is one or several [`Fault`]s, injected into the cluster while each point is measured.
 //! - `tune = ["batch.commands"]`, at the top, names the axes that [`tune`](crate::tune) may change.
+//! - `[question]` names the figures of the run's answer, and the axes by which it compares them.
 //! - Overrides (`--set key=value`) replace values of the file; the last one wins.
 //! - Equal settings compare equal however they are written: coordinates and [`Spec::to_toml`] use the shortest exact form.
 //!
@@ -86,6 +87,7 @@ mod document;
 mod expand;
 mod overrides;
 mod parse;
+mod question;
 mod resolved;
 mod schema;
 mod tune;
@@ -94,6 +96,7 @@ use std::path::Path;
 
 use serde_json::{Map, Value as Json};
 
+use crate::figures::Needs;
 use error::{Complaint, Source};
 use keys::TABLE;
 use tables::{List, Row};
@@ -116,9 +119,10 @@ pub use network::{Link, LinkEnd, Network, Way};
 pub use point::{
     Arrival, Batch, Cluster, Cost, FirstLeader, Load, Point, Reads, Run, Storage, Transactions, TransportOptions,
 };
+pub(crate) use question::{MAX_FIGURES, Question, figure_help, is_of_question, without_question};
 pub use regions::Regions;
 pub use schema::config_schema;
-pub(crate) use units::duration_ns;
+pub(crate) use units::{duration_ns, size_bytes};
 pub use units::{duration_text, size_text};
 pub use unordered::{Crdt, Database, Gossip, Replication, Swim};
 pub use value::{Kind, Value};
@@ -135,6 +139,7 @@ pub struct Spec {
     links: Vec<Row>,
     /// The axes that may be tuned, by their names as coordinates.
     tuned: Vec<&'static str>,
+    question: Question,
     /// Parallel to the table of keys; no entry is empty.
     settings: Vec<Vec<Value>>,
     /// Keys that were given a list, even of one value.
@@ -227,6 +232,24 @@ impl Spec {
         lists.map(|(key, _)| key.coordinate).collect()
     }
 
+    /// Returns whether any point has what the figures of a table need.
+    pub(crate) fn has(&self, needs: Needs) -> bool {
+        let faults = self.faults();
+        self.points.iter().any(|point| {
+            let kind = point.cluster.protocol.experiment();
+            match needs {
+                Needs::Commands => kind == ExperimentKind::Commands,
+                Needs::Transactions => kind == ExperimentKind::Commands && point.cluster.machine == MachineName::Bank,
+                Needs::Faults => !faults.is_empty(),
+                Needs::Split => faults.iter().any(|fault| matches!(fault.kind, FaultKind::Split { .. })),
+                Needs::Gossip => kind == ExperimentKind::Epidemics,
+                Needs::Newcomers => kind == ExperimentKind::Epidemics && point.gossip.newcomers > 0,
+                Needs::Detection => kind == ExperimentKind::Detection,
+                Needs::Reconciliation => kind == ExperimentKind::Reconciliation,
+            }
+        })
+    }
+
     /// Returns notes to show before the run, if any: settings that some points ignore, and timeouts that are short for the
     /// emulated links.
     pub fn note(&self) -> Option<String> {
@@ -281,7 +304,9 @@ impl Spec {
         if !self.tuned.is_empty() {
             root.insert(keys::TUNE.name.into(), self.tuned().iter().map(|key| key.full()).collect());
         }
-        root.extend(keys::sections().into_iter().map(|section| (section.to_owned(), table(section).into())));
+        let sections = keys::sections().into_iter().map(|section| (section, table(section)));
+        let sections = sections.chain([(keys::FIGURES.section, self.question.table())]);
+        root.extend(sections.filter(|(_, keys)| !keys.is_empty()).map(|(name, keys)| (name.to_owned(), keys.into())));
         let table = |row: &Row| -> Map<String, Json> {
             row.entries().map(|(key, value)| (key.name.to_owned(), value.to_json())).collect()
         };
@@ -309,6 +334,9 @@ impl Spec {
                 lines.push(format!("{} = [{}]", keys::TUNE.name, names.join(", ")));
             }
         }
+        let question = self.question.table();
+        lines.extend((!question.is_empty()).then(|| format!("\n[{}]", keys::FIGURES.section)));
+        lines.extend(question.iter().map(|(key, list)| format!("{key} = {list}")));
         for (list, row) in
             self.lists().into_iter().flat_map(|(list, rows)| rows.into_iter().map(move |row| (list, row)))
         {

@@ -14,6 +14,7 @@ use super::keys::{self, TABLE};
 use super::links;
 use super::overrides;
 use super::point::Point;
+use super::question::Question;
 use super::tables;
 use super::tune;
 use super::value::Value;
@@ -34,10 +35,15 @@ pub(super) fn read(document: &Source<'_>, overrides: &[Source<'_>], is_resolved:
     let overridden = overrides.iter().map(overrides::read);
     let Document { written, links, faults } = read_document(document)?;
     let mut tuned = Vec::new();
+    let mut question = Question::default();
     for written in written.into_iter().map(Ok).chain(overridden) {
         let written = written?;
         if std::ptr::eq(written.key, &raw const keys::TUNE) {
             tuned = tune::read(written)?;
+            continue;
+        }
+        if written.key.section == keys::FIGURES.section {
+            question.read(written)?;
             continue;
         }
         let place = keys::position(written.key);
@@ -60,7 +66,7 @@ pub(super) fn read(document: &Source<'_>, overrides: &[Source<'_>], is_resolved:
     let links = links.into_iter().filter(|_| has_links).map(|link| link.row).collect();
     let Draft { name, run, .. } = drafts[0].clone();
     let points = drafts.into_iter().map(|draft| draft.point).collect();
-    Ok(Spec { name, run, points, chosen: None, faults, links, tuned, settings, lists })
+    Ok(Spec { name, run, points, chosen: None, faults, links, tuned, question, settings, lists })
 }
 
 /// Resets keys without effect to their defaults, because an override had disabled them.

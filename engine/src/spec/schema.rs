@@ -7,6 +7,7 @@ use super::key::Key;
 use super::keys::{self, TABLE};
 use super::links;
 use super::value::Kind;
+use crate::figures::Figure;
 
 /// Returns a JSON Schema of a config with every key's documentation, default and allowed values. It is draft 7, which TOML
 /// editors support. Rules that involve several keys are left to the program.
@@ -26,6 +27,11 @@ pub fn config_schema() -> Json {
     let names: Vec<_> = axes.flat_map(|key| [key.full(), key.coordinate.to_owned()]).collect();
     let tuned = json!({"type": "array", "minItems": 1, "items": {"enum": names}});
     root["properties"]["tune"] = with(tuned, "description", keys::TUNE.doc);
+    let figures: Vec<&str> = Figure::all().map(|figure| figure.name).collect();
+    for (key, item) in [(&keys::FIGURES, json!({"enum": figures})), (&keys::BY, json!({"type": "string"}))] {
+        let list = json!({"anyOf": [item, {"type": "array", "items": item}]});
+        root["properties"][key.section]["properties"][key.name] = with(list, "description", key.doc);
+    }
     root["$schema"] = json!("http://json-schema.org/draft-07/schema#");
     root["title"] = json!("an experiment of quorumbench");
     root

@@ -22,7 +22,8 @@ pub(super) fn read(written: Written<'_>) -> Result<Vec<&'static str>, SpecError>
     Ok(axes)
 }
 
-fn axis(name: &str) -> Result<&'static Key, Complaint> {
+/// Finds an axis by its full name or its coordinate.
+pub(super) fn axis(name: &str) -> Result<&'static Key, Complaint> {
     let key = TABLE.iter().copied().find(|key| key.full() == name || key.coordinate == name);
     match key {
         Some(key) if key.axis => Ok(key),

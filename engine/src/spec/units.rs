@@ -157,6 +157,11 @@ pub(crate) fn duration_ns(text: &str) -> Result<u64, String> {
     })
 }
 
+/// Parses a size outside a config into bytes; `None` if it is none.
+pub(crate) fn size_bytes(text: &str) -> Option<u64> {
+    parse(text, SIZES).ok()
+}
+
 /// Computes `whole.fraction` times `worth`.
 fn scale<'a>(whole: &str, fraction: &str, worth: u64) -> Result<u64, BadAmount<'a>> {
     let mut digits = 0_u128;

@@ -73,6 +73,33 @@ pub(crate) fn digits(value: f64) -> String {
     }
 }
 
+/// Formats a number with three significant digits, without trailing zeros; large ones whole, with separators.
+pub(crate) fn three_digits(value: f64) -> String {
+    match value.abs() {
+        size if size == 0.0 || size >= 99.95 => thousands(value),
+        size if size >= 0.000_1 => trimmed(&format!("{value:.*}", (2.0 - size.log10().floor()) as usize)),
+        _ => format!("{value:.2e}"),
+    }
+}
+
+/// Formats a share of 1 as a percentage that is 0 only for none, and 100 only for all. A tiny one is a power of ten.
+pub(crate) fn share_text(share: f64) -> String {
+    match share {
+        0.9..=1.0 => nines_text(share),
+        f64::MIN_POSITIVE..0.000_001 => three_digits(share),
+        _ => format!("{} %", three_digits(share * 100.0)),
+    }
+}
+
+/// Joins words, such as `raft, zab and echo`.
+pub(crate) fn joined(words: &[impl AsRef<str>], conjunction: &str) -> String {
+    let words: Vec<&str> = words.iter().map(AsRef::as_ref).collect();
+    match &words[..] {
+        [most @ .., last] if !most.is_empty() => format!("{} {conjunction} {last}", most.join(", ")),
+        _ => words.concat(),
+    }
+}
+
 /// Formats a number with two significant digits.
 pub(crate) fn two_digits(value: f64) -> String {
     match value.abs() {
@@ -104,9 +131,9 @@ pub(crate) fn nines_text(share: f64) -> String {
 /// Formats a number of bytes with a decimal prefix.
 pub(crate) fn bytes_text(bytes: f64) -> String {
     match bytes {
-        _ if bytes < 1e3 => format!("{bytes:.0} B"),
-        _ if bytes < 1e6 => format!("{} kB", digits(bytes / 1e3)),
-        _ => format!("{} MB", digits(bytes / 1e6)),
+        _ if bytes < 999.5 => format!("{} B", three_digits(bytes)),
+        _ if bytes < 999_500.0 => format!("{} kB", three_digits(bytes / 1e3)),
+        _ => format!("{} MB", three_digits(bytes / 1e6)),
     }
 }
 
@@ -132,6 +159,9 @@ mod tests {
     fn significant_digits_are_few() {
         let shown = [0.0, 0.176_49, 0.000_004, 16.81, 123.456, 1234.5].map(digits);
         assert_eq!(shown, ["0", "0.1765", "4.00e-6", "16.81", "123.5", "1234"]);
+        let shown = [0.0, 0.176_49, 0.000_004, 1.3, 16.81, 1234.6].map(three_digits);
+        assert_eq!(shown, ["0", "0.176", "4.00e-6", "1.3", "16.8", "1,235"]);
+        assert_eq!([0.000_003_4, 0.123_4, 0.998_86].map(share_text), ["0.00034 %", "12.3 %", "99.9 %"]);
         assert_eq!([12.3, 1.23, 0.123, 0.0123, 0.000_012_3].map(two_digits), ["12", "1.2", "0.12", "0.012", "1.2e-5"]);
     }
 }

@@ -81,17 +81,17 @@ impl Column {
         self.cells.iter().all(String::is_empty)
     }
 
-    /// The title on a single line.
+    /// The title on a single line, unless it is long.
     fn title(&self) -> String {
-        visible(&self.title)
+        if self.title.len() > MAX_TITLE { self.folded_to(MIN_FOLD) } else { visible(&self.title) }
     }
 
-    /// The title, wrapped after `_`, `/` and spaces if it is wider than the cells.
-    fn folded_title(&self) -> String {
-        let widest = self.cells.iter().map(|cell| cell.chars().count()).max().unwrap_or_default();
+    /// The title, wrapped after `_`, `/` and spaces if it is wider than the cells and than `least`.
+    fn folded_to(&self, least: usize) -> String {
+        let widest = self.cells.iter().map(|cell| cell.chars().count()).fold(least, usize::max);
         let mut title = String::new();
         let mut used = 0;
-        for part in self.title().split_inclusive(['_', '/', ' ']) {
+        for part in visible(&self.title).split_inclusive(['_', '/', ' ']) {
             let length = part.trim_end().chars().count();
             if used > 0 && used + length > widest {
                 title = format!("{}\n", title.trim_end());
@@ -109,13 +109,12 @@ pub(crate) fn table(mut columns: Vec<Column>, width: usize) -> String {
     let mut left_out = Vec::new();
     loop {
         let table = drawn(&columns, Column::title);
-        let content: usize = table.column_max_content_widths().iter().map(|&width| usize::from(width)).sum();
         let last = columns
             .iter()
             .enumerate()
             .filter(|(_, column)| column.rank > 0)
             .max_by_key(|(at, column)| (column.rank, *at));
-        let fits = content + PADDING * columns.len() <= width;
+        let fits = width_of(&table) <= width;
         let Some((last, _)) = last.filter(|_| !fits) else {
             let mut text = if fits { table.trim_fmt() } else { squeezed(&columns, width).trim_fmt() };
             if !left_out.is_empty() {
@@ -129,15 +128,30 @@ pub(crate) fn table(mut columns: Vec<Column>, width: usize) -> String {
     }
 }
 
+/// Returns whether the columns that are never dropped fit into `width`.
+pub(crate) fn fits(columns: &[Column], width: usize) -> bool {
+    let kept: Vec<Column> = columns.iter().filter(|column| column.rank == 0).cloned().collect();
+    width_of(&drawn(&kept, Column::title)) <= width
+}
+
+fn width_of(table: &Table) -> usize {
+    table.column_max_content_widths().iter().map(|&width| usize::from(width) + PADDING).sum()
+}
+
 /// Draws a table that is too wide although no column may be dropped. Columns get a single space between them, long titles
 /// are wrapped, and if necessary cells as well.
 fn squeezed(columns: &[Column], width: usize) -> Table {
-    let mut table = drawn(columns, Column::folded_title);
+    let mut table = drawn(columns, |column| column.folded_to(0));
     table.column_iter_mut().for_each(|column| _ = column.set_padding((1, 0)));
     table.set_content_arrangement(ContentArrangement::Dynamic);
     table.set_width(u16::try_from(width).unwrap_or(u16::MAX));
     table
 }
+
+/// Longest title that stays on one line while there is room.
+const MAX_TITLE: usize = 12;
+/// Narrowest that a longer title is folded while there is room.
+const MIN_FOLD: usize = 10;
 
 /// Number of spaces around each cell.
 const PADDING: usize = 2;
@@ -159,7 +173,7 @@ fn drawn(columns: &[Column], title: fn(&Column) -> String) -> Table {
 }
 
 /// Escapes control characters as Rust does, because paths may contain them.
-fn visible(text: &str) -> String {
+pub(crate) fn visible(text: &str) -> String {
     text.chars().map(|c| if c.is_control() { c.escape_default().to_string() } else { c.to_string() }).collect()
 }
 

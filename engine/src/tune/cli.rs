@@ -39,7 +39,7 @@ pub(crate) struct TuneArgs {
     /// The experiment: one point, and `tune = ["batch.commands", ...]` for what may change
     #[arg(value_name = "CONFIG", required_unless_present = "resume", conflicts_with = "resume")]
     config: Option<PathBuf>,
-    /// The goal: max-throughput, or min-traffic of gossip
+    /// The goal: max-throughput, or min-traffic of gossip, swim, crdt and database
     #[arg(long, value_name = "GOAL", value_parser = goal, required_unless_present = "resume", conflicts_with = "resume")]
     goal: Option<Goal>,
     #[arg(long, value_name = "SLO", help = SLO_HELP, required_unless_present = "resume", conflicts_with = "resume")]
@@ -73,13 +73,13 @@ pub(crate) struct TuneArgs {
     json: bool,
 }
 
-const SLO_HELP: &str = "The limits to keep: metric<value,... with p50, p90, p99, p99.9, mean, errors; of gossip rounds_mean, \
-                        rounds_p99, rounds_max, residue, residue_max, traffic, coverage (>)";
+const SLO_HELP: &str =
+    "The limits to keep, such as 'p99<5ms,no-service<2s', on any figure of `quorumbench list figures`";
 
 const EXAMPLES: &str = "\
 Examples:
   quorumbench tune tune-raft --goal max-throughput --slo 'p99<5ms'
-  quorumbench tune tune-gossip --goal min-traffic --slo 'rounds_p99<12'
+  quorumbench tune tune-gossip --goal min-traffic --slo 'rounds-p99<12'
   quorumbench tune tune-raft --goal max-throughput --slo 'p99<5ms' --dry-run
   quorumbench tune CONFIG --goal G --slo S --set 'batch.window=[8,32,128]'
   quorumbench tune --resume results/20261120T101500Z-tune-raft-tune
@@ -99,6 +99,9 @@ struct Request {
     slo: String,
     tolerance: f64,
     accept_send_lag: bool,
+    /// Absent in searches of older versions, which tried any rate, and must do so again when they resume.
+    #[serde(default)]
+    has_lowest_rate: bool,
 }
 
 impl TuneArgs {
@@ -106,9 +109,16 @@ impl TuneArgs {
         let (request, before) = self.request()?;
         let slo = Slo::parse(&request.slo, request.goal).map_err(Failure::usage)?;
         let slo = slo.accepting_send_lag(request.accept_send_lag);
+        let slo = if request.has_lowest_rate { slo } else { slo.at_any_rate() };
         let file = request.config.display().to_string();
         let space =
             Space::new(&request.config_text, &file, &request.overrides, request.goal).map_err(Failure::usage)?;
+        slo.check(&space.spec).map_err(Failure::usage)?;
+        if slo.names("rounds_mean") {
+            note(
+                "note: in tune, rounds_mean is the figure `rounds`, until the last node heard; `rounds-mean` is another",
+            );
+        }
         let plan = space.plan(request.goal, slo, request.tolerance);
         if self.dry_run {
             return Ok(print(&text::plan(&space, &plan)));
@@ -164,6 +174,7 @@ impl TuneArgs {
             slo: slo.clone(),
             tolerance: self.tolerance,
             accept_send_lag: self.accept_send_lag,
+            has_lowest_rate: true,
         };
         Ok((request, None))
     }

@@ -102,14 +102,14 @@ impl Descent {
         (!self.gave_up && seen.len() < repetitions).then_some(*load)
     }
 
-    fn take(&mut self, seen: Observation, verdict: Verdict) {
+    fn take(&mut self, seen: Observation, verdict: Verdict, lowest_rate: f64) {
         let highest = self.finalist.ceiling.as_ref().and_then(|ceiling| ceiling.rate);
         let Some((load, runs)) = self.levels.last_mut() else { return };
         let held = verdict == Verdict::Held;
         runs.push((seen, verdict));
         if let (Load::Open { rate }, Some(highest), false) = (*load, highest, held) {
             let lower = rounded(rate * LOWER);
-            self.gave_up = lower < highest * LOWEST;
+            self.gave_up = lower < lowest_rate.max(highest * LOWEST);
             if !self.gave_up {
                 self.levels.push((Load::Open { rate: lower }, Vec::new()));
             }
@@ -151,7 +151,7 @@ pub(super) fn confirm<B: Bench>(
             let descent = &mut descents[index];
             if let Some(load) = descent.next(plan.repetitions) {
                 let (seen, verdict) = run(search, &descent.finalist.settings, load)?;
-                descent.take(seen, verdict);
+                descent.take(seen, verdict, plan.lowest_rate());
             }
         }
     }

@@ -8,6 +8,7 @@ use super::{Bench, Goal, Load, Phase, Plan, Settings};
 /// Returns the length of the first runs, in seconds or epidemics.
 pub(super) fn first(plan: &Plan) -> f64 {
     let shortest = match plan.goal {
+        Goal::MaxThroughput if plan.slo.needs_whole_runs => plan.full,
         Goal::MaxThroughput => 0.1,
         Goal::MinTraffic => 10.0,
     };

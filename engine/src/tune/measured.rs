@@ -3,11 +3,14 @@
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use serde_json::Value as Json;
+
 use super::journal::run_folder;
-use super::slo::{Slo, Verdict};
+use super::slo::{OWN_NAMES, Slo, Verdict};
 use super::space::Space;
 use super::{Bench, Load, Observation, Trial};
-use crate::results::{EpidemicResult, PointResult};
+use crate::figures::{Family, Figure};
+use crate::results::{PointResult, warnings_of};
 use crate::run::{self, Experiment, NoObserver, RunError};
 use crate::spec::SpecError;
 use crate::text::console::{note, typed};
@@ -45,14 +48,15 @@ impl Bench for Measured<'_> {
         let spec = self.space.experiment(trial)?;
         let step = self.next;
         let out = &self.dir.join(run_folder(step));
-        let experiment = Experiment { spec: &spec, config: self.config, out, command_line: typed(), check: false };
+        // Only a check counts the writes that a log has lost.
+        let check = self.slo.names("lost");
+        let experiment = Experiment { spec: &spec, config: self.config, out, command_line: typed(), check };
         let finished = run::run(&experiment, self.interrupted, &mut NoObserver)?;
         if let Some(failure) = finished.failure {
             return Err(TrialError::Run(failure));
         }
-        let commands = finished.points.first().map(of_commands);
-        let seen = commands.or_else(|| finished.epidemics.first().map(of_epidemics));
-        let seen = seen.expect("a run that did not fail has its point");
+        let seen =
+            observed(finished.lines().first().expect("a run that did not fail has its point"), finished.points.first());
         self.next += 1;
         if !self.quiet {
             note(&line(step, trial, &seen, &self.slo.verdict(&seen)));
@@ -70,8 +74,8 @@ fn line(step: usize, trial: &Trial, seen: &Observation, verdict: &Verdict) -> St
             format!("{} commands/s, p99 {}", thousands(rate), time_text(seen.figure("p99")))
         }
         Load::Epidemics { trials } => {
-            let [traffic, rounds] = ["traffic", "rounds_p99"].map(|figure| digits(seen.figure(figure)));
-            format!("{trials} epidemics, traffic {traffic}, p99 of rounds {rounds}")
+            let [traffic, rounds] = ["traffic", "rounds_mean"].map(|figure| digits(seen.figure(figure)));
+            format!("{trials} trials, traffic {traffic}, rounds {rounds}")
         }
     };
     let verdict = match (trial.load, verdict) {
@@ -83,23 +87,26 @@ fn line(step: usize, trial: &Trial, seen: &Observation, verdict: &Verdict) -> St
     format!("  {:4} {phase:10} {settings}: {found}{verdict}", step + 1)
 }
 
-fn of_commands(point: &PointResult) -> Observation {
-    let times = point.response_ns.if_any().map(|times| {
-        [
-            ("p50", times.p50 as f64),
-            ("p90", times.p90 as f64),
-            ("p99", times.p99 as f64),
-            ("p99.9", times.p99_9 as f64),
-            ("mean", times.mean),
-        ]
-    });
-    let figures = times.into_iter().flatten().chain([("errors", point.errors as f64)]);
+/// Returns every figure of a stored line, and under their names in a search the goal and its delay.
+fn observed(line: &Json, point: Option<&PointResult>) -> Observation {
+    let family = Family::of(line);
+    let own = OWN_NAMES
+        .into_iter()
+        .chain([("traffic", family.goal), ("rounds_mean", family.delay)])
+        .filter(|_| point.is_none());
+    let named =
+        family.figures().map(|figure| (figure.name, figure)).chain(own.map(|(own, name)| (own, Figure::known(name))));
+    let figures = named.filter_map(|(name, figure)| Some((name.to_owned(), figure.of(line)?))).collect();
+    let Some(point) = point else {
+        let late = warnings_of(line).find_map(|warning| warning.strip_prefix("late_rounds: "));
+        return Observation { figures, generator: late.map(str::to_owned), ..Observation::default() };
+    };
     let warned = |code: &str| point.warnings.iter().find_map(|warning| warning.strip_prefix(code));
     // Commands that wait because too many are in flight are late by the system's fault, not the generator's.
     let generator = warned("generator_limited: ").filter(|_| point.late == 0);
     Observation {
         throughput: point.completed_per_s,
-        figures: figures.map(|(name, value)| (name.to_owned(), value)).collect(),
+        figures,
         overloaded: warned("overloaded:").is_some() || falls_behind(point),
         lost: point.errors + point.shed,
         generator: generator.map(str::to_owned),
@@ -121,23 +128,3 @@ fn falls_behind(point: &PointResult) -> bool {
 
 /// Share of its greatest length that an ever-growing queue gains in the window; the rest is older.
 const GROWN: f64 = 0.7;
-
-fn of_epidemics(result: &EpidemicResult) -> Observation {
-    let epidemic = &result.epidemic;
-    let figures = [
-        ("rounds_mean", epidemic.rounds_last.mean),
-        ("rounds_p99", epidemic.rounds_last.p99),
-        ("rounds_max", epidemic.rounds_last.max),
-        ("residue", epidemic.residue.mean),
-        ("residue_max", epidemic.residue.max),
-        ("traffic", epidemic.traffic.mean),
-        ("coverage", epidemic.coverage.mean),
-    ];
-    let late = result.warnings.iter().find_map(|warning| warning.strip_prefix("late_rounds: "));
-    let figures = figures.into_iter().filter(|(_, value)| !value.is_nan());
-    Observation {
-        figures: figures.map(|(name, value)| (name.to_owned(), value)).collect(),
-        generator: late.map(str::to_owned),
-        ..Observation::default()
-    }
-}

@@ -10,6 +10,8 @@ use super::search::Whole;
 use super::slo::Verdict;
 use super::{Goal, Load, Plan, Settings};
 use crate::analysis::compare::statistics::median;
+use crate::host::Interference;
+use crate::text::thousands;
 
 /// Outcome of a search.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -66,7 +68,11 @@ pub struct Tradeoff {
 impl Outcome {
     pub(super) fn new(plan: &Plan, contenders: Vec<Contender>, whole: &[Whole]) -> Self {
         let finding = finding(plan, &contenders, whole);
-        let notes = notes(&finding, &contenders);
+        let notes = [lowest_rate_note(plan, &contenders), busy_note(whole)]
+            .into_iter()
+            .flatten()
+            .chain(notes(&finding, &contenders))
+            .collect();
         Self { finding, contenders, front: front(plan.goal, whole), notes }
     }
 
@@ -138,6 +144,31 @@ fn generators_reason(contender: &Contender) -> Option<String> {
     }
     let unclear = contender.confirmed.is_none() && contender.levels.iter().any(|level| level.generator_limited > 0);
     unclear.then(|| "the generator was the limit in confirming runs".into())
+}
+
+/// Says why no lower rates were tried, if some contender held none down to the lowest.
+fn lowest_rate_note(plan: &Plan, contenders: &[Contender]) -> Option<String> {
+    let (percentile, commands) = plan.slo.fewest_commands()?;
+    let mut ceilings = contenders.iter().filter_map(|each| each.ceiling.as_ref());
+    ceilings.find(|ceiling| ceiling.rate.is_none() && ceiling.beyond <= Some(plan.lowest_rate()))?;
+    let [rate, commands] = [plan.lowest_rate(), commands].map(thousands);
+    Some(format!(
+        "no rate below {rate} commands/s was tried, because a {percentile} needs {commands} commands; a longer run.duration \
+         allows lower rates"
+    ))
+}
+
+/// Names the machine as a cause, if other programs took much of it in runs at full length.
+fn busy_note(whole: &[Whole]) -> Option<String> {
+    let shares = whole.iter().filter_map(|run| run.seen.figures.get("other-programs").copied());
+    let much: Vec<f64> =
+        shares.filter(|&others_share| Interference { others_share, stolen_share: 0.0 }.is_much()).collect();
+    let most = much.iter().copied().reduce(f64::max)? * 100.0;
+    Some(format!(
+        "the machine was busy in {} of {} runs: other programs took up to {most:.0} % of the cores",
+        much.len(),
+        whole.len()
+    ))
 }
 
 fn notes(finding: &Finding, contenders: &[Contender]) -> Vec<String> {

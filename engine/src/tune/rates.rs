@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::search::Search;
 use super::slo::Verdict;
-use super::{Bench, Load, Phase, Settings};
+use super::{Bench, Load, Phase, Plan, Settings};
 
 /// Highest rate that a candidate can hold.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -37,10 +37,18 @@ pub(super) struct How {
     pub(super) stride: f64,
 }
 
+impl Plan {
+    /// Returns the lowest rate to try: that at which a run of full length has enough commands for the SLO's percentiles.
+    pub(super) fn lowest_rate(&self) -> f64 {
+        self.slo.fewest_commands().map_or(MIN_RATE, |(_, commands)| rounded(commands / self.full).max(MIN_RATE))
+    }
+}
+
 impl<B: Bench> Search<'_, B> {
     pub(super) fn ceiling(&mut self, settings: &Settings, guess: f64, how: How) -> Result<Ceiling, B::Error> {
         let (mut low, mut high): (Option<f64>, Option<(f64, Verdict)>) = (None, None);
-        let (mut rate, mut stride) = (rounded(guess), how.stride);
+        let lowest = self.plan.lowest_rate();
+        let (mut rate, mut stride) = (rounded(guess).max(lowest), how.stride);
         loop {
             match self.decide(settings, rate, how)? {
                 Verdict::Held => low = Some(rate),
@@ -52,7 +60,8 @@ impl<B: Bench> Search<'_, B> {
                 (Some(low), None) if low >= MAX_RATE => break,
                 (Some(low), None) => rounded((low * stride.min(MAX_STRIDE_UP)).min(MAX_RATE)),
                 (None, Some((high, _))) if *high <= guess / HOPELESS || *high * how.seconds < FEWEST => break,
-                (None, Some((high, _))) => rounded((high / stride).max(MIN_RATE)),
+                (None, Some((high, _))) if *high <= lowest => break,
+                (None, Some((high, _))) => rounded(high / stride).max(lowest),
                 (None, None) => unreachable!("a rate was decided on"),
             };
             stride = (stride * stride).min(MAX_STRIDE_DOWN);

@@ -1,11 +1,14 @@
-//! Goals of a search, and service level objectives, such as `p99<5ms` or `rounds_p99<12,residue<1e-4`.
+//! Goals of a search, and service level objectives, such as `p99<5ms` or `rounds-p99<12,residue<1e-4`.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
 use super::Observation;
-use crate::spec::{duration_ns, nearest};
+use crate::analysis::estimate::quantile;
+use crate::analysis::limits::Limit;
+use crate::figures::{COMMANDS, Figure};
+use crate::spec::Spec;
 
 /// Goal of a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -13,7 +16,7 @@ use crate::spec::{duration_ns, nearest};
 pub enum Goal {
     /// The highest rate of an open loop.
     MaxThroughput,
-    /// The least traffic of gossip.
+    /// The least traffic of gossip, of failure detection, or of replicas that reconcile.
     MinTraffic,
 }
 
@@ -55,56 +58,28 @@ pub struct Slo {
     conditions: Vec<Condition>,
     text: String,
     accepts_send_lag: bool,
+    /// Set if rates are not tried at which a run has too few commands for a percentile.
+    needs_samples: bool,
+    /// Set if runs cannot be shortened, because their faults would not fit.
+    pub(super) needs_whole_runs: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 struct Condition {
-    metric: &'static Metric,
-    /// Set if a value equal to the limit holds.
-    inclusive: bool,
-    /// Limit of the metric, in nanoseconds for times.
-    limit: f64,
-}
-
-/// A metric that conditions can name.
-#[derive(Debug, PartialEq)]
-struct Metric {
+    limit: Limit,
+    /// The figure's name in an [`Observation`].
     name: &'static str,
-    goal: Goal,
-    is_time: bool,
-    /// Set if a higher value is better.
-    more: bool,
-    /// Best possible value.
-    best: f64,
 }
 
-const fn time(name: &'static str) -> Metric {
-    Metric { name, goal: Goal::MaxThroughput, is_time: true, more: false, best: 0.0 }
-}
-
-const fn gossip(name: &'static str) -> Metric {
-    Metric { name, goal: Goal::MinTraffic, is_time: false, more: false, best: 0.0 }
-}
-
-/// Metrics of an SLO. Times are response times, from the intended send. Rounds are those until the last arrival, over all
-/// epidemics.
-static METRICS: [Metric; 13] = [
-    time("p50"),
-    time("p90"),
-    time("p99"),
-    time("p99.9"),
-    time("mean"),
-    Metric { is_time: false, ..time(ERRORS) },
-    gossip("rounds_mean"),
-    gossip("rounds_p99"),
-    gossip("rounds_max"),
-    gossip("residue"),
-    gossip("residue_max"),
-    gossip("traffic"),
-    Metric { more: true, best: 1.0, ..gossip("coverage") },
+/// Names that only `tune` has, with their figures. Elsewhere `rounds_mean` is the figure `rounds-mean`.
+pub(super) const OWN_NAMES: [(&str, &str); 4] = [
+    ("rounds_mean", "rounds"),
+    ("rounds_p99", "rounds-p99"),
+    ("rounds_max", "rounds-max"),
+    ("residue_max", "residue-max"),
 ];
 
-/// Metric that counts the commands never answered.
+/// Figure that counts the commands never answered.
 const ERRORS: &str = "errors";
 
 /// Error for an invalid SLO: what is wrong with it, and how to correct it.
@@ -125,15 +100,21 @@ pub enum Verdict {
 }
 
 impl Slo {
-    /// Parses comma-separated conditions. Each is a metric, `<` or `<=` (for coverage `>` or `>=`), and a number, with a
-    /// unit if it is a time.
+    /// Parses comma-separated conditions. Each is a figure, `<` or `<=` (where more is better `>` or `>=`), and a number,
+    /// with a unit if it is a time.
     ///
     /// # Errors
-    /// Returns an [`SloError`] if the text is invalid, names a metric of another goal, or states what no run can hold:
+    /// Returns an [`SloError`] if the text is invalid, names a figure of another goal, or states what no run can hold:
     /// `p99<0ms`, `coverage>1`.
     pub fn parse(text: &str, goal: Goal) -> Result<Self, SloError> {
         let conditions = text.split(',').map(|part| condition(part.trim(), goal)).collect::<Result<Vec<_>, _>>()?;
-        Ok(Self { conditions, text: text.to_owned(), accepts_send_lag: false })
+        Ok(Self {
+            conditions,
+            text: text.to_owned(),
+            accepts_send_lag: false,
+            needs_samples: true,
+            needs_whole_runs: false,
+        })
     }
 
     /// Sets whether a run counts as held although its generator was late. Response times run from the intended send, so a
@@ -164,9 +145,31 @@ impl Slo {
         }
     }
 
-    /// Returns the number of lost commands that a condition on errors decides on.
+    /// Lets a search go down to any rate, as one did that an older version began.
+    pub(super) fn at_any_rate(self) -> Self {
+        Self { needs_samples: false, ..self }
+    }
+
+    /// Returns the highest percentile among the conditions, and the commands that a run needs for one to lie beyond it.
+    pub(super) fn fewest_commands(&self) -> Option<(&'static str, f64)> {
+        let figures = self.conditions.iter().map(|condition| condition.limit.figure).filter(|_| self.needs_samples);
+        let (name, quantile) =
+            figures.filter_map(|figure| Some((figure.name, quantile(figure)?))).max_by(|a, b| a.1.total_cmp(&b.1))?;
+        Some((name, (1.0 / (1.0 - quantile)).round()))
+    }
+
+    pub(super) fn names(&self, name: &str) -> bool {
+        self.conditions.iter().any(|condition| condition.name == name)
+    }
+
+    /// Refuses a config that cannot have one of the figures.
+    pub(super) fn check(&self, spec: &Spec) -> Result<(), String> {
+        self.conditions.iter().try_for_each(|condition| condition.limit.check(spec))
+    }
+
+    /// Returns the number of lost commands that a condition on errors or on availability decides on.
     fn judged_errors(&self, seen: &Observation) -> u64 {
-        let judges = self.conditions.iter().any(|condition| condition.metric.name == ERRORS);
+        let judges = self.conditions.iter().any(|condition| [ERRORS, "availability"].contains(&condition.name));
         seen.figures.get(ERRORS).filter(|_| judges).map_or(0, |&errors| errors as u64)
     }
 
@@ -184,92 +187,40 @@ impl fmt::Display for Slo {
 
 impl Condition {
     fn holds(&self, seen: &Observation) -> bool {
-        seen.figures.get(self.metric.name).is_some_and(|&value| self.admits(value))
-    }
-
-    fn admits(&self, value: f64) -> bool {
-        match (self.metric.more, self.inclusive) {
-            (false, false) => value < self.limit,
-            (false, true) => value <= self.limit,
-            (true, false) => value > self.limit,
-            (true, true) => value >= self.limit,
-        }
+        seen.figures.get(self.name).is_some_and(|&value| self.limit.admits(value))
     }
 
     fn excess(&self, seen: &Observation) -> f64 {
-        let value = seen.figure(self.metric.name);
-        // A missing figure is infinite, which is a bad value for all metrics but coverage.
-        if self.metric.more {
-            self.limit / value.max(f64::MIN_POSITIVE)
-        } else {
-            value / self.limit.max(f64::MIN_POSITIVE)
-        }
+        let Some(&value) = seen.figures.get(self.name) else { return f64::INFINITY };
+        let [more, less] =
+            if self.limit.figure.more_is_better { [self.limit.value, value] } else { [value, self.limit.value] };
+        more / less.max(f64::MIN_POSITIVE)
     }
 
     /// Describes the value that missed the condition.
     fn found(&self, seen: &Observation) -> String {
-        match seen.figures.get(self.metric.name) {
-            Some(&value) => format!("{} {}", self.metric.name, self.metric.text(value)),
-            None => format!("no {}", self.metric.name),
+        match seen.figures.get(self.name) {
+            Some(&value) => format!("{} {}", self.name, self.limit.figure.text(value)),
+            None => format!("no {}", self.name),
         }
-    }
-}
-
-impl Metric {
-    fn text(&self, value: f64) -> String {
-        let number = if value.fract() == 0.0 { format!("{value:.0}") } else { crate::text::digits(value) };
-        if self.is_time { crate::text::time_text(value) } else { number }
     }
 }
 
 fn condition(text: &str, goal: Goal) -> Result<Condition, SloError> {
     let example = match goal {
         Goal::MaxThroughput => "p99<5ms",
-        Goal::MinTraffic => "rounds_p99<12,residue<1e-4",
+        Goal::MinTraffic => "rounds-p99<12,residue<1e-4",
     };
-    let Some(at) = text.find(['<', '>']) else {
-        return Err(SloError(format!("`{text}` is no condition: write one such as `{example}`")));
-    };
-    let metric = metric(text[..at].trim(), goal)?;
-    let (sign, rest) = text[at..].split_at(1);
-    let (equal, number) = rest.strip_prefix('=').map_or(("", rest), |number| ("=", number));
-    let number = number.trim();
-    let wanted = if metric.more { ">" } else { "<" };
-    if sign != wanted {
-        return Err(SloError(format!(
-            "`{text}` is the wrong way round: write `{}{wanted}{equal}{number}`",
-            metric.name
-        )));
+    let own = |name: &str| OWN_NAMES.into_iter().find(|(own, _)| *own == name);
+    let named = |name: &str| Figure::named(own(name).map_or(name, |(_, figure)| figure));
+    let limit = Limit::parse(text, example, named).map_err(SloError)?;
+    let name = own(text.split(['<', '>']).next().unwrap_or_default().trim()).map_or(limit.figure.name, |(own, _)| own);
+    let fitting =
+        if COMMANDS.figures().any(|figure| figure == limit.figure) { Goal::MaxThroughput } else { Goal::MinTraffic };
+    if fitting != goal {
+        return Err(SloError(format!("`{name}` goes with the goal {fitting}, and not with {goal}")));
     }
-    let limit = if metric.is_time { duration_ns(number).map(|ns| ns as f64) } else { plain(number) };
-    let limit = limit.map_err(|why| SloError(format!("`{text}`: {why}")))?;
-    let condition = Condition { metric, inclusive: !equal.is_empty(), limit };
-    if !condition.admits(metric.best) {
-        let best = metric.text(metric.best);
-        return Err(SloError(format!("nothing can hold `{text}`: {} is {best} at best", metric.name)));
-    }
-    Ok(condition)
-}
-
-fn metric(name: &str, goal: Goal) -> Result<&'static Metric, SloError> {
-    let ours = || METRICS.iter().filter(|metric| metric.goal == goal).map(|metric| metric.name);
-    if let Some(metric) = METRICS.iter().find(|metric| metric.name == name) {
-        if metric.goal == goal {
-            return Ok(metric);
-        }
-        let known = ours().collect::<Vec<_>>().join(", ");
-        return Err(SloError(format!("`{name}` goes with the goal {}; {goal} has {known}", metric.goal)));
-    }
-    let help = match nearest(name, ours()) {
-        Some(near) => format!("did you mean `{near}`?"),
-        None => format!("there are {}", ours().collect::<Vec<_>>().join(", ")),
-    };
-    Err(SloError(format!("unknown metric `{name}`; {help}")))
-}
-
-fn plain(text: &str) -> Result<f64, String> {
-    let number = text.trim().parse::<f64>().ok().filter(|number| number.is_finite() && *number >= 0.0);
-    number.ok_or_else(|| format!("`{text}` is no number, or below zero"))
+    Ok(Condition { limit, name })
 }
 
 #[cfg(test)]
@@ -305,12 +256,12 @@ mod tests {
     #[test]
     fn an_invalid_slo_is_refused_with_an_example() {
         refused("p99", Goal::MaxThroughput, "write one such as `p99<5ms`");
-        refused("", Goal::MinTraffic, "rounds_p99<12");
+        refused("", Goal::MinTraffic, "rounds-p99<12");
         refused("p99<5", Goal::MaxThroughput, "a time needs a unit: ns, us, ms");
         refused("p99<5x", Goal::MaxThroughput, "units are ns, us, ms, s, m");
         refused("p9.99<5ms", Goal::MaxThroughput, "did you mean `p99.9`?");
         refused("residu<1", Goal::MinTraffic, "did you mean `residue`?");
-        refused("latency<5ms", Goal::MaxThroughput, "there are p50, p90");
+        refused("latency<5ms", Goal::MaxThroughput, "`quorumbench list figures` names all");
         refused("p99<5ms", Goal::MinTraffic, "goes with the goal max-throughput");
         refused("p99>5ms", Goal::MaxThroughput, "write `p99<5ms`");
         refused("coverage<0.9", Goal::MinTraffic, "write `coverage>0.9`");
@@ -325,10 +276,10 @@ mod tests {
     fn an_impossible_slo_is_refused() {
         refused("p99<0ms", Goal::MaxThroughput, "nothing can hold `p99<0ms`: p99 is 0 ns at best");
         refused("p99<5ms,errors<0", Goal::MaxThroughput, "nothing can hold `errors<0`: errors is 0 at best");
-        refused("residue<0", Goal::MinTraffic, "residue is 0 at best");
-        refused("coverage>1", Goal::MinTraffic, "coverage is 1 at best");
-        refused("coverage>=1.01", Goal::MinTraffic, "coverage is 1 at best");
-        for held in ["residue<=0", "coverage>=1", "coverage>0.99"] {
+        refused("residue<0", Goal::MinTraffic, "residue is 0 % at best");
+        refused("coverage>1", Goal::MinTraffic, "coverage is 100 % at best");
+        refused("coverage>=1.01", Goal::MinTraffic, "coverage is 100 % at best");
+        for held in ["residue<=0", "residue<0.1%", "all-know<20", "coverage>=1", "coverage>0.99"] {
             assert!(Slo::parse(held, Goal::MinTraffic).is_ok(), "{held}");
         }
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::grid::grid;
 use super::slo::Slo;
 use super::{Goal, Load, Plan, Settings, Trial};
-use crate::spec::{Arrival, Key, Kind, Point, Spec, SpecError, Value, duration_text};
+use crate::spec::{Arrival, ExperimentKind, Key, Kind, Point, Spec, SpecError, Value, duration_text};
 
 /// A config with tuned keys.
 #[derive(Clone, Debug)]
@@ -80,7 +80,8 @@ impl Space {
         self.axes.iter().any(|(key, values)| key.full() == LINGER && values.len() > 1)
     }
 
-    pub(super) fn plan(&self, goal: Goal, slo: Slo, tolerance: f64) -> Plan {
+    pub(super) fn plan(&self, goal: Goal, mut slo: Slo, tolerance: f64) -> Plan {
+        slo.needs_whole_runs = !self.spec.faults().is_empty();
         let run = self.spec.run();
         Plan {
             goal,
@@ -90,7 +91,7 @@ impl Space {
             candidates: self.candidates.clone(),
             full: match goal {
                 Goal::MaxThroughput => run.duration.as_secs_f64(),
-                Goal::MinTraffic => self.point().gossip.trials as f64,
+                Goal::MinTraffic => self.trials().1 as f64,
             },
             repetitions: run.repetitions.max(MIN_REPETITIONS),
             seed: run.seed,
@@ -102,7 +103,7 @@ impl Space {
         let mut sets: Vec<String> = trial.settings.overrides().collect();
         sets.extend([format!("run.seed={}", trial.seed), "run.repetitions=1".into()]);
         match trial.load {
-            Load::Epidemics { trials } => sets.push(format!("gossip.trials={trials}")),
+            Load::Epidemics { trials } => sets.push(format!("{}={trials}", self.trials().0)),
             Load::Closed => sets.push("load.arrival=closed".into()),
             Load::Open { rate } => {
                 let arrival = self.point().load.arrival;
@@ -144,6 +145,16 @@ impl Space {
         all
     }
 
+    /// Returns the key for the number of trials, and its value.
+    fn trials(&self) -> (&'static str, usize) {
+        let point = self.point();
+        match point.cluster.protocol.experiment() {
+            ExperimentKind::Detection => ("swim.trials", point.swim.trials),
+            ExperimentKind::Reconciliation => ("replication.trials", point.replication.trials),
+            ExperimentKind::Commands | ExperimentKind::Epidemics => ("gossip.trials", point.gossip.trials),
+        }
+    }
+
     fn point(&self) -> Point {
         self.spec.points().swap_remove(0)
     }
@@ -168,16 +179,10 @@ fn check(spec: &Spec, tuned: &[&'static Key], overrides: &[String], goal: Goal) 
     let protocol = points[0].cluster.protocol;
     let (fits, other) = match goal {
         Goal::MaxThroughput => (protocol.orders(), "commands, which only protocols that order have"),
-        Goal::MinTraffic => (protocol.is_gossip(), "epidemics, which only gossip has"),
+        Goal::MinTraffic => (!protocol.orders(), "trials, which only gossip, swim, crdt and database have"),
     };
     if !fits {
         return Err(format!("the goal {goal} is about {other}: cluster.protocol is \"{protocol}\""));
-    }
-    if !spec.faults().is_empty() {
-        return Err(
-            "the config has faults: a rate that is sustained through them is not what this finds. Leave them out"
-                .into(),
-        );
     }
     if let Some(key) = tuned.iter().find(|key| DRIVEN.contains(&key.coordinate)) {
         return Err(format!("{key} is what the search sets itself: leave it out of `tune`"));
@@ -275,7 +280,6 @@ mod tests {
         refused("tune = ['comands']", &[], "did you mean `batch.commands`?");
         refused("tune = ['batch.commands', 'commands']", &[], "twice");
         refused("tune = ['cluster.bind']", &[], "takes one value");
-        refused("tune = ['commands']\n[[faults]]\nkind = 'kill'", &[], "faults");
         refused("tune = ['quorum.phase2']\n[cluster]\nprotocol = 'multipaxos'", &[], "list the values to try");
     }
 

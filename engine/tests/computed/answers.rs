@@ -1,189 +1,376 @@
-//! The answers that bundled configs give, in virtual time: the terminal and the report begin with the same sentences, and
-//! these match the points.
+//! Answers in virtual time: the terminal, the report and `--json` agree, and none of them misleads.
 
 use crate::support;
 
 use std::fs;
-use std::path::Path;
 
-use serde_json::Value as Json;
-use support::desk::Desk;
-use support::reported::{inside, lines};
+use quorumbench::bundled::CONFIGS;
+use quorumbench::spec::Spec;
+use serde_json::{Value as Json, json};
+use support::desk::{Desk, fails};
+use support::reported::{answer_of, inside};
+use support::{edit_points, set_arguments};
 
-/// The results of a bundled config with a shortened run.
+/// A run with `--json`, and its report.
 struct Answered {
+    desk: Desk,
     answer: Vec<String>,
-    points: Vec<Json>,
-    first_section: String,
-    /// The title of the first bar chart.
-    bars: String,
+    document: Json,
+    page: Json,
 }
 
 impl Answered {
+    fn bundled(name: &str, set: &[&str]) -> Self {
+        Self::of(CONFIGS.iter().find(|config| config.name() == name).expect("bundled").text, set)
+    }
+
+    /// Runs a cluster in virtual time, with these further lines in its config.
+    fn of_cluster(lines: &str, set: &[&str]) -> Self {
+        Self::of(&format!("{CLUSTER}{lines}"), set)
+    }
+
     fn of(config: &str, set: &[&str]) -> Self {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../bench-configs").join(config).with_extension("toml");
-        Self::of_text(config, &fs::read_to_string(path).expect("a bundled config"), set)
+        let desk = Desk::new(config);
+        let said = desk.run(&[&["run", "x.toml", "--quiet", "--json"], &set_arguments(set)[..]].concat());
+        assert_eq!(said.code, Some(0), "{}", said.err);
+        let document: Json = serde_json::from_str(&said.out).expect("one document");
+        let page = inside(&fs::read_to_string(desk.only_run("results").join("report.html")).expect("a report"));
+        let answer = serde_json::from_value(document["answer"].clone()).expect("sentences");
+        let ran = Self { desk, answer, document, page };
+        assert_eq!(ran.page["answer"], ran.document["answer"]);
+        ran.assert_cells_are_drawn();
+        ran
     }
 
-    fn of_text(config: &str, text: &str, set: &[&str]) -> Self {
-        let desk = Desk::new(text);
-        let set = set.iter().flat_map(|set| ["--set", set]);
-        let arguments: Vec<&str> = ["run", "x.toml", "--quiet"].into_iter().chain(set).collect();
-        let said = desk.run(&arguments);
-        assert_eq!(said.code, Some(0), "{said:?}");
-        let run = desk.only_run("results");
-        let page = inside(&fs::read_to_string(run.join("report.html")).expect("a report"));
-        let answer: Vec<String> = serde_json::from_value(page["answer"].clone()).expect("sentences");
-        assert!((1..=4).contains(&answer.len()), "{config}: {answer:?}");
-        // The terminal begins with the report's sentences, apart from line breaks.
-        let words = |text: &str| text.split_whitespace().map(str::to_owned).collect::<Vec<_>>();
-        assert!(words(&said.out).starts_with(&words(&answer.join(" "))), "{config}: {answer:?}\n{}", said.out);
-        let first_section = page["sections"][0]["id"].as_str().expect("a section").to_owned();
-        let bars = page["sections"][0]["bars"][0]["title"].as_str().unwrap_or_default().to_owned();
-        Self { answer, points: lines(&run), first_section, bars }
-    }
-
-    /// Returns a figure of the points with this value on an axis, in the unit of the results.
-    fn figures(&self, axis: &str, value: &str, pointer: &str) -> Vec<f64> {
-        let is_there = |point: &&Json| {
-            point["axes"][axis].as_str().map_or_else(|| point["axes"][axis].to_string(), str::to_owned) == value
+    fn assert_cells_are_drawn(&self) {
+        let list = |value: &Json| value.as_array().cloned().unwrap_or_default();
+        let charts = list(&self.page["sections"][0]["bars"]);
+        let bars = charts.iter().flat_map(|chart| list(&chart["groups"])).flat_map(|group| list(&group["bars"]));
+        let distinct = |mut values: Vec<f64>| {
+            values.sort_by(f64::total_cmp);
+            values.dedup();
+            values
         };
-        self.points.iter().filter(is_there).filter_map(|point| point.pointer(pointer)?.as_f64()).collect()
+        let drawn = distinct(bars.filter_map(|bar| bar["value"].as_f64()).collect());
+        assert_eq!(drawn, distinct(self.cells().iter().filter_map(|cell| cell["value"].as_f64()).collect()));
+    }
+
+    fn cells(&self) -> &[Json] {
+        self.document["cells"].as_array().expect("cells")
+    }
+
+    /// Returns the values of a figure's cells, in their order.
+    fn values(&self, figure: &str) -> Vec<f64> {
+        self.cells().iter().filter(|cell| cell["figure"] == figure).filter_map(|cell| cell["value"].as_f64()).collect()
+    }
+
+    #[track_caller]
+    fn begins(&self, words: &str) {
+        assert!(self.answer[0].starts_with(words), "{:#?}", self.answer);
+    }
+
+    #[track_caller]
+    fn says(&self, words: &str) {
+        assert!(self.answer.iter().any(|sentence| sentence.contains(words)), "no {words:?} in {:#?}", self.answer);
+    }
+
+    #[track_caller]
+    fn never_says(&self, words: &str) {
+        assert!(!self.answer.iter().any(|sentence| sentence.contains(words)), "{words:?} in {:#?}", self.answer);
+    }
+
+    /// Returns the answer of a report on the run, after an edit of each line.
+    fn after_edit(&self, edit: impl Fn(usize, &mut Json)) -> String {
+        let run = self.desk.only_run("results");
+        edit_points(&run, edit);
+        assert_eq!(self.desk.run(&["report", run.to_str().expect("UTF-8")]).code, Some(0));
+        answer_of(&run).join(" ")
     }
 }
 
-const SHORT: [&str; 2] = ["run.warmup=300ms", "run.duration=300ms"];
+const CLUSTER: &str =
+    "name = 'x'\ncluster.transport = 'sim'\nload.resend = '50ms'\nrun.warmup = '100ms'\nrun.duration = '2s'\n";
+const OPEN: &str = "rate=400";
+const CLOSED: [&str; 3] = ["arrival=closed", "outstanding=4", "client_delay=5ms"];
+const LEADER_DIES: &str = "faults = [{ at = '500ms', kind = 'kill' }]";
+const FOLLOWERS_DIE: &str =
+    "faults = [{ at = '1s', kind = 'kill', target = 1 }, { at = '1s', kind = 'kill', target = 2 }]";
 
 #[test]
-#[ignore = "long"]
-fn peak_names_the_most_that_a_protocol_carried() {
-    let set = [&SHORT[..], &["transport=sim", "outstanding=64", "repetitions=2", "replicas=[3,5]"]].concat();
-    let ran = Answered::of("peak", &set);
-    let most = ["raft", "multipaxos", "zab"].map(|protocol| {
-        let rates = ran.figures("protocol", protocol, "/completed_per_s");
-        rates.into_iter().fold(0.0, f64::max)
+fn stale_reads_do_not_hide_that_writes_have_stopped() {
+    let ran = Answered::of_cluster(FOLLOWERS_DIE, &[OPEN, "machine=kv", "load.reads=0.9", "mode=stale"]);
+    ran.begins("No majority: 1 of 3 voters were up after a replica died (fault 2 of 2).");
+    ran.says("No service to writes for ");
+    assert!(
+        ran.values("no-service")[0] > 0.9e9 && ran.document["points"][0]["faults"][1]["gap_ns"].as_f64() < Some(0.1e9)
+    );
+}
+
+#[test]
+fn other_groups_do_not_hide_the_outage_of_one() {
+    let ran = Answered::of_cluster(LEADER_DIES, &[OPEN, "groups=3"]);
+    ran.begins("No service to commands of group 0 for ");
+    assert!(
+        ran.values("no-service")[0] >= ran.document["points"][0]["faults"][0]["leader_ns"].as_f64().expect("a leader")
+    );
+}
+
+#[test]
+fn a_dead_shard_is_named_and_is_no_overload() {
+    let shards = ["machine=bank", "replicas=2", "groups=2", "copies=1", "rate=200"];
+    let ran = Answered::of_cluster("faults = [{ at = '1s', kind = 'kill', target = 1 }]", &shards);
+    ran.begins("No majority in group 1: 0 of 1 voters");
+    ran.never_says("Overloaded");
+    let warnings = ran.document["points"][0]["warnings"].to_string();
+    assert!(warnings.contains("at worst, in group 1") && !warnings.contains("overloaded"), "{warnings}");
+}
+
+#[test]
+fn a_percentile_of_commands_that_were_given_up_says_so() {
+    let ran = Answered::of_cluster(FOLLOWERS_DIE, &["machine=bank", "groups=2", "rate=200"]);
+    ran.begins("No majority");
+    ran.says("Commands that were never answered: ");
+    ran.says("counts commands that were given up");
+}
+
+#[test]
+fn the_worst_of_several_slow_faults_counts() {
+    let slow = |at, target| format!("{{ at = '{at}ms', kind = 'slow-disk', target = {target}, extra = '20ms' }}");
+    let ran = Answered::of_cluster(
+        &format!("faults = [{}, {}]", slow(500, 1), slow(1000, 2)),
+        &[&CLOSED[..], &["sync=100us"]].concat(),
+    );
+    ran.says("Throughput fell from ");
+    ran.says("(fault 2 of 2)");
+}
+
+#[test]
+fn an_outage_is_blamed_on_the_fault_that_began_it_and_on_the_role_at_that_time() {
+    let faults = "faults = [{ at = '300ms', kind = 'kill', target = 1, for = '1s' },
+        { at = '600ms', kind = 'kill', target = 2, for = '700ms' },
+        { at = '900ms', kind = 'slow-link', target = 0, extra = '1ms' }]";
+    let ran = Answered::of_cluster(faults, &[OPEN]);
+    assert!(ran.answer[1].starts_with("No service for ") && ran.answer[1].ends_with(" a replica died (fault 2 of 3)."));
+    ran.never_says("the leader died");
+    Answered::of_cluster(LEADER_DIES, &[OPEN]).says(" after the leader died.");
+}
+
+#[test]
+fn a_harmless_fault_is_no_outage_and_has_no_winner() {
+    let faults = "faults = [{ at = '1s', kind = 'kill', target = 'follower' }]";
+    let ran = Answered::of_cluster(faults, &["rate=20", "protocol=raft,zab", "repetitions=4"]);
+    ran.says("No fault interrupted service");
+    ran.never_says("No service");
+    ran.never_says("Lowest");
+}
+
+#[test]
+fn a_store_counts_the_writes_that_died_with_a_replica() {
+    let faults =
+        "faults = [{ at = '500ms', kind = 'split', target = 0, for = '1s' }, { at = '1s', kind = 'kill', target = 0 }]";
+    let ran = Answered::of_cluster(faults, &["protocol=crdt-store", "arrival=constant", "rate=600", "clients=3"]);
+    let lost = |fault: usize| ran.document["points"][0]["faults"][fault]["lost"].as_u64().expect("a count");
+    assert!(lost(0) == 0 && (99..=101).contains(&lost(1)), "a third of 600 a second, for half a second: {}", lost(1));
+    ran.says(&format!("Acknowledged writes that were lost: {}.", lost(1)));
+    ran.says(" after a replica died (fault 2 of 2)");
+}
+
+#[test]
+fn overload_is_said_only_of_the_points_that_have_it() {
+    let ran =
+        Answered::of_cluster("", &["rate=[100,1000]", "commands=1", "cost.turn=1ms", "cost.frame=1ms", "duration=1s"]);
+    ran.begins("Overloaded: ");
+    ran.says(" of 1,000 commands/s were answered at rate=1,000; not at rate=100.");
+    Answered::of_cluster("", &["rate=[100,200]"]).says("Every point kept up, so the limit is above rate=200.");
+}
+
+#[test]
+fn a_slow_transaction_of_a_living_client_is_not_in_doubt() {
+    let set = ["machine=bank", "groups=2", "arrival=closed", "outstanding=1", "client_delay=150ms", "vote_timeout=5s"];
+    let ran = Answered::of_cluster("", &[&set[..], &["duration=5s", "resend=2s"]].concat());
+    assert_eq!(ran.document["points"][0]["transactions"]["in_doubt"], 0);
+    ran.says("(p50): 600 ms");
+    ran.says("transactions.recheck is 500ms, and shorter than most transactions");
+}
+
+/// Returns a run whose p50 is 1 ms longer with each value of `delay`.
+fn delays(set: &[&str]) -> Answered {
+    Answered::of_cluster("", &[&["delay=1ms,1500us,2ms", "rate=100", "duration=500ms"], set].concat())
+}
+
+#[test]
+fn a_winner_needs_the_repetitions_that_compare_needs() {
+    let once = delays(&[]);
+    once.says("Lowest p50: one repetition cannot tell (4 can).");
+    once.says(" with 1500us, ");
+    delays(&["repetitions=3"]).says("3 repetitions cannot tell");
+    delays(&["repetitions=4"]).says("Lowest p50: delay=1ms.");
+    Answered::of_cluster("", &["rate=100", "heartbeat=40ms,50ms", "repetitions=4"]).says("Lowest p50: a tie of ");
+}
+
+#[test]
+fn a_disturbed_machine_has_no_winner() {
+    let busy = json!(["busy_machine: other programs took 80 % of the cores"]);
+    let answer = delays(&["repetitions=4"]).after_edit(|_, line| line["warnings"] = busy.clone());
+    assert!(answer.starts_with("The machine was disturbed: other programs took 80 %"), "{answer}");
+    assert!(answer.contains("Lowest p50: no winner on a disturbed machine."), "{answer}");
+}
+
+#[test]
+fn conditions_are_held_fixed_and_named_and_a_verdict_says_where_it_holds() {
+    let question = "question = { figures = ['p50'], by = ['replicas'] }";
+    let ran = Answered::of_cluster(
+        question,
+        &[
+            "replicas=1,3",
+            "delay=0us,5ms",
+            "cost.turn=0us",
+            "cost.frame=0us",
+            "cost.kib=0us",
+            "rate=100",
+            "repetitions=4",
+        ],
+    );
+    ran.begins("Median response time (p50) by replicas at delay=5ms: ");
+    ran.says("a tie at delay=0s");
+    ran.says("replicas=1 at delay=5ms");
+    let axes: Vec<&Json> = ran.cells().iter().map(|cell| &cell["axes"]).collect();
+    assert_eq!(axes, [&json!({"replicas": 1, "delay": "5ms"}), &json!({"replicas": 3, "delay": "5ms"})]);
+}
+
+#[test]
+fn a_failover_between_regions_is_one_point_whoever_wins_the_election() {
+    let ran =
+        Answered::of_cluster(LEADER_DIES, &["rate=100", "round_trips=a-b 1ms, a-c 1ms, b-c 1ms", "repetitions=6"]);
+    assert!(ran.cells().iter().all(|cell| cell["repetitions"] == 6 && cell["led_by"] == "a"), "{:?}", ran.cells());
+}
+
+#[test]
+fn a_count_of_harm_is_a_sum_so_that_one_repetition_shows() {
+    let ran = Answered::of_cluster("", &["machine=bank", "groups=2", "rate=100", "duration=200ms", "repetitions=5"]);
+    let answer = ran.after_edit(|number, line| line["transactions"]["split"] = u8::from(number == 3).into());
+    assert!(
+        answer.starts_with("Transactions that committed at one participant and aborted at another: 1 "),
+        "{answer}"
+    );
+    let said = ran.desk.run(&["run", "--resume", ran.desk.only_run("results").to_str().expect("UTF-8")]);
+    assert!(said.out.contains(" split\n") && said.out.contains("─\n     1\n"), "{}", said.out);
+}
+
+#[test]
+fn steps_around_a_fault_are_short_enough_to_show_the_outage() {
+    let ran = Answered::of_cluster(LEADER_DIES, &[OPEN, "duration=6s"]);
+    let charts = ran.page["sections"][1]["figures"][0]["charts"].as_array().expect("charts");
+    let dots = charts[0]["series"][0]["dots"].as_array().expect("dots");
+    let silent = dots.iter().filter(|dot| dot["y"] == 0.0).count() as f64;
+    assert!((ran.values("no-service")[0] / 50e6 - silent).abs() <= 2.0, "{silent} steps without an answer");
+    assert!(
+        dots.len() < 6 * 20 && charts[0]["y"]["max"].as_f64() < Some(1500.0),
+        "far steps are long, and peaks cut off"
+    );
+}
+
+#[test]
+fn the_terminal_ends_with_the_answer_and_the_report() {
+    let desk = Desk::new(&format!("{CLUSTER}{LEADER_DIES}"));
+    let set = set_arguments(&["protocol=raft,multipaxos,zab", "rate=[50,100]", "election_timeout=150ms,200ms,300ms"]);
+    let said = desk.run(&[&["run", "x.toml", "--quiet"], &set[..]].concat());
+    let lines: Vec<&str> = said.out.lines().collect();
+    assert!(lines.len() > 48 && lines.iter().all(|line| line.chars().count() <= 80), "{}", said.out);
+    let answer = answer_of(&desk.only_run("results"));
+    let screen = lines[lines.len() - 23..].join(" ").split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(screen.contains(&(answer.join(" ") + " Results: ")) && screen.contains("Report: "), "{}", said.out);
+}
+
+#[test]
+fn an_slo_passes_or_fails_a_run() {
+    let desk = Desk::new(&format!("{CLUSTER}load.rate = 200\n{LEADER_DIES}"));
+    let run =
+        |slo: &str| desk.run(&["run", "x.toml", "--quiet", "--set", "election_timeout=150ms,600ms", "--slo", slo]);
+    let held = run("p50<1s, no-service<2s,errors<=0,throughput>100/s");
+    assert!(held.code == Some(0) && held.out.contains(" held."), "{held:?}");
+    let missed = run("p50<1s,no-service<500ms");
+    let words = missed.out.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(
+        missed.code == Some(4) && words.contains("at election_timeout=600ms (1 of 2 points miss it)"),
+        "{missed:?}"
+    );
+    let uncounted = run("lost<=0");
+    assert!(uncounted.code == Some(4) && uncounted.out.contains("--check"), "{uncounted:?}");
+    fails(&run("residue<1%"), 2, &["residue needs cluster.protocol \"gossip\""]);
+    fails(&run("no-servise<2s"), 2, &["did you mean `no-service`?"]);
+    fails(&run("availability>99"), 2, &["availability is 100 % at best"]);
+}
+
+#[test]
+fn a_tripled_outage_fails_a_comparison_and_shows_in_histories_and_exports() {
+    let ran = Answered::of_cluster(LEADER_DIES, &["rate=200", "repetitions=6"]);
+    let [base, new] = [ran.desk.only_run("results"), ran.desk.path("results/new")];
+    fs::create_dir(&new).expect("a folder");
+    ["manifest.json", "points.jsonl"]
+        .iter()
+        .for_each(|file| _ = fs::copy(base.join(file), new.join(file)).expect("a copy"));
+    edit_points(&new, |_, line| {
+        line["faults"][0]["gap_ns"] = (3 * line["faults"][0]["gap_ns"].as_u64().expect("a gap")).into();
     });
-    let most = most.into_iter().fold(0.0, f64::max);
-    let said: String =
-        ran.answer[0].split(" commands/s").next().expect("a rate").rsplit(' ').next().expect("it").into();
-    let said: f64 = said.replace(',', "").parse().expect("a rate");
-    assert!((said / most - 1.0).abs() < 0.01, "{said} of {most}: {:?}", ran.answer);
-    assert_eq!(ran.first_section, "answer", "bars");
+    let [base, new] = [&base, &new].map(|run| run.to_str().expect("UTF-8"));
+    let compared = ran.desk.run(&["compare", base, new]);
+    let is_worse = |line: &str| line.starts_with(" no-service ") && line.contains(" 3.000 ") && line.contains("worse");
+    assert!(compared.code == Some(3) && compared.out.lines().any(is_worse), "{compared:?}");
+    assert!(ran.desk.run(&["history", "results", "--metric", "no-service"]).out.contains("no-service"));
+    for format in ["csv", "benchstat", "bencher", "otava", "prometheus"] {
+        let said = ran.desk.run(&["export", new, "--format", format, "--metric", "new-leader"]);
+        assert!(said.out.replace('_', "-").contains("new-leader") && !said.out.contains("p50"), "{format}: {said:?}");
+    }
+}
+
+#[test]
+fn every_bundled_config_asks_for_figures_by_axes_that_it_varies() {
+    for config in CONFIGS {
+        let spec = Spec::parse(config.text, config.path, &[]).expect("valid");
+        let question = &spec.resolved()["question"];
+        assert!(question["figures"][0].is_string(), "{}", config.path);
+        let by = question["by"].as_array().into_iter().flatten().filter_map(Json::as_str);
+        assert!(by.flat_map(|axes| axes.split('+')).all(|axis| spec.varied().contains(&axis)), "{}", config.path);
+    }
 }
 
 #[test]
 #[ignore = "long"]
-fn virtual_disk_names_p50_with_the_slowest_syncs() {
-    let ran = Answered::of("virtual-disk", &[&SHORT[..], &["rate=2000"]].concat());
-    let p50 = |sync: &str| {
-        let mut own =
-            ran.points.iter().filter(|point| point["axes"]["protocol"] == "raft" && point["axes"]["sync"] == sync);
-        own.find_map(|point| point["response_ns"]["p50"].as_f64()).expect("a point")
-    };
-    let expected = format!("{:.1} ms with syncs of 10ms", p50("10ms") / 1e6);
-    assert!(ran.answer[0].contains(&expected), "{expected}: {:?}", ran.answer);
-}
-
-#[test]
-fn regions_cost_what_raft_takes_beyond_echo() {
-    let ran = Answered::of("wan-three-regions", &["run.warmup=1s", "run.duration=500ms", "rate=[100,200]"]);
-    assert!(
-        ran.answer[0].starts_with("Replication costs ") && ran.answer[0].contains(" ms of p50"),
-        "{:?}",
-        ran.answer
-    );
-    assert_eq!(ran.first_section, "latency", "several rates make a line");
+fn atomic_commit_draws_the_transfers_that_its_answer_is_about() {
+    let ran = Answered::bundled("atomic-commit", &["duration=200ms"]);
+    ran.says("At cross=1: 1.13 ms (theory 1.12 ms) with none (floor), 2.26 ms (theory 2.25 ms) with 2pc work=prepare");
+    ran.says("implicit at cross=1");
 }
 
 #[test]
 #[ignore = "long"]
-fn failover_names_the_shortest_outage() {
-    let set = [
-        "transport=sim",
-        "placement=threads",
-        "durability=none",
-        "rate=200",
-        "repetitions=1",
-        "election_timeout=[150ms,1s]",
-    ];
-    let ran = Answered::of("failover", &set);
-    let gaps = ran.figures("election_timeout", "150ms", "/faults/0/gap_ns");
-    let least = gaps.into_iter().fold(f64::MAX, f64::min);
-    assert!(
-        ran.answer[0].contains(&format!("no service for {:.0} ms after the leader died", least / 1e6)),
-        "{:?}",
-        ran.answer
-    );
-    assert_eq!(ran.first_section, "answer", "bars");
+fn with_3pc_about_half_as_many_users_wait_for_a_dead_coordinator() {
+    let ran = Answered::bundled("coordinator-dies", &["recheck=1s"]);
+    let [two, three, _] = ran.values("blocked")[..] else { panic!("three schemes") };
+    assert!((0.25..0.85).contains(&(three / two)), "{:#?}", ran.answer);
 }
 
 #[test]
 #[ignore = "long"]
-fn answer_and_bars_are_about_the_worst_fault() {
-    let config = r#"
-        name = "two-faults"
-        cluster = { protocol = "raft", transport = "sim" }
-        load = { arrival = "poisson", rate = 1000, resend = "50ms" }
-        run = { warmup = "100ms", duration = "3s" }
-        faults = [{ at = "500ms", kind = "kill", target = "leader" }, { at = "2s", kind = "kill", target = "leader" }]
-    "#;
-    let ran = Answered::of_text("two faults", config, &[]);
-    let expected =
-        "No majority: 1 of 3 replicas were up after the leader died (fault 2 of 2), and service ended for good.";
-    assert_eq!(ran.answer[0], expected);
-    assert_eq!(ran.bars, "Time without service after fault 2 of 2");
+fn the_documented_audits_fail_without_atomicity_and_only_there() {
+    let set = ["audits=0.1", "clients=4", "jitter=1ms", "accounts=80", "repetitions=1"];
+    let ran = Answered::bundled("hot-accounts", &set);
+    ran.begins("Audits that saw a transfer half done: ");
+    ran.says(" at scheme=none; not at scheme=2pc, 3pc or implicit.");
 }
 
 #[test]
-fn gossip_names_rounds_and_updates() {
-    let ran = Answered::of("gossip-scale", &["nodes=[100,1000]", "trials=10"]);
-    let rounds = ran.figures("nodes", "1000", "/epidemic/rounds_last/mean");
-    let expected = format!("Everyone knows after {:.0}", rounds[0].floor());
-    assert!(ran.answer[0].starts_with(&expected) && ran.answer[0].contains("among 1,000 nodes"), "{:?}", ran.answer);
-    assert_eq!(ran.first_section, "coverage", "the curve of who knows");
+fn every_fan_out_is_given_and_only_all_is_a_hundred_percent() {
+    let ran = Answered::bundled("gossip-fanout", &["nodes=[100,5000]", "trials=10"]);
+    ran.begins("Nodes that never heard: 98.");
+    assert_eq!((ran.values("residue").len(), ran.values("traffic").len()), (8, 8));
+    (1..=8).for_each(|fanout| ran.says(&format!(" with {fanout}")));
 }
 
 #[test]
 #[ignore = "long"]
-fn gossip_under_churn_names_the_nodes_that_each_style_misses() {
-    let ran = Answered::of("gossip-loss-churn", &["nodes=100", "trials=3"]);
-    let expected = "Nodes that never hear with crash=0.05, join=0.01 and gossip_loss=0.1: ";
-    assert!(ran.answer[0].starts_with(expected), "{:?}", ran.answer);
-    let instead = ran.answer.iter().find(|line| line.starts_with("Instead ")).expect("the harms, one by one");
-    assert!(["gossip_loss=", "crash=", "join="].iter().all(|harm| instead.contains(harm)), "{:?}", ran.answer);
-}
-
-#[test]
-#[ignore = "long"]
-fn gossip_with_latency_names_what_clocks_and_delays_cost() {
-    let ran = Answered::of("gossip-latency", &["nodes=[100,200]", "trials=3"]);
-    let timing = ["with rounds=", "with latency=4s"];
-    assert!(ran.answer.iter().any(|line| timing.iter().all(|each| line.contains(each))), "{:?}", ran.answer);
-    assert_eq!(ran.first_section, "coverage", "the curve comes before grids of numbers");
-}
-
-#[test]
-fn payload_sweep_names_the_payload_from_which_bytes_limit() {
-    let set = ["transport=sim", "protocol=raft", "payload=[16B,1KiB,16KiB]", "run.warmup=20ms", "run.duration=20ms"];
-    let ran = Answered::of("payload-sweep", &set);
-    assert!(ran.answer[0].starts_with("From payloads of 1KiB on, bytes limit raft"), "{:?}", ran.answer);
-}
-
-#[test]
-#[ignore = "long"]
-fn replicas_that_reconcile_name_the_way_that_sends_least() {
-    let ran = Answered::of("crdt", &["replication.updates=20", "replication.trials=1", "nodes=5"]);
-    assert!(ran.answer[0].contains(" sends least for "), "{:?}", ran.answer);
-    assert_eq!(ran.first_section, "answer", "bars");
-}
-
-#[test]
-#[ignore = "long"]
-fn a_duel_is_told_in_rounds_and_messages() {
-    let ran = Answered::of("paxos-duel", &["proposers=[1,3]", "run.duration=300ms"]);
-    assert!(
-        ran.answer[0].starts_with("A decision takes ") && ran.answer[0].contains("with 3 proposers"),
-        "{:?}",
-        ran.answer
-    );
+fn the_cheapest_digest_depends_on_the_rate_of_updates() {
+    let ran = Answered::bundled("gossip-digests", &[]);
+    ran.says("Lowest bytes-per-update: recent recent_window=5 at update_rate=0.1 or 1; a tie at update_rate=5.");
 }

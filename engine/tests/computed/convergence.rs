@@ -216,8 +216,8 @@ fn the_command_line_tells_convergence() {
     };
     let (code, [table, progress]) = run(&[]);
     assert_eq!(code, Some(0), "{progress}");
-    assert!(table.contains("bytes/update") && table.contains("catch-up") && table.contains("join"), "{table}");
-    assert!(progress.contains("crdt_sync=op") && progress.contains("bytes an update"), "{progress}");
+    assert!(table.contains("bytes per") && table.contains("heal rounds") && table.contains("join rounds"), "{table}");
+    assert!(progress.contains("crdt_sync=op") && progress.contains("bytes per update"), "{progress}");
     let (code, [json, _]) = run(&["--json", "-q"]);
     let json: serde_json::Value = serde_json::from_str(&json).expect("one JSON document");
     assert_eq!((code, json["points"].as_array().map(Vec::len)), (Some(0), Some(12)));

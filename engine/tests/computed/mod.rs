@@ -5,6 +5,7 @@ mod client;
 mod compare;
 mod convergence;
 mod export;
+mod oracle;
 mod population;
 mod report;
 mod sim;

@@ -539,7 +539,7 @@ fn the_command_line_tells_epidemics() {
     let (code, [table, progress]) = run(&[]);
     assert_eq!(code, Some(0), "{progress}");
     assert!(
-        table.contains("last round") && table.contains("100") && progress.contains("nodes=200: "),
+        table.contains(" rounds ") && table.contains("100") && progress.contains("nodes=200: "),
         "{table}{progress}"
     );
     let (code, [json, _]) = run(&["--json", "-q"]);

@@ -55,7 +55,8 @@ fn a_sweep_is_drawn_as_it_was_stored() {
     let ran = sweep();
     let dir = &ran.finished.dir;
     let report = report(&[dir]);
-    let expected = ["latency", "percentiles", "timeline", "matrix", "costs", "warnings", "config", "host", "doctor"];
+    let expected =
+        ["answer", "latency", "percentiles", "timeline", "matrix", "costs", "warnings", "config", "host", "doctor"];
     assert_eq!(sections(&report), expected, "what there is, and nothing else");
 
     let lines = lines(dir);
@@ -115,8 +116,9 @@ fn events_are_marked_at_their_time() {
     for chart in [throughput, p99] {
         assert_eq!(chart.marks.len(), expected.len());
         assert!(expected.iter().all(|(at, _)| chart.marks.iter().any(|mark| exactly(mark.x, *at))));
-        assert_eq!(chart.series.iter().map(|series| series.dots.len()).collect::<Vec<_>>(), [5, 5]);
     }
+    assert_eq!(throughput.series.iter().map(|series| series.dots.len()).collect::<Vec<_>>(), [5 * 20, 5 * 20]);
+    assert_eq!(p99.series.len(), 4, "the outage breaks each line");
     // A table has the outcome of each fault.
     let [table] = &section(&report, "timeline").tables[..] else { panic!("one table") };
     let gaps: Vec<Option<f64>> = table.rows.iter().map(|row| row.cells[0].value).collect();
@@ -129,7 +131,7 @@ fn events_are_marked_at_their_time() {
         .collect();
     assert!(gaps == stored && gaps.iter().all(Option::is_some), "{gaps:?} {stored:?}");
     // The chart over time includes every answered command.
-    let answered: f64 = throughput.series.iter().flat_map(|series| &series.dots).map(|dot| dot.y).sum();
+    let answered: f64 = throughput.series.iter().flat_map(|series| &series.dots).map(|dot| dot.y / 20.0).sum();
     let stored: f64 =
         lines(&ran.finished.dir).iter().map(|line| line["completed_per_s"].as_f64().expect("a rate") * 5.0).sum();
     assert!((answered - stored).abs() < 1e-6, "{answered} {stored}");
@@ -160,7 +162,7 @@ fn loops_of_both_kinds_never_share_a_chart() {
 fn gossip_stands_beside_its_theory() {
     let ran = gossip();
     let report = report(&[&ran.finished.dir]);
-    assert_eq!(sections(&report), ["coverage", "rounds", "epidemics", "config", "host", "doctor"]);
+    assert_eq!(sections(&report), ["answer", "coverage", "rounds", "epidemics", "config", "host", "doctor"]);
     let lines = lines(&ran.finished.dir);
     let [figure] = &section(&report, "rounds").figures[..] else { panic!("one figure") };
     assert_eq!(names(figure), ["push", "pull", "push: theory", "pull: theory"]);
@@ -229,7 +231,7 @@ fn each_of_several_runs_has_its_answer_before_any_has_the_rest() {
     let (one, other) = (sweep(), sweep());
     let alone = report(&[&one.finished.dir]);
     let first = alone.document().answer[0].clone();
-    assert!(first.contains(" at 400 commands/s: p50 "), "{first}");
+    assert!(first.starts_with("Median response time (p50) by protocol at rate=100: "), "{first}");
     let both = report(&[&one.finished.dir, &other.finished.dir]);
     for (ran, answer) in [&one, &other].into_iter().zip(&both.document().answer) {
         let folder = ran.finished.dir.file_name().expect("a name").to_string_lossy();
@@ -272,7 +274,7 @@ fn charts_of_an_earlier_report_do_not_stay() {
         assert_eq!(there(), expected);
         before = charts;
     }
-    assert_eq!(before, ["charts/answer-1.svg"]);
+    assert_eq!(before, ["charts/answer-1.svg", "charts/answer-2.svg"]);
 }
 
 #[test]
@@ -310,7 +312,7 @@ fn hostile_names_are_only_names() {
     assert!(!html.contains("<img"), "no name is markup");
     assert_eq!(html.matches("<script").count(), 3 + library_mentions(), "nor a script");
     let page = inside(&html);
-    assert_eq!(page["sections"][0]["figures"][0]["legend"][2]["name"], name.as_str(), "it is there, whole");
+    assert_eq!(page["sections"][1]["figures"][0]["legend"][2]["name"], name.as_str(), "it is there, whole");
     for (_, svg) in report.charts() {
         let read = roxmltree::Document::parse(&svg).expect("XML");
         assert!(read.descendants().all(|node| !node.has_tag_name("script") && !node.has_tag_name("img")));
@@ -426,5 +428,5 @@ fn a_run_leaves_its_report_beside_its_results() {
         fs::read_dir(at.path().join("results")).expect("results").next().expect("a run").expect("readable").path();
     let page = inside(&fs::read_to_string(run.join("report.html")).expect("a report"));
     assert_eq!(page["asked"][0], "drawn: Is it drawn?");
-    assert_eq!(page["sections"][0]["id"], "percentiles");
+    assert_eq!(page["sections"][1]["id"], "percentiles");
 }

@@ -301,10 +301,14 @@ fn point_of<'a>(story: &'a Story, scheme: &str, [axis, value]: [&str; 2]) -> &'a
 #[ignore = "long"]
 fn atomic_commit_answers_with_the_times_and_records_of_the_table() {
     let story = Story::of("atomic-commit", &["duration=10ms", "warmup=5ms"]);
-    story.opens_with(
-        "A transaction over shards is answered after 1.13 ms with none, 2.26 ms with 2pc, 3.39 ms with XA, 1.64 ms with 3pc \
-         and 1.13 ms with implicit (p50). Its log records: 2 with none, 5 with 2pc, 7 with XA, 4 with 3pc and 4 with implicit.",
-    );
+    for (value, scheme) in
+        [("1.13", "none"), ("2.26", "2pc work=prepare"), ("3.39", "2pc work=before"), ("1.64", "3pc")]
+    {
+        let is_it =
+            |entry: &str| entry.contains(&format!("{value} ms (theory")) && entry.contains(&format!("with {scheme}"));
+        assert!(story.answer.split(", ").any(is_it), "{scheme}: {}", story.answer);
+    }
+    story.says("5 (theory 5) with 2pc work=prepare, 7 (theory 7) with 2pc work=before, 4 (theory 4) with 3pc");
     assert!(story.said.contains("theory"), "{}", story.said);
 }
 
@@ -312,26 +316,26 @@ fn atomic_commit_answers_with_the_times_and_records_of_the_table() {
 #[test]
 #[ignore = "long"]
 fn hot_accounts_answers_with_the_throughput_that_conflicts_leave() {
-    let story = Story::of("hot-accounts", &["duration=1s"]);
+    let story = Story::of("hot-accounts", &["duration=1s", "repetitions=1"]);
     let per_s = |scheme, accounts| point_of(&story, scheme, ["accounts", accounts]).completed_per_s;
     for (measured, expected) in [(per_s("none", "80"), 8000.0), (per_s("2pc", "80000"), 4000.0)] {
         assert!((measured / expected - 1.0).abs() < 0.02, "{measured} for {expected}");
     }
     assert!(per_s("2pc", "80") < per_s("2pc", "80000") / 2.0);
     let [none, two_phase] = ["none", "2pc"].map(|scheme| per_s(scheme, "80"));
-    let opening = format!("Transactions a second with 80 accounts: {none:.0} with none, {two_phase:.0} with 2pc");
-    assert!(story.said.replace(',', "").starts_with(&opening.replace(',', "")), "{}", story.said);
+    let opening = format!("by scheme at accounts=80: {none:.0} /s with none (floor) {two_phase:.0} /s with 2pc");
+    assert!(story.answer.replace(',', "").contains(&opening), "{}", story.answer);
 }
 
 #[test]
 #[ignore = "long"]
 fn coordinator_dies_answers_with_the_stored_doubts_and_waits() {
-    let story = Story::of("coordinator-dies", &["recheck=1s", "duration=1600ms"]);
+    let story = Story::of("coordinator-dies", &["recheck=1s", "repetitions=1"]);
     let of = |scheme| point_of(&story, scheme, ["recheck", "1s"]).transactions.as_ref().expect("a bank");
     let doubt_s = of("2pc").longest_doubt_ns.expect("some were in doubt") as f64 / 1e9;
     assert!((1.0..1.3).contains(&doubt_s), "a little more than `recheck`: {doubt_s}");
-    story.opens_with(&format!("Transactions in doubt are settled after at most {doubt_s:.2} s with 2pc"));
+    story.says(&format!("(longest-doubt) by scheme: {doubt_s:.2} s with 2pc"));
     let [two_phase, three_phase, implicit] = ["2pc", "3pc", "implicit"].map(|scheme| of(scheme).counts.blocked);
-    let waits = format!("locked accounts: {two_phase} with 2pc, {three_phase} with 3pc and {implicit} with implicit.");
+    let waits = format!("(blocked) by scheme: {two_phase} with 2pc, {three_phase} with 3pc, {implicit} with implicit.");
     assert!(two_phase > 0 && implicit > 0 && story.said.contains(&waits), "{}", story.said);
 }

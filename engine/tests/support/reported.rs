@@ -104,3 +104,9 @@ pub fn inside(html: &str) -> Json {
     let to = from + html[from..].find("</script>").expect("its end");
     serde_json::from_str(&html[from..to]).expect("JSON")
 }
+
+/// Returns the sentences with which the report of a run answers.
+pub fn answer_of(run: &Path) -> Vec<String> {
+    let page = inside(&fs::read_to_string(run.join("report.html")).expect("a report"));
+    serde_json::from_value(page["answer"].clone()).expect("sentences")
+}

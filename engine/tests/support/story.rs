@@ -3,11 +3,14 @@
 use quorumbench::results::PointResult;
 
 use super::desk::Desk;
+use super::reported::answer_of;
 
 /// The output and the stored points of a run that succeeded.
 pub struct Story {
     /// The standard output, with one space between words.
     pub said: String,
+    /// The sentences of the answer, as one text.
+    pub answer: String,
     pub points: Vec<PointResult>,
 }
 
@@ -27,15 +30,23 @@ impl Story {
         Self::run(&Desk::new(text), &["x.toml", "--check"], set)
     }
 
+    #[track_caller]
     pub fn opens_with(&self, answer: &str) {
-        assert!(self.said.starts_with(answer), "{}", self.said);
+        assert!(self.answer.starts_with(answer), "{}", self.answer);
+    }
+
+    #[track_caller]
+    pub fn says(&self, words: &str) {
+        assert!(self.answer.contains(words), "no {words:?} in {}", self.answer);
     }
 
     fn run(desk: &Desk, arguments: &[&str], set: &[&str]) -> Self {
         let set = super::set_arguments(set);
         let said = desk.run(&[&["run", "--quiet"], arguments, &set].concat());
         assert_eq!(said.code, Some(0), "{said:?}");
-        let points = super::points_on_disk(&desk.only_run("results"));
-        Self { said: said.out.split_whitespace().collect::<Vec<_>>().join(" "), points }
+        let run = desk.only_run("results");
+        let answer = answer_of(&run).join(" ");
+        let points = super::points_on_disk(&run);
+        Self { said: said.out.split_whitespace().collect::<Vec<_>>().join(" "), answer, points }
     }
 }

@@ -1,141 +1,112 @@
-//! Answer of a run to the question of its config. The terminal and the report begin with the same sentences.
+//! The answer of a run to the question of its config, built in one way for every experiment.
 //!
-//! The axes that vary determine the question: protocols are ranked, a log on a disk has a cost, a fault causes an
-//! outage, an epidemic takes rounds. The first sentence answers it; at most three more give details.
+//! 1. What went wrong, from all points.
+//! 2. The *cells*: each figure for each value of the compared axis, under fixed conditions.
+//! 3. The winner by the first figure, where the repetitions show one.
+//! 4. Remarks.
+//!
+//! The sentences, the first chart of a report and `--json` come from the same cells.
 
-use crate::analysis::summary::{LED_BY, Row};
-use crate::results::{ConvergenceResult, DetectionResult, EpidemicResult, PointResult, named};
-use crate::spec::ProtocolName;
+use serde_json::{Map, Value as Json, json};
 
-mod availability;
-mod cases;
-mod closed;
-mod detections;
-mod duel;
-mod epidemics;
+use super::lists::grouped;
+use super::points::{BadLine, Group, LED_BY, Point, groups};
+use crate::figures::{COMMANDS, Figure};
+use crate::results::{StoredRun, WORLD};
+use crate::spec::Question;
+use crate::text::joined;
+
+mod cells;
 mod faults;
-mod followers;
-mod members;
-mod newcomers;
-mod open;
-mod reconciliation;
-mod split;
-mod stores;
-mod transactions;
+mod remarks;
+mod sentences;
+mod troubles;
+mod winner;
 mod words;
 
-#[cfg(test)]
-mod tests;
+pub(super) use cells::Cells;
+use cells::Layout;
 
-use cases::{Point, axes, cases};
-use words::MAX_LINES;
-
-/// Returns the answer of a run, one sentence in each line, the most important first; empty without results.
-pub(crate) fn answer<'a>(
-    points: impl IntoIterator<Item = &'a PointResult>,
-    epidemics: &[EpidemicResult],
-    convergences: &[ConvergenceResult],
-    detections: &[DetectionResult],
-) -> Vec<String> {
-    let points: Vec<&PointResult> = points.into_iter().collect();
-    let mut lines = of_commands(&points);
-    let epidemics = cases(epidemics, |run| named(&run.axes).collect());
-    lines.extend(newcomers::answer(&epidemics).unwrap_or_else(|| epidemics::answer(&epidemics)));
-    lines.extend(detections::answer(&cases(detections, |run| named(&run.axes).collect())));
-    lines.extend(reconciliation::answer(&cases(convergences, |run| named(&run.axes).collect())));
-    lines.truncate(MAX_LINES);
-    lines
+/// The answer of a run.
+#[derive(Debug, Default)]
+pub(crate) struct Answer {
+    /// Sentences, with what went wrong first; none without results.
+    pub(crate) sentences: Vec<String>,
+    /// Cells as `--json` has them.
+    pub(crate) cells: Vec<Json>,
+    /// The figures that the cells are of.
+    pub(crate) figures: Vec<Figure>,
 }
 
-/// Marks the answer of a run that lacks some of its points.
-pub(crate) fn partial(mut lines: Vec<String>, finished: usize, planned: usize) -> Vec<String> {
-    if let Some(first) = lines.first_mut().filter(|_| finished < planned) {
-        *first = format!("Partial, from {finished} of {planned} points: {first}");
+impl Answer {
+    pub(crate) fn of(run: &StoredRun) -> Result<Self, BadLine> {
+        let groups = groups(std::slice::from_ref(run))?;
+        let question = Question::in_resolved(&run.manifest["spec"]);
+        let parts = parts(&groups, &question);
+        let all = || parts.iter().flatten();
+        let figures: Vec<Figure> = all().map(|cells| cells.figure).collect();
+        let mut first = Vec::from_iter(unfinished(run));
+        first.extend(groups.iter().flat_map(troubles::sentences));
+        let absent = question.figures.iter().filter(|figure| !figures.contains(figure) && !parts.is_empty());
+        let absent: Vec<&str> = absent.map(|figure| figure.name).collect();
+        let mut last = Vec::from_iter((!absent.is_empty()).then(|| format!("No point has {}.", joined(&absent, "or"))));
+        last.extend(groups.iter().flat_map(|group| remarks::sentences(group, &parts)));
+        let sentences = sentences::around(&first, &parts, &last);
+        Ok(Self { sentences, cells: all().flat_map(documents).collect(), figures })
     }
-    lines
 }
 
-/// Returns the answer of these rows, one sentence in each line. The rows themselves show which axes vary.
-pub fn verdict(rows: &[Row<'_>], _varied: &[&str]) -> String {
-    let points: Vec<&PointResult> = rows.iter().flat_map(|row| row.runs.iter().copied()).collect();
-    of_commands(&points).join("\n")
-}
-
-/// Answers separately for measured and computed results, and for open and closed loops.
-fn of_commands(points: &[&PointResult]) -> Vec<String> {
-    let mut parts: Vec<(String, Vec<String>)> = Vec::new();
-    for (is_virtual, world) in [(false, ""), (true, " in virtual time")] {
-        for (is_closed, kind) in [(true, "closed loop"), (false, "open loop")] {
-            let mut here = points.to_vec();
-            here.retain(|point| point.is_virtual() == is_virtual && point.offered_per_s.is_none() == is_closed);
-            parts.extend((!here.is_empty()).then(|| (format!("{kind}{world}"), of_loop(&here, is_closed))));
+/// Returns the cells of each figure, for each part of a run whose points compare. Those of commands do not between open and
+/// closed loops, nor between measured and computed results.
+pub(super) fn parts<'a>(groups: &'a [Group], question: &Question) -> Vec<Vec<Cells<'a>>> {
+    let mut parts = Vec::new();
+    for group in groups {
+        let kind = |point: &&Point| (group.family.key == COMMANDS.key).then(|| (point.is_virtual(), point.is_closed()));
+        let kinds = grouped(&group.points, kind);
+        let differ = |of: fn((bool, bool)) -> bool| kinds.iter().any(|(kind, _)| kind.map(of) != kinds[0].0.map(of));
+        let [worlds_differ, loops_differ] = [differ(|(is_virtual, _)| is_virtual), differ(|(_, is_closed)| is_closed)];
+        for (_, points) in &kinds {
+            let world = if points[0].is_virtual() { "in virtual time" } else { "in real time" };
+            let kind = if points[0].is_closed() { "in a closed loop" } else { "in an open loop" };
+            let name: Vec<&str> =
+                worlds_differ.then_some(world).into_iter().chain(loops_differ.then_some(kind)).collect();
+            let layout = Layout::of(group, points, question, name.join(" "));
+            parts.push(layout.figures(question).into_iter().map(|figure| layout.cells(figure)).collect::<Vec<_>>());
         }
     }
-    if let [(_, lines)] = &mut parts[..] {
-        return std::mem::take(lines);
-    }
-    // The first sentence of each part comes before the second of any.
-    let longest = parts.iter().map(|(_, lines)| lines.len()).max().unwrap_or_default();
-    let line = |at: usize| parts.iter().filter_map(move |(label, lines)| Some(format!("{label}: {}", lines.get(at)?)));
-    (0..longest).flat_map(line).take(MAX_LINES).collect()
+    parts.retain(|part| !part.is_empty());
+    parts
 }
 
-/// Returns the answer of points with the same world and kind of loop.
-fn of_loop(points: &[&PointResult], is_closed: bool) -> Vec<String> {
-    let at = |run: &PointResult| named(&run.axes).chain(run.led_by().map(|leader| (LED_BY.into(), leader))).collect();
-    let all = cases(points.iter().copied(), at);
-    let is_floor = |case: &&Point<'_>| ProtocolName::named(case.at("protocol")).is_some_and(ProtocolName::is_floor);
-    let mut asked: Vec<&Point<'_>> = all.iter().filter(|case| !is_floor(case)).collect();
-    if asked.is_empty() {
-        asked = all.iter().collect();
-    }
-    let answered: Vec<&Point<'_>> =
-        asked.iter().copied().filter(|case| case.runs.iter().any(|run| run.completed_per_s > 0.0)).collect();
-    if answered.is_empty() {
-        return vec!["No command was answered.".into()];
-    }
-    let mut axes = axes(&answered);
-    axes.sort_by_key(|axis| importance(&axis.name, axis.is_quantity()));
-    if let Some(lines) = transactions::answer(&answered, &axes) {
-        return lines;
-    }
-    let outage = split::answer(&answered, &axes)
-        .or_else(|| members::answer(&answered, &axes))
-        .map(|lines| faults::with_outage(lines, &answered, &axes))
-        .or_else(|| faults::answer(&answered, &axes));
-    let is_outage = outage.is_some();
-    let mut lines = outage
-        .or_else(|| stores::answer(&answered, &axes))
-        .or_else(|| followers::answer(&answered, &axes, is_closed))
-        .or_else(|| duel::answer(&answered, &axes))
-        .unwrap_or_else(|| if is_closed { closed::answer(&answered, &axes) } else { open::answer(&answered, &axes) });
-    if let Some(line) = availability::answer(&answered, &axes) {
-        let is_asked = axes.iter().any(|axis| axis.name == availability::AXIS);
-        lines.insert(if is_asked { 0 } else { lines.len().min(MAX_LINES - 1) }, line);
-    }
-    if let Some(line) = faults::never_began(points) {
-        lines.insert(lines.len().min(1), line);
-    }
-    let mut silent = asked.iter().filter(|case| case.runs.iter().all(|run| run.completed_per_s == 0.0));
-    if let Some(first) = silent.next() {
-        let place = words::place(first, &cases::axes(&asked), &["protocol"]);
-        let more = silent.count();
-        let others = if more > 0 { format!(", nor did {more} more points") } else { String::new() };
-        lines.insert(lines.len().min(1), format!("{}{place} answered nothing{others}.", first.subject()));
-    }
-    let ran_once = points.iter().all(|point| point.repetition == 0);
-    if ran_once && !is_outage && !axes.is_empty() && lines.len() < MAX_LINES {
-        lines.push("Each point ran once: a difference below 10 % cannot be told from one repetition.".into());
-    }
-    lines.truncate(MAX_LINES);
-    lines
+/// Says why a run lacks points.
+fn unfinished(run: &StoredRun) -> Option<String> {
+    let finished = run.points.values().map(Vec::len).sum::<usize>();
+    let planned = run.manifest["planned_points"].as_u64().filter(|&planned| finished < planned as usize)?;
+    let why = run.manifest["error"].as_str().unwrap_or("the run did not come to its end").trim_end_matches('.');
+    Some(match why.strip_prefix("invalid: ") {
+        Some(violation) => format!("The check failed, after {finished} of {planned} points: {violation}."),
+        None => format!("Partial, from {finished} of {planned} points: {}.", why.replace('\n', " ")),
+    })
 }
 
-/// Returns the rank of an axis: the lower it is, the more likely the config asks about this axis.
-pub(crate) fn importance(axis: &str, is_quantity: bool) -> usize {
-    const FIRST: [&str; 7] = ["scheme", "durability", "placement", "groups", "mode", "protocol", "transport"];
-    const LAST: [&str; 3] = ["outstanding", "rate", LED_BY];
-    let first = FIRST.iter().position(|each| *each == axis);
-    let last = LAST.iter().position(|each| *each == axis).map(|place| FIRST.len() + 2 + place);
-    first.or(last).unwrap_or(FIRST.len() + usize::from(is_quantity))
+/// Returns the cells of a figure as JSON, each point once.
+fn documents(cells: &Cells<'_>) -> Vec<Json> {
+    let points = grouped(cells.shown().flat_map(|row| &row.cells), |cell| &cell.point.at);
+    let document = |(_, alike): (_, Vec<&cells::Cell<'_>>)| {
+        let cells::Cell { point, estimate, doubts, .. } = alike[0];
+        let axes = cells.axes.iter().filter(|axis| ![LED_BY, WORLD].contains(&axis.name.as_str()));
+        let stored = axes.filter_map(|axis| Some((axis.name.clone(), point.lines[0]["axes"].get(&axis.name)?.clone())));
+        json!({
+            "figure": cells.figure.name,
+            "axes": stored.collect::<Map<String, Json>>(),
+            "led_by": point.at.get(LED_BY),
+            "value": estimate.as_ref().map(|estimate| estimate.value),
+            "interval": estimate.as_ref().and_then(|estimate| estimate.interval),
+            "unit": cells.figure.scale.name(),
+            "theory": point.theory(cells.figure),
+            "repetitions": point.lines.len(),
+            "doubts": doubts,
+        })
+    };
+    points.into_iter().map(document).collect()
 }

@@ -8,11 +8,13 @@ use serde_json::{Value as Json, json};
 
 use super::markdown::markdown;
 use super::{Comparison, Design, Judged, Metric, Row, Terms, Verdict};
-use crate::analysis::lists::grouped;
-use crate::results::{StoredRun, runs_in};
+use crate::analysis::lists::{grouped, listed};
+use crate::figures::Combine;
+use crate::results::{Coordinates, StoredRun, runs_in};
+use crate::spec::{Question, figure_help};
 use crate::text::NONE;
 use crate::text::console::{Failure, exit, print};
-use crate::text::terminal::{self, Column, width, wrap};
+use crate::text::terminal::{self, Column, visible, width, wrap};
 
 /// The version of `compare --json`.
 pub const COMPARE_SCHEMA: &str = "quorumbench.compare/1";
@@ -28,9 +30,8 @@ pub(crate) struct CompareArgs {
     /// The newer run
     #[arg(value_name = "NEW")]
     new: Option<PathBuf>,
-    /// A metric to compare; may be given several times [default: throughput, p50, p99 and cpu for commands; rounds,
-    /// residue, traffic, time and newcomer-wait for gossip; rounds-to-agree and bytes-per-update for crdt and database;
-    /// first-detection, all-know, false-alarms, false-deaths and messages-per-period for SWIM]
+    /// A figure to compare; may be given several times [default: those that `quorumbench list figures` marks, those of
+    /// the config's question, and counts of harm that a run has]
     #[arg(long = "metric", value_name = "METRIC", value_parser = metric)]
     metrics: Vec<Metric>,
     /// Tolerated change: a smaller one counts as neither better nor worse
@@ -99,8 +100,7 @@ impl CompareArgs {
             }));
         };
         let (base, new) = (StoredRun::read(base)?, StoredRun::read(new)?);
-        let by_default = || Metric::ALL.into_iter().filter(|metric| metric.by_default).collect();
-        let metrics = if self.metrics.is_empty() { by_default() } else { self.metrics.clone() };
+        let metrics = if self.metrics.is_empty() { usual_metrics(&base, &new) } else { self.metrics.clone() };
         let terms =
             Terms { metrics, threshold: self.threshold, across_hosts: self.across_hosts, partial: self.partial };
         let comparison = Comparison::of(&base, &new, &terms).map_err(Failure::usage)?;
@@ -117,6 +117,16 @@ impl CompareArgs {
     }
 }
 
+/// Returns the figures that are compared by default, that the new run's question asks for, or that count some harm.
+fn usual_metrics(base: &StoredRun, new: &StoredRun) -> Vec<Metric> {
+    let asked = Question::in_resolved(&new.manifest["spec"]).figures;
+    let is_harm = |metric: Metric| {
+        let mut lines = [base, new].into_iter().flat_map(|run| run.points.values().flatten());
+        metric.combine == Combine::Sum && !metric.more_is_better && lines.any(|line| metric.of(line) > Some(0.0))
+    };
+    Metric::all().filter(|&metric| metric.by_default || asked.contains(&metric) || is_harm(metric)).collect()
+}
+
 /// Formats the comparison for a terminal of `width` columns.
 fn text(comparison: &Comparison, width: usize) -> String {
     let mut lines: Vec<String> = comparison.notes.iter().map(|note| format!("note: {note}")).collect();
@@ -128,7 +138,21 @@ fn text(comparison: &Comparison, width: usize) -> String {
     lines.push(sentence(comparison));
     lines.extend(unseen(comparison));
     let lines: String = lines.iter().map(|line| wrap(line, width, "  ") + "\n").collect();
-    format!("\n{}\n\n{lines}", terminal::table(columns(comparison), width))
+    format!("\n{}\n\n{lines}", tables(comparison, width))
+}
+
+/// Formats one table, or one for each point if the axes leave no room for the figures.
+fn tables(comparison: &Comparison, width: usize) -> String {
+    let (rows, axes) = (by_importance(comparison), axes(comparison));
+    let all = columns(&rows, &axes);
+    if axes.is_empty() || terminal::fits(&all, width) {
+        return terminal::table(all, width);
+    }
+    let table = |(point, rows): (&Coordinates, Vec<&Row>)| {
+        let title = visible(&listed(point, |(axis, value)| format!("{axis}={value}"), ", "));
+        format!("{}:\n{}", wrap(&title, width, "  "), terminal::table(columns(&rows, &[]), width))
+    };
+    listed(grouped(rows, |row| &row.point), table, "\n\n")
 }
 
 /// Returns a line with the repetitions that would decide the inconclusive rows.
@@ -165,14 +189,13 @@ pub(super) fn axes(comparison: &Comparison) -> Vec<&String> {
 
 pub(super) const FIGURES: [&str; 6] = ["base", "new", "ratio", "95 % interval", "p", "runs"];
 
-fn columns(comparison: &Comparison) -> Vec<Column> {
-    let rows = by_importance(comparison);
+fn columns(rows: &[&Row], axes: &[&String]) -> Vec<Column> {
     let mut columns = Vec::new();
-    for axis in axes(comparison) {
+    for &axis in axes {
         columns.push(Column::names(axis, rows.iter().map(|row| row.point.get(axis).cloned().unwrap_or_default())));
     }
     columns.push(Column::names("metric", rows.iter().map(|row| row.metric.name.to_owned())));
-    for (at, rank) in [2, 1, 0, 3, 5, 4].into_iter().enumerate() {
+    for (at, rank) in [0, 0, 0, 0, 2, 1].into_iter().enumerate() {
         columns.push(Column::figures(FIGURES[at], rank, rows.iter().map(|row| figures_of(row)[at].clone())));
     }
     columns.push(Column::names("verdict", rows.iter().map(|row| short_verdict(row))));
@@ -299,12 +322,9 @@ fn json_document(comparison: &Comparison, base: &StoredRun, new: &StoredRun) -> 
     })
 }
 
-/// Parses the name of a metric; the error lists all names.
+/// Parses the name of a figure.
 pub(crate) fn metric(name: &str) -> Result<Metric, String> {
-    Metric::named(name).ok_or_else(|| {
-        let names: Vec<&str> = Metric::ALL.iter().map(|metric| metric.name).collect();
-        format!("there are {}", names.join(", "))
-    })
+    Metric::named(name).ok_or_else(|| figure_help(name))
 }
 
 /// Parses a percentage: `5%` is 0.05.

@@ -20,6 +20,7 @@ use crate::progress::is_same_cause;
 use crate::remote::passed_to_children;
 use crate::results::Ending;
 pub use crate::results::SIDES;
+use crate::spec::{is_of_question, without_question};
 use crate::text::console::exit::{INVALID, USAGE};
 use crate::text::console::note;
 
@@ -122,6 +123,11 @@ fn measure(
     let config = out.join(plan.config.file_name().unwrap_or_default()).with_extension("toml");
     let text = bundled::read(plan.config).map_err(|error| failure(plan.config, io::Error::other(error)))?;
     fs::create_dir_all(out).and_then(|()| fs::write(&config, &*text)).map_err(|source| failure(&config, source))?;
+    // The question changes no measurement, and the base may not know it.
+    let configs = [out.join("single-runs").join(config.file_name().unwrap_or_default()), config];
+    let written =
+        fs::create_dir_all(out.join("single-runs")).and_then(|()| fs::write(&configs[0], without_question(&text)));
+    written.map_err(|source| failure(&configs[0], source))?;
     let [base, new] = [0, 1].map(|side| Kept::of(plan.programs[side], &out.join(format!("{}-program", SIDES[side]))));
     let programs = [base?, new?];
     let begun = Instant::now();
@@ -132,8 +138,8 @@ fn measure(
         let began = begun.elapsed();
         let scratch = out.join("single-runs").join(format!("{repetition}-{point}-{}", SIDES[side]));
         let mut command = Command::new(&programs[side].path);
-        command.arg("run").arg(&config).arg("--out").arg(&scratch).arg("--quiet");
-        for set in plan.overrides {
+        command.arg("run").arg(&configs[side]).arg("--out").arg(&scratch).arg("--quiet");
+        for set in plan.overrides.iter().filter(|set| side == 1 || !is_of_question(set)) {
             command.args(["--set", set]);
         }
         command.args(passed_to_children().into_iter().flat_map(|hosts| ["--hosts", hosts]));

@@ -6,9 +6,9 @@ use serde::Deserialize;
 use serde_json::Value as Json;
 
 use super::interleave::INTERLEAVED;
-use super::metric::void;
 use super::{Design, Disturbance, DisturbanceKind, Incomparable, Metric};
 use crate::analysis::lists::median;
+use crate::figures::void;
 use crate::results::{BUSY_MACHINE, Coordinates, Leaders, StoredRun, WORLD, default_of, voiding_codes};
 use crate::text::time_text;
 
@@ -125,10 +125,7 @@ pub(super) fn voids(pairs: &[Pair<'_>]) -> Vec<String> {
 
 /// Returns a note with the number of points whose repetitions had different leaders, where figures depend on the leader.
 pub(super) fn other_leaders(pairs: &[Pair<'_>]) -> Option<String> {
-    let led_by = |line: &Json| {
-        let leaders = Leaders::deserialize(line.get("leaders")?).ok()?;
-        leaders.uneven.then(|| leaders.names())
-    };
+    let led_by = |line: &Json| Leaders::deserialize(&line["leaders"]).ok()?.that_matter(line["faults"][0].is_object());
     let differ = |pair: &&Pair<'_>| {
         let names: BTreeSet<String> = pair.base.iter().chain(pair.new).filter_map(led_by).collect();
         names.len() > 1

@@ -25,6 +25,7 @@
 use std::collections::BTreeSet;
 
 use crate::analysis::lists::listed;
+use crate::analysis::points::amount;
 use crate::results::{Coordinates, StoredRun, WORLD};
 
 pub mod cli;
@@ -32,15 +33,14 @@ mod disturbance;
 mod interleave;
 mod markdown;
 mod matching;
-pub(crate) mod metric;
 pub mod statistics;
 
+pub use crate::figures::{Figure as Metric, Unit};
 use disturbance::DRIFT;
 pub use disturbance::{Disturbance, DisturbanceKind};
 pub(crate) use interleave::{INTERLEAVED, wait};
 pub use interleave::{InterleaveError, Interleaving, SIDES, end_with_conductor, interleave};
 use matching::{Axes, Sample, apart, circumstances, design, disjoint, lost, only, other_leaders, pairs, voids};
-pub use metric::{Metric, Unit};
 use statistics::{ALPHA, benjamini_hochberg, detectable_change, median, observations_needed};
 pub use statistics::{Design, least_observations};
 
@@ -209,7 +209,9 @@ impl Comparison {
             axes.shared.iter().copied().filter(|axis| base.varies(axis) || new.varies(axis)).collect();
         let design = design(base, new, &mut notes);
         let mut pairs = pairs(base, new, &axes, &mut notes);
-        pairs.sort_by_key(|pair| only(pair.point, &shown));
+        // The bits of a positive number are ordered like the number.
+        let order = |(axis, value): (String, String)| (axis, amount(&value).map(f64::to_bits), value);
+        pairs.sort_by_cached_key(|pair| only(pair.point, &shown).into_iter().map(order).collect::<Vec<_>>());
         notes.extend(voids(&pairs));
         notes.extend(other_leaders(&pairs));
         let lost = lost(base, &pairs, metrics);

@@ -9,10 +9,10 @@ use crate::analysis::compare::{Metric, Unit};
 use crate::results::StoredRun;
 
 /// Returns a line for each point and repetition, after the properties of the host by which benchstat groups.
-pub(super) fn benchstat(run: &StoredRun) -> Vec<Document> {
+pub(super) fn benchstat(run: &StoredRun, metrics: &[Metric]) -> Vec<Document> {
     let host = |name: &str| run.fingerprint.get(name).map_or("unknown", String::as_str);
     let mut text = format!("pkg: quorumbench/{}\ncpu: {}\n", word(run.name()), host("cpu"));
-    let metrics = || Metric::ALL.into_iter().filter(|metric| metric.by_default);
+    let metrics = || metrics.iter().copied();
     for metric in metrics() {
         let better = if metric.more_is_better { "higher" } else { "lower" };
         let _ = writeln!(text, "Unit {} better={better}", unit(metric));

@@ -7,7 +7,10 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 
 use super::document::Document;
-use super::{Format, export, notes, wide};
+use super::tables::wide_of;
+use super::{Format, export_of, notes};
+use crate::analysis::compare::cli::metric;
+use crate::figures::Figure;
 use crate::results::{self, StoredRun, replace};
 use crate::text::console::{Failure, note, print};
 
@@ -25,6 +28,10 @@ pub(crate) struct ExportArgs {
     /// Writes csv with one line per point, with the metrics as columns, for spreadsheets and data frames
     #[arg(long)]
     wide: bool,
+    /// A figure to export; may be given several times [default: all for csv and prometheus, and otherwise those that
+    /// `quorumbench list figures` marks]
+    #[arg(long = "metric", value_name = "METRIC", value_parser = metric)]
+    metrics: Vec<Figure>,
     /// The output file, or folder for hgrm and github-action [default: standard output]
     #[arg(long, value_name = "PATH")]
     out: Option<PathBuf>,
@@ -48,6 +55,11 @@ impl ExportArgs {
         if self.wide && self.format != Format::Csv {
             return Err(Failure::usage("--wide goes with --format csv"));
         }
+        if !self.metrics.is_empty() && matches!(self.format, Format::Hlog | Format::Hgrm | Format::Json) {
+            return Err(Failure::usage("this format has whole results, and no choice of figures: leave --metric out"));
+        }
+        let named = Figure::all().filter(|figure| self.metrics.contains(figure));
+        let figures = if self.metrics.is_empty() { self.format.usual_figures() } else { named.collect() };
         let mut paths = results::runs_in(&self.runs);
         if !self.format.takes_several() {
             // An interleaved run is represented by its new build.
@@ -60,9 +72,9 @@ impl ExportArgs {
             runs.dedup_by(|one, other| one.manifest == other.manifest && one.points == other.points);
             one_experiment(&runs)?;
         }
-        let documents = if self.wide { wide(&runs) } else { export(&runs, self.format) };
+        let documents = if self.wide { wide_of(&runs, &figures) } else { export_of(&runs, self.format, &figures) };
         if !documents.is_empty() {
-            notes(&runs, self.format).iter().for_each(|line| note(&format!("note: {line}")));
+            notes(&runs, self.format, &figures).iter().for_each(|line| note(&format!("note: {line}")));
         }
         match (&self.out, &documents[..]) {
             (_, []) if paths.len() > 1 => {

@@ -7,15 +7,15 @@ use crate::analysis::compare::Metric;
 use crate::results::StoredRun;
 
 /// Returns Bencher's metric format. Names begin with the experiment's, because a project has a single list of benchmarks.
-pub(super) fn bencher(run: &StoredRun) -> Vec<Document> {
+pub(super) fn bencher(run: &StoredRun, metrics: &[Metric]) -> Vec<Document> {
     let labels = Labels::of([run]);
     let mut benchmarks = Map::new();
     for (point, lines) in &run.points {
         let measure = |summary: Summary| {
-            let value = json!({"value": summary.median, "lower_value": summary.least, "upper_value": summary.most});
+            let value = json!({"value": summary.value, "lower_value": summary.least, "upper_value": summary.most});
             (measure(summary.metric).to_owned(), value)
         };
-        let measures: Map<String, Json> = summaries(lines).into_iter().map(measure).collect();
+        let measures: Map<String, Json> = summaries(lines, metrics).into_iter().map(measure).collect();
         if !measures.is_empty() {
             let label = labels.name(run, point);
             let name = if label == run.name() { label } else { format!("{}/{label}", run.name()) };
@@ -34,13 +34,13 @@ fn measure(metric: Metric) -> &'static str {
 }
 
 /// Returns two files for github-action-benchmark: `customSmallerIsBetter` and `customBiggerIsBetter`.
-pub(super) fn github_action(run: &StoredRun) -> Vec<Document> {
+pub(super) fn github_action(run: &StoredRun, metrics: &[Metric]) -> Vec<Document> {
     let labels = Labels::of([run]);
     let mut files = [("smaller-is-better.json", Vec::new()), ("bigger-is-better.json", Vec::new())];
     for (point, lines) in &run.points {
         // The action shows a name in a table's cell, between backticks.
         let name = percent_encoded(&labels.name(run, point), |c| matches!(c, '|' | '`') || c.is_control());
-        for summary in summaries(lines) {
+        for summary in summaries(lines, metrics) {
             let (_, entries) = &mut files[usize::from(summary.metric.more_is_better)];
             entries.push(entry(&name, &summary));
         }
@@ -50,12 +50,12 @@ pub(super) fn github_action(run: &StoredRun) -> Vec<Document> {
 }
 
 fn entry(label: &str, summary: &Summary) -> Json {
-    let Summary { metric, median, least, most, repetitions } = summary;
+    let Summary { metric, value, least, most, repetitions } = summary;
     json!({
         "name": format!("{label} {}", metric.name),
-        "value": median,
+        "value": value,
         "unit": metric.unit.name(),
         "range": format!("{least} to {most}"),
-        "extra": format!("median of {repetitions} repetitions"),
+        "extra": format!("{} of {repetitions} repetitions", metric.combine.name()),
     })
 }

@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value as Json;
 
 use crate::analysis::compare::Metric;
-use crate::analysis::compare::statistics::median;
-use crate::analysis::lists::listed;
+use crate::analysis::estimate::Estimate;
+use crate::analysis::lists::{bounds, listed};
+use crate::figures::Combine;
 use crate::results::{Coordinates, StoredRun};
 
 /// File in an export format.
@@ -70,26 +71,22 @@ pub(super) fn percent_encoded(text: &str, is_special: impl Fn(char) -> bool) -> 
 }
 
 /// Metric over the repetitions of a point.
-pub(crate) struct Summary {
-    pub(crate) metric: Metric,
-    pub(crate) median: f64,
+pub(super) struct Summary {
+    pub(super) metric: Metric,
+    /// The value as tables have it: the median, or the sum or the worst where the figure says so.
+    pub(super) value: f64,
     pub(super) least: f64,
     pub(super) most: f64,
     pub(super) repetitions: usize,
 }
 
-/// Summarises the metrics that are compared by default.
-pub(crate) fn summaries(lines: &[Json]) -> Vec<Summary> {
-    summaries_of(lines, |metric| metric.by_default)
-}
-
-/// Summarises the metrics that are `wanted`.
-pub(super) fn summaries_of(lines: &[Json], wanted: impl Fn(&Metric) -> bool) -> Vec<Summary> {
-    let summary = |metric: Metric| {
-        let mut values: Vec<f64> = lines.iter().filter_map(|line| metric.of(line)).collect();
-        values.sort_unstable_by(f64::total_cmp);
-        let (&least, &most) = (values.first()?, values.last()?);
-        Some(Summary { metric, median: median(&values), least, most, repetitions: values.len() })
+/// Summarises those of the metrics that some line has.
+pub(super) fn summaries(lines: &[Json], metrics: &[Metric]) -> Vec<Summary> {
+    let summary = |&metric: &Metric| {
+        let Estimate { value, values, .. } =
+            Estimate::of(metric, lines.iter().filter_map(|line| metric.of(line)).collect())?;
+        let [least, most] = if metric.combine == Combine::Sum { [value; 2] } else { bounds(values.iter().copied()) };
+        Some(Summary { metric, value, least, most, repetitions: values.len() })
     };
-    Metric::ALL.into_iter().filter(wanted).filter_map(summary).collect()
+    metrics.iter().filter_map(summary).collect()
 }

@@ -25,6 +25,7 @@
 
 use serde_json::{Value as Json, json};
 
+use crate::figures::Figure;
 use crate::results::StoredRun;
 
 mod benchstat;
@@ -37,7 +38,6 @@ mod prometheus;
 mod tables;
 
 pub use document::Document;
-pub(crate) use document::{Summary, summaries};
 pub use tables::wide;
 
 /// Format of another tool.
@@ -68,29 +68,40 @@ impl Format {
     pub fn makes_several(self) -> bool {
         matches!(self, Self::Hgrm | Self::GithubAction)
     }
+
+    /// Returns the figures to export if none are named. Services that draw each figure get those that are compared by default.
+    fn usual_figures(self) -> Vec<Figure> {
+        Figure::all().filter(|figure| figure.by_default || matches!(self, Self::Csv | Self::Prometheus)).collect()
+    }
 }
 
 /// Exports runs, which are sorted from the oldest to the newest, as one file, or several if the format [does
 /// so](Format::makes_several). Returns no file if the runs have no data for the format.
 pub fn export(runs: &[StoredRun], format: Format) -> Vec<Document> {
-    let each = |one: fn(&StoredRun) -> Vec<Document>| runs.iter().flat_map(one).collect();
+    export_of(runs, format, &format.usual_figures())
+}
+
+/// Exports these figures, in the formats that have figures.
+fn export_of(runs: &[StoredRun], format: Format, figures: &[Figure]) -> Vec<Document> {
+    let each =
+        |one: fn(&StoredRun, &[Figure]) -> Vec<Document>| runs.iter().flat_map(|run| one(run, figures)).collect();
     match format {
-        Format::Hlog => each(histograms::hlog),
-        Format::Hgrm => each(histograms::hgrm),
-        Format::Csv => tables::csv(runs),
+        Format::Hlog => runs.iter().flat_map(histograms::hlog).collect(),
+        Format::Hgrm => runs.iter().flat_map(histograms::hgrm).collect(),
+        Format::Csv => tables::csv(runs, figures),
         Format::Json => vec![whole(runs)],
         Format::Benchstat => each(benchstat::benchstat),
         Format::Bencher => each(dashboards::bencher),
         Format::GithubAction => each(dashboards::github_action),
         Format::Otava if runs.is_empty() => Vec::new(),
-        Format::Otava => otava::History::of(runs).documents(),
+        Format::Otava => otava::History::of(runs, figures).documents(),
         Format::Prometheus => each(prometheus::prometheus),
     }
 }
 
 /// Returns notes on runs that the files leave out.
-fn notes(runs: &[StoredRun], format: Format) -> Vec<String> {
-    if format == Format::Otava { otava::History::of(runs).notes() } else { Vec::new() }
+fn notes(runs: &[StoredRun], format: Format, figures: &[Figure]) -> Vec<String> {
+    if format == Format::Otava { otava::History::of(runs, figures).notes() } else { Vec::new() }
 }
 
 /// Returns a document with the manifests and result lines of all runs.

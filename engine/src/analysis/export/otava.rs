@@ -7,7 +7,7 @@ use serde_json::Value as Json;
 
 use super::document::{Document, Labels, summaries};
 use super::tables::{as_text, csv_text};
-use crate::analysis::compare::metric::void;
+use crate::figures::{Figure, void};
 use crate::results::{Machines, StoredRun};
 
 /// Median of each metric at each point of a run, by column.
@@ -27,12 +27,14 @@ impl<'a> History<'a> {
     /// The columns are those that all sound runs have. A run is not sound if it ended early, answered nothing at some
     /// point, or lacks figures that runs before and after it have. Such runs are left out unless they have all
     /// columns.
-    pub(super) fn of(runs: &'a [StoredRun]) -> Self {
+    pub(super) fn of(runs: &'a [StoredRun], wanted: &[Figure]) -> Self {
         let labels = Labels::of(runs);
         let figures = |run: &StoredRun| -> Figures {
             let of_point = |(point, lines): (_, &Vec<Json>)| {
                 let label = labels.name(run, point);
-                summaries(lines).into_iter().map(move |each| (format!("{label} {}", each.metric.name), each.median))
+                summaries(lines, wanted)
+                    .into_iter()
+                    .map(move |each| (format!("{label} {}", each.metric.name), each.value))
             };
             run.points.iter().flat_map(of_point).collect()
         };

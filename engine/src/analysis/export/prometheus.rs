@@ -10,7 +10,7 @@ use crate::analysis::compare::{Metric, Unit};
 use crate::results::StoredRun;
 
 /// Returns a gauge for each metric, with a sample for each point and repetition, labelled with the axes that vary.
-pub(super) fn prometheus(run: &StoredRun) -> Vec<Document> {
+pub(super) fn prometheus(run: &StoredRun, metrics: &[Metric]) -> Vec<Document> {
     let labels = Labels::of([run]);
     let mut samples = Vec::new();
     for (point, lines) in &run.points {
@@ -28,7 +28,7 @@ pub(super) fn prometheus(run: &StoredRun) -> Vec<Document> {
         }
     }
     let mut text = String::new();
-    for metric in Metric::ALL {
+    for &metric in metrics {
         let (name, scale) = name(metric);
         let mut values = samples.iter().filter_map(|(labels, line)| Some((labels, metric.of(line)?))).peekable();
         if values.peek().is_some() {

@@ -2,13 +2,13 @@
 
 use serde_json::Value as Json;
 
-use super::document::{Document, Labels, Summary, summaries_of};
+use super::document::{Document, Labels, Summary, summaries};
 use crate::analysis::compare::{Metric, Unit};
 use crate::results::{Coordinates, StoredRun};
 
 /// Returns the long form: a line for each point, repetition and metric, with a column for each axis that varies in
 /// any run.
-pub(super) fn csv(runs: &[StoredRun]) -> Vec<Document> {
+pub(super) fn csv(runs: &[StoredRun], metrics: &[Metric]) -> Vec<Document> {
     let axes = axes_of(runs);
     let ends = ["repetition", "metric", "value", "unit"];
     let mut table = vec![head(&axes, &ends)];
@@ -17,7 +17,7 @@ pub(super) fn csv(runs: &[StoredRun]) -> Vec<Document> {
             let beginning = beginning(run, point, &axes);
             for (number, line) in lines.iter().enumerate() {
                 let repetition = line.get("repetition").and_then(Json::as_u64).unwrap_or(number as u64).to_string();
-                for (metric, value) in Metric::ALL.iter().filter_map(|metric| Some((metric, metric.of(line)?))) {
+                for (metric, value) in metrics.iter().filter_map(|metric| Some((metric, metric.of(line)?))) {
                     let ends = [&repetition, metric.name, &value.to_string(), metric.unit.name()];
                     table.push(beginning.iter().map(String::as_str).chain(ends).map(str::to_owned).collect());
                 }
@@ -27,26 +27,30 @@ pub(super) fn csv(runs: &[StoredRun]) -> Vec<Document> {
     documents(&table)
 }
 
-/// Returns the wide form for spreadsheets: a line for each point, with a column for the median of each metric. No
+/// Returns the wide form for spreadsheets: a line for each point, with a column for each metric. No
 /// file if there are no figures.
 pub fn wide(runs: &[StoredRun]) -> Vec<Document> {
+    wide_of(runs, &Metric::ALL)
+}
+
+pub(super) fn wide_of(runs: &[StoredRun], metrics: &[Metric]) -> Vec<Document> {
     let axes = axes_of(runs);
     let rows = runs.iter().flat_map(|run| run.points.iter().map(move |(point, lines)| (run, point, lines)));
     let rows: Vec<(Vec<String>, usize, Vec<Summary>)> = rows
-        .map(|(run, point, lines)| (beginning(run, point, &axes), lines.len(), summaries_of(lines, |_| true)))
+        .map(|(run, point, lines)| (beginning(run, point, &axes), lines.len(), summaries(lines, metrics)))
         .filter(|(.., summaries)| !summaries.is_empty())
         .collect();
     let has = |metric: &Metric| rows.iter().any(|(.., summaries)| summaries.iter().any(|each| each.metric == *metric));
-    let metrics: Vec<Metric> = Metric::ALL.into_iter().filter(has).collect();
+    let metrics: Vec<Metric> = metrics.iter().copied().filter(has).collect();
     let columns: Vec<String> = metrics.iter().map(|&metric| column(metric)).collect();
     let ends: Vec<&str> = std::iter::once("repetitions").chain(columns.iter().map(String::as_str)).collect();
     let mut table = vec![head(&axes, &ends)];
     for (beginning, repetitions, summaries) in rows {
-        let median = |metric: &Metric| {
+        let value = |metric: &Metric| {
             let summary = summaries.iter().find(|summary| summary.metric == *metric);
-            summary.map_or_else(String::new, |summary| summary.median.to_string())
+            summary.map_or_else(String::new, |summary| summary.value.to_string())
         };
-        let figures = metrics.iter().map(median);
+        let figures = metrics.iter().map(value);
         table.push(beginning.into_iter().chain([repetitions.to_string()]).chain(figures).collect());
     }
     documents(&table)

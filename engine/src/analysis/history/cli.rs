@@ -23,8 +23,8 @@ pub(crate) struct HistoryArgs {
     /// The folder that contains the runs' folders
     #[arg(value_name = "DIR", default_value = "results")]
     folder: PathBuf,
-    /// A metric to draw; may be given several times [default: throughput and p99 for commands; rounds and traffic for
-    /// gossip; bytes-per-update for crdt and database]
+    /// A metric to draw; may be given several times [default: throughput, p99 and no-service for commands; rounds and
+    /// traffic for gossip; bytes-per-update for crdt and database; all-know for SWIM]
     #[arg(long = "metric", value_name = "METRIC", value_parser = metric)]
     metrics: Vec<Metric>,
     /// Significance level: the probability that one test mistakes noise for a change
@@ -44,10 +44,10 @@ Examples:
   quorumbench history results --metric p99.9 --metric cpu
   quorumbench history results --json | jq '.series[].changes'
 
-A run is one value, the median over its repetitions. Changes are found by e-divisive means (Matteson and James 2014):
+A run is one value: the median over its repetitions, or the sum of a count such as errors. Changes are found by e-divisive means (Matteson and James 2014):
 it splits the series where the two parts differ most, and tests that split against 1,000 random permutations.";
 
-const BY_DEFAULT: [&str; 5] = ["throughput", "p99", "rounds", "traffic", "bytes-per-update"];
+const BY_DEFAULT: [&str; 7] = ["throughput", "p99", "no-service", "rounds", "traffic", "bytes-per-update", "all-know"];
 
 impl HistoryArgs {
     pub(crate) fn execute(&self) -> Result<u8, Failure> {

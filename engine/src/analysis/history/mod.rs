@@ -15,8 +15,9 @@ use std::path::{Path, PathBuf};
 use serde_json::Value as Json;
 
 use crate::analysis::compare::Metric;
-use crate::analysis::compare::metric::void;
 use crate::analysis::compare::statistics::median;
+use crate::analysis::estimate::Estimate;
+use crate::figures::void;
 use crate::results::{BUSY_MACHINE, Coordinates, StoredRun, voiding_codes};
 
 mod changes;
@@ -58,7 +59,7 @@ pub struct Value {
     pub started: String,
     /// Commit that was measured; empty if unknown.
     pub commit: String,
-    /// Median over the repetitions. Repetitions that answered nothing count as the worst times and costs.
+    /// Median over the repetitions, or the sum of a count of harm. Repetitions that answered nothing count as the worst times and costs.
     pub value: f64,
 }
 
@@ -132,7 +133,7 @@ impl History {
                 let lines = if is_disturbed { lines.iter().collect() } else { quiet };
                 for (place, metric) in metrics.iter().enumerate() {
                     let values: Vec<f64> = lines.iter().filter_map(|line| metric.rank_value(line)).collect();
-                    let value = if values.is_empty() { f64::INFINITY } else { median(&values) };
+                    let value = Estimate::of(*metric, values).map_or(f64::INFINITY, |estimate| estimate.value);
                     if value.is_finite() {
                         let figure = Figure { run, value, is_disturbed };
                         series.entry((run.name().to_owned(), shown.clone(), place)).or_default().push(figure);

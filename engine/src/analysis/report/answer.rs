@@ -2,26 +2,23 @@
 
 use std::collections::BTreeSet;
 
-use serde::de::DeserializeOwned;
 use serde_json::Value as Json;
 
 use super::document::{Badge, Document, Level, REPORT_SCHEMA, Section};
-use super::material::{Group, Material, run_names};
-use crate::analysis::answer::{answer, partial};
-use crate::results::{
-    CONVERGENCE_SCHEMA, DETECTION_SCHEMA, EPIDEMIC_SCHEMA, PointResult, StoredRun, WORLD, voiding_codes,
-};
+use crate::analysis::answer::Answer;
+use crate::analysis::points::{BadLine, Group, run_names};
+use crate::results::{PointResult, StoredRun, WORLD, voiding_codes};
 
 /// Creates the document of these runs from its sections.
-pub(super) fn document(runs: &[StoredRun], material: &Material, sections: Vec<Section>) -> Document {
-    Document {
+pub(super) fn document(runs: &[StoredRun], groups: &[Group], sections: Vec<Section>) -> Result<Document, BadLine> {
+    Ok(Document {
         schema: REPORT_SCHEMA,
         title: run_names(runs).join(" and "),
         asked: runs.iter().map(asked).collect(),
-        answer: answers(runs, material),
-        badges: badges(runs, material),
+        answer: answers(runs)?,
+        badges: badges(runs, groups),
         sections,
-    }
+    })
 }
 
 /// Returns the question in the run's config, or else the axes that it varies.
@@ -37,36 +34,23 @@ fn asked(run: &StoredRun) -> String {
 
 /// Returns the same sentences as the terminal: first the answer of each run, then the rest. With several runs, each
 /// sentence has the run's name.
-fn answers(runs: &[StoredRun], material: &Material) -> Vec<String> {
+fn answers(runs: &[StoredRun]) -> Result<Vec<String>, BadLine> {
     let (mut first, mut rest) = (Vec::new(), Vec::new());
-    for (index, (run, name)) in runs.iter().zip(run_names(runs)).enumerate() {
-        let lines = || run.points.values().flatten();
-        let commands = material.commands.points.iter().filter(|point| point.run == index);
-        let said = answer(
-            commands.flat_map(|point| &point.results),
-            &results(lines(), EPIDEMIC_SCHEMA),
-            &results(lines(), CONVERGENCE_SCHEMA),
-            &results(lines(), DETECTION_SCHEMA),
-        );
-        let planned = run.manifest.get("planned_points").and_then(Json::as_u64).unwrap_or_default();
-        let said = partial(said, lines().count(), planned as usize);
-        let mut said = said.into_iter().map(|line| if runs.len() > 1 { format!("{name}: {line}") } else { line });
+    for (run, name) in runs.iter().zip(run_names(runs)) {
+        let said = Answer::of(run)?.sentences.into_iter();
+        let mut said = said.map(|line| if runs.len() > 1 { format!("{name}: {line}") } else { line });
         first.extend(said.next());
         rest.extend(said);
     }
     first.extend(rest);
-    first
-}
-
-/// Parses the lines with this schema. Lines in an older format are left out of the answer.
-fn results<'a, R: DeserializeOwned>(lines: impl Iterator<Item = &'a Json>, schema: &str) -> Vec<R> {
-    lines.filter(|line| line["schema"] == schema).filter_map(|line| R::deserialize(line).ok()).collect()
+    Ok(first)
 }
 
 /// Returns signs of how far the results can be trusted.
-fn badges(runs: &[StoredRun], material: &Material) -> Vec<Badge> {
+fn badges(runs: &[StoredRun], groups: &[Group]) -> Vec<Badge> {
+    let commands = &groups[0];
     let mut badges = Vec::new();
-    let points = || material.groups().into_iter().flat_map(|group| &group.points);
+    let points = || groups.iter().flat_map(|group| &group.points);
     badges.extend(runs.iter().filter_map(unfinished));
     for world in points().map(|point| point.axis(WORLD)).collect::<BTreeSet<_>>() {
         let why = match world {
@@ -78,7 +62,7 @@ fn badges(runs: &[StoredRun], material: &Material) -> Vec<Badge> {
         badges.push(badge(Level::Plain, text, why));
     }
     for closed in [false, true] {
-        if material.commands.points.iter().any(|point| point.is_closed() == closed) {
+        if commands.points.iter().any(|point| point.is_closed() == closed) {
             let (text, why) = if closed {
                 ("closed loop", "a fixed number of commands is in flight: it finds the peak, and flatters latency")
             } else {
@@ -95,12 +79,13 @@ fn badges(runs: &[StoredRun], material: &Material) -> Vec<Badge> {
             _ => format!("{least} to {most} repetitions"),
         };
         badges.push(match least {
+            0 | 1 if commands.points.is_empty() => badge(Level::Plain, text, "its intervals come from its trials"),
             0 | 1 => badge(Level::Doubtful, text, "a single run says nothing of how far runs lie apart"),
             _ => badge(Level::Plain, text, "each on a fresh cluster"),
         });
     }
-    let results = || material.commands.results();
-    if !material.commands.points.is_empty() && results().all(PointResult::is_verified) {
+    let results = || commands.results();
+    if !commands.points.is_empty() && results().all(PointResult::is_verified) {
         if results().any(|result| result.axis("scheme") == "none" || result.axis("mode") == "stale") {
             let why = "all logs were verified, but stale reads are not linearizable and the scheme none is not atomic";
             badges.push(badge(Level::Plain, "checked".into(), why));
@@ -108,8 +93,8 @@ fn badges(runs: &[StoredRun], material: &Material) -> Vec<Badge> {
             badges.push(badge(Level::Good, "checked".into(), "all that was measured was verified to be linearizable"));
         }
     }
-    badges.extend(void(&material.commands));
-    badges.extend(doubtful(&material.commands));
+    badges.extend(void(commands));
+    badges.extend(doubtful(commands));
     if runs.iter().any(|run| run.fingerprint.get("profile").is_some_and(|profile| profile == "debug")) {
         badges.push(badge(Level::Bad, "debug build".into(), "built without optimisation: the figures say nothing"));
     }

@@ -2,6 +2,7 @@
 
 use super::document::{Axis, Unit};
 use crate::analysis::lists::bounds;
+use crate::figures::{Figure, Scale};
 use crate::text::{digits, short_time_text, thousands, time_text, trimmed};
 
 /// Ratio of the largest to the smallest value from which an axis is logarithmic.
@@ -62,6 +63,17 @@ impl Axis {
 }
 
 impl Unit {
+    pub(super) fn of(figure: Figure) -> Self {
+        match figure.scale {
+            Scale::PerSecond => Self::PerSecond,
+            Scale::Time => Self::Nanoseconds,
+            Scale::Share | Scale::Percent => Self::Share,
+            Scale::Times => Self::Times,
+            Scale::Bytes => Self::Bytes,
+            Scale::Number => Self::Number,
+        }
+    }
+
     /// Formats a value with its unit.
     pub fn text(self, value: f64) -> String {
         match self {

@@ -3,7 +3,9 @@
 use serde_json::Value as Json;
 
 use super::document::{Axis, Chart, Dot, Figure, Key, Section, Series, Unit};
-use super::material::{Group, Point, Varied, divide, lines};
+use super::material::{divide, lines};
+use crate::analysis::points::{Group, Point, Varied};
+use crate::figures;
 use crate::results::WORLD;
 
 /// Axis for the number of nodes.
@@ -81,8 +83,8 @@ pub(super) fn rounds(group: &Group) -> Option<Section> {
     let figure =
         |(index, (title, points)): (usize, (String, Vec<&Point>))| rounds_figure(index, title, &points, &together);
     let figures = group.apart(&apart).into_iter().enumerate().map(figure).collect();
-    let text = "Until the last node is reached that ever is: the mean over the trials, with its 95 % interval, or, over several \
-                repetitions, their median with their least and most. Dashed: what the literature says, where it says it.";
+    let text = "Until the last node is reached that ever is: the mean over the trials with its interval, and the median over \
+                several repetitions. Dashed: what the literature says, where it says it.";
     Section { figures, ..Section::new("rounds", "Rounds by number of nodes", &[text]) }.unless_empty()
 }
 
@@ -114,11 +116,10 @@ fn nodes(point: &Point) -> Option<f64> {
 }
 
 fn measured(point: &Point) -> Option<Dot> {
-    let dot = Dot::of(nodes(point)?, &point.each("/epidemic/rounds_last/mean"))?;
-    let half = point.median("/epidemic/rounds_last/half_interval");
-    Some(Dot { y_range: dot.y_range.or(half.map(|half| [dot.y - half, dot.y + half])), ..dot })
+    let rounds = figures::Figure::known("rounds");
+    Some(Dot { y_range: point.estimate(rounds)?.interval, ..Dot::of(nodes(point)?, &point.each(rounds))? })
 }
 
 fn in_theory(point: &Point) -> Option<Dot> {
-    Some(Dot { x: nodes(point)?, y: point.median("/epidemic/theory/rounds_last")?, ..Dot::default() })
+    Some(Dot { x: nodes(point)?, y: point.theory(figures::Figure::known("rounds"))?, ..Dot::default() })
 }

@@ -1,30 +1,14 @@
 //! Tables with shaded cells: protocols side by side, and sweeps over two axes.
 
 use super::document::{Cell, Column, Row, Section, Table, Unit};
-use super::material::{Group, Measure, Point, Varied, less, more};
 use crate::analysis::lists::bounds;
+use crate::analysis::points::{Group, Point, Varied};
+use crate::figures::{COMMANDS, Figure};
 use crate::results::WORLD;
 
-const THROUGHPUT: Measure<'_> = more("commands/s", "/completed_per_s", Unit::PerSecond);
-const P50: Measure<'_> = less("p50", "/response_ns/p50", Unit::Nanoseconds);
-const P99: Measure<'_> = less("p99", "/response_ns/p99", Unit::Nanoseconds);
-
 /// Open loops are compared by response time, since they answer the offered rate; closed loops by throughput first.
-const OPEN: [Measure<'_>; 2] = [P50, P99];
-const CLOSED: [Measure<'_>; 2] = [THROUGHPUT, P50];
-const EPIDEMIC: [Measure<'_>; 3] = [
-    less("round of the last arrival", "/epidemic/rounds_last/mean", Unit::Number),
-    less("traffic a node", "/epidemic/traffic/mean", Unit::Number),
-    less("share of nodes left out", "/epidemic/residue/mean", Unit::Share),
-];
-const DETECTION: [Measure<'_>; 2] = [
-    less("share of probes that are false alarms", "/detection/false_alarms/mean", Unit::Share),
-    less("share of nodes falsely declared dead", "/detection/false_deaths/mean", Unit::Share),
-];
-const CONVERGENCE: [Measure<'_>; 2] = [
-    less("bytes an update", "/convergence/bytes/all/mean", Unit::Bytes),
-    less("rounds until all agree", "/convergence/rounds/mean", Unit::Number),
-];
+const OPEN: [&str; 2] = ["p50", "p99"];
+const CLOSED: [&str; 2] = ["throughput", "p50"];
 
 /// Compares protocols on the same workloads, as ratios to `echo` if it was measured, or else to the best.
 pub(super) fn matrix(group: &Group) -> Option<Section> {
@@ -36,7 +20,7 @@ pub(super) fn matrix(group: &Group) -> Option<Section> {
         rows.iter_mut().for_each(|(_, points)| points.retain(|point| point.is_closed() == closed));
         rows.retain(|(_, points)| points.len() > 1);
         if !rows.is_empty() {
-            tables.extend(figures.iter().map(|figure| ratios(figure, closed, protocols, &rows)));
+            tables.extend(figures.iter().map(|figure| ratios(Figure::known(figure), closed, protocols, &rows)));
         }
     }
     let text = "Each row is one workload; its protocols stand over echo, one server that replicates nothing, or over the best \
@@ -44,11 +28,11 @@ pub(super) fn matrix(group: &Group) -> Option<Section> {
     Section { tables, ..Section::new("matrix", "Protocols by workload", &[text]) }.unless_empty()
 }
 
-fn ratios(figure: &Measure<'_>, closed: bool, protocols: &Varied, rows: &[(String, Vec<&Point>)]) -> Table {
+fn ratios(figure: Figure, closed: bool, protocols: &Varied, rows: &[(String, Vec<&Point>)]) -> Table {
     let of_row = |(name, points): &(String, Vec<&Point>)| {
         let value = |protocol: &str| {
             let point = points.iter().find(|point| point.axis("protocol") == protocol)?;
-            point.median(figure.pointer).filter(|&value| value > 0.0)
+            point.value(figure).filter(|&value| value > 0.0)
         };
         let values: Vec<Option<f64>> = protocols.values.iter().map(|protocol| value(protocol)).collect();
         let best = |a: f64, b: f64| if figure.more_is_better { a.max(b) } else { a.min(b) };
@@ -67,7 +51,7 @@ fn ratios(figure: &Measure<'_>, closed: bool, protocols: &Varied, rows: &[(Strin
     shade(rows.iter_mut().flat_map(|row| &mut row.cells), figure.more_is_better);
     let over = if protocols.values.iter().any(|protocol| protocol == "echo") { "echo's" } else { "the best" };
     Table {
-        title: format!("{} over {over}, {} loop", figure.title, if closed { "closed" } else { "open" }),
+        title: format!("{} over {over}, {} loop", figure.title(), if closed { "closed" } else { "open" }),
         note: "Medians over the repetitions. Grey rows hold a point to be doubted.".into(),
         names: vec!["workload".into()],
         columns: protocols.values.iter().map(|protocol| column(protocol, Unit::Times)).collect(),
@@ -76,19 +60,21 @@ fn ratios(figure: &Measure<'_>, closed: bool, protocols: &Varied, rows: &[(Strin
 }
 
 /// Returns tables of sweeps over two quantities.
-pub(super) fn heatmaps(groups: [&Group; 4]) -> Option<Section> {
-    let [commands, epidemics, convergences, detections] = groups;
-    let is = |closed: bool| move |point: &Point| point.is_closed() == closed;
-    let mut tables = of_group(commands, &[THROUGHPUT, P99], &is(true));
-    tables.extend(of_group(commands, &OPEN, &is(false)));
-    tables.extend(of_group(epidemics, &EPIDEMIC, &|_| true));
-    tables.extend(of_group(convergences, &CONVERGENCE, &|_| true));
-    tables.extend(of_group(detections, &DETECTION, &|_| true));
+pub(super) fn heatmaps(groups: &[Group]) -> Option<Section> {
+    let mut tables = Vec::new();
+    for group in groups {
+        if group.family.key == COMMANDS.key {
+            tables.extend(of_group(group, &["throughput", "p99"], &Point::is_closed));
+            tables.extend(of_group(group, &OPEN, &|point| !point.is_closed()));
+        } else {
+            tables.extend(of_group(group, group.family.main, &|_| true));
+        }
+    }
     let text = "Medians over the repetitions. The stronger the shade, the worse.";
     Section { tables, ..Section::new("heatmap", "Sweeps over two axes", &[text]) }.unless_empty()
 }
 
-fn of_group(group: &Group, figures: &[Measure<'_>], is: &dyn Fn(&Point) -> bool) -> Vec<Table> {
+fn of_group(group: &Group, figures: &[&str], is: &dyn Fn(&Point) -> bool) -> Vec<Table> {
     let mut quantities: Vec<&Varied> = group.axes_but(&[WORLD]).into_iter().filter(|axis| axis.is_quantity()).collect();
     // Takes the two axes with the most values; of equals, the first.
     quantities.sort_by_key(|axis| std::cmp::Reverse(axis.values.len()));
@@ -97,13 +83,15 @@ fn of_group(group: &Group, figures: &[Measure<'_>], is: &dyn Fn(&Point) -> bool)
     for (name, points) in group.apart(&group.axes_but(&[&down.name, &across.name])) {
         let points: Vec<&Point> = points.into_iter().filter(|point| is(point)).collect();
         if down.varies(&points) && across.varies(&points) {
-            tables.extend(figures.iter().map(|figure| heatmap(figure, &name, &points, down, across)));
+            let figures = figures.iter().map(|name| Figure::known(name));
+            let figures = figures.filter(|&figure| points.iter().any(|point| point.value(figure) > Some(0.0)));
+            tables.extend(figures.map(|figure| heatmap(figure, &name, &points, down, across)));
         }
     }
     tables
 }
 
-fn heatmap(figure: &Measure<'_>, name: &str, points: &[&Point], down: &Varied, across: &Varied) -> Table {
+fn heatmap(figure: Figure, name: &str, points: &[&Point], down: &Varied, across: &Varied) -> Table {
     let at = |row: &str, column: &str| {
         points.iter().find(|point| point.axis(&down.name) == row && point.axis(&across.name) == column)
     };
@@ -111,7 +99,7 @@ fn heatmap(figure: &Measure<'_>, name: &str, points: &[&Point], down: &Varied, a
         let cell = |column: &String| {
             let point = at(value, column);
             let grey = point.is_some_and(|point| !point.doubts().is_empty());
-            Cell { grey, ..Cell::of(point.and_then(|point| point.median(figure.pointer))) }
+            Cell { grey, ..Cell::of(point.and_then(|point| point.value(figure))) }
         };
         let cells: Vec<Cell> = across.values.iter().map(cell).collect();
         Row { names: vec![value.clone()], cells, doubts: Vec::new() }
@@ -120,10 +108,10 @@ fn heatmap(figure: &Measure<'_>, name: &str, points: &[&Point], down: &Varied, a
     rows.retain(|row| row.cells.iter().any(|cell| cell.value.is_some()));
     shade(rows.iter_mut().flat_map(|row| &mut row.cells), figure.more_is_better);
     Table {
-        title: format!("{}, {} by {}", figure.title, down.name, across.name),
+        title: format!("{}, {} by {}", figure.title(), down.name, across.name),
         note: name.to_owned(),
         names: vec![format!("{} \\ {}", down.name, across.name)],
-        columns: across.values.iter().map(|value| column(value, figure.unit)).collect(),
+        columns: across.values.iter().map(|value| column(value, Unit::of(figure))).collect(),
         rows,
     }
 }

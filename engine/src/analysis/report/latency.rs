@@ -1,32 +1,15 @@
 //! Charts of latency over throughput: response times under each load, and the load that is too much.
 
 use super::document::{Axis, Chart, Dot, Figure, Section, Series, Unit, range};
-use super::material::{Group, Point, Varied, lines};
+use super::material::lines;
 use crate::analysis::lists::median;
-use crate::results::warnings::{PERCENTILES, samples_needed};
+use crate::analysis::points::{Group, LOAD, Point, Varied};
+use crate::figures;
 
-/// Axes that set the load.
-pub(super) const LOAD: [&str; 2] = ["rate", "outstanding"];
-
-/// Figure on the vertical axis of a chart.
-struct Measure {
-    name: &'static str,
-    label: &'static str,
-    /// Place in a line, as a JSON pointer (RFC 6901).
-    pointer: &'static str,
-    unit: Unit,
-}
-
-const RESPONSE: [Measure; 2] = [
-    Measure { name: "p50", label: "p50 response time", pointer: "/response_ns/p50", unit: Unit::Nanoseconds },
-    Measure { name: "p99", label: "p99 response time", pointer: "/response_ns/p99", unit: Unit::Nanoseconds },
-];
-
-/// Further charts where some replicas merge.
-const MERGING: [Measure; 2] = [
-    Measure { name: "p99 staleness", label: "p99 staleness", pointer: "/staleness_ns/p99", unit: Unit::Nanoseconds },
-    Measure { name: "bytes", label: "bytes a command", pointer: "/cost/wire_bytes_per_command", unit: Unit::Bytes },
-];
+/// Figures on the vertical axes.
+const RESPONSE: [&str; 2] = ["p50", "p99"];
+/// Further figures where some replicas merge.
+const MERGING: [&str; 2] = ["staleness-p99", "wire-bytes"];
 
 /// Returns the section, if any point answered commands under several loads.
 pub(super) fn section(group: &Group) -> Option<Section> {
@@ -47,22 +30,23 @@ pub(super) fn section(group: &Group) -> Option<Section> {
 
 fn figure(index: usize, title: String, points: &[&Point], together: &[&Varied]) -> Figure {
     let (legend, lines) = lines(points, together);
-    let has_staleness = points.iter().any(|point| point.median(MERGING[0].pointer).is_some());
-    let charts = RESPONSE.iter().chain(MERGING.iter().filter(|_| has_staleness)).map(|measure| {
+    let has_staleness = points.iter().any(|point| point.value(figures::Figure::known(MERGING[0])).is_some());
+    let charts = RESPONSE.iter().chain(MERGING.iter().filter(|_| has_staleness)).map(|name| {
+        let measure = figures::Figure::known(name);
         let series: Vec<Series> = (0..).zip(&lines).map(|(key, line)| series(key, line, measure)).collect();
         let all = |of: fn(&Dot) -> (f64, Option<[f64; 2]>)| {
             let dots = series.iter().flat_map(|series| &series.dots).map(of);
             dots.flat_map(|(value, range)| [value].into_iter().chain(range.into_iter().flatten())).collect::<Vec<_>>()
         };
         let x = Axis::fitting("commands/s answered", Unit::PerSecond, &all(|dot| (dot.x, dot.x_range)));
-        let y = Axis::log(measure.label, measure.unit, all(|dot| (dot.y, dot.y_range)));
-        Chart { title: format!("{} by throughput", measure.name), x, y, series, marks: Vec::new() }
+        let y = Axis::log(&measure.title(), Unit::of(measure), all(|dot| (dot.y, dot.y_range)));
+        Chart { title: format!("{} by throughput", measure.title()), x, y, series, marks: Vec::new() }
     });
     Figure { id: format!("latency-{}", index + 1), title, legend, charts: charts.collect() }
 }
 
 /// Returns a line through the points, sorted by load.
-fn series(key: usize, line: &[&Point], measure: &Measure) -> Series {
+fn series(key: usize, line: &[&Point], measure: figures::Figure) -> Series {
     let mut line = line.to_vec();
     // The sort is stable, so points with equal load keep their order.
     line.sort_by(|a, b| load(a).total_cmp(&load(b)));
@@ -77,11 +61,16 @@ fn has_loads(line: &[&Point]) -> bool {
     line.iter().any(|point| load(point).to_bits() != load(line[0]).to_bits())
 }
 
-fn dot(point: &Point, measure: &Measure) -> Option<Dot> {
-    let runs = point.each_pair("/completed_per_s", measure.pointer);
+fn dot(point: &Point, measure: figures::Figure) -> Option<Dot> {
+    let throughput = figures::Figure::known("throughput");
+    let runs: Vec<[f64; 2]> =
+        point.lines.iter().filter_map(|line| Some([throughput.of(line)?, measure.of(line)?])).collect();
     let [xs, ys] = [0, 1].map(|axis| runs.iter().map(|run| run[axis]).collect::<Vec<_>>());
     let mut doubts = point.doubts();
-    doubts.extend(too_few(point, measure.name));
+    let too_few = |[count, needed]: [u64; 2]| {
+        format!("too_few_samples: {} from {count} commands; it wants {needed}", measure.name)
+    };
+    doubts.extend(point.too_few(measure).map(too_few));
     let load = LOAD.iter().find(|axis| !point.axis(axis).is_empty());
     Some(Dot {
         x: median(&xs)?,
@@ -92,12 +81,4 @@ fn dot(point: &Point, measure: &Measure) -> Option<Dot> {
         doubts,
         runs,
     })
-}
-
-/// Returns a warning if a percentile has too few samples behind it.
-pub(super) fn too_few(point: &Point, percentile: &str) -> Option<String> {
-    let &(_, quantile) = PERCENTILES.iter().find(|(name, _)| *name == percentile)?;
-    let (count, needed) =
-        (point.results.iter().map(|result| result.response_ns.count).min()?, samples_needed(quantile));
-    (count < needed).then(|| format!("too_few_samples: {percentile} from {count} commands; it wants {needed}"))
 }

@@ -10,6 +10,7 @@ use std::io;
 use std::path::Path;
 
 use crate::results::{self, StoredRun};
+use crate::spec::Question;
 
 mod answer;
 mod axis;
@@ -27,9 +28,9 @@ mod svg;
 mod tables;
 mod timeline;
 
+pub use super::points::BadLine;
+use super::points::groups;
 use document::Document;
-pub use material::BadLine;
-use material::Material;
 
 /// First parts of the ids of figures: the ids of sections that have figures.
 const FIGURES: [&str; 7] = ["answer", "crash", "latency", "percentiles", "timeline", "coverage", "rounds"];
@@ -46,33 +47,36 @@ impl Report {
     /// # Errors
     /// [`BadLine`] if a result line does not match its schema.
     pub fn of(runs: &[StoredRun]) -> Result<Self, BadLine> {
-        let material = Material::of(runs)?;
-        let (commands, epidemics, convergences) = (&material.commands, &material.epidemics, &material.convergences);
+        let groups = groups(runs)?;
+        let [commands, epidemics, convergences, detections] = &groups[..] else {
+            unreachable!("a group for each family")
+        };
+        let asked: Vec<_> = runs.iter().flat_map(|run| Question::in_resolved(&run.manifest["spec"]).figures).collect();
         let has_faults = commands.results().any(|result| !result.faults.is_empty());
-        let course = timeline::section(runs, commands);
+        let course = timeline::section(runs, commands, &asked);
         let (course_of_fault, course) = if has_faults { (course, None) } else { (None, course) };
         let sections = [
-            bars::section(&material),
+            bars::section(runs, &groups),
             course_of_fault,
             latency::section(commands),
             percentiles::section(commands),
             course,
             grids::matrix(commands),
             gossip::coverage(epidemics, &gossip::UPDATE),
-            gossip::coverage(&material.detections, &gossip::CRASH),
-            tables::detections(&material.detections),
+            gossip::coverage(detections, &gossip::CRASH),
+            tables::section(detections, &asked, "detection", "Failure detection"),
             gossip::rounds(epidemics),
-            grids::heatmaps(material.groups()),
-            tables::transactions(commands),
-            tables::costs(commands),
-            tables::epidemics(epidemics),
-            tables::convergences(convergences),
-            setup::warnings(&material),
+            grids::heatmaps(&groups),
+            tables::section(commands, &asked, "transactions", "Transactions"),
+            tables::section(commands, &asked, "costs", "Results and costs"),
+            tables::section(epidemics, &asked, "epidemics", "Epidemics"),
+            tables::section(convergences, &asked, "convergence", "Bytes until replicas agree"),
+            setup::warnings(&groups),
             setup::config(runs),
             setup::host(runs),
             setup::doctor(runs),
         ];
-        Ok(Self { document: answer::document(runs, &material, sections.into_iter().flatten().collect()) })
+        Ok(Self { document: answer::document(runs, &groups, sections.into_iter().flatten().collect())? })
     }
 
     /// Returns the content of the report.

@@ -3,7 +3,8 @@
 use hdrhistogram::Histogram;
 
 use super::document::{Axis, Chart, Dot, Figure, Section, Series, Unit};
-use super::material::{Group, Point, lines};
+use super::material::lines;
+use crate::analysis::points::{Group, Point};
 use crate::results::decode_histogram;
 use crate::results::warnings::{PERCENTILES, samples_needed};
 

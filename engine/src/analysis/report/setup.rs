@@ -3,20 +3,20 @@
 use serde_json::Value as Json;
 
 use super::document::{Cell, Column, Row, Section, Table, Unit};
-use super::material::{Group, Material, Point, run_names};
 use super::tables;
 use crate::analysis::lists::{distinct, grouped};
+use crate::analysis::points::{Group, Point, run_names};
 use crate::results::{StoredRun, code_of};
 
 /// Returns the kinds of warnings, and the doubtful points.
-pub(super) fn warnings(material: &Material) -> Option<Section> {
-    let warnings = material.groups().into_iter().flat_map(|group| &group.points).flat_map(Point::warnings);
+pub(super) fn warnings(groups: &[Group]) -> Option<Section> {
+    let warnings = groups.iter().flat_map(|group| &group.points).flat_map(Point::warnings);
     let rows = grouped(warnings, |warning| code_of(warning))
         .into_iter()
         .map(|(code, all)| row(vec![code.into()], [Cell::of(Some(all.len() as f64)), Cell::text(all[0])]));
     let note = "Each kind of warning, in how many runs of points it is, and the first of them.";
     let kinds = table("What is to be known", note, vec!["warning".into()], &["runs", "for example"], rows.collect());
-    let tables = kinds.into_iter().chain(material.groups().into_iter().filter_map(doubtful)).collect();
+    let tables = kinds.into_iter().chain(groups.iter().filter_map(doubtful)).collect();
     Section { tables, ..Section::new("warnings", "Warnings", &[]) }.unless_empty()
 }
 

@@ -1,68 +1,90 @@
-//! Charts of throughput and latency by second, with elections and faults.
+//! Charts of throughput and latency over time, with elections and faults.
 
 use std::collections::BTreeMap;
 use std::fs;
 
+use serde::Deserialize;
+use serde_json::Value as Json;
+
 use super::document::{Axis, Chart, Dot, Figure, Mark, Section, Series, Unit};
-use super::material::{Group, Point, lines};
+use super::material::lines;
 use super::tables;
+use crate::analysis::lists::median;
+use crate::analysis::points::{Group, Point};
+use crate::figures;
 use crate::measure::INTERVAL_NS;
-use crate::results::{EventLine, PointResult, StoredRun};
+use crate::results::{EventLine, PointResult, Steps, StoredRun};
 
 /// Fewest intervals that make a chart.
 const FEWEST: usize = 3;
+/// Highest throughput that the axis makes room for, as a multiple of the usual one.
+const MAX_PEAK: f64 = 2.0;
 
 /// Returns the section, if any point lasted long enough.
-pub(super) fn section(runs: &[StoredRun], group: &Group) -> Option<Section> {
+pub(super) fn section(runs: &[StoredRun], group: &Group, asked: &[figures::Figure]) -> Option<Section> {
     let intervals: Vec<Intervals> = runs.iter().map(intervals).collect();
     let (together, facets) = group.facets(&[]);
     let mut figures = Vec::new();
     for (title, points) in facets {
         let (legend, lines) = lines(&points, &together);
         let of_line = |(key, line): (usize, &Vec<&Point>)| {
-            let seconds = |result: &PointResult| seconds(&intervals[line[0].run], &runs[line[0].run], result);
-            line[0].results.iter().map(|result| (key, seconds(result))).collect::<Vec<_>>()
+            let Point { lines, results, run, .. } = line[0];
+            let steps = |(line, result)| stored(line).unwrap_or_else(|| seconds(&intervals[*run], &runs[*run], result));
+            lines.iter().zip(results).map(|repetition| (key, steps(repetition))).collect::<Vec<_>>()
         };
-        let seconds: Vec<(usize, Vec<Second>)> = lines.iter().enumerate().flat_map(of_line).collect();
-        if seconds.iter().all(|(_, seconds)| seconds.len() < FEWEST) {
+        let steps: Vec<(usize, Vec<Step>)> = lines.iter().enumerate().flat_map(of_line).collect();
+        if steps.iter().all(|(_, steps)| steps.len() < FEWEST) {
             continue;
         }
         let marks: Vec<Mark> = lines.iter().enumerate().flat_map(|(key, line)| marks(key, line[0])).collect();
         let charts = vec![
-            chart("Throughput by second", "commands/s answered", Unit::PerSecond, &seconds, &marks, |second| {
-                Some(second.rate)
+            chart("Throughput over time", "commands/s answered", Unit::PerSecond, &steps, &marks, |step| {
+                Some(step.rate)
             }),
-            chart("p99 by second", "p99 response time", Unit::Nanoseconds, &seconds, &marks, |second| second.p99_ns),
+            chart("p99 over time", "p99 response time", Unit::Nanoseconds, &steps, &marks, |step| step.p99_ns),
         ];
         figures.push(Figure { id: format!("timeline-{}", figures.len() + 1), title, legend, charts });
     }
-    let text = "Each repetition is a line. Dashed from top to bottom: elections and faults, with the replica's id; those of \
+    let text = "Each repetition is a line, in steps of a second, and of 50 ms around faults. The peak in which a backlog is \
+                answered may leave the chart. Dashed from top to bottom: elections and faults, with the replica's id; those of \
                 the first repetition are labelled.";
-    Section { figures, tables: tables::faults(group), ..Section::new("timeline", "Second by second", &[text]) }
-        .unless_empty()
+    Section {
+        figures,
+        tables: tables::of_section(group, asked, "timeline"),
+        ..Section::new("timeline", "Over time", &[text])
+    }
+    .unless_empty()
 }
 
 fn chart(
     title: &str,
     label: &str,
     unit: Unit,
-    lines: &[(usize, Vec<Second>)],
+    lines: &[(usize, Vec<Step>)],
     marks: &[Mark],
-    of: fn(&Second) -> Option<f64>,
+    of: fn(&Step) -> Option<f64>,
 ) -> Chart {
     let mut series: Vec<Series> = Vec::new();
-    for &(key, ref seconds) in lines {
-        // Seconds without the figure leave a gap in the line.
-        for stretch in seconds.split(|second| of(second).is_none()).filter(|stretch| !stretch.is_empty()) {
-            let dot = |second: &Second| Some(Dot { x: second.middle, y: of(second)?, ..Dot::default() });
+    for &(key, ref steps) in lines {
+        // Steps without the figure leave a gap in the line.
+        for stretch in steps.split(|step| of(step).is_none()).filter(|stretch| !stretch.is_empty()) {
+            let dot = |step: &Step| Some(Dot { x: step.middle, y: of(step)?, ..Dot::default() });
             series.push(Series { key, dense: true, dots: stretch.iter().filter_map(dot).collect() });
         }
     }
-    let ends = lines.iter().flat_map(|(_, seconds)| seconds).map(|second| second.end);
+    let ends = lines.iter().flat_map(|(_, steps)| steps).map(|step| step.end);
     let x = Axis::linear("since the window opened", Unit::Seconds, ends);
-    let values = series.iter().flat_map(|series| &series.dots).map(|dot| dot.y);
-    let mut y =
-        if unit == Unit::Nanoseconds { Axis::log(label, unit, values) } else { Axis::linear(label, unit, values) };
+    let values: Vec<f64> = series.iter().flat_map(|series| &series.dots).map(|dot| dot.y).collect();
+    let mut y = if unit == Unit::Nanoseconds {
+        Axis::log(label, unit, values)
+    } else {
+        // The backlog of an outage is answered in one step, whose peak would flatten the rest.
+        let usual = series
+            .iter()
+            .filter_map(|line| median(&line.dots.iter().map(|dot| dot.y).filter(|&y| y > 0.0).collect::<Vec<_>>()));
+        let highest = MAX_PEAK * usual.fold(0.0, f64::max);
+        Axis::linear(label, unit, values.into_iter().map(|value| value.min(highest)))
+    };
     if !marks.is_empty() {
         // This leaves room for labels above the lines.
         y.max *= if y.log { (y.max / y.min).sqrt() } else { 1.5 };
@@ -70,15 +92,28 @@ fn chart(
     Chart { title: title.into(), x, y, series, marks: marks.to_vec() }
 }
 
-/// Interval of a repetition; the last may be shorter than a second.
+/// Interval of a repetition.
 #[derive(Clone, Debug)]
-struct Second {
+struct Step {
     /// Seconds since the start of the window.
     middle: f64,
     end: f64,
     rate: f64,
     /// Absent if nothing was answered.
     p99_ns: Option<f64>,
+}
+
+/// Returns the steps of a line with faults.
+fn stored(line: &Json) -> Option<Vec<Step>> {
+    let Steps { until_ns, completed, p99_ns } = Steps::deserialize(line.get("timeline")?).ok()?;
+    let starts = [0].iter().chain(&until_ns);
+    let step = |((&from, &until), (completed, p99_ns)): ((&u64, &u64), (u64, Option<u64>))| Step {
+        middle: from.midpoint(until) as f64 / 1e9,
+        end: until as f64 / 1e9,
+        rate: completed as f64 * 1e9 / until.saturating_sub(from).max(1) as f64,
+        p99_ns: p99_ns.map(|ns| ns as f64),
+    };
+    Some(starts.zip(&until_ns).zip(completed.into_iter().zip(p99_ns)).map(step).collect())
 }
 
 /// Content of a run's `intervals.csv`, by label and repetition.
@@ -107,7 +142,7 @@ fn intervals(run: &StoredRun) -> Intervals {
     intervals
 }
 
-fn seconds(intervals: &Intervals, run: &StoredRun, result: &PointResult) -> Vec<Second> {
+fn seconds(intervals: &Intervals, run: &StoredRun, result: &PointResult) -> Vec<Step> {
     let varied = run.manifest.get("varied").and_then(|varied| varied.as_array()).into_iter().flatten();
     let varied: Vec<&str> = varied.filter_map(|axis| axis.as_str()).collect();
     let rows = intervals.get(&(result.label(&varied), result.repetition)).map(Vec::as_slice).unwrap_or_default();
@@ -117,7 +152,7 @@ fn seconds(intervals: &Intervals, run: &StoredRun, result: &PointResult) -> Vec<
         let length = INTERVAL_NS.min(result.window_ns.saturating_sub(from)).max(1) as f64 / 1e9;
         let from = from as f64 / 1e9;
         let p99_ns = p99_ns.filter(|_| has_times);
-        Second { middle: from + length / 2.0, end: from + length, rate: completed / length, p99_ns }
+        Step { middle: from + length / 2.0, end: from + length, rate: completed / length, p99_ns }
     };
     rows.iter().map(second).collect()
 }

@@ -2,16 +2,18 @@
 
 use std::fmt::Write as _;
 
-use super::row::Row;
-use crate::analysis::lists::grouped;
+use crate::analysis::lists::{grouped, listed};
+use crate::analysis::points::{Group, Point};
+use crate::figures::Figure;
 use crate::results::warnings::is_mostly_lag;
-use crate::results::{FaultLine, Percentiles, PointResult, code_of};
+use crate::results::{FaultLine, Percentiles, PointResult, WORLD, code_of};
 use crate::spec::FaultName;
+use crate::text::prefix;
 use crate::text::terminal::wrap;
 
 /// Warnings of a table's repetitions, by kind.
 pub(super) struct Doubts<'a> {
-    rows: &'a [Row<'a>],
+    rows: &'a [&'a Point],
     kinds: Vec<Kind<'a>>,
 }
 
@@ -26,8 +28,8 @@ struct Kind<'a> {
 }
 
 impl<'a> Doubts<'a> {
-    pub(super) fn of(rows: &'a [Row<'a>]) -> Self {
-        let warnings = rows.iter().flat_map(|row| &row.runs).flat_map(|run| run.doubts());
+    pub(super) fn of(rows: &'a [&'a Point]) -> Self {
+        let warnings = rows.iter().flat_map(|row| &row.results).flat_map(PointResult::doubts);
         let mut letters = 'a'..='z';
         let kinds = grouped(warnings, |warning| code_of(warning)).into_iter().map(|(code, alike)| {
             let noted = rows.iter().filter(|row| is_noted(row, code)).count();
@@ -38,7 +40,7 @@ impl<'a> Doubts<'a> {
     }
 
     /// Returns the letters of the warnings that this row has, but not all rows.
-    pub(super) fn letters(&self, row: &Row<'_>) -> String {
+    pub(super) fn letters(&self, row: &Point) -> String {
         let letters = self.kinds.iter().filter(|kind| is_noted(row, kind.code)).filter_map(|kind| kind.letter);
         letters.map(String::from).collect::<Vec<_>>().join(" ")
     }
@@ -53,7 +55,7 @@ impl<'a> Doubts<'a> {
         if table.contains(" ?") {
             say(" ? mostly the load generator's own delay, or over a floor in doubt");
         }
-        let runs: usize = self.rows.iter().map(|row| row.runs.len()).sum();
+        let runs: usize = self.rows.iter().map(|row| row.results.len()).sum();
         let (noted, shared): (Vec<_>, Vec<_>) = self.kinds.iter().partition(|kind| kind.letter.is_some());
         for kind in noted {
             let letter = kind.letter.unwrap_or_default();
@@ -78,7 +80,7 @@ impl<'a> Doubts<'a> {
     /// Returns the largest share of unmarked response times that the generator's own delay accounts for, unless it is
     /// small.
     fn lag(&self) -> Option<String> {
-        let runs = || self.rows.iter().flat_map(|row| &row.runs).filter(|run| run.has_lag());
+        let runs = || self.rows.iter().flat_map(|row| &row.results).filter(|run| run.has_lag());
         let largest = |of: fn(Percentiles) -> u64| {
             let shares = runs().filter(|run| !run.is_mostly_lag(of));
             shares.map(|run| of(run.send_lag_ns) as f64 / of(run.response_ns).max(1) as f64).fold(0.0, f64::max)
@@ -92,8 +94,8 @@ impl<'a> Doubts<'a> {
 }
 
 /// Reports whether the runs were verified, if `--check` was given.
-fn say_checked(rows: &[Row<'_>], say: &mut dyn FnMut(&str)) {
-    let runs: Vec<_> = rows.iter().flat_map(|row| &row.runs).collect();
+fn say_checked(rows: &[&Point], say: &mut dyn FnMut(&str)) {
+    let runs: Vec<_> = rows.iter().flat_map(|row| &row.results).collect();
     let unverified = runs.iter().filter(|run| !run.is_verified()).count();
     let stale = if runs.iter().any(|run| run.axis("mode") == "stale") { ", except for stale reads" } else { "" };
     if !runs.iter().all(|run| run.checked) {
@@ -121,12 +123,11 @@ fn say_checked(rows: &[Row<'_>], say: &mut dyn FnMut(&str)) {
 const MIN_LAG_SHARE: f64 = 0.1;
 
 /// Returns true if a row has this warning, and no mark at a figure shows it.
-fn is_noted(row: &Row<'_>, code: &str) -> bool {
-    let marks: [fn(Percentiles) -> u64; 2] = [|times| times.p50, |times| times.p99];
+fn is_noted(row: &Point, code: &str) -> bool {
     match code {
         "too_few_samples" => false,
-        "generator_limited" if marks.into_iter().any(|of| row.is_mostly_lag(of)) => false,
-        _ => row.runs.iter().any(|run| run.doubts().any(|warning| code_of(warning) == code)),
+        "generator_limited" if ["p50", "p99"].iter().any(|name| row.is_mostly_lag(Figure::known(name))) => false,
+        _ => row.results.iter().any(|run| run.doubts().any(|warning| code_of(warning) == code)),
     }
 }
 
@@ -139,11 +140,6 @@ impl PointResult {
     /// Returns the warnings that the run's configured faults do not explain.
     fn doubts(&self) -> impl Iterator<Item = &String> {
         self.warnings.iter().filter(|warning| !self.faults.iter().any(|fault| explains(fault, warning)))
-    }
-
-    /// Returns true if the generator could send late unintentionally: commands had a schedule, and batches do not linger.
-    pub(crate) fn has_lag(&self) -> bool {
-        !self.is_virtual() && self.axis("arrival") != "closed" && ["", "0s"].contains(&&*self.axis("linger"))
     }
 
     /// Returns true if the generator's own delay makes up most of a response time, at the percentile that `of` takes.
@@ -169,7 +165,14 @@ fn explains(fault: &FaultLine, warning: &str) -> bool {
     }
 }
 
-/// Returns the warnings in words, each kind once, with the number of repetitions that have it.
-pub fn warnings_text(rows: &[Row<'_>]) -> String {
-    Doubts::of(rows).text(" ~ ?", usize::MAX)
+/// Returns a line for each kind of warning in a group, with the first point that has it and the number of points.
+pub(super) fn by_kind(group: &Group) -> Vec<String> {
+    let all = group.points.iter().flat_map(|point| point.warnings().map(move |warning| (point, warning)));
+    let line = |(_, alike): (&str, Vec<(&Point, &str)>)| {
+        let (point, warning) = alike[0];
+        let place = listed(group.axes_but(&[WORLD]), |axis| format!("{}={}", axis.name, point.axis(&axis.name)), " ");
+        let count = if alike.len() > 1 { format!(" (the first of {} points)", alike.len()) } else { String::new() };
+        format!("warning: {}{warning}{count}", prefix(&place))
+    };
+    grouped(all, |(_, warning)| code_of(warning)).into_iter().map(line).collect()
 }

@@ -71,10 +71,14 @@ impl Coordinators {
         self.next.number += 1;
     }
 
-    /// Completes a transaction in doubt, unless a coordinator here is already at it or has settled it.
+    /// Completes a transaction in doubt, unless a coordinator here is already at it. The client's own are never in doubt,
+    /// however long they take.
     pub(super) fn recover(&mut self, now: Nanos, txn: TxnId, scope: Scope) {
+        if txn.owner == self.next.owner {
+            return;
+        }
         self.recording.doubted(txn, now.0.saturating_sub(scope.began_ns));
-        if txn.owner != self.next.owner && !self.running.contains_key(&txn) {
+        if !self.running.contains_key(&txn) {
             let coordinator = Coordinator::recover(self.settings.rules, scope, &mut self.commands);
             self.run(now, txn, coordinator, None);
         }

@@ -78,7 +78,7 @@ impl<'a> Pacer<'a> {
             if voters == self.point.voters() { quorums.phase1().max(quorums.phase2()) } else { majority(voters) }
         };
         let has_quorum =
-            voters_up(self.point, events).last().is_some_and(|(_, voters)| voters.up >= largest(voters.of));
+            voters_up(self.point, events).last().is_some_and(|state| state.voters.up >= largest(state.voters.of));
         in_progress(plan).all(|(fault, _)| has_quorum && fault.target != Target::Client)
     }
 }

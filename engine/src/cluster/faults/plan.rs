@@ -86,7 +86,7 @@ pub(crate) struct Done {
     /// Most slots delivered to a replica when the fault began.
     pub(super) delivered: u64,
     /// The sides, if the fault is a split.
-    pub(super) sides: Option<Sides>,
+    pub(in crate::cluster) sides: Option<Sides>,
     /// The uncommitted commands of each replica when the split ended.
     pub(super) rollbacks: Vec<(NodeId, Rollback)>,
     /// Replicas that died after the fault ended, and so may have forgotten these counts.

@@ -9,7 +9,7 @@ use quorumbench_protocols::{Nanos, NodeId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::plan::{Done, FaultPlan, Sample};
+use super::plan::{Done, Sample};
 use crate::cluster::event::{Event, EventKind, VotersUp, voters_up};
 use crate::cluster::orders::Sides;
 use crate::measure::{BIN_NS, Fate, SLICE_NS, Timeline, Window};
@@ -62,15 +62,14 @@ pub struct FaultReport {
 }
 
 /// Returns the effects of a plan's faults.
-pub(crate) fn of(
-    plan: FaultPlan,
+pub(in crate::cluster) fn of(
+    faults: &[(Fault, Done)],
     point: &Point,
     window: Window,
     timeline: &Timeline,
     events: &[Event],
 ) -> Vec<FaultReport> {
-    let faults = plan.into_done();
-    let times = Times::of_all(&faults, window, events);
+    let times = Times::of_all(faults, window, events);
     let length = window.length_ns().cast_signed();
     let began = || times.iter().filter_map(|times| times.began);
     let first = began().min().unwrap_or(length).clamp(0, length).cast_unsigned();
@@ -89,7 +88,7 @@ pub(crate) fn of(
             };
             report.see_clients(scope, window, timeline, baseline.as_ref());
             report.see_events(scope, times, done, events);
-            report.voters = voters.iter().rfind(|&&(from, _)| from <= at).map(|&(_, voters)| voters);
+            report.voters = voters.iter().rfind(|state| state.from_ns <= at).map(|state| state.voters);
             report.split =
                 done.sides.map(|sides| SplitReport::of(&sides, done, scope.at..scope.undone, &timeline.fates, point));
             if point.cluster.protocol.is_leaderless() {
@@ -182,12 +181,12 @@ const RECENT_COMMANDS: f64 = 20.0;
 impl Baseline {
     /// Computes the baseline from the time up to `first`; `None` if no command completed.
     fn before(first: u64, timeline: &Timeline) -> Option<Self> {
-        let (bins, slices) = ((first / BIN_NS) as usize, (first / SLICE_NS) as usize);
+        let (bins, steps) = ((first / BIN_NS) as usize, (first / P99_STEP_NS) as usize);
         let completed: u64 = timeline.bins()[..bins].iter().map(|bin| u64::from(bin.completed)).sum();
         let rate = completed as f64 / bins.max(1) as f64;
         let span = (SPAN_COMMANDS / rate).clamp(100.0, 1000.0) as usize;
         (completed > 0).then_some(())?;
-        Some(Self { rate, p99: timeline.p99(0..slices)?, span })
+        Some(Self { rate, p99: p99_of(timeline, 0..steps)?, span })
     }
 
     /// Returns the throughput of the span before millisecond `until`, as a share of the baseline.
@@ -317,15 +316,23 @@ fn dip_percent(timeline: &Timeline, scope: Scope, baseline: &Baseline) -> Option
 
 /// Returns the time until the p99 latency of the trailing span is again within twice the baseline after it rose.
 fn p99_back_ns(timeline: &Timeline, scope: Scope, baseline: &Baseline) -> Option<u64> {
-    let span = (baseline.span as u64 * BIN_NS).div_ceil(SLICE_NS) as usize;
-    let (first, end) = ((scope.at / SLICE_NS) as usize + 1, (scope.end / SLICE_NS) as usize);
-    let answerable = ((scope.undone.min(scope.end) + ANSWERABLE_NS) / SLICE_NS) as usize + span;
+    let span = (baseline.span as u64 * BIN_NS).div_ceil(P99_STEP_NS) as usize;
+    let (first, end) = ((scope.at / P99_STEP_NS) as usize + 1, (scope.end / P99_STEP_NS) as usize);
+    let answerable = ((scope.undone.min(scope.end) + ANSWERABLE_NS) / P99_STEP_NS) as usize + span;
     // While no command is answered, none is answered late; so require recent answers too.
-    let recent = ((RECENT_COMMANDS / baseline.rate / (SLICE_NS / BIN_NS) as f64).ceil() as usize).clamp(1, span);
-    let last = |slices: usize, until: usize| timeline.p99(until.saturating_sub(slices)..until);
+    let recent = ((RECENT_COMMANDS / baseline.rate / (P99_STEP_NS / BIN_NS) as f64).ceil() as usize).clamp(1, span);
+    let last = |steps: usize, until: usize| p99_of(timeline, until.saturating_sub(steps)..until);
     let is_back =
         |until: usize| last(recent, until).is_some() && last(span, until).is_some_and(|p99| p99 <= 2 * baseline.p99);
-    back(first..end + 1, answerable, is_back).map(|slice| (slice as u64 * SLICE_NS).saturating_sub(scope.at))
+    back(first..end + 1, answerable, is_back).map(|step| (step as u64 * P99_STEP_NS).saturating_sub(scope.at))
+}
+
+/// Step of the times at which p99 is judged. In a shorter one, the first answers after an outage may all be of new commands.
+const P99_STEP_NS: u64 = 2 * SLICE_NS;
+
+fn p99_of(timeline: &Timeline, steps: Range<usize>) -> Option<u64> {
+    let slices = (P99_STEP_NS / SLICE_NS) as usize;
+    timeline.p99(steps.start * slices..steps.end * slices)
 }
 
 /// Returns the first moment of recovery after one, up to `answerable`, that is not recovered. Zero if there is no such

@@ -1,25 +1,23 @@
 //! Command `quorumbench measure`: measures a program of another project, alone or interleaved with an older build.
 
-use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use std::time::{Instant, SystemTime};
 
 use clap::Args;
-use serde::Deserialize;
 use serde_json::json;
 
 use super::{ExternalError, MeasuredProgram};
-use crate::analysis::answer::answer;
+use crate::analysis::answer::Answer;
 use crate::analysis::compare::cli::{FailOn, THRESHOLD, gate, metric, percent};
 use crate::analysis::compare::{INTERLEAVED, Metric, SIDES};
-use crate::analysis::export::{Summary, summaries};
+use crate::analysis::report::BadLine;
 use crate::host;
 use crate::progress::turn_text;
-use crate::results::{Ending, PointResult, StoredRun, stamped_folder};
-use crate::run::output::{draw, places_text};
+use crate::results::{Ending, StoredRun, stamped_folder};
+use crate::run::output::{answer_text, draw, places_text, tables_text};
 use crate::text::console::{Failure, note, print, stop_on_signals, typed};
-use crate::text::terminal::{width, wrap};
+use crate::text::terminal::width;
 
 /// Measures a program of your own, alone or in turn with an older build of it.
 #[derive(Debug, Args)]
@@ -88,7 +86,7 @@ impl MeasureArgs {
             .map_err(|error| Failure::failed(format!("{error}\nwhat was finished is in {}", out.display())))?;
         let code = match &self.base {
             Some(_) => gate(SIDES.map(|side| out.join(side)), self.metrics, self.threshold, self.fail_on),
-            None => print(&text(&StoredRun::read(&out)?)),
+            None => print(&text(&StoredRun::read(&out)?)?),
         };
         draw(&out);
         print(&places_text(&out));
@@ -134,22 +132,10 @@ impl MeasureArgs {
     }
 }
 
-/// Formats the answer of a run, and a line for each point with medians over the repetitions.
-fn text(run: &StoredRun) -> String {
-    let lines = run.points.values().flatten();
-    let results: Vec<PointResult> = lines.filter_map(|line| PointResult::deserialize(line).ok()).collect();
-    let width = width();
-    let mut text: String = answer(&results, &[], &[], &[]).iter().map(|line| wrap(line, width, "  ") + "\n").collect();
-    text.push('\n');
-    for (point, lines) in &run.points {
-        let varied = point.iter().filter(|(axis, _)| run.varies(axis));
-        let place: Vec<String> = varied.map(|(axis, value)| format!("{axis}={value}")).collect();
-        let figure = |Summary { metric, median, .. }: &Summary| format!("{} {}", metric.name, metric.text(*median));
-        let figures = summaries(lines).iter().map(figure).collect::<Vec<_>>().join(", ");
-        let place = if place.is_empty() { run.name().to_owned() } else { place.join(", ") };
-        let _ = writeln!(text, "{place}: {figures} (median of {})", lines.len());
-    }
-    text
+/// Formats the table of a run, and its answer.
+fn text(run: &StoredRun) -> Result<String, BadLine> {
+    let answer = Answer::of(run)?;
+    Ok(tables_text(run, &answer.figures, &[], width())? + &answer_text(answer.sentences))
 }
 
 /// Accepts names that are valid for experiments and folders.

@@ -1,9 +1,9 @@
 //! Consensus, stores and transactions: clients send commands to a cluster.
 
+use quorumbench_protocols::commit::Scheme;
 use serde_json::Value as Json;
 
 use super::kind::Kind;
-use crate::analysis::summary;
 use crate::check::transactions;
 use crate::check::witness::Claim;
 use crate::cluster::{self, Extras, Outcome, Phase};
@@ -14,7 +14,7 @@ use crate::run::figures;
 use crate::run::finished::{Finished, RunError};
 use crate::run::job::Job;
 use crate::run::references::References;
-use crate::spec::{Placement, Point, Spec};
+use crate::spec::{Placement, Point, Transactions, duration_text};
 
 pub(super) struct Commands;
 
@@ -39,29 +39,25 @@ impl Kind for Commands {
         finished.points.push(result);
         Ok(())
     }
-
-    fn tables(&self, finished: &Finished, spec: &Spec, width: usize) -> Vec<String> {
-        let mut tables = Vec::new();
-        // Measured and computed points have separate tables.
-        let (virtual_points, real): (Vec<_>, Vec<_>) =
-            finished.points.iter().cloned().partition(PointResult::is_virtual);
-        for (points, title) in
-            [(real, ""), (virtual_points, "In virtual time; not to be compared with real results:\n")]
-        {
-            let rows = summary::rows(&points, spec);
-            if rows.is_empty() {
-                continue;
-            }
-            tables.push(format!("{title}{}", summary::commands(&rows, spec, width)));
-            tables.extend(summary::transactions(&rows, spec, width));
-            tables.extend(summary::faults(&rows, spec, width));
-        }
-        tables
-    }
 }
 
 const LIMIT_REACHED: &str = "limit_reached: run.duration ended the window while the point waited for run.until_answered, \
                              or for a fault; raise the duration";
+
+/// Warns if transactions usually take longer than a client waits before it completes those of others.
+fn short_recheck(point: &Point, result: &PointResult) -> Option<String> {
+    let settled_ns = result.transactions.as_ref()?.settled_ns.p50;
+    let Transactions { recheck, rules, .. } = point.transactions;
+    let is_short =
+        rules.scheme != Scheme::None && result.faults.is_empty() && u128::from(settled_ns) > recheck.as_nanos();
+    is_short.then(|| {
+        format!(
+            "short_recheck: transactions.recheck is {}, and shorter than most transactions, so that other clients would \
+             take them for abandoned; raise it",
+            duration_text(recheck)
+        )
+    })
+}
 
 /// Runs a fresh cluster under load, and checks the run if the experiment asks for it.
 fn measure(job: &mut Job<'_>) -> Result<(PointResult, Outcome), RunError> {
@@ -98,8 +94,11 @@ fn measure(job: &mut Job<'_>) -> Result<(PointResult, Outcome), RunError> {
     }
     result.tcp_congestion = tcp_congestion;
     (result.checked, result.checked_commands) = (check, checked_commands);
-    // The check has just verified that no acknowledged command is lost.
-    result.faults.iter_mut().for_each(|fault| fault.lost = check.then_some(0));
+    if check {
+        // The check has just verified that no acknowledged command is lost.
+        result.faults.iter_mut().for_each(|fault| fault.lost = Some(0));
+    }
+    result.warnings.extend(short_recheck(point, &result));
     result.core_round_trip_ns = round_trip;
     references.compare(point, &mut result);
     result.storage = disk.map(|disk| figures::storage(&disk, &outcome));

@@ -3,7 +3,6 @@
 use serde_json::Value as Json;
 
 use super::kind::Kind;
-use crate::analysis::summary;
 use crate::cluster::DriveError;
 use crate::gossip::{hosts, swim};
 use crate::host::cores;
@@ -12,7 +11,7 @@ use crate::results::{DETECTION_SCHEMA, Detection, DetectionResult};
 use crate::run::finished::{Finished, RunError};
 use crate::run::job::{Job, PointRun};
 use crate::run::references::References;
-use crate::spec::{Point, Spec};
+use crate::spec::Point;
 
 pub(super) struct FailureDetection;
 
@@ -27,14 +26,6 @@ impl Kind for FailureDetection {
 
     fn restore(&self, _: &Point, line: Json, finished: &mut Finished, _: &mut References) -> serde_json::Result<()> {
         serde_json::from_value(line).map(|result| finished.detections.push(result))
-    }
-
-    fn tables(&self, finished: &Finished, spec: &Spec, width: usize) -> Vec<String> {
-        summary::DETECTIONS.text(&finished.detections, spec, width).into_iter().collect()
-    }
-
-    fn warnings(&self, finished: &Finished, spec: &Spec) -> String {
-        summary::detection_warnings(&finished.detections, spec)
     }
 }
 

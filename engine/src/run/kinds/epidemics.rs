@@ -3,7 +3,6 @@
 use serde_json::Value as Json;
 
 use super::kind::Kind;
-use crate::analysis::summary;
 use crate::cluster::DriveError;
 use crate::gossip::population::{self, TrialProgress};
 use crate::gossip::{epidemic, hosts};
@@ -13,7 +12,7 @@ use crate::results::{EPIDEMIC_SCHEMA, EpidemicResult};
 use crate::run::finished::{Finished, RunError};
 use crate::run::job::{Job, PointRun};
 use crate::run::references::References;
-use crate::spec::{Point, Spec, TransportName};
+use crate::spec::{Point, TransportName};
 
 pub(super) struct Epidemics;
 
@@ -28,14 +27,6 @@ impl Kind for Epidemics {
 
     fn restore(&self, _: &Point, line: Json, finished: &mut Finished, _: &mut References) -> serde_json::Result<()> {
         serde_json::from_value(line).map(|result| finished.epidemics.push(result))
-    }
-
-    fn tables(&self, finished: &Finished, spec: &Spec, width: usize) -> Vec<String> {
-        summary::epidemics(&finished.epidemics, spec, width).into_iter().collect()
-    }
-
-    fn warnings(&self, finished: &Finished, spec: &Spec) -> String {
-        summary::epidemic_warnings(&finished.epidemics, spec)
     }
 }
 

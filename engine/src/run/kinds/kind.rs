@@ -5,9 +5,9 @@ use serde_json::Value as Json;
 use crate::run::finished::{Finished, RunError};
 use crate::run::job::Job;
 use crate::run::references::References;
-use crate::spec::{Point, Spec};
+use crate::spec::Point;
 
-/// A kind of experiment: how its points are measured, stored and shown.
+/// A kind of experiment: how its points are measured and stored.
 pub(in crate::run) trait Kind {
     /// Measures a repetition of a point, stores the result, and reports it to the observer.
     fn run(&self, job: Job<'_>) -> Result<(), RunError>;
@@ -20,12 +20,4 @@ pub(in crate::run) trait Kind {
         finished: &mut Finished,
         references: &mut References,
     ) -> serde_json::Result<()>;
-
-    /// Formats the results of this kind for `width` columns.
-    fn tables(&self, finished: &Finished, spec: &Spec, width: usize) -> Vec<String>;
-
-    /// Returns the warnings that the tables leave out, a line each.
-    fn warnings(&self, _finished: &Finished, _spec: &Spec) -> String {
-        String::new()
-    }
 }

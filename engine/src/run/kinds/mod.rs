@@ -13,9 +13,6 @@ use epidemics::Epidemics;
 use kind::Kind;
 use reconciliation::Reconciliation;
 
-/// All kinds, in the order of their tables.
-pub(super) const ALL: [&dyn Kind; 4] = [&Commands, &Epidemics, &Reconciliation, &FailureDetection];
-
 /// Returns the kind of a point.
 pub(super) fn of(point: &Point) -> &'static dyn Kind {
     match point.cluster.protocol.experiment() {

@@ -3,7 +3,6 @@
 use serde_json::Value as Json;
 
 use super::kind::Kind;
-use crate::analysis::summary;
 use crate::cluster::DriveError;
 use crate::crdt::converge;
 use crate::host::cores;
@@ -11,7 +10,7 @@ use crate::results::{CONVERGENCE_SCHEMA, ConvergenceResult};
 use crate::run::finished::{Finished, RunError};
 use crate::run::job::{Job, PointRun};
 use crate::run::references::References;
-use crate::spec::{Point, Spec};
+use crate::spec::Point;
 
 pub(super) struct Reconciliation;
 
@@ -26,10 +25,6 @@ impl Kind for Reconciliation {
 
     fn restore(&self, _: &Point, line: Json, finished: &mut Finished, _: &mut References) -> serde_json::Result<()> {
         serde_json::from_value(line).map(|result| finished.convergences.push(result))
-    }
-
-    fn tables(&self, finished: &Finished, spec: &Spec, width: usize) -> Vec<String> {
-        summary::CONVERGENCES.text(&finished.convergences, spec, width).into_iter().collect()
     }
 }
 

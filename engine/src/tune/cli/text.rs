@@ -3,11 +3,10 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
-use comfy_table::{Cell, CellAlignment, Table, presets};
-
 use super::super::space::Space;
 use super::super::{Contender, Finding, Goal, Level, Outcome, Plan, Tradeoff};
 use crate::spec::Point;
+use crate::text::terminal::{self, Column, width, wrap};
 use crate::text::{digits, thousands, time_text};
 
 /// Describes what the search would try.
@@ -22,7 +21,7 @@ pub(super) fn plan(space: &Space, plan: &Plan) -> String {
     let thinned = if tried < all { format!(" of {all}, the grid being thinned out,") } else { String::new() };
     let length = match plan.goal {
         Goal::MaxThroughput => format!("runs of up to {} s", plan.full),
-        Goal::MinTraffic => format!("up to {} epidemics each", plan.full),
+        Goal::MinTraffic => format!("up to {} trials each", plan.full),
     };
     let _ = writeln!(
         text,
@@ -41,12 +40,13 @@ pub(super) fn outcome(outcome: &Outcome, space: &Space, plan: &Plan, dir: &Path)
             Goal::MaxThroughput => "throughput and p99",
             Goal::MinTraffic => "traffic and rounds",
         };
-        let _ =
-            writeln!(text, "\nThe Pareto front: no other run was better in both, {what}:\n{}", front(outcome, plan));
+        let _ = writeln!(text, "\nThe Pareto front: no other run was better in both {what}:\n{}", front(outcome, plan));
     }
-    let _ = writeln!(text, "\n{}", sentence(outcome, space, plan));
-    for note in &outcome.notes {
-        let _ = writeln!(text, "note: {note}");
+    text.push('\n');
+    let notes = outcome.notes.iter().map(|note| format!("note: {note}"));
+    for line in sentence(outcome, space, plan).lines().map(str::to_owned).chain(notes) {
+        // Settings stay on one line, to be pasted.
+        let _ = writeln!(text, "{}", if line.starts_with("Recommended") { line } else { wrap(&line, width(), "  ") });
     }
     let _ = writeln!(text, "Results: {}", dir.display());
     text
@@ -67,72 +67,76 @@ fn figures(goal: Goal) -> [&'static str; 2] {
     }
 }
 
-fn table(header: &[&str]) -> Table {
-    let mut table = Table::new();
-    table.load_style(presets::UTF8_BORDERS_ONLY);
-    table.set_header(header);
-    table
-}
-
-fn right(text: String) -> Cell {
-    Cell::new(text).set_alignment(CellAlignment::Right)
+/// Draws rows under these heads, each with its rank. The settings come before the table if they leave it no room.
+fn table(heads: &[(&str, u8)], mut rows: Vec<Vec<String>>) -> String {
+    let columns = |rows: &[Vec<String>]| -> Vec<Column> {
+        let column = |(index, &(head, rank)): (usize, &(&str, u8))| Column {
+            is_figure: !["settings", "verdict"].contains(&head),
+            ..Column::figures(head, rank, rows.iter().map(|row| row.get(index).cloned().unwrap_or_default()))
+        };
+        heads.iter().enumerate().map(column).filter(|column| !column.is_empty()).collect()
+    };
+    let mut legend = String::new();
+    if !terminal::fits(&columns(&rows), width()) {
+        for (number, row) in (1..).zip(rows.iter_mut().filter(|row| !row[0].is_empty())) {
+            let settings = std::mem::replace(&mut row[0], number.to_string());
+            let _ = writeln!(legend, "{}", wrap(&format!(" {number}: {settings}"), width(), "    "));
+        }
+    }
+    legend + &terminal::table(columns(&rows), width())
 }
 
 fn contenders(outcome: &Outcome, plan: &Plan) -> String {
     let [value, delay] = figures(plan.goal);
-    let mut table = table(&["settings", "offered", value, delay, "held", "to the default", "verdict"]);
+    let mut rows = Vec::new();
     for each in &outcome.contenders {
         let who = if each.is_default { " (default)" } else { "" };
         let name = format!("{}{who}", each.settings.text());
         if each.levels.is_empty() {
-            table.add_row([name.as_str(), "", "", "", "", "", "holds at no rate"]);
+            rows.push([name.as_str(), "", "", "", "", "", "holds at no rate"].map(str::to_owned).to_vec());
         }
         for (index, level) in each.levels.iter().enumerate() {
-            let mut cells = vec![Cell::new(if index == 0 { name.as_str() } else { "" })];
-            cells.extend(level_cells(level, plan.goal));
-            cells.extend(versus_cells(each, index));
-            table.add_row(cells);
+            let name = if index == 0 { name.clone() } else { String::new() };
+            rows.push(
+                [name].into_iter().chain(level_cells(level, plan.goal)).chain(versus_cells(each, index)).collect(),
+            );
         }
     }
-    table.trim_fmt()
+    table(
+        &[("settings", 0), ("offered", 1), (value, 0), (delay, 0), ("held", 0), ("to the default", 0), ("verdict", 0)],
+        rows,
+    )
 }
 
-fn level_cells(level: &Level, goal: Goal) -> [Cell; 4] {
+fn level_cells(level: &Level, goal: Goal) -> [String; 4] {
     let value = crate::analysis::compare::statistics::median(&level.values);
     [
-        right(level.rate.map(thousands).unwrap_or_default()),
-        right(value_text(goal, value)),
-        right(delay_text(goal, level.delay)),
-        right(format!("{} of {}", level.held, level.values.len())),
+        level.rate.map(thousands).unwrap_or_default(),
+        value_text(goal, value),
+        delay_text(goal, level.delay),
+        format!("{} of {}", level.held, level.values.len()),
     ]
 }
 
 /// Returns the comparison with the default, for the level that was compared; empty cells for others.
-fn versus_cells(contender: &Contender, level: usize) -> [Cell; 2] {
-    let empty = || Cell::new("");
+fn versus_cells(contender: &Contender, level: usize) -> [String; 2] {
     match (contender.confirmed, &contender.versus_default) {
-        (None, _) if level == 0 => [empty(), Cell::new("does not hold")],
+        (None, _) if level == 0 => [String::new(), "does not hold".into()],
         (Some(confirmed), Some(versus)) if confirmed == level => {
             let end = |end: Option<f64>| end.map_or("\u{221e}".into(), |end| format!("{end:.3}"));
             let [low, high] = versus.interval.map(end);
-            [right(format!("{} ({low} to {high})", end(versus.ratio))), Cell::new(&versus.verdict)]
+            [format!("{} ({low} to {high})", end(versus.ratio)), versus.verdict.clone()]
         }
-        _ => [empty(), empty()],
+        _ => Default::default(),
     }
 }
 
 fn front(outcome: &Outcome, plan: &Plan) -> String {
     let [value, delay] = figures(plan.goal);
-    let mut table = table(&["settings", value, delay, "held"]);
-    for Tradeoff { settings, value, delay, runs, held } in &outcome.front {
-        table.add_row([
-            Cell::new(settings.text()),
-            right(value_text(plan.goal, *value)),
-            right(delay_text(plan.goal, *delay)),
-            right(format!("{held} of {runs}")),
-        ]);
-    }
-    table.trim_fmt()
+    let row = |Tradeoff { settings, value, delay, runs, held }: &Tradeoff| {
+        vec![settings.text(), value_text(plan.goal, *value), delay_text(plan.goal, *delay), format!("{held} of {runs}")]
+    };
+    table(&[("settings", 0), (value, 0), (delay, 0), ("held", 0)], outcome.front.iter().map(row).collect())
 }
 
 fn sentence(outcome: &Outcome, space: &Space, plan: &Plan) -> String {

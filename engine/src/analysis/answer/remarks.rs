@@ -1,0 +1,44 @@
+//! The last sentences of an answer: what did not go wrong, the distance to the floor, and settings that mislead.
+
+use super::cells::Cells;
+use super::troubles::{is_served, warning};
+use super::words::capitalized;
+use crate::analysis::lists::bounds;
+use crate::analysis::points::{Group, Point, value_text};
+use crate::figures::Figure;
+
+/// Codes of warnings about a setting, which all points share.
+const SETTINGS: [&str; 3] = ["short_recheck", "memory_disk", "fast_sync"];
+
+pub(super) fn sentences(group: &Group, parts: &[Vec<Cells<'_>>]) -> Vec<String> {
+    let mut said = Vec::new();
+    if group.results().next().is_some() && group.points.iter().all(is_served) {
+        let has_faults = group.results().any(|result| !result.faults.is_empty());
+        said.extend(
+            has_faults
+                .then(|| "No fault interrupted service: such gaps between answers are usual at this load.".into()),
+        );
+        let highest = group.axis("rate").and_then(|rates| rates.values.last());
+        said.extend(
+            highest.map(|rate| format!("Every point kept up, so the limit is above rate={}.", value_text(rate))),
+        );
+    }
+    said.extend(parts.first().filter(|_| group.results().next().is_some()).and_then(|part| floor(&part[0])));
+    let lines = || group.points.iter().flat_map(|point| &point.lines);
+    let warnings = SETTINGS.iter().filter_map(|code| lines().find_map(|line| warning(line, code)));
+    said.extend(warnings.map(|text| format!("Note: {text}.")));
+    said
+}
+
+/// Compares the shown points with `echo`, unless it is among them.
+fn floor(cells: &Cells<'_>) -> Option<String> {
+    let points: Vec<&Point> = cells.shown().flat_map(|row| &row.cells).map(|cell| cell.point).collect();
+    let first = points.first().filter(|_| !points.iter().any(|point| point.is_floor()))?;
+    let figure = Figure::known(if first.is_closed() { "throughput-to-echo" } else { "p50-to-echo" });
+    let ratios = points.iter().map(|point| point.value(figure)).collect::<Option<Vec<f64>>>()?;
+    let [low, high] = bounds(ratios).map(|ratio| figure.text(ratio));
+    let ratios = if low == high { low } else { format!("{low} to {high}") };
+    let doubt =
+        if points.iter().any(|point| point.is_doubted(figure)) { ", but its own figures are doubtful" } else { "" };
+    Some(format!("{}, one server that replicates nothing: {ratios}{doubt}.", capitalized(figure.definition)))
+}

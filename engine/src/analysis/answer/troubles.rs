@@ -1,0 +1,234 @@
+//! What went wrong in a run. Each kind of trouble is sought in every point, whatever the question, and gets one sentence.
+
+use serde_json::Value as Json;
+
+use super::faults;
+use super::words::{self, at, capitalized, described, label};
+use crate::analysis::points::{Group, Point};
+use crate::figures::{Combine, Figure, void};
+use crate::measure::Effect;
+use crate::results::{PointResult, WORLD, code_of, warnings_of};
+use crate::text::thousands;
+
+/// A kind of trouble.
+struct Trouble {
+    source: Source,
+    /// A few words for the cells whose figures it spoils.
+    mark: &'static str,
+    spoils: Spoils,
+    /// The figure that measures the trouble, and so is not spoilt by it.
+    spares: &'static str,
+}
+
+/// The place where a trouble shows.
+enum Source {
+    /// A figure above zero, and the place of the count that it is a part of.
+    Figure(&'static str, Option<&'static str>),
+    /// A warning by its code, and the words before its text.
+    Warning(&'static str, &'static str),
+    Line(fn(&Json) -> Option<Found>),
+    Commands(fn(&PointResult, &[Effect]) -> Option<Found>),
+}
+
+/// The comparisons that a trouble keeps its point from winning.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Spoils {
+    Nothing,
+    /// Those with a rival that is free of it.
+    UnlessShared,
+    All,
+}
+
+/// A trouble in one repetition.
+pub(super) struct Found {
+    /// A measure by which the worst is chosen; `None` if there is none.
+    pub(super) size: Option<f64>,
+    pub(super) text: String,
+}
+
+/// The mark of a cell whose whole row has no winner.
+pub(super) const DISTURBED: &str = "disturbed";
+const GENERATOR: &str = "limited by the generator";
+
+const fn told(source: Source) -> Trouble {
+    Trouble { source, mark: "", spoils: Spoils::Nothing, spares: "" }
+}
+
+const fn harm(figure: &'static str, whole: Option<&'static str>, mark: &'static str) -> Trouble {
+    Trouble { source: Source::Figure(figure, whole), mark, spoils: Spoils::UnlessShared, spares: figure }
+}
+
+const fn spoiler(source: Source, mark: &'static str, spoils: Spoils) -> Trouble {
+    Trouble { mark, spoils, ..told(source) }
+}
+
+/// All kinds of trouble, the gravest first.
+const TROUBLES: &[Trouble] = &[
+    spoiler(Source::Commands(faults::no_majority), "lost the majority", Spoils::UnlessShared),
+    told(Source::Commands(faults::outage)),
+    told(Source::Commands(faults::cut_off)),
+    spoiler(Source::Line(no_result), "came to no result", Spoils::All),
+    harm("lost", None, "lost writes"),
+    harm("split", None, "broke transactions"),
+    harm("anomalies", Some("/transactions/counts/audits"), "failed audits"),
+    Trouble { spares: "throughput", ..spoiler(Source::Commands(overloaded), "overloaded", Spoils::All) },
+    harm("errors", Some("/commands"), "left commands unanswered"),
+    harm("unsettled", None, "left transactions unsettled"),
+    told(Source::Commands(faults::fell)),
+    told(Source::Commands(faults::unfinished)),
+    told(Source::Commands(lost_leader)),
+    told(Source::Warning("lag_grows", "")),
+    harm("residue", None, "missed nodes"),
+    harm("false-deaths", None, "declared running nodes dead"),
+    harm("resurrected", None, "brought deleted items back"),
+    spoiler(Source::Line(no_agreement), "did not always agree", Spoils::UnlessShared),
+    told(Source::Warning("unfinished", "")),
+    told(Source::Warning("split_view", "")),
+    spoiler(Source::Warning("busy_machine", "The machine was disturbed: "), DISTURBED, Spoils::All),
+    spoiler(Source::Warning("late_rounds", "The machine was too slow: "), DISTURBED, Spoils::All),
+    spoiler(Source::Warning("stalled_hosts", "The machine was disturbed: "), DISTURBED, Spoils::All),
+    spoiler(Source::Warning("link_limited", "The emulated links were the limit: "), DISTURBED, Spoils::All),
+    spoiler(Source::Commands(generator), GENERATOR, Spoils::Nothing),
+    told(Source::Warning("limit_reached", "The limit was reached: ")),
+];
+
+/// Returns a sentence for each kind of trouble in a group: the worst case, and the points that have it.
+pub(super) fn sentences(group: &Group) -> Vec<String> {
+    let axes = group.axes_but(&[WORLD]);
+    let all: Vec<_> = group.points.iter().map(|point| &point.at).collect();
+    let sentence = |trouble: &Trouble| {
+        let found: Vec<_> = group.points.iter().map(|point| (&point.at, trouble.in_point(point))).collect();
+        let cases = found.iter().filter_map(|(place, found)| Some((*place, found.as_ref()?)));
+        let (place, (worst, repetitions)) =
+            cases.clone().rev().max_by(|a, b| a.1.0.weight().total_cmp(&b.1.0.weight()))?;
+        let is_alike = cases.clone().all(|(_, (found, count))| found.text == worst.text && count == repetitions);
+        let some: Vec<_> = cases.map(|(place, _)| place).collect();
+        let spared: Vec<_> = found.iter().filter(|(_, found)| found.is_none()).map(|(place, _)| *place).collect();
+        let whose = match (some.len(), described(&some, &all, &axes)) {
+            (count, _) if spared.is_empty() => format!("{} points", words::all(count)),
+            (count, Some(place)) => format!("the {count} points at {place}"),
+            (count, None) => format!("{count} of {} points", all.len()),
+        };
+        let place = match at(&label(place, &axes)) {
+            place if some.len() == 1 => format!("{place}{repetitions}"),
+            _ if is_alike => format!("{repetitions}, in {whose}"),
+            place if worst.size.is_some() => format!("{place}{repetitions}; the worst of {whose}"),
+            place => format!("{place}{repetitions}; likewise in {whose}"),
+        };
+        let spared =
+            Some(spared).filter(|spared| !spared.is_empty()).and_then(|spared| described(&spared, &all, &axes));
+        let spared = spared.map(|place| format!("; not at {place}")).unwrap_or_default();
+        Some(format!("{}{place}{spared}.", capitalized(&worst.text)))
+    };
+    TROUBLES.iter().filter_map(sentence).collect()
+}
+
+/// Returns the marks of a point's troubles that may spoil a figure.
+pub(super) fn spoiling(point: &Point, figure: Figure) -> Vec<(&'static str, Spoils)> {
+    let troubles = TROUBLES.iter().filter(|trouble| trouble.spoils != Spoils::Nothing && trouble.spares != figure.name);
+    let mut marks: Vec<_> = troubles
+        .filter(|trouble| trouble.in_point(point).is_some())
+        .map(|trouble| (trouble.mark, trouble.spoils))
+        .collect();
+    marks.extend(point.is_mostly_lag(figure).then_some((GENERATOR, Spoils::All)));
+    marks.extend(point.is_given_up(figure).then_some(("counts commands that were given up", Spoils::All)));
+    marks.dedup();
+    marks
+}
+
+/// Returns true if a point has no trouble that shows in the service of its clients.
+pub(super) fn is_served(point: &Point) -> bool {
+    let is_of_service =
+        |trouble: &&Trouble| !matches!(trouble.source, Source::Warning(..)) && trouble.mark != GENERATOR;
+    TROUBLES.iter().filter(is_of_service).all(|trouble| trouble.in_point(point).is_none())
+}
+
+impl Trouble {
+    /// Returns the worst case among a point's repetitions, and words for how many have one.
+    fn in_point(&self, point: &Point) -> Option<(Found, String)> {
+        let all = point.lines.len();
+        if let Source::Figure(name, whole) = self.source
+            && Figure::known(name).combine == Combine::Sum
+        {
+            let repetitions = if all > 1 { format!(" (in {all} repetitions together)") } else { String::new() };
+            return Some((counted(Figure::known(name), &point.lines, whole)?, repetitions));
+        }
+        let found: Vec<Found> = (0..all).filter_map(|index| self.in_repetition(point, index)).collect();
+        let count = found.len();
+        let worst = found.into_iter().rev().max_by(|a, b| a.weight().total_cmp(&b.weight()))?;
+        let repetitions = match count {
+            _ if all == 1 => String::new(),
+            _ if count == all && worst.size.is_some() => format!(" (in the worst of {all} repetitions)"),
+            _ => format!(" (in {count} of {all} repetitions)"),
+        };
+        Some((worst, repetitions))
+    }
+
+    fn in_repetition(&self, point: &Point, index: usize) -> Option<Found> {
+        let line = &point.lines[index];
+        match self.source {
+            Source::Figure(name, whole) => counted(Figure::known(name), std::slice::from_ref(line), whole),
+            Source::Warning(code, head) => warning(line, code)
+                .map(|text| Found { size: None, text: format!("{head}{}", text.split("; ").next().unwrap_or(text)) }),
+            Source::Line(find) => find(line),
+            Source::Commands(find) => find(point.results.get(index)?, &point.effects[index]),
+        }
+    }
+}
+
+impl Found {
+    fn weight(&self) -> f64 {
+        self.size.unwrap_or_default()
+    }
+}
+
+/// Returns the text of a warning after its code.
+pub(super) fn warning<'a>(line: &'a Json, code: &str) -> Option<&'a str> {
+    warnings_of(line).find_map(|warning| warning.strip_prefix(code)?.strip_prefix(": "))
+}
+
+fn counted(figure: Figure, lines: &[Json], whole: Option<&str>) -> Option<Found> {
+    let size = Some(lines.iter().filter_map(|line| figure.of(line)).sum::<f64>()).filter(|&sum| sum > 0.0)?;
+    let whole = whole.map(|place| lines.iter().filter_map(|line| line.pointer(place)?.as_f64()).sum::<f64>());
+    let whole = whole.map(|whole| format!(" of {}", thousands(whole))).unwrap_or_default();
+    Some(Found { size: Some(size), text: format!("{}: {}{whole}", figure.definition, figure.text(size)) })
+}
+
+fn no_result(line: &Json) -> Option<Found> {
+    void(line).map(|why| Found { size: None, text: why.to_owned() })
+}
+
+fn no_agreement(line: &Json) -> Option<Found> {
+    let (trials, agreed) = line["convergence"]["trials"].as_f64().zip(line["convergence"]["settled"].as_f64())?;
+    let text = format!("replicas agreed in only {agreed} of {trials} trials");
+    (0.0 < agreed && agreed < trials).then_some(Found { size: Some(trials - agreed), text })
+}
+
+fn is_warned(result: &PointResult, code: &str) -> bool {
+    result.warnings.iter().any(|warning| code_of(warning) == code)
+}
+
+/// Finds a load that was too high. An outage that lasted explains the missing answers better.
+fn overloaded(result: &PointResult, effects: &[Effect]) -> Option<Found> {
+    let mut outages = effects.iter().flat_map(|effect| effect.outage.iter().chain(&effect.cut_off));
+    let offered =
+        result.offered_per_s.filter(|_| is_warned(result, "overloaded") && !outages.any(|outage| outage.lasted))?;
+    let text =
+        format!("overloaded: {} of {} commands/s were answered", thousands(result.completed_per_s), thousands(offered));
+    Some(Found { size: Some(1.0 - result.completed_per_s / offered), text })
+}
+
+fn lost_leader(result: &PointResult, _: &[Effect]) -> Option<Found> {
+    let is_lost = result.faults.is_empty() && (is_warned(result, "leader_changed") || is_warned(result, "no_leader"));
+    is_lost.then(|| Found { size: None, text: "a leader was deposed without any fault".into() })
+}
+
+/// Finds a generator that limited throughput, or made up most of the median response time.
+fn generator(result: &PointResult, _: &[Effect]) -> Option<Found> {
+    let why = result.warnings.iter().find_map(|warning| warning.strip_prefix("generator_limited: "))?;
+    let why = why.split(", ").next().filter(|why| result.offered_per_s.is_none() || why.contains(" p50 "))?;
+    Some(Found {
+        size: None,
+        text: format!("the load generator was the limit: {}", why.replace("the load generator itself", "it")),
+    })
+}

@@ -1,0 +1,120 @@
+//! A figure over the repetitions of a point: its value, its interval, and the reasons to doubt it.
+
+use serde_json::Value as Json;
+
+use super::compare::statistics::{Design, least_observations, median, median_interval};
+use super::lists::bounds;
+use super::points::Point;
+use crate::figures::{Combine, Family, Figure, Scale};
+use crate::results::PointResult;
+use crate::results::warnings::{PERCENTILES, is_mostly_lag, samples_needed};
+
+/// A figure over the repetitions of a point.
+#[derive(Clone, Debug)]
+pub(super) struct Estimate {
+    /// Infinite if most repetitions never came to a result.
+    pub(super) value: f64,
+    /// The range of a few repetitions, or the 95 % interval of the median of many, or that of a mean over trials. `None` for a
+    /// single value, and for a sum.
+    pub(super) interval: Option<[f64; 2]>,
+    /// The value of each repetition that has one.
+    pub(super) values: Vec<f64>,
+    /// True if the interval comes from trials, because there are too few repetitions for a test.
+    pub(super) is_of_trials: bool,
+}
+
+impl Estimate {
+    /// Combines the values of repetitions; `None` without any.
+    pub(super) fn of(figure: Figure, values: Vec<f64>) -> Option<Self> {
+        let worst = values.iter().copied().reduce(|a, b| figure.worse(a, b))?;
+        let range = (values.len() > 1).then(|| bounds(values.iter().copied()));
+        let (value, interval) = match figure.combine {
+            Combine::Median if values.len() >= MANY => (median(&values), Some(median_interval(&values))),
+            Combine::Median => (median(&values), range),
+            Combine::Worst => (worst, range),
+            Combine::Sum => (values.iter().sum(), None),
+        };
+        Some(Self { value, interval, values, is_of_trials: false })
+    }
+}
+
+/// Number of values from which the interval of their median is narrower than their range.
+const MANY: usize = 6;
+
+/// Returns the fewest repetitions, or trials, that can show a difference.
+pub(super) fn fewest_repetitions() -> usize {
+    least_observations(Design::Samples, 1)
+}
+
+impl Point {
+    /// Returns a figure over the repetitions; `None` if none has it.
+    pub(super) fn estimate(&self, figure: Figure) -> Option<Estimate> {
+        let estimate = Estimate::of(figure, self.lines.iter().filter_map(|line| figure.rank_value(line)).collect())?;
+        let ends = self.lines.iter().map(|line| trials_interval(figure, line)).collect::<Option<Vec<_>>>();
+        Some(match ends.filter(|_| self.lines.len() < fewest_repetitions()) {
+            Some(ends) => Estimate { interval: Some(bounds(ends.concat())), is_of_trials: true, ..estimate },
+            None => estimate,
+        })
+    }
+
+    /// Returns the value of an [`estimate`](Self::estimate), if it is finite.
+    pub(super) fn value(&self, figure: Figure) -> Option<f64> {
+        self.estimate(figure).map(|estimate| estimate.value).filter(|value| value.is_finite())
+    }
+
+    /// Returns the value that theory predicts.
+    pub(super) fn theory(&self, figure: Figure) -> Option<f64> {
+        let place = figure.theory?;
+        super::lists::median(&self.lines.iter().filter_map(|line| line.pointer(place)?.as_f64()).collect::<Vec<_>>())
+    }
+
+    /// Returns the commands that a percentile has behind it and those that it needs, if they are too few.
+    pub(super) fn too_few(&self, figure: Figure) -> Option<[u64; 2]> {
+        let quantile = quantile(figure).filter(|&quantile| quantile > 0.5)?;
+        let count = self.results.iter().map(|result| result.response_ns.count).min()?;
+        Some([count, samples_needed(quantile)]).filter(|[count, needed]| count < needed)
+    }
+
+    /// Returns true if the generator's own delay makes up most of a percentile in some repetition.
+    pub(super) fn is_mostly_lag(&self, figure: Figure) -> bool {
+        let Some(key) = figure.percentile() else { return false };
+        let is_late = |(line, result): (&Json, &PointResult)| {
+            let [response, lag] = ["response_ns", "send_lag_ns"].map(|times| line[times][key].as_u64().unwrap_or(0));
+            result.has_lag() && is_mostly_lag(response, lag)
+        };
+        self.warnings().any(|warning| warning.starts_with("generator_limited:"))
+            && self.lines.iter().zip(&self.results).any(is_late)
+    }
+
+    /// Returns true if so many commands were never answered that a percentile only tells when they were given up.
+    pub(super) fn is_given_up(&self, figure: Figure) -> bool {
+        let beyond = quantile(figure).map_or(1.0, |quantile| 1.0 - quantile);
+        self.results.iter().any(|result| result.errors as f64 > beyond * result.commands as f64)
+    }
+
+    /// Returns true if the figure is mostly the generator's, or stands over a floor in doubt.
+    pub(super) fn is_doubted(&self, figure: Figure) -> bool {
+        let is_flagged = |place| self.lines.iter().any(|line| line.pointer(place) == Some(&Json::Bool(true)));
+        self.is_mostly_lag(figure) || figure.doubted_if.is_some_and(is_flagged)
+    }
+}
+
+/// Returns the quantile of a figure that is a percentile of response times.
+pub(crate) fn quantile(figure: Figure) -> Option<f64> {
+    [("p50", 0.5)].into_iter().chain(PERCENTILES).find(|(name, _)| *name == figure.name).map(|(_, quantile)| quantile)
+}
+
+/// Returns the 95 % interval of a mean over enough trials.
+fn trials_interval(figure: Figure, line: &Json) -> Option<[f64; 2]> {
+    line[Family::of(line).key]["trials"].as_u64().filter(|&trials| trials as usize >= fewest_repetitions())?;
+    let (mean, half) = figure.of(line).zip(figure.half_interval(line))?;
+    let most = if figure.scale == Scale::Share { 1.0 } else { f64::INFINITY };
+    Some([(mean - half).max(0.0), (mean + half).min(most)])
+}
+
+impl PointResult {
+    /// Returns true if the generator could send late unintentionally: commands had a schedule, and batches do not linger.
+    pub(crate) fn has_lag(&self) -> bool {
+        !self.is_virtual() && self.axis("arrival") != "closed" && ["", "0s"].contains(&&*self.axis("linger"))
+    }
+}

@@ -1,0 +1,215 @@
+//! Limits on figures, such as `p99<5ms`, of which an SLO consists.
+
+use serde_json::Value as Json;
+
+use super::points::{BadLine, Point, groups, value_text};
+use crate::figures::{Combine, Figure, Scale};
+use crate::results::{StoredRun, WORLD};
+use crate::spec::{Spec, duration_ns, figure_help, size_bytes};
+use crate::text::terminal::visible;
+
+/// A limit on one figure: an upper one if less is better, and otherwise a lower one.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct Limit {
+    pub(crate) figure: Figure,
+    /// Set if a value equal to the limit holds.
+    inclusive: bool,
+    pub(crate) value: f64,
+}
+
+impl Limit {
+    /// Parses a figure's name, a sign and a value. `named` finds the figure; `example` is for the message.
+    pub(crate) fn parse(text: &str, example: &str, named: impl Fn(&str) -> Option<Figure>) -> Result<Self, String> {
+        let text = &visible(text.trim());
+        let at =
+            text.find(['<', '>']).ok_or_else(|| format!("`{text}` is no condition: write one such as `{example}`"))?;
+        let name = text[..at].trim();
+        let figure = named(name).ok_or_else(|| format!("unknown figure `{name}`; {}", figure_help(name)))?;
+        let (sign, rest) = text[at..].split_at(1);
+        let (equal, number) = rest.strip_prefix('=').map_or(("", rest), |number| ("=", number));
+        let number = number.trim();
+        let wanted = if figure.more_is_better { ">" } else { "<" };
+        if sign != wanted {
+            return Err(format!("`{text}` is the wrong way round: write `{name}{wanted}{equal}{number}`"));
+        }
+        let value = amount(number, figure.scale).map_err(|why| format!("`{text}`: {why}"))?;
+        let limit = Self { figure, inclusive: !equal.is_empty(), value };
+        let is_share = matches!(figure.scale, Scale::Share | Scale::Percent);
+        let best = if figure.more_is_better { is_share.then_some(1.0) } else { Some(0.0) };
+        match best.filter(|&best| !limit.admits(best)) {
+            Some(best) => Err(format!("nothing can hold `{text}`: {name} is {} at best", figure.text(best))),
+            None if is_share && value > 1.0 => {
+                Err(format!("`{text}`: {name} is a share of 1; write `{number}%` for percent"))
+            }
+            None => Ok(limit),
+        }
+    }
+
+    pub(crate) fn admits(&self, value: f64) -> bool {
+        let [low, high] = if self.figure.more_is_better { [self.value, value] } else { [value, self.value] };
+        low < high || self.inclusive && low <= high
+    }
+
+    /// Refuses a config that cannot have the figure.
+    pub(crate) fn check(&self, spec: &Spec) -> Result<(), String> {
+        let needs = self.figure.needs();
+        let why = || format!("{} needs {}, which {} does not have", self.figure.name, needs.text(), spec.name());
+        spec.has(needs).then_some(()).ok_or_else(why)
+    }
+
+    /// Describes how a point missed the limit: in its worst repetition, or in the sum of a count.
+    fn missed_by(&self, point: &Point) -> Option<(f64, String)> {
+        let Figure { name, definition, combine, .. } = self.figure;
+        let values: Vec<f64> = point.lines.iter().filter_map(|line| self.figure.rank_value(line)).collect();
+        let all = point.lines.len();
+        if values.len() < all || values.iter().any(|value| value.is_infinite()) {
+            let remedy = if name == "lost" { "; --check counts them" } else { "" };
+            return Some((f64::INFINITY, format!("there is no {name} ({definition}{remedy})")));
+        }
+        let worst = values
+            .iter()
+            .copied()
+            .reduce(|a, b| if combine == Combine::Sum { a + b } else { self.figure.worse(a, b) })?;
+        let how = match combine {
+            _ if all == 1 => String::new(),
+            Combine::Sum => format!(" in {all} repetitions together"),
+            _ => format!(" in the worst of {all} repetitions"),
+        };
+        let excess = if self.figure.more_is_better { -worst } else { worst };
+        (!self.admits(worst)).then(|| (excess, format!("{name} is {}{how}", self.figure.text(worst))))
+    }
+}
+
+/// Parses the value of a limit.
+fn amount(text: &str, scale: Scale) -> Result<f64, String> {
+    let plain = |text: &str| {
+        let number =
+            text.trim().replace('_', "").parse::<f64>().ok().filter(|number| number.is_finite() && *number >= 0.0);
+        number.ok_or_else(|| format!("`{text}` is no number, or below zero"))
+    };
+    match (scale, text.strip_suffix('%')) {
+        (Scale::Time, _) => duration_ns(text).map(|ns| ns as f64),
+        (Scale::Share | Scale::Percent, Some(percent)) => plain(percent).map(|percent| percent / 100.0),
+        (Scale::Bytes, _) => size_bytes(text).map_or_else(|| plain(text), |bytes| Ok(bytes as f64)),
+        (Scale::PerSecond, _) => plain(text.trim_end_matches("/s")),
+        (Scale::Times, _) => plain(text.trim_end_matches('x')),
+        _ => plain(text),
+    }
+}
+
+/// The limits that every repetition of a run is to keep.
+#[derive(Clone, Debug)]
+pub(crate) struct Limits {
+    text: String,
+    limits: Vec<Limit>,
+}
+
+/// The result of holding a run against its limits.
+#[derive(Debug)]
+pub(crate) struct Judgement {
+    text: String,
+    /// A clause for each limit that was missed.
+    pub(crate) missed: Vec<String>,
+}
+
+impl Limits {
+    /// Parses limits that are separated by commas.
+    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+        let limits = text.split(',').map(|part| Limit::parse(part, "p99<5ms,no-service<2s", Figure::named));
+        Ok(Self { text: text.to_owned(), limits: limits.collect::<Result<_, _>>()? })
+    }
+
+    pub(crate) fn figures(&self) -> impl Iterator<Item = Figure> {
+        self.limits.iter().map(|limit| limit.figure)
+    }
+
+    /// Refuses a config that cannot have one of the figures.
+    pub(crate) fn check(&self, spec: &Spec) -> Result<(), String> {
+        self.limits.iter().try_for_each(|limit| limit.check(spec)).map_err(|why| format!("--slo: {why}"))
+    }
+
+    /// Holds each limit against all points of its family. Floors count only where there is nothing else.
+    pub(crate) fn judge(&self, run: &StoredRun) -> Result<Judgement, BadLine> {
+        let groups = groups(std::slice::from_ref(run))?;
+        let missed = |limit: &Limit| {
+            let group = groups.iter().find(|group| group.family.figures().any(|figure| figure == limit.figure))?;
+            let has_others = group.points.iter().any(|point| point.floor_axis().is_none());
+            let judged: Vec<&Point> =
+                group.points.iter().filter(|point| point.floor_axis().is_none() || !has_others).collect();
+            if judged.is_empty() {
+                return Some(format!("no point has {}", limit.figure.name));
+            }
+            let missed: Vec<_> = judged.iter().filter_map(|point| Some((limit.missed_by(point)?, *point))).collect();
+            let ((_, how), point) = missed.iter().max_by(|a, b| a.0.0.total_cmp(&b.0.0))?;
+            let axes = group.axes_but(&[WORLD]).into_iter().filter(|axis| point.at.contains_key(&axis.name));
+            let place: Vec<String> =
+                axes.map(|axis| format!("{}={}", axis.name, value_text(point.axis(&axis.name)))).collect();
+            Some(match judged.len() {
+                1 => how.clone(),
+                all => format!("{how} at {} ({} of {all} points miss it)", place.join(", "), missed.len()),
+            })
+        };
+        Ok(Judgement { text: self.text.clone(), missed: self.limits.iter().filter_map(missed).collect() })
+    }
+}
+
+impl Judgement {
+    pub(crate) fn sentence(&self) -> String {
+        match &self.missed[..] {
+            [] => format!("The SLO {} held.", self.text),
+            missed => format!("The SLO {} was missed: {}.", self.text, missed.join("; ")),
+        }
+    }
+
+    pub(crate) fn document(&self) -> Json {
+        serde_json::json!({"limits": self.text, "held": self.missed.is_empty(), "missed": self.missed})
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorumbench_protocols::Prng;
+
+    use super::*;
+
+    #[test]
+    fn any_text_is_a_limit_that_some_value_keeps_or_is_refused_with_a_reason() {
+        const SCRAPS: [&str; 20] = [
+            "p99",
+            "lost",
+            "availability",
+            "wire-bytes",
+            "<",
+            ">",
+            "=",
+            ",",
+            " ",
+            "5",
+            "0.9",
+            "-",
+            "1e999",
+            "nan",
+            "ms",
+            "%",
+            "KiB",
+            "/s",
+            "\u{e9}",
+            "\u{1b}",
+        ];
+        let mut prng = Prng::new(1);
+        let mut valid = 0;
+        for _ in 0..20_000 {
+            let mut scrap =
+                |among: std::ops::Range<u64>| SCRAPS[(among.start + prng.below(among.end - among.start)) as usize];
+            let text = [scrap(0..5), scrap(3..7), scrap(6..14), scrap(8..20)].concat();
+            match Limits::parse(&text) {
+                Ok(Limits { limits, .. }) => {
+                    valid += 1;
+                    assert!(limits.iter().all(|limit| limit.admits(0.0) || limit.admits(1.0)), "{text}");
+                }
+                Err(why) => assert!(!why.is_empty() && !why.contains('\u{1b}'), "{text}: {why}"),
+            }
+        }
+        assert!(valid > 100, "{valid}");
+    }
+}

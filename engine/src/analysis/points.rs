@@ -1,0 +1,255 @@
+//! Stored lines grouped into points, and the axes on which these differ. Answers, tables and charts share this grouping.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+use serde_json::Value as Json;
+
+use super::lists::{distinct, grouped};
+use crate::figures::{COMMANDS, FAMILIES, Family};
+use crate::measure::Effect;
+use crate::results::{Coordinates, PointResult, StoredRun, WORLD, code_of, voids, warnings_of};
+use crate::spec::{ProtocolName, Spec, duration_ns, size_bytes};
+use crate::text::{json_text, thousands};
+
+/// Axis that distinguishes several runs.
+pub(super) const RUN: &str = "run";
+/// Axis for the leader, where figures depend on it.
+pub(super) const LED_BY: &str = "led by";
+/// Axes that set the load.
+pub(super) const LOAD: [&str; 2] = ["rate", "outstanding"];
+
+/// The points of one family.
+#[derive(Debug)]
+pub(super) struct Group {
+    pub(super) family: &'static Family,
+    /// Axes that vary, in the order of a config.
+    pub(super) axes: Vec<Varied>,
+    /// Points, sorted by the axes and their values.
+    pub(super) points: Vec<Point>,
+}
+
+/// Axis that varies.
+#[derive(Debug)]
+pub(super) struct Varied {
+    pub(super) name: String,
+    /// Values: quantities by size, and names in the order of the config.
+    pub(super) values: Vec<String>,
+    ranks: BTreeMap<String, usize>,
+}
+
+/// The repetitions of a point. If figures depend on the leader, each leader has a point of its own: a median between them
+/// would be a value that no run had.
+#[derive(Debug, Default)]
+pub(super) struct Point {
+    /// Coordinates; with several runs, they include the run's name.
+    pub(super) at: Coordinates,
+    /// Stored lines of the repetitions.
+    pub(super) lines: Vec<Json>,
+    /// Parsed lines of the repetitions, if the point has commands.
+    pub(super) results: Vec<PointResult>,
+    /// For each of these results, the service after each fault; empty in lines of older versions.
+    pub(super) effects: Vec<Vec<Effect>>,
+    /// Repetitions under any leader.
+    pub(super) repetitions: usize,
+    /// Index of the run.
+    pub(super) run: usize,
+}
+
+/// Error for a result line that does not match its schema.
+#[derive(Debug, thiserror::Error)]
+#[error("{run}: points.jsonl has a line that is not whole: {source}; was it edited?")]
+pub struct BadLine {
+    /// Name of the run.
+    pub run: String,
+    /// Cause.
+    pub source: serde_json::Error,
+}
+
+/// Groups the lines of these runs. Each family has a group, which may be empty.
+pub(super) fn groups(runs: &[StoredRun]) -> Result<Vec<Group>, BadLine> {
+    FAMILIES.into_iter().map(|family| Group::of(runs, family)).collect()
+}
+
+impl Group {
+    fn of(runs: &[StoredRun], family: &'static Family) -> Result<Self, BadLine> {
+        let mut points = Vec::new();
+        for (index, (run, name)) in runs.iter().zip(run_names(runs)).enumerate() {
+            for (at, lines) in run.points.iter().filter(|(_, lines)| Family::of(&lines[0]).key == family.key) {
+                let mut at = at.clone();
+                at.extend((runs.len() > 1).then(|| (RUN.to_owned(), name.clone())));
+                let point = Point { at, repetitions: lines.len(), run: index, ..Point::default() };
+                if family.key == COMMANDS.key {
+                    points.extend(point.by_leader(lines).map_err(|source| BadLine { run: name.clone(), source })?);
+                } else {
+                    points.push(Point { lines: lines.clone(), ..point });
+                }
+            }
+        }
+        let axes = varied(&points, runs);
+        points.sort_by_cached_key(|point| axes.iter().map(|axis| axis.rank(point)).collect::<Vec<_>>());
+        Ok(Self { family, axes, points })
+    }
+
+    /// Returns the axis with this name, if it varies.
+    pub(super) fn axis(&self, name: &str) -> Option<&Varied> {
+        self.axes.iter().find(|axis| axis.name == name)
+    }
+
+    /// Returns the axes that vary, without those in `names`.
+    pub(super) fn axes_but(&self, names: &[&str]) -> Vec<&Varied> {
+        self.axes.iter().filter(|axis| !names.contains(&axis.name.as_str())).collect()
+    }
+
+    /// Returns the repetitions of all points with commands.
+    pub(super) fn results(&self) -> impl Iterator<Item = &PointResult> {
+        self.points.iter().flat_map(|point| &point.results)
+    }
+}
+
+impl Varied {
+    /// Returns the index of a point's value on this axis; points without a value come last.
+    pub(super) fn rank(&self, point: &Point) -> usize {
+        self.ranks.get(point.axis(&self.name)).copied().unwrap_or(self.values.len())
+    }
+
+    /// Returns whether these points have several values on this axis.
+    pub(super) fn varies(&self, points: &[&Point]) -> bool {
+        let mut values = points.iter().filter_map(|point| point.at.get(&self.name));
+        values.next().is_some_and(|first| values.any(|value| value != first))
+    }
+
+    pub(super) fn is_quantity(&self) -> bool {
+        self.values.iter().all(|value| amount(value).is_some())
+    }
+}
+
+impl Point {
+    /// Returns a coordinate, or an empty text.
+    pub(super) fn axis(&self, name: &str) -> &str {
+        self.at.get(name).map_or("", String::as_str)
+    }
+
+    pub(super) fn is_closed(&self) -> bool {
+        self.axis("arrival") == "closed"
+    }
+
+    pub(super) fn is_virtual(&self) -> bool {
+        self.axis(WORLD) != "real"
+    }
+
+    pub(super) fn is_floor(&self) -> bool {
+        ProtocolName::named(self.axis("protocol")).is_some_and(ProtocolName::is_floor)
+    }
+
+    /// Returns the axis whose value makes this point a floor, which does less than its rivals.
+    pub(super) fn floor_axis(&self) -> Option<&'static str> {
+        self.is_floor().then_some("protocol").or((self.axis("scheme") == "none").then_some("scheme"))
+    }
+
+    /// Returns the stored warnings of all repetitions.
+    pub(super) fn warnings(&self) -> impl Iterator<Item = &str> {
+        self.lines.iter().flat_map(warnings_of)
+    }
+
+    /// Returns the reasons for which the point is unfit as a reference for others, each kind once.
+    pub(super) fn doubts(&self) -> Vec<String> {
+        let void = self.results.iter().any(|result| result.completed_per_s == 0.0);
+        let void = void.then(|| "void: nothing was answered inside the window".to_owned());
+        let kinds = grouped(self.warnings().filter(|warning| voids(warning)), |warning| code_of(warning));
+        void.into_iter().chain(kinds.iter().map(|(_, warnings)| warnings[0].to_owned())).collect()
+    }
+
+    /// Adds lines with commands to this point, or to a copy for each leader.
+    fn by_leader(self, lines: &[Json]) -> serde_json::Result<Vec<Self>> {
+        let mut points: BTreeMap<Option<String>, Self> = BTreeMap::new();
+        for line in lines {
+            let result = PointResult::deserialize(line)?;
+            let point = points.entry(result.led_by()).or_insert_with_key(|leader| {
+                let led_by = leader.clone().map(|leader| (LED_BY.to_owned(), leader));
+                let at = self.at.clone().into_iter().chain(led_by).collect();
+                Self { at, repetitions: self.repetitions, run: self.run, ..Self::default() }
+            });
+            let mut effects: Vec<Effect> = Option::deserialize(&line["effects"])?.unwrap_or_default();
+            effects.truncate(result.faults.len());
+            point.effects.push(effects);
+            point.lines.push(line.clone());
+            point.results.push(result);
+        }
+        Ok(points.into_values().collect())
+    }
+}
+
+/// Formats a coordinate for people, with commas in large numbers.
+pub(super) fn value_text(value: &str) -> String {
+    value.parse::<u32>().map_or_else(|_| value.to_owned(), |number| thousands(f64::from(number)))
+}
+
+/// Parses a number, a time or a size; `None` for any other text.
+pub(super) fn amount(text: &str) -> Option<f64> {
+    let number = text.parse::<f64>().ok().filter(|number| number.is_finite());
+    number.or_else(|| duration_ns(text).ok().or_else(|| size_bytes(text)).map(|amount| amount as f64))
+}
+
+/// Returns the axes on which points differ or were to differ, and the leader where it matters.
+fn varied(points: &[Point], runs: &[StoredRun]) -> Vec<Varied> {
+    let keys = Spec::keys().iter().map(|key| key.coordinate);
+    let order: Vec<&str> = [WORLD, RUN].into_iter().chain(keys).chain([LED_BY]).collect();
+    let mut values: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for (axis, value) in points.iter().flat_map(|point| &point.at) {
+        values.entry(axis).or_default().push(value);
+    }
+    let mut axes: Vec<Varied> = Vec::new();
+    for (name, values) in values {
+        let mut values = distinct(values);
+        let configured: BTreeMap<String, usize> = distinct(configured(name, runs)).into_iter().zip(0..).collect();
+        if values.len() < 2 && configured.len() < 2 && name != LED_BY {
+            continue;
+        }
+        if values.iter().all(|value| amount(value).is_some()) {
+            // The bits of a positive number are ordered like the number.
+            values.sort_by_cached_key(|value| amount(value).map(f64::to_bits));
+        } else {
+            // A value that the config does not list is one that the program chose for its default, as for `tcp`.
+            values.sort_by_key(|value| configured.get(value).or(configured.get("tcp")).unwrap_or(&usize::MAX));
+        }
+        let ranks = values.iter().cloned().zip(0..).collect();
+        axes.push(Varied { name: name.to_owned(), values, ranks });
+    }
+    axes.sort_by_key(|axis| order.iter().position(|name| *name == axis.name).unwrap_or(usize::MAX));
+    axes
+}
+
+/// Returns the values of an axis as the runs' configs list them.
+fn configured(axis: &str, runs: &[StoredRun]) -> Vec<String> {
+    let Some(key) = Spec::keys().iter().find(|key| key.coordinate == axis) else {
+        return if axis == RUN { run_names(runs) } else { Vec::new() };
+    };
+    let lists = runs.iter().filter_map(|run| run.manifest["spec"][key.section].get(key.name));
+    lists.flat_map(|list| list.as_array().map_or(std::slice::from_ref(list), Vec::as_slice)).map(json_text).collect()
+}
+
+/// Returns the names of the runs: their folders, or their paths if two folders have the same name.
+pub(super) fn run_names(runs: &[StoredRun]) -> Vec<String> {
+    let folder = |run: &StoredRun| {
+        let whole = run.path.canonicalize().unwrap_or_else(|_| run.path.clone());
+        whole.file_name().map_or_else(|| run.path.display().to_string(), |name| name.to_string_lossy().into_owned())
+    };
+    let folders: Vec<String> = runs.iter().map(folder).collect();
+    let unique = |name: &String| folders.iter().filter(|each| *each == name).count() == 1;
+    let name = |(run, folder): (&StoredRun, &String)| {
+        if unique(folder) { folder.clone() } else { run.path.display().to_string() }
+    };
+    runs.iter().zip(&folders).map(name).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn quantities_have_a_size_whatever_their_unit() {
+        let amounts = ["0.01", "20000", "150ms", "16KiB", "raft", "3 replicas", "inf"].map(amount);
+        assert_eq!(amounts, [Some(0.01), Some(20_000.0), Some(150e6), Some(16_384.0), None, None, None]);
+    }
+}

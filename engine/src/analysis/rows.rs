@@ -1,0 +1,79 @@
+//! The rows and columns that a table of figures has for some points, in a terminal and in a report alike.
+
+use serde_json::Value as Json;
+
+use super::estimate::Estimate;
+use super::lists::grouped;
+use super::points::Point;
+use crate::figures::{Figure, Table};
+use crate::results::FaultLine;
+
+/// A point, or one of its faults.
+#[derive(Debug)]
+pub(super) struct Row<'a> {
+    pub(super) point: &'a Point,
+    /// Name of the fault; empty in a table without faults.
+    pub(super) fault: String,
+    /// The lines in which the fault happened, each with its index there.
+    occurrences: Vec<(&'a Json, usize)>,
+}
+
+/// Most faults of a point that have a row each. More share rows by kind.
+const MAX_FAULTS: usize = 8;
+
+/// Returns the rows that have any of a table's figures.
+pub(super) fn rows<'a>(table: &Table, points: &[&'a Point]) -> Vec<Row<'a>> {
+    let mut rows = Vec::new();
+    for &point in points {
+        if !table.figures[0].is_of_faults() {
+            rows.push(Row { point, fault: String::new(), occurrences: Vec::new() });
+            continue;
+        }
+        let faults = point.lines.iter().zip(&point.results).flat_map(|(line, result)| {
+            let count = result.faults.len();
+            result.faults.iter().enumerate().map(move |(index, fault)| (name(fault, index, count), (line, index)))
+        });
+        for (fault, alike) in grouped(faults, |(name, _)| name.clone()) {
+            rows.push(Row { point, fault, occurrences: alike.into_iter().map(|(_, place)| place).collect() });
+        }
+    }
+    rows.retain(|row| table.figures.iter().any(|&figure| row.estimate(figure).is_some()));
+    rows
+}
+
+/// Returns the figures that some row has: those that are `asked` for, and those up to a rank.
+pub(super) fn columns(table: &Table, rows: &[Row<'_>], asked: &[Figure], max_rank: u8) -> Vec<Figure> {
+    let has = |figure: Figure| rows.iter().any(|row| row.estimate(figure).is_some());
+    table
+        .figures
+        .iter()
+        .copied()
+        .filter(|&figure| (figure.rank <= max_rank || asked.contains(&figure)) && has(figure))
+        .collect()
+}
+
+impl Row<'_> {
+    pub(super) fn estimate(&self, figure: Figure) -> Option<Estimate> {
+        if !figure.is_of_faults() {
+            return self.point.estimate(figure);
+        }
+        Estimate::of(
+            figure,
+            self.occurrences.iter().filter_map(|&(line, fault)| figure.of_fault(line, fault)).collect(),
+        )
+    }
+
+    /// Returns true if some line has a number above zero at a place.
+    pub(super) fn has_any(&self, place: &str) -> bool {
+        let is_any = |line: &Json, place: &str| line.pointer(place).and_then(Json::as_f64) > Some(0.0);
+        self.point.lines.iter().any(|line| is_any(line, place))
+            || self.occurrences.iter().any(|(line, fault)| is_any(line, &place.replace('*', &fault.to_string())))
+    }
+}
+
+fn name(fault: &FaultLine, index: usize, count: usize) -> String {
+    let number = if (2..=MAX_FAULTS).contains(&count) { format!("{}. ", index + 1) } else { String::new() };
+    let joint = if fault.joint { ", joint" } else { "" };
+    let lacking = if fault.minority().is_some() { ": no majority" } else { "" };
+    format!("{number}{}{joint}{lacking}", fault.kind)
+}

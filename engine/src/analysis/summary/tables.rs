@@ -1,0 +1,177 @@
+//! Tables of figures for a terminal.
+
+use std::collections::BTreeSet;
+
+use super::doubts::Doubts;
+use crate::analysis::estimate::Estimate;
+use crate::analysis::lists::distinct;
+use crate::analysis::points::{Group, LED_BY, Point, Varied, value_text};
+use crate::analysis::rows::{Row, columns, rows};
+use crate::figures::{Figure, IN_REPORTS, Needs, Scale, Table};
+use crate::results::{Leaders, WORLD};
+use crate::text::terminal::{self, Column, wrap};
+use crate::text::{NONE, two_digits};
+
+/// Tables of some points of a group.
+pub(super) struct Tables<'a> {
+    group: &'a Group,
+    /// The points; those that differ only in their protocol are neighbours.
+    points: Vec<&'a Point>,
+    /// Figures that no terminal is too narrow for.
+    asked: &'a [Figure],
+    width: usize,
+}
+
+impl<'a> Tables<'a> {
+    pub(super) fn new(group: &'a Group, mut points: Vec<&'a Point>, asked: &'a [Figure], width: usize) -> Self {
+        let axes = naming(group);
+        // A floor stands with the first value of an axis that does not apply to it.
+        let rank = |axis: &Varied, point: &Point| axis.rank(point) % axis.values.len();
+        points.sort_by_cached_key(|point| axes.iter().map(|axis| rank(axis, point)).collect::<Vec<_>>());
+        Self { group, points, asked, width }
+    }
+
+    pub(super) fn points(&self) -> &[&'a Point] {
+        &self.points
+    }
+
+    /// Formats each table that has figures, with its title and its notes.
+    pub(super) fn all(&self) -> Vec<String> {
+        self.group.family.tables.iter().filter_map(|table| self.titled(table)).collect()
+    }
+
+    pub(super) fn titled(&self, table: &Table) -> Option<String> {
+        let drawn = self.bare(table)?;
+        if table.needs == Needs::Commands {
+            let notes = Doubts::of(&self.points).text(&drawn, self.width);
+            return Some(if notes.is_empty() { drawn } else { format!("{drawn}\n\n{}", notes.trim_end()) });
+        }
+        let faults = distinct(rows(table, &self.points).iter().map(|row| &row.fault));
+        let kind = match &faults[..] {
+            [only] if table.needs == Needs::Faults => format!(" of the kind {only}"),
+            _ => String::new(),
+        };
+        let title = wrap(&format!("{}{kind}:", table.title), self.width, "");
+        let legend = wrap(&format!(" {}", table.legend), self.width, " ");
+        Some(format!("{title}\n{drawn}\n{legend}").trim_end().to_owned())
+    }
+
+    /// Formats a table alone; `None` if it has no figures.
+    pub(super) fn bare(&self, table: &Table) -> Option<String> {
+        let rows = rows(table, &self.points);
+        let mut figures = columns(table, &rows, self.asked, IN_REPORTS - 1);
+        let is_telling = |place| rows.iter().any(|row| row.has_any(place));
+        figures.retain(|figure| self.asked.contains(figure) || figure.shown_if.is_none_or(is_telling));
+        let first = *figures.first()?;
+        let mut columns = self.names(table, &rows);
+        for figure in figures {
+            let rank = if self.asked.contains(&figure) { 0 } else { figure.rank };
+            let has_spread = figure == first || self.asked.first() == Some(&figure) && table.needs != Needs::Commands;
+            columns.push(Column::figures(&figure.title(), rank, rows.iter().map(|row| cell(row, figure, has_spread))));
+            let theory =
+                |row: &Row<'_>| row.point.theory(figure).map(|value| figure.short_text(value)).unwrap_or_default();
+            columns.push(Column::figures("theory", rank + THEORY_RANK, rows.iter().map(theory)));
+        }
+        if table.needs == Needs::Commands {
+            let doubts = Doubts::of(&self.points);
+            columns.push(Column::names("notes", rows.iter().map(|row| doubts.letters(row.point))));
+        }
+        columns.retain(|column| !column.is_empty());
+        if table.needs == Needs::Commands {
+            self.separate(&mut columns, &rows);
+        }
+        Some(terminal::table(columns, self.width))
+    }
+
+    /// Returns the columns that name the rows.
+    fn names(&self, table: &Table, rows: &[Row<'_>]) -> Vec<Column> {
+        let mut axes: Vec<&str> = naming(self.group).iter().map(|axis| axis.name.as_str()).collect();
+        axes.retain(|&axis| axis != LED_BY);
+        axes.extend((axes.is_empty() && table.needs == Needs::Commands).then_some("protocol"));
+        let column = |axis: &&str| {
+            let name = |row: &Row<'_>| {
+                let floor = if row.point.floor_axis() == Some(axis) { " (floor)" } else { "" };
+                value_text(row.point.axis(axis)) + floor
+            };
+            Column::names(axis, rows.iter().map(name))
+        };
+        let mut columns: Vec<Column> = axes.iter().map(column).collect();
+        let first_leaders: BTreeSet<usize> = self
+            .points
+            .iter()
+            .flat_map(|point| &point.results)
+            .filter_map(|run| run.leaders_if_led()?.first())
+            .collect();
+        let is_telling = self.group.axis(LED_BY).is_some();
+        if is_telling || first_leaders.len() > 1 && table.needs == Needs::Commands {
+            let leaders = Column::names(LED_BY, rows.iter().map(|row| leader(row.point)));
+            columns.push(Column { rank: if is_telling { 0 } else { LEADER_RANK }, ..leaders });
+        }
+        if rows.iter().any(|row| row.fault != rows[0].fault) {
+            columns.push(Column::names("fault", rows.iter().map(|row| row.fault.clone())));
+        }
+        columns
+    }
+
+    /// Puts an empty line between the sets of rows that differ only in their protocol.
+    fn separate(&self, columns: &mut [Column], rows: &[Row<'_>]) {
+        let others = self.group.axes_but(&["protocol", LED_BY]);
+        let begins_set = |at: &usize| others.iter().any(|axis| axis.varies(&[rows[at - 1].point, rows[*at].point]));
+        let starts: BTreeSet<usize> = (1..rows.len()).filter(begins_set).collect();
+        if (starts.len() + 1) * MIN_SET > rows.len() {
+            return;
+        }
+        for column in columns {
+            let cells = std::mem::take(&mut column.cells).into_iter().enumerate();
+            column.cells =
+                cells.flat_map(|(at, cell)| starts.contains(&at).then(String::new).into_iter().chain([cell])).collect();
+        }
+    }
+}
+
+/// Ranks by which a theory is dropped before its figure.
+const THEORY_RANK: u8 = 3;
+/// Rank of the leaders where figures do not depend on them.
+const LEADER_RANK: u8 = 7;
+/// Fewest rows, on average, between two empty lines.
+const MIN_SET: usize = 3;
+
+/// Returns the axes that name a group's rows, with the protocol and the leader last.
+fn naming(group: &Group) -> Vec<&Varied> {
+    let mut axes = group.axes_but(&[WORLD]);
+    axes.sort_by_key(|axis| ["protocol", LED_BY].iter().position(|last| *last == axis.name));
+    axes
+}
+
+/// Names the leaders of a point, with its share of the repetitions unless it has all.
+fn leader(point: &Point) -> String {
+    let names = point.results.iter().filter_map(|run| run.led_by().or(run.leaders_if_led().map(Leaders::names)));
+    let leader = Vec::from_iter(names.collect::<BTreeSet<_>>()).join(" or ");
+    let (count, all) = (point.lines.len(), point.repetitions);
+    if count == all { leader } else { format!("{leader} ({count} of {all} runs)") }
+}
+
+/// Formats a figure, after `?` if it is in doubt, or `~` if it has too few samples.
+fn cell(row: &Row<'_>, figure: Figure, has_spread: bool) -> String {
+    let Some(estimate) = row.estimate(figure) else {
+        return if figure.is_of_faults() || figure.rank == 0 { NONE.to_owned() } else { String::new() };
+    };
+    let mark = match row.point {
+        _ if !estimate.value.is_finite() => "",
+        point if point.is_doubted(figure) => "?",
+        point if point.too_few(figure).is_some() => "~",
+        _ => "",
+    };
+    let spread = spread(figure, &estimate).filter(|_| has_spread).unwrap_or_default();
+    format!("{mark}{}{spread}", figure.short_text(estimate.value))
+}
+
+/// Formats half of an interval: of a plain mean over trials as it is, and of anything else in percent of the value.
+fn spread(figure: Figure, estimate: &Estimate) -> Option<String> {
+    let half = estimate.interval.map(|[low, high]| (high - low) / 2.0).filter(|half| half.is_finite())?;
+    if figure.scale == Scale::Number && estimate.is_of_trials {
+        return (half > 0.0).then(|| format!(" \u{b1}{}", two_digits(half)));
+    }
+    (estimate.value > 0.0 && figure.scale != Scale::Share)
+        .then(|| format!(" \u{b1}{:.0} %", half / estimate.value * 100.0))
+}

@@ -1,0 +1,244 @@
+//! The service after each fault: the outage that it began, and the throughput that it left.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use quorumbench_protocols::NodeId;
+
+use super::report::FaultReport;
+use crate::cluster::event::{Event, EventKind, voters_up};
+use crate::cluster::orders::Sides;
+use crate::measure::{BIN_NS, Effect, MIN_WAIT_NS, Outage, SLICE_NS, Stream, Timeline, Window};
+use crate::spec::{Arrival, FaultKind, Point, ReadsMode};
+
+/// The measurements from which effects are found.
+pub(in crate::cluster) struct Evidence<'a> {
+    pub(in crate::cluster) point: &'a Point,
+    pub(in crate::cluster) window: Window,
+    pub(in crate::cluster) timeline: &'a Timeline,
+    pub(in crate::cluster) events: &'a [Event],
+    pub(in crate::cluster) faults: &'a [FaultReport],
+    /// The sides of each fault that is a split.
+    pub(in crate::cluster) sides: &'a [Option<Sides>],
+    /// For each replica of a store, the writes that it has of each replica; empty lists for other protocols.
+    pub(in crate::cluster) writes: &'a [&'a [u64]],
+}
+
+/// A long wait, in nanoseconds from the start of the window.
+#[derive(Clone)]
+struct Wait {
+    stream: Stream,
+    during: Range<u64>,
+}
+
+impl Evidence<'_> {
+    /// Returns the effect of each fault.
+    pub(in crate::cluster) fn effects(&self) -> Vec<Effect> {
+        let usual_trip_ns = self.timeline.p99(0..(self.first_start() / SLICE_NS) as usize).unwrap_or_default();
+        let expected_per_s = self.expected_per_s();
+        let mut begun = vec![Vec::new(); self.faults.len()];
+        let mut cut_off = begun.clone();
+        for wait in self.unusual_waits() {
+            if let Some(split) = self.cut_off_by(&wait) {
+                cut_off[split].push(wait);
+            } else if let Some(fault) = self.begun_by(&wait, usual_trip_ns) {
+                begun[fault].push(wait);
+            }
+        }
+        let outages: Vec<Option<Outage>> = begun.iter().map(|waits| self.outage(waits)).collect();
+        let voters = voters_up(self.point, self.events);
+        let effect = |index: usize| {
+            let Some(at) = self.start(index) else { return Effect::default() };
+            let slowest = self.slowest(index, &outages);
+            Effect {
+                outage: outages[index].clone(),
+                cut_off: self.outage(&cut_off[index]),
+                expected_per_s,
+                completed_per_s: slowest.map(Span::per_second),
+                fell: slowest
+                    .zip(expected_per_s)
+                    .is_some_and(|(span, expected)| self.is_short_of(span, expected, usual_trip_ns)),
+                group: voters.iter().rfind(|state| state.from_ns <= at.cast_signed()).and_then(|state| state.group),
+                lost: self.lost(index),
+            }
+        };
+        (0..self.faults.len()).map(effect).collect()
+    }
+
+    /// Returns the waits that outlast the window, span an election, or are twice as long as any before the first fault.
+    fn unusual_waits(&self) -> Vec<Wait> {
+        let length = self.window.length_ns();
+        let inside = self.timeline.waits.iter().map(|wait| {
+            let [from, until] = [wait.during.start, wait.during.end].map(|at| at.saturating_since(self.window.from));
+            Wait { stream: wait.stream, during: from..until.min(length) }
+        });
+        let mut waits: Vec<Wait> = inside.filter(|wait| wait.length_ns() >= MIN_WAIT_NS).collect();
+        let first = self.first_start();
+        let usual = waits.iter().filter(|wait| wait.during.end <= first).map(Wait::length_ns).max().unwrap_or_default();
+        let elections = self.events.iter().filter(|event| event.kind == EventKind::Leader);
+        let elections: BTreeSet<u64> = elections.filter_map(|event| event.at_ns.try_into().ok()).collect();
+        waits.retain(|wait| {
+            let has_election = elections.range(wait.during.clone()).next().is_some();
+            wait.length_ns() > 2 * usual || has_election || wait.during.end == length && wait.length_ns() > usual
+        });
+        waits
+    }
+
+    /// Returns the split on whose small side a client waited.
+    fn cut_off_by(&self, wait: &Wait) -> Option<usize> {
+        (0..self.faults.len()).find(|&index| {
+            let fault = &self.faults[index];
+            let (Some(sides), Some(split), Some(at)) = (self.sides[index], fault.split, self.start(index)) else {
+                return false;
+            };
+            let is_targets_small = sides.replicas.len() == split.small.replicas;
+            let is_small = sides.is_with_target(NodeId(wait.stream.client)) == is_targets_small;
+            is_small && wait.during.end > at && wait.during.start < self.end(index)
+        })
+    }
+
+    /// Returns the fault that began a wait: the last before it, or else the first in it. A wait may start a little before its
+    /// fault, with the last answer.
+    fn begun_by(&self, wait: &Wait, usual_trip_ns: u64) -> Option<usize> {
+        let starts = (0..self.faults.len()).filter_map(|index| Some((self.start(index)?, index)));
+        let starts = starts.filter(|&(at, _)| at < wait.during.end);
+        let latest = wait.during.start + (wait.length_ns() / 2).min(MIN_WAIT_NS + usual_trip_ns);
+        starts.clone().filter(|&(at, _)| at <= latest).max().or(starts.min()).map(|(_, index)| index)
+    }
+
+    /// Returns the longest of these waits, with the streams that waited about as long.
+    fn outage(&self, waits: &[Wait]) -> Option<Outage> {
+        let longest = waits.iter().max_by_key(|wait| wait.length_ns())?;
+        let Range { start, end } = longest.during;
+        let alike = waits.iter().filter(|wait| 2 * wait.length_ns() >= longest.length_ns());
+        let streams: Vec<Stream> = alike.map(|wait| wait.stream).collect();
+        let is_total = self.is_silent(start, end);
+        // The gap between any two answers starts with the last one, before the first batch that waited.
+        let around = if is_total { self.timeline.gap_around(start.midpoint(end)) } else { start..end };
+        Some(Outage {
+            at_ns: start.min(around.start),
+            length_ns: longest.length_ns().max(around.end - around.start),
+            lasted: end == self.window.length_ns(),
+            of: if is_total { String::new() } else { self.names(&streams) },
+        })
+    }
+
+    /// Returns whether nothing was answered in a time, apart from its first and last tenth.
+    fn is_silent(&self, from: u64, until: u64) -> bool {
+        let tenth = (until - from) / 10;
+        let bins = (from + tenth).div_ceil(BIN_NS) as usize..((until - tenth) / BIN_NS) as usize;
+        self.timeline.bins()[bins].iter().all(|bin| bin.completed == 0)
+    }
+
+    /// Names what sets these streams apart from all others, such as `writes of group 1`.
+    fn names(&self, streams: &[Stream]) -> String {
+        let Point { cluster, load, .. } = self.point;
+        let has_reads = self.point.reads.mode != ReadsMode::Log && load.reads > 0.0;
+        let mut names = vec![match streams.iter().filter(|stream| stream.reads).count() {
+            0 if has_reads => "writes".to_owned(),
+            reads if reads == streams.len() => "reads".to_owned(),
+            _ => "commands".to_owned(),
+        }];
+        let groups: BTreeSet<u16> = streams.iter().map(|stream| stream.group).collect();
+        match Vec::from_iter(&groups)[..] {
+            _ if groups.len() == usize::from(cluster.groups) => {}
+            [group] => names.push(format!("of group {group}")),
+            _ => names.push(format!("of {} of {} groups", groups.len(), cluster.groups)),
+        }
+        let clients: BTreeSet<u32> = streams.iter().map(|stream| stream.client).collect();
+        if clients.len() < load.clients {
+            names.push(format!("from {} of {} clients", clients.len(), load.clients));
+        }
+        if names == ["commands"] { "some commands".to_owned() } else { names.join(" ") }
+    }
+
+    fn expected_per_s(&self) -> Option<f64> {
+        let before = self.span(0..self.first_start(), &[]).filter(|span| span.completed > 0);
+        self.point.load.arrival.rate().or(before.map(Span::per_second))
+    }
+
+    /// Returns the time with less throughput: that in which a fault lasts, or that from its end to the next fault.
+    fn slowest(&self, index: usize, outages: &[Option<Outage>]) -> Option<Span> {
+        let at = self.start(index)?;
+        let starts = (0..self.faults.len()).filter_map(|other| self.start(other));
+        let next = starts.filter(|&other| other > at).min().unwrap_or(self.window.length_ns());
+        let outages = outages.iter().flatten().map(|outage| outage.at_ns..outage.at_ns + outage.length_ns);
+        let outages: Vec<Range<u64>> = outages.filter(|outage| outage.start < next && outage.end > at).collect();
+        let end = self.end(index).min(next);
+        let spans = [at..end, end..next].into_iter().filter_map(|during| self.span(during, &outages));
+        spans.min_by(|a, b| a.per_second().total_cmp(&b.per_second()))
+    }
+
+    /// Counts the answers in a time, outside of `outages`; `None` if too little of it is left.
+    fn span(&self, during: Range<u64>, outages: &[Range<u64>]) -> Option<Span> {
+        let bins = (during.start.div_ceil(BIN_NS)..during.end / BIN_NS)
+            .filter(|bin| !outages.iter().any(|outage| (outage.start..outage.end - BIN_NS).contains(&(bin * BIN_NS))));
+        let mut span = Span::default();
+        for bin in bins {
+            span.completed += u64::from(self.timeline.bins()[bin as usize].completed);
+            span.length_ns += BIN_NS;
+        }
+        (span.length_ns >= MIN_SPAN_NS).then_some(span)
+    }
+
+    /// Returns whether a span has clearly fewer answers than this rate gives. Those in flight at its edges count for it.
+    fn is_short_of(&self, span: Span, expected_per_s: f64, usual_trip_ns: u64) -> bool {
+        let expected = expected_per_s * span.length_ns as f64 / 1e9;
+        let in_flight = match self.point.load.arrival {
+            Arrival::Closed { outstanding } => outstanding as f64,
+            _ => expected_per_s * usual_trip_ns as f64 / 1e9,
+        };
+        expected - span.completed as f64 > (0.1 * expected).max(4.0 * expected.sqrt() + in_flight)
+    }
+
+    /// Returns the writes that a replica of a store took with it, if this fault killed it for good.
+    fn lost(&self, index: usize) -> Option<u64> {
+        if !self.point.cluster.protocol.merges() {
+            return None;
+        }
+        let dead = |fault: &FaultReport| {
+            let is_final = fault.kind == FaultKind::Kill && fault.at_ns.is_some() && fault.until_ns.is_none();
+            fault.node.filter(|_| is_final).map(|node| node.0 as usize)
+        };
+        let Some(origin) = dead(&self.faults[index]) else { return Some(0) };
+        let has = |replica: usize| self.writes[replica].get(origin).copied().unwrap_or_default();
+        let survivors = (0..self.writes.len()).filter(|&id| self.faults.iter().all(|fault| dead(fault) != Some(id)));
+        Some(has(origin).saturating_sub(survivors.map(has).max().unwrap_or_default()))
+    }
+
+    /// Returns the start of a fault, if it is within the window.
+    fn start(&self, index: usize) -> Option<u64> {
+        self.faults[index].at_ns.map(|at| at.max(0).cast_unsigned()).filter(|&at| at < self.window.length_ns())
+    }
+
+    /// Returns the end of a fault, or that of the window.
+    fn end(&self, index: usize) -> u64 {
+        self.faults[index].until_ns.map_or(u64::MAX, |at| at.max(0).cast_unsigned()).min(self.window.length_ns())
+    }
+
+    fn first_start(&self) -> u64 {
+        (0..self.faults.len()).filter_map(|index| self.start(index)).min().unwrap_or(self.window.length_ns())
+    }
+}
+
+impl Wait {
+    fn length_ns(&self) -> u64 {
+        self.during.end.saturating_sub(self.during.start)
+    }
+}
+
+/// Answers in some time.
+#[derive(Clone, Copy, Default)]
+struct Span {
+    completed: u64,
+    length_ns: u64,
+}
+
+impl Span {
+    fn per_second(self) -> f64 {
+        self.completed as f64 * 1e9 / self.length_ns as f64
+    }
+}
+
+/// The shortest time whose throughput counts.
+const MIN_SPAN_NS: u64 = 200_000_000;

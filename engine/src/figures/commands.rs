@@ -1,0 +1,174 @@
+//! Figures of clients that send commands: consensus, stores and transactions, with and without faults.
+
+use super::family::{Family, Needs, Table};
+use super::figure::Scale::{Bytes, Number, PerSecond, Percent, Share, Time, Times};
+use super::figure::{Figure, ON_REQUEST, less, more};
+
+pub(crate) const COMMANDS: Family = Family {
+    key: "completed_per_s",
+    main: &["no-service", "change", "throughput", "p50", "staleness", "p99"],
+    progress: &["throughput", "p50", "p99"],
+    goal: "throughput",
+    delay: "p99",
+    tables: &[
+        Table { section: "costs", title: "Results", legend: "", needs: Needs::Commands, figures: RESULTS },
+        transactions("Each command is a transaction. Its later times, and theory for an idle cluster", TIMES),
+        transactions("Log records and messages of a transaction, and theory without retries", RECORDS),
+        transactions("First attempts that met a lock, and retries of a transaction", CONFLICTS),
+        transactions("Transactions that were delayed or went wrong", MISHAPS),
+        Table {
+            section: "timeline",
+            title: "On the small side of a split",
+            legend: "stale: the time from the other side's first acknowledged write to this side's last answer",
+            needs: Needs::Split,
+            figures: SMALL_SIDE,
+        },
+        Table { section: "timeline", title: "On its large side", legend: "", needs: Needs::Split, figures: LARGE_SIDE },
+        Table {
+            section: "timeline",
+            title: "After each fault",
+            legend: "no service: the longest wait of a client for its writes, or its reads, of one group. Other times count \
+                     from the fault; caught up, from its end or from when a member was added. unknown, resent and lost count \
+                     commands",
+            needs: Needs::Faults,
+            figures: FAULTS,
+        },
+    ],
+};
+
+const fn transactions(title: &'static str, figures: &'static [Figure]) -> Table {
+    Table { section: "transactions", title, legend: "", needs: Needs::Transactions, figures }
+}
+
+#[rustfmt::skip]
+const RESULTS: &[Figure] = &[
+    more("throughput", "/completed_per_s", PerSecond, "commands answered a second").rank(0).compared(),
+    less("p50", "/response_ns/p50", Time, "median response time")
+        .rank(0).compared().theory("/transactions/theory/answered_ns"),
+    less("p90", "/response_ns/p90", Time, "90th percentile of response times").rank(ON_REQUEST),
+    less("p99", "/response_ns/p99", Time, "99th percentile of response times").rank(0).compared(),
+    less("p99.9", "/response_ns/p99_9", Time, "99.9th percentile of response times").rank(3),
+    less("p99.99", "/response_ns/p99_99", Time, "99.99th percentile of response times").rank(ON_REQUEST),
+    less("max", "/response_ns/max", Time, "longest response time").rank(ON_REQUEST),
+    less("mean", "/response_ns/mean", Time, "mean response time").rank(ON_REQUEST),
+    more("availability", "/availability", Share, "commands answered within load.timeout").rank(1).compared(),
+    less("errors", "/errors", Number, "commands that were never answered").rank(2).summed().unless_zero(),
+    less("cpu", "/cost/cpu_ns_per_command", Time, "CPU time of a command").rank(4).compared(),
+    less("replica-cpu", "/cost/replica_cpu_ns_per_command", Time, "replicas' CPU time for a command"),
+    less("client-cpu", "/cost/client_cpu_ns_per_command", Time, "clients' CPU time for a command"),
+    less("syscalls", "/cost/syscalls_per_command", Number, "system calls for a command"),
+    less("copied-bytes", "/cost/copied_bytes_per_command", Bytes, "payload bytes copied for a command"),
+    less("wire-bytes", "/cost/wire_bytes_per_command", Bytes, "bytes sent for a command")
+        .rank(2).shown_if("/staleness_ns/count"),
+    more("commands-per-slot", "/cost/commands_per_slot", Number, "commands in a slot"),
+    less("rounds-per-slot", "/cost/rounds_per_slot", Number, "rounds of phase 1 for a slot").rank(1).unless_zero(),
+    less("messages", "/cost/messages_per_slot", Number, "messages between replicas for a slot")
+        .rank(2).shown_if("/cost/rounds_per_slot"),
+    less("staleness", "/staleness_ns/p50", Time, "median time until another replica has a write"),
+    less("staleness-p99", "/staleness_ns/p99", Time, "p99 of the time until another replica has a write").rank(1),
+    less("staleness-max", "/staleness_ns/max", Time, "longest time until another replica has a write"),
+    more("merged", "/merged_share", Share, "writes that other replicas had by the end"),
+    less("syncs", "/storage/syncs_per_s", Number, "syncs of all logs a second"),
+    more("commands-per-sync", "/storage/commands_per_sync", Number, "commands for a sync of one log").rank(ON_REQUEST),
+    less("written-bytes", "/storage/written_bytes_per_s", Bytes, "bytes written to all logs a second").rank(ON_REQUEST),
+    less("log-write", "/storage/write_ns/p50", Time, "median time of a log's write and sync").rank(ON_REQUEST),
+    less("log-write-p99", "/storage/write_ns/p99", Time, "p99 of a log's write and sync"),
+    more("throughput-to-echo", "/floor/echo_throughput_ratio", Times, "throughput over that of echo")
+        .rank(5).doubted_if("/floor/echo_doubtful"),
+    less("p50-to-echo", "/floor/echo_p50_ratio", Times, "p50 over that of echo").rank(5).doubted_if("/floor/echo_doubtful"),
+    more("throughput-to-star", "/floor/star_throughput_ratio", Times, "throughput over that of star")
+        .rank(6).doubted_if("/floor/star_doubtful"),
+    less("p50-to-star", "/floor/star_p50_ratio", Times, "p50 over that of star").rank(6).doubted_if("/floor/star_doubtful"),
+    less("send-lag", "/send_lag_ns/p99", Time, "p99 of the load generator's own delay").rank(ON_REQUEST),
+    less("other-programs", "/interference/others_share", Share, "time of the cores that other programs took")
+        .rank(ON_REQUEST),
+];
+
+#[rustfmt::skip]
+const TIMES: &[Figure] = &[
+    less("settled", "/transactions/settled_ns/p50", Time, "median time until all participants have finished")
+        .rank(0).theory("/transactions/theory/settled_ns"),
+    less("held", "/transactions/held_ns/p50", Time, "median time for which accounts are locked")
+        .rank(0).theory("/transactions/theory/held_ns"),
+];
+
+#[rustfmt::skip]
+const RECORDS: &[Figure] = &[
+    less("records", "/transactions/per_user/records", Number, "log records of a transaction")
+        .rank(0).theory("/transactions/theory/records"),
+    less("awaited-records", "/transactions/per_user/awaited_records", Number, "log records that a user waits for")
+        .rank(0).theory("/transactions/theory/awaited_records"),
+    less("transaction-messages", "/transactions/per_user/messages", Number, "commands and replies of a transaction")
+        .rank(0).theory("/transactions/theory/messages"),
+];
+
+#[rustfmt::skip]
+const CONFLICTS: &[Figure] = &[
+    less("refused", "/transactions/per_user/refused", Share, "first attempts that met a lock")
+        .rank(0).theory("/transactions/theory/refused").unless_zero(),
+    less("retries", "/transactions/per_user/retries", Number, "attempts of a transaction after its first")
+        .rank(0).unless_zero(),
+];
+
+#[rustfmt::skip]
+const MISHAPS: &[Figure] = &[
+    less("in-doubt", "/transactions/in_doubt", Number, "transactions that another client found undecided")
+        .rank(0).unless_zero(),
+    less("longest-doubt", "/transactions/longest_doubt_ns", Time, "highest age of a transaction in doubt").rank(1).at_worst(),
+    less("blocked", "/transactions/counts/blocked", Number, "users who waited long for locked accounts").rank(2).unless_zero(),
+    less("timeouts", "/transactions/counts/timeouts", Number, "attempts that lacked a vote for too long").rank(3).unless_zero(),
+    less("rollbacks", "/transactions/counts/rollbacks", Number, "attempts that the application rolled back")
+        .rank(4).unless_zero(),
+    less("unsettled", "/transactions/unsettled", Number, "transactions that never settled").rank(0).summed().unless_zero(),
+    less("split", "/transactions/split", Number, "transactions that committed at one participant and aborted at another")
+        .rank(0).summed().unless_zero(),
+    more("audits", "/transactions/counts/audits", Number, "audits that committed").rank(1).summed().unless_zero(),
+    less("anomalies", "/transactions/counts/anomalies", Number, "audits that saw a transfer half done")
+        .rank(0).summed().shown_if("/transactions/counts/audits"),
+];
+
+#[rustfmt::skip]
+const FAULTS: &[Figure] = &[
+    less("no-service", "/faults/*/gap_ns", Time, "longest time without service")
+        .or_larger("/effects/*/outage/length_ns").rank(0).compared(),
+    less("new-leader", "/faults/*/leader_ns", Time, "time until a replica began to lead").rank(0),
+    more("throughput-after", "/effects/*/completed_per_s", PerSecond, "throughput after a fault, outside of outages").rank(3),
+    less("throughput-back", "/faults/*/throughput_back_ns", Time, "time until throughput was back").rank(3).awaited(),
+    less("p99-back", "/faults/*/p99_back_ns", Time, "time until p99 was back").rank(4).awaited(),
+    more("voters-up", "/faults/*/voters/up", Number, "voters that were up"),
+    less("dip", "/faults/*/dip_percent", Percent, "deepest fall of throughput").rank(1).shown_if("/faults/*/change_ns"),
+    less("change", "/faults/*/change_ns", Time, "time that a change of members took").rank(1),
+    less("caught-up", "/faults/*/catch_up_ns", Time, "time until replicas had caught up").rank(1),
+    less("catch-up-bytes", "/faults/*/catch_up_bytes", Bytes, "bytes that replicas received while they caught up").rank(9),
+    less("lag", "/faults/*/lag_slots", Number, "most slots that the replica was behind").rank(5),
+    less("lag-grows", "/faults/*/lag_grows", Number, "1 if a slowed replica still fell back at the end, or else 0").rank(2),
+    less("others-keep", "/faults/*/others_kept_bytes", Bytes, "most bytes of log that another replica kept in memory").rank(10),
+    less("unknown", "/faults/*/unknown", Number, "commands whose outcome was unknown").rank(7),
+    less("resent", "/faults/*/resent", Number, "commands that were sent again").rank(8),
+    less("lost", "/faults/*/lost", Number, "acknowledged writes that were lost").rank(1).summed(),
+];
+
+#[rustfmt::skip]
+const SMALL_SIDE: &[Figure] = &[
+    more("small-replicas", "/faults/*/split/small/replicas", Number, "voters on the small side").rank(5),
+    more("small-sent", "/faults/*/split/small/sent", Number, "commands sent on the small side").rank(2),
+    more("small-answered", "/faults/*/split/small/answered", Number, "commands answered on the small side").rank(0),
+    less("small-no-service", "/effects/*/cut_off/length_ns", Time, "longest time without service on the small side").rank(4),
+    less("small-stale", "/faults/*/split/small/stale_ns", Time, "highest possible age of an answer on the small side").rank(0),
+    less("small-refused", "/faults/*/split/small/refused", Number, "commands turned away on the small side").rank(3),
+    less("small-errors", "/faults/*/split/small/errors", Number, "commands given up on the small side").rank(1),
+    less("small-uncommitted", "/faults/*/split/small/uncommitted", Number, "commands that the small side only logged").rank(3),
+    less("small-rolled-back", "/faults/*/split/small/rolled_back", Number, "commands rolled back on the small side").rank(0),
+];
+
+#[rustfmt::skip]
+const LARGE_SIDE: &[Figure] = &[
+    more("large-replicas", "/faults/*/split/large/replicas", Number, "voters on the large side").rank(5),
+    more("large-sent", "/faults/*/split/large/sent", Number, "commands sent on the large side").rank(2),
+    more("large-answered", "/faults/*/split/large/answered", Number, "commands answered on the large side").rank(0),
+    less("large-stale", "/faults/*/split/large/stale_ns", Time, "highest possible age of an answer on the large side").rank(0),
+    less("large-refused", "/faults/*/split/large/refused", Number, "commands turned away on the large side").rank(3),
+    less("large-errors", "/faults/*/split/large/errors", Number, "commands given up on the large side").rank(1),
+    less("large-uncommitted", "/faults/*/split/large/uncommitted", Number, "commands that the large side only logged").rank(3),
+    less("large-rolled-back", "/faults/*/split/large/rolled_back", Number, "commands rolled back on the large side").rank(0),
+];

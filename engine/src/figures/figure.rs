@@ -1,0 +1,289 @@
+//! The type of a figure, and the means to declare figures.
+
+use serde_json::Value as Json;
+
+use crate::text::{NONE, bytes_text, share_text, thousands, three_digits, time_text};
+
+/// A figure of stored results, with its name, its place and its unit.
+#[derive(Clone, Copy, Debug)]
+pub struct Figure {
+    /// Name, as in `--metric`.
+    pub name: &'static str,
+    /// True if more is better; otherwise less is better.
+    pub more_is_better: bool,
+    /// True if the figure is compared by default.
+    pub by_default: bool,
+    /// Unit of the values.
+    pub unit: Unit,
+    /// A noun phrase that says what the figure is.
+    pub(crate) definition: &'static str,
+    /// Place in a result line, as a JSON pointer (RFC 6901). `*` stands for the index of a fault.
+    pub(crate) place: &'static str,
+    /// A second place. The figure is the larger of both values.
+    pub(crate) second_place: Option<&'static str>,
+    pub(crate) scale: Scale,
+    pub(crate) combine: Combine,
+    /// Order in which narrow terminals drop the figure: the highest rank first, and never rank 0.
+    pub(crate) rank: u8,
+    /// Place of the value that theory predicts.
+    pub(crate) theory: Option<&'static str>,
+    /// Place of a number that must be above zero in some line for the terminal to show the figure.
+    pub(crate) shown_if: Option<&'static str>,
+    /// Place of a flag that puts the figure in doubt.
+    pub(crate) doubted_if: Option<&'static str>,
+    /// True if a fault without a value means that it never came to that.
+    pub(crate) is_awaited: bool,
+}
+
+/// Unit of a figure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Unit {
+    /// Commands a second.
+    PerSecond,
+    /// Nanoseconds.
+    Nanoseconds,
+    /// Anything else.
+    Number,
+}
+
+/// The kind of a figure's values, which decides how they are written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Scale {
+    PerSecond,
+    Time,
+    /// A share of 1.
+    Share,
+    /// A share that is stored in percent.
+    Percent,
+    /// A multiple of another figure.
+    Times,
+    Bytes,
+    Number,
+}
+
+/// The way in which the values of repetitions become one. Of several faults the worst counts, unless values add up.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Combine {
+    Median,
+    /// For counts of harm, which a median would hide.
+    Sum,
+    /// For upper limits.
+    Worst,
+}
+
+/// Rank of a figure that reports show, and terminals only if it is asked for.
+pub(crate) const IN_REPORTS: u8 = 100;
+/// Rank of a figure that tables show only if it is asked for.
+pub(crate) const ON_REQUEST: u8 = 200;
+
+impl Unit {
+    /// Returns the unit's name for exports.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::PerSecond => "commands/s",
+            Self::Nanoseconds => "ns",
+            Self::Number => "",
+        }
+    }
+}
+
+impl Scale {
+    /// Returns the name of the unit in which a figure's values are given.
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::PerSecond => "commands/s",
+            Self::Time => "ns",
+            Self::Share | Self::Percent => "share",
+            Self::Times => "ratio",
+            Self::Bytes => "bytes",
+            Self::Number => "",
+        }
+    }
+}
+
+impl Combine {
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::Median => "median",
+            Self::Sum => "sum",
+            Self::Worst => "worst",
+        }
+    }
+}
+
+/// Creates a figure of which less is better.
+pub(super) const fn less(name: &'static str, place: &'static str, scale: Scale, definition: &'static str) -> Figure {
+    Figure {
+        name,
+        more_is_better: false,
+        by_default: false,
+        unit: match scale {
+            Scale::PerSecond => Unit::PerSecond,
+            Scale::Time => Unit::Nanoseconds,
+            _ => Unit::Number,
+        },
+        definition,
+        place,
+        second_place: None,
+        scale,
+        combine: Combine::Median,
+        rank: IN_REPORTS,
+        theory: None,
+        shown_if: None,
+        doubted_if: None,
+        is_awaited: false,
+    }
+}
+
+/// Creates a figure of which more is better.
+pub(super) const fn more(name: &'static str, place: &'static str, scale: Scale, definition: &'static str) -> Figure {
+    Figure { more_is_better: true, ..less(name, place, scale, definition) }
+}
+
+impl Figure {
+    pub(super) const fn rank(self, rank: u8) -> Self {
+        Self { rank, ..self }
+    }
+
+    pub(super) const fn compared(self) -> Self {
+        Self { by_default: true, ..self }
+    }
+
+    pub(super) const fn or_larger(self, place: &'static str) -> Self {
+        Self { second_place: Some(place), ..self }
+    }
+
+    pub(super) const fn summed(self) -> Self {
+        Self { combine: Combine::Sum, ..self }
+    }
+
+    pub(super) const fn at_worst(self) -> Self {
+        Self { combine: Combine::Worst, ..self }
+    }
+
+    pub(super) const fn theory(self, place: &'static str) -> Self {
+        Self { theory: Some(place), ..self }
+    }
+
+    pub(super) const fn shown_if(self, place: &'static str) -> Self {
+        Self { shown_if: Some(place), ..self }
+    }
+
+    pub(super) const fn unless_zero(self) -> Self {
+        self.shown_if(self.place)
+    }
+
+    pub(super) const fn doubted_if(self, place: &'static str) -> Self {
+        Self { doubted_if: Some(place), ..self }
+    }
+
+    pub(super) const fn awaited(self) -> Self {
+        Self { is_awaited: true, ..self }
+    }
+
+    /// Returns the value in a result line; `None` if the line has none.
+    pub fn of(self, line: &Json) -> Option<f64> {
+        self.rank_value(line).filter(|value| value.is_finite())
+    }
+
+    /// Returns the value for comparisons: infinity if it is missing because the repetition never came to a result.
+    pub(crate) fn rank_value(self, line: &Json) -> Option<f64> {
+        if !self.is_of_faults() {
+            return self.at(line, self.place).or_else(|| self.is_missed(line).then_some(f64::INFINITY));
+        }
+        let faults = line["faults"].as_array().map_or(0, Vec::len);
+        let values = (0..faults).filter_map(|fault| self.of_fault(line, fault));
+        values.reduce(|a, b| if self.combine == Combine::Sum { a + b } else { self.worse(a, b) })
+    }
+
+    /// Returns the value for comparisons after one fault of a line.
+    pub(crate) fn of_fault(self, line: &Json, fault: usize) -> Option<f64> {
+        let places = std::iter::once(self.place).chain(self.second_place);
+        let value = places.filter_map(|place| self.at(line, &place.replace('*', &fault.to_string()))).reduce(f64::max);
+        value.or_else(|| (self.is_awaited && line["faults"][fault]["gap_ns"].is_number()).then_some(f64::INFINITY))
+    }
+
+    /// Returns the worse of two values.
+    pub(crate) fn worse(self, one: f64, other: f64) -> f64 {
+        if self.more_is_better { one.min(other) } else { one.max(other) }
+    }
+
+    /// Returns half of the 95 % interval, if the figure is a mean over trials.
+    pub(crate) fn half_interval(self, line: &Json) -> Option<f64> {
+        line.pointer(self.place.strip_suffix("/mean")?)?.get("half_interval")?.as_f64()
+    }
+
+    /// Returns the percentile's key in a distribution, such as `p99_9`, if the figure is a response time.
+    pub(crate) fn percentile(self) -> Option<&'static str> {
+        self.place.strip_prefix("/response_ns/").filter(|key| key.starts_with('p'))
+    }
+
+    pub(crate) fn is_of_faults(self) -> bool {
+        self.place.contains('*')
+    }
+
+    /// Returns true if this value means that a repetition has no valid result.
+    pub(crate) fn is_void(self, value: f64) -> bool {
+        if self.unit == Unit::PerSecond { value == 0.0 } else { value.is_infinite() }
+    }
+
+    /// Returns the head of the figure's column.
+    pub(crate) fn title(self) -> String {
+        if self.name == "throughput" { self.unit.name().to_owned() } else { self.name.replace('-', " ") }
+    }
+
+    /// Formats a value with its unit.
+    pub fn text(self, value: f64) -> String {
+        let text = self.short_text(value);
+        if self.scale == Scale::PerSecond { text + " /s" } else { text }
+    }
+
+    /// Formats a value for a column, whose head tells that it is a rate.
+    pub(crate) fn short_text(self, value: f64) -> String {
+        match self.scale {
+            _ if !value.is_finite() => NONE.to_owned(),
+            Scale::PerSecond => thousands(value),
+            Scale::Time => time_text(value),
+            Scale::Share | Scale::Percent => share_text(value),
+            Scale::Times => format!("{}x", three_digits(value)),
+            Scale::Bytes => bytes_text(value),
+            Scale::Number => three_digits(value),
+        }
+    }
+
+    fn at(self, line: &Json, place: &str) -> Option<f64> {
+        let stored = line.pointer(place)?;
+        let value = stored.as_f64().or(stored.as_bool().map(f64::from))?;
+        Some(if self.scale == Scale::Percent { value / 100.0 } else { value })
+    }
+
+    /// Returns true if the figure is null in a line without a valid result, though such a line would have it.
+    fn is_missed(self, line: &Json) -> bool {
+        let parent = self.place.rsplit_once('/').map_or("", |(parent, _)| parent);
+        let is_null = |place: &str| line.pointer(place).is_some_and(Json::is_null);
+        let is_of_trials = self.place.ends_with("/mean") && is_null(parent);
+        !self.more_is_better && (is_null(self.place) || is_of_trials) && void(line).is_some()
+    }
+}
+
+impl PartialEq for Figure {
+    fn eq(&self, other: &Self) -> bool {
+        self.name == other.name
+    }
+}
+
+impl Eq for Figure {}
+
+/// Returns the reason if a line has no valid result.
+pub(crate) fn void(line: &Json) -> Option<&'static str> {
+    let is_zero = |pointer: &str| line.pointer(pointer).and_then(Json::as_f64) == Some(0.0);
+    let is_null = |pointer: &str| line.pointer(pointer).is_some_and(Json::is_null);
+    match line {
+        _ if is_zero("/completed_per_s") => Some("nothing was answered"),
+        _ if is_zero("/response_ns/count") => Some("none of the commands due in the window was answered"),
+        _ if is_null("/epidemic/rounds_last/mean") => Some("no node was reached"),
+        _ if is_null("/detection/all_know") => Some("no crash became known to all"),
+        _ if is_zero("/convergence/settled") => Some("replicas never agreed"),
+        _ => None,
+    }
+}

@@ -1,0 +1,167 @@
+//! The table of figures. It defines each figure's name, meaning, unit and place in a stored line once. Answers, tables, charts,
+//! comparisons, exports and SLOs all read it, so that a new figure is one row.
+
+use std::fmt::Write as _;
+
+use serde_json::{Value as Json, json};
+
+mod commands;
+mod family;
+mod figure;
+mod trials;
+
+pub(crate) use commands::COMMANDS;
+pub(crate) use family::{Family, Needs, Table};
+pub(crate) use figure::{Combine, IN_REPORTS, Scale, void};
+pub use figure::{Figure, Unit};
+
+/// All families, in the order of their tables.
+pub(crate) const FAMILIES: [&Family; 4] = [&COMMANDS, &trials::EPIDEMICS, &trials::CONVERGENCES, &trials::DETECTIONS];
+
+impl Family {
+    /// Returns the family of a result line.
+    pub(crate) fn of(line: &Json) -> &'static Self {
+        FAMILIES.into_iter().find(|family| line.get(family.key).is_some()).unwrap_or(&COMMANDS)
+    }
+}
+
+impl Figure {
+    /// Every figure. A result line has those of commands, of epidemics, of failure detection, or of replicas that reconcile.
+    pub const ALL: [Self; count()] = {
+        let mut all = [COMMANDS.tables[0].figures[0]; count()];
+        let mut index = 0;
+        while let Some(figure) = nth(index) {
+            all[index] = figure;
+            index += 1;
+        }
+        all
+    };
+
+    /// Returns the figure with this name, or with this head of a column. Letter case is free, and `_` counts as `-`.
+    pub fn named(name: &str) -> Option<Self> {
+        let name = name.trim().to_lowercase().replace(['_', ' '], "-");
+        Self::all().find(|figure| figure.name == name || name.contains('/') && figure.title() == name)
+    }
+
+    /// Returns the figure with a name that the program itself has written.
+    pub(crate) fn known(name: &str) -> Self {
+        Self::named(name).unwrap_or_else(|| panic!("{name} is no figure"))
+    }
+
+    pub(crate) fn all() -> impl Iterator<Item = Self> {
+        FAMILIES.into_iter().flat_map(Family::figures)
+    }
+
+    /// Returns what a point must have for this figure.
+    pub(crate) fn needs(self) -> Needs {
+        let mut tables = FAMILIES.into_iter().flat_map(|family| family.tables);
+        tables.find(|table| table.figures.contains(&self)).expect("each figure is in a table").needs
+    }
+}
+
+/// Describes the figures that any of these lines has, for a manifest.
+pub(crate) fn described_figures(lines: &[Json]) -> Json {
+    let describe = |figure: Figure| {
+        json!({
+            "name": figure.name,
+            "definition": figure.definition,
+            "places": std::iter::once(figure.place).chain(figure.second_place).collect::<Vec<_>>(),
+            "unit": figure.scale.name(),
+            "better": if figure.more_is_better { "more" } else { "less" },
+            "repetitions": figure.combine.name(),
+        })
+    };
+    Figure::all().filter(|figure| lines.iter().any(|line| figure.of(line).is_some())).map(describe).collect()
+}
+
+/// Lists all figures with their definitions, for `quorumbench list figures`.
+pub(crate) fn list() -> String {
+    let width = Figure::all().map(|figure| figure.name.len()).max().unwrap_or_default() + 1;
+    let mut text = String::new();
+    let tables: Vec<&Table> = FAMILIES.into_iter().flat_map(|family| family.tables).collect();
+    for alike in tables.chunk_by(|a, b| a.needs == b.needs) {
+        let _ = writeln!(text, "With {}:", alike[0].needs.text());
+        for figure in alike.iter().flat_map(|table| table.figures) {
+            let name = format!("{}{}", figure.name, if figure.by_default { "*" } else { "" });
+            let better = if figure.more_is_better { "; more is better" } else { "" };
+            let combine = Some(figure.combine).filter(|&combine| combine != Combine::Median);
+            let combine = combine.map(|combine| format!("; the {} of repetitions", combine.name())).unwrap_or_default();
+            let _ = writeln!(text, "  {name:width$}  {}{better}{combine}", figure.definition);
+        }
+        text.push('\n');
+    }
+    text + "* is compared by default. Of several faults the worst counts, and of repetitions the median."
+}
+
+/// Returns a figure by its index in all tables.
+const fn nth(mut index: usize) -> Option<Figure> {
+    let mut families: &[&Family] = &FAMILIES;
+    while let [family, later_families @ ..] = families {
+        let mut tables = family.tables;
+        while let [table, later_tables @ ..] = tables {
+            if index < table.figures.len() {
+                return Some(table.figures[index]);
+            }
+            index -= table.figures.len();
+            tables = later_tables;
+        }
+        families = later_families;
+    }
+    None
+}
+
+const fn count() -> usize {
+    let mut count = 0;
+    while nth(count).is_some() {
+        count += 1;
+    }
+    count
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn names_definitions_and_places_are_unique() {
+        for of in [|figure: Figure| figure.name, |figure: Figure| figure.definition, |figure: Figure| figure.place] {
+            assert_eq!(Figure::all().map(of).collect::<BTreeSet<_>>().len(), Figure::ALL.len());
+        }
+    }
+
+    #[test]
+    fn families_name_their_own_figures() {
+        for family in FAMILIES {
+            for name in family.main.iter().chain(family.progress).chain([&family.goal, &family.delay]) {
+                assert!(family.figures().any(|figure| figure.name == *name), "{name}");
+            }
+        }
+    }
+
+    #[test]
+    fn the_head_of_a_column_names_its_figure() {
+        assert!(Figure::all().all(|figure| Figure::named(&figure.title()) == Some(figure)));
+        assert_eq!([Figure::named("No_Service"), Figure::named("nonsense")], [Some(Figure::known("no-service")), None]);
+    }
+
+    #[test]
+    fn values_are_found_and_readable() {
+        let line = json!({"completed_per_s": 1_234_567.0, "response_ns": {"p99": 98_765}});
+        let text = |name| Figure::named(name).and_then(|figure| Some(figure.text(figure.of(&line)?)));
+        assert_eq!(text("throughput").as_deref(), Some("1,234,567 /s"));
+        assert_eq!(text("p99").as_deref(), Some("98.8 us"));
+        assert_eq!(text("p50"), None);
+    }
+
+    #[test]
+    fn the_worst_fault_counts_and_losses_add_up() {
+        let line = json!({
+            "faults": [{"gap_ns": 5, "lost": 2, "throughput_back_ns": 0}, {"gap_ns": 7, "lost": 3, "throughput_back_ns": null}],
+            "effects": [{"outage": {"length_ns": 9}}, {"outage": null}],
+        });
+        let value = |name| Figure::known(name).rank_value(&line);
+        assert_eq!(["no-service", "lost", "throughput-back"].map(value), [Some(9.0), Some(5.0), Some(f64::INFINITY)]);
+    }
+}

@@ -1,0 +1,38 @@
+//! The service that clients got after a fault.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// The service that clients got after a fault. See `docs/faults.md`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Effect {
+    /// The longest outage that the fault began, whatever other faults happened in it; null without any.
+    pub(crate) outage: Option<Outage>,
+    /// The longest outage of the clients on the small side of a split, which `outage` leaves out; null without any.
+    pub(crate) cut_off: Option<Outage>,
+    /// Commands a second before the first fault, or those that an open loop offers; null without either.
+    pub(crate) expected_per_s: Option<f64>,
+    /// Commands a second outside of outages, while the fault lasted or after it, whichever is less; null if the next fault
+    /// left no time to tell.
+    pub(crate) completed_per_s: Option<f64>,
+    /// True if `completed_per_s` is over a tenth below `expected_per_s`, by more than chance explains.
+    pub(crate) fell: bool,
+    /// The consensus group that the fault's `voters` are of; null if all groups have the same voters.
+    pub(crate) group: Option<u16>,
+    /// Acknowledged writes that no surviving replica of a store has. The fault's own result stores it.
+    #[serde(skip)]
+    pub(crate) lost: Option<u64>,
+}
+
+/// An unusually long time in which a client waited in vain for its writes, or for its reads, of one consensus group.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Outage {
+    /// The start, in nanoseconds from that of the window.
+    pub(crate) at_ns: u64,
+    /// The length within the window.
+    pub(crate) length_ns: u64,
+    /// True if the window ended first.
+    pub(crate) lasted: bool,
+    /// The commands that waited, such as `writes of group 1`; empty if nothing at all was answered.
+    pub(crate) of: String,
+}

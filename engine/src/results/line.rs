@@ -1,0 +1,67 @@
+//! The stored line of a point with commands: its result, and what only runs with faults have.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::PointResult;
+use crate::measure::{BIN_NS, Effect, INTERVAL_NS, Recording, SLICE_NS, Timeline};
+
+/// A line of `points.jsonl`: one repetition of one point.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "PointResult")]
+pub(crate) struct PointLine<'a> {
+    #[serde(flatten)]
+    result: &'a PointResult,
+    /// The service after each of the `faults`, in their order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    effects: Vec<Effect>,
+    /// Answers over time; absent without faults.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    timeline: Option<Steps>,
+}
+
+/// Answers over the window, in steps of a second, and of 50 ms within two seconds of an event or of an outage's end.
+#[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Steps {
+    /// The end of each step, in nanoseconds from the start of the window.
+    pub(crate) until_ns: Vec<u64>,
+    /// Commands answered in each step.
+    pub(crate) completed: Vec<u64>,
+    /// The p99 of their response times, to two digits; null without any.
+    pub(crate) p99_ns: Vec<Option<u64>>,
+}
+
+impl<'a> PointLine<'a> {
+    pub(super) fn of(result: &'a PointResult, recording: &Recording) -> Self {
+        let timeline = recording.timeline.as_deref();
+        Self {
+            result,
+            effects: timeline.map(|timeline| timeline.effects.clone()).unwrap_or_default(),
+            timeline: timeline.map(|timeline| Steps::of(result, timeline)),
+        }
+    }
+}
+
+impl Steps {
+    fn of(result: &PointResult, timeline: &Timeline) -> Self {
+        let outages = timeline.effects.iter().flat_map(|effect| effect.outage.iter().chain(&effect.cut_off));
+        let events = result.events.iter().filter_map(|event| u64::try_from(event.at_ns).ok());
+        let moments: Vec<u64> = events.chain(outages.map(|outage| outage.at_ns + outage.length_ns)).collect();
+        let mut steps = Self::default();
+        let mut from = 0;
+        while from < result.window_ns {
+            let middle = from - from % INTERVAL_NS + INTERVAL_NS / 2;
+            let is_near = moments.iter().any(|&moment| moment.abs_diff(middle) <= NEAR_NS + INTERVAL_NS / 2);
+            let until = result.window_ns.min(from + if is_near { SLICE_NS } else { INTERVAL_NS });
+            let bins = &timeline.bins()[(from / BIN_NS) as usize..until.div_ceil(BIN_NS) as usize];
+            steps.until_ns.push(until);
+            steps.completed.push(bins.iter().map(|bin| u64::from(bin.completed)).sum());
+            steps.p99_ns.push(timeline.p99((from / SLICE_NS) as usize..until.div_ceil(SLICE_NS) as usize));
+            from = until;
+        }
+        steps
+    }
+}
+
+/// The time before and after an event in which steps are short.
+const NEAR_NS: u64 = 2 * INTERVAL_NS;

@@ -1,0 +1,173 @@
+//! The table `[question]`: the figures that a config asks for, and the axes by which it compares them.
+
+use serde_json::{Map, Value as Json};
+use toml::de::DeTable;
+
+use super::document::Written;
+use super::error::{Complaint, SpecError, brief, nearest};
+use super::keys;
+use super::tune::axis;
+use crate::figures::Figure;
+
+/// Most figures of a question.
+pub(crate) const MAX_FIGURES: usize = 3;
+
+/// The question of a config. An empty list leaves that part to the program.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Question {
+    pub(crate) figures: Vec<Figure>,
+    /// Coordinates: first those that are compared, then those that make the rows of the answer.
+    pub(crate) by: Vec<Vec<String>>,
+}
+
+impl Question {
+    /// Returns the question in a resolved spec.
+    pub(crate) fn in_resolved(spec: &Json) -> Self {
+        let words =
+            |key: &str| spec[keys::FIGURES.section][key].as_array().into_iter().flatten().filter_map(Json::as_str);
+        Self {
+            figures: words(keys::FIGURES.name).filter_map(Figure::named).collect(),
+            by: words(keys::BY.name).map(|axes| axes.split('+').map(str::to_owned).collect()).collect(),
+        }
+    }
+
+    /// Parses the value of one of the table's keys.
+    pub(super) fn read(&mut self, written: Written<'_>) -> Result<(), SpecError> {
+        let Written { key, source, at, items, .. } = written;
+        let is_figures = key.name == keys::FIGURES.name;
+        if is_figures && items.len() > MAX_FIGURES {
+            let complaint = Complaint::new(format!("names {} figures", items.len()));
+            return Err(source.error_of(key, &at, complaint.help(format!("it takes up to {MAX_FIGURES}"))));
+        }
+        let mut read = Self::default();
+        for (item, at) in items {
+            let added = match item.as_str() {
+                Some(name) if is_figures => read.add_figure(name),
+                Some(names) => read.add_axes(names),
+                None => Err(Complaint::new("takes names in quotes")),
+            };
+            added.map_err(|complaint| source.error_of(key, &at, complaint))?;
+        }
+        if is_figures {
+            self.figures = read.figures;
+        } else {
+            self.by = read.by;
+        }
+        Ok(())
+    }
+
+    /// Returns the keys that are set, with their lists.
+    pub(super) fn table(&self) -> Map<String, Json> {
+        let figures: Vec<&str> = self.figures.iter().map(|figure| figure.name).collect();
+        let by: Vec<String> = self.by.iter().map(|axes| axes.join("+")).collect();
+        let lists = [(keys::FIGURES.name, Json::from(figures)), (keys::BY.name, Json::from(by))];
+        lists.into_iter().filter(|(_, list)| list[0].is_string()).map(|(key, list)| (key.to_owned(), list)).collect()
+    }
+
+    fn add_figure(&mut self, name: &str) -> Result<(), Complaint> {
+        let unknown = || Complaint::new(format!("names `{}`, which is no figure", brief(name))).help(figure_help(name));
+        let figure = Figure::named(name).ok_or_else(unknown)?;
+        if self.figures.contains(&figure) {
+            return Err(twice(figure.name));
+        }
+        self.figures.push(figure);
+        Ok(())
+    }
+
+    fn add_axes(&mut self, names: &str) -> Result<(), Complaint> {
+        let mut axes: Vec<String> = Vec::new();
+        for name in names.split('+') {
+            let coordinate = axis(&brief(name.trim()))?.coordinate;
+            if self.by.iter().flatten().chain(&axes).any(|axis| axis == coordinate) {
+                return Err(twice(coordinate));
+            }
+            axes.push(coordinate.to_owned());
+        }
+        self.by.push(axes);
+        Ok(())
+    }
+}
+
+fn twice(name: &str) -> Complaint {
+    Complaint::new(format!("names `{name}` twice")).help("leave one of them out")
+}
+
+/// Suggests a figure for an unknown name.
+pub(crate) fn figure_help(name: &str) -> String {
+    let near = nearest(name, Figure::all().map(|figure| figure.name)).map(|near| format!("did you mean `{near}`? "));
+    format!("{}`quorumbench list figures` names all", near.unwrap_or_default())
+}
+
+/// Returns whether an override sets a key of the question.
+pub(crate) fn is_of_question(set: &str) -> bool {
+    let name = set.split('=').next().unwrap_or_default().trim();
+    [&keys::FIGURES, &keys::BY].iter().any(|key| key.full() == name || key.coordinate == name)
+}
+
+/// Returns a config without its question, for builds that do not know the table.
+pub(crate) fn without_question(config: &str) -> String {
+    let Ok(document) = DeTable::parse(config) else { return config.to_owned() };
+    let Some((name, table)) = document.get_ref().get_key_value(keys::FIGURES.section) else { return config.to_owned() };
+    let entries = table.get_ref().as_table().into_iter().flatten();
+    let mut spans: Vec<_> = entries.map(|(key, value)| key.span().start..value.span().end).collect();
+    spans.push(name.span().start..table.span().end.max(name.span().end));
+    let mut start = 0;
+    let is_kept = |line: &&str| {
+        let place = start..start + line.len();
+        start = place.end;
+        spans.iter().all(|span| span.end <= place.start || place.end <= span.start)
+    };
+    config.split_inclusive('\n').filter(is_kept).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::spec::Spec;
+
+    fn parse(text: &str, set: &[&str]) -> Result<Spec, String> {
+        let set: Vec<String> = set.iter().map(ToString::to_string).collect();
+        Spec::parse(&format!("name = 'x'\n{text}"), "x.toml", &set).map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn a_question_reads_back_from_the_manifest_and_from_the_written_config() {
+        let text = "[question]\nfigures = ['No_Service', 'p99']\nby = 'rate'";
+        let spec = parse(text, &["question.by=cluster.protocol + replicas,load.rate"]).expect("valid");
+        let question = Question::in_resolved(&spec.resolved());
+        assert_eq!(question.figures, ["no-service", "p99"].map(Figure::known));
+        assert_eq!(question.by, [vec!["protocol", "replicas"], vec!["rate"]]);
+        assert_eq!(Spec::from_resolved(&spec.resolved(), "manifest.json").as_ref(), Ok(&spec));
+        assert_eq!(Spec::parse(&spec.to_toml(), "x.toml", &[]), Ok(spec));
+    }
+
+    #[test]
+    fn a_wrong_question_is_refused_with_the_cause() {
+        for (line, cause) in [
+            ("figures = ['no-servise']", "did you mean `no-service`?"),
+            ("figures = ['p50', 'p90', 'p99', 'max']", "it takes up to 3"),
+            ("figures = ['p50', 'P50']", "names `p50` twice"),
+            ("figures = [50]", "takes names in quotes"),
+            ("by = ['protocl']", "did you mean `cluster.protocol`?"),
+            ("by = ['rate+rate']", "names `rate` twice"),
+            ("by = ['run.seed']", "is no axis"),
+            ("figure = ['p50']", "did you mean `question.figures`?"),
+        ] {
+            let error = parse(&format!("[question]\n{line}"), &[]).expect_err(line);
+            assert!(error.contains(cause), "{line}: {error}");
+        }
+    }
+
+    #[test]
+    fn a_question_is_removed_however_it_is_written() {
+        for question in [
+            "",
+            "[question]\nfigures = [\n'p50',\n]\nby = ['rate']\n",
+            "question = { figures = ['p50'], by = ['rate'] }\n",
+            "question.figures = ['p50']\nquestion.by = ['rate']\n",
+        ] {
+            let config = format!("name = 'x'\n{question}[load]\nrate = 5\n");
+            assert_eq!(without_question(&config), "name = 'x'\n[load]\nrate = 5\n");
+        }
+    }
+}
