@@ -92,10 +92,14 @@ impl Point {
         self.results.iter().any(|result| result.errors as f64 > beyond * result.commands as f64)
     }
 
-    /// Returns true if the figure is mostly the generator's, or stands over a floor in doubt.
+    /// Returns true if some line puts the figure in doubt: it stands over a doubtful floor, or leaves out the slowest cases.
+    pub(super) fn is_flagged(&self, figure: Figure) -> bool {
+        let mut flags = self.lines.iter().filter_map(|line| line.pointer(figure.doubted_if?));
+        flags.any(|flag| *flag == true || flag.as_u64() > Some(0))
+    }
+
     pub(super) fn is_doubted(&self, figure: Figure) -> bool {
-        let is_flagged = |place| self.lines.iter().any(|line| line.pointer(place) == Some(&Json::Bool(true)));
-        self.is_mostly_lag(figure) || figure.doubted_if.is_some_and(is_flagged)
+        self.is_mostly_lag(figure) || self.is_flagged(figure)
     }
 }
 

@@ -59,12 +59,13 @@ impl Limit {
 
     /// Describes how a point missed the limit: in its worst repetition, or in the sum of a count.
     fn missed_by(&self, point: &Point) -> Option<(f64, String)> {
-        let Figure { name, definition, combine, .. } = self.figure;
+        let Figure { name, combine, .. } = self.figure;
         let values: Vec<f64> = point.lines.iter().filter_map(|line| self.figure.rank_value(line)).collect();
         let all = point.lines.len();
-        if values.len() < all || values.iter().any(|value| value.is_infinite()) {
-            let remedy = if name == "lost" { "; --check counts them" } else { "" };
-            return Some((f64::INFINITY, format!("there is no {name} ({definition}{remedy})")));
+        if values.iter().any(|value| value.is_infinite()) {
+            return Some((f64::INFINITY, format!("{name} never came to a value")));
+        } else if values.len() < all {
+            return Some((f64::MIN, format!("there is no value of {}", self.figure.as_absent())));
         }
         let worst = values
             .iter()
@@ -76,7 +77,9 @@ impl Limit {
             _ => format!(" in the worst of {all} repetitions"),
         };
         let excess = if self.figure.more_is_better { -worst } else { worst };
-        (!self.admits(worst)).then(|| (excess, format!("{name} is {}{how}", self.figure.text(worst))))
+        let doubt = if point.is_flagged(self.figure) { ", and in doubt" } else { "" };
+        (!self.admits(worst) || !doubt.is_empty())
+            .then(|| (excess, format!("{name} is {}{how}{doubt}", self.figure.text(worst))))
     }
 }
 

@@ -1,5 +1,7 @@
 //! Figures of clients that send commands: consensus, stores and transactions, with and without faults.
 
+use serde_json::Value as Json;
+
 use super::family::{Family, Needs, Table};
 use super::figure::Scale::{Bytes, Number, PerSecond, Percent, Share, Time, Times};
 use super::figure::{Figure, ON_REQUEST, less, more};
@@ -51,7 +53,8 @@ const RESULTS: &[Figure] = &[
     less("p99.99", "/response_ns/p99_99", Time, "99.99th percentile of response times").rank(ON_REQUEST),
     less("max", "/response_ns/max", Time, "longest response time").rank(ON_REQUEST),
     less("mean", "/response_ns/mean", Time, "mean response time").rank(ON_REQUEST),
-    more("availability", "/availability", Share, "commands answered within load.timeout").rank(1).compared(),
+    more("availability", "/availability", Share, "commands answered within load.timeout")
+        .rank(1).compared().only_with("load.timeout"),
     less("errors", "/errors", Number, "commands that were never answered").rank(2).summed().unless_zero(),
     less("cpu", "/cost/cpu_ns_per_command", Time, "CPU time of a command").rank(4).compared(),
     less("replica-cpu", "/cost/replica_cpu_ns_per_command", Time, "replicas' CPU time for a command"),
@@ -131,21 +134,23 @@ const MISHAPS: &[Figure] = &[
 const FAULTS: &[Figure] = &[
     less("no-service", "/faults/*/gap_ns", Time, "longest time without service")
         .or_larger("/effects/*/outage/length_ns").rank(0).compared(),
-    less("new-leader", "/faults/*/leader_ns", Time, "time until a replica began to lead").rank(0),
-    more("throughput-after", "/effects/*/completed_per_s", PerSecond, "throughput after a fault, outside of outages").rank(3),
-    less("throughput-back", "/faults/*/throughput_back_ns", Time, "time until throughput was back").rank(3).awaited(),
-    less("p99-back", "/faults/*/p99_back_ns", Time, "time until p99 was back").rank(4).awaited(),
+    less("new-leader", "/faults/*/leader_ns", Time, "time until a replica began to lead").rank(0).awaited(ended_service),
+    more("throughput-after", "/effects/*/completed_per_s", PerSecond, "throughput after a fault, outside of outages")
+        .rank(3).awaited(ended_service),
+    less("throughput-back", "/faults/*/throughput_back_ns", Time, "time until throughput was back")
+        .rank(3).awaited(|_, _| true),
+    less("p99-back", "/faults/*/p99_back_ns", Time, "time until p99 was back").rank(4).awaited(|_, _| true),
     more("voters-up", "/faults/*/voters/up", Number, "voters that were up"),
     less("dip", "/faults/*/dip_percent", Percent, "deepest fall of throughput").rank(1).shown_if("/faults/*/change_ns"),
-    less("change", "/faults/*/change_ns", Time, "time that a change of members took").rank(1),
-    less("caught-up", "/faults/*/catch_up_ns", Time, "time until replicas had caught up").rank(1),
+    less("change", "/faults/*/change_ns", Time, "time that a change of members took").rank(1).awaited(is_change),
+    less("caught-up", "/faults/*/catch_up_ns", Time, "time until replicas had caught up").rank(1).awaited(left_behind),
     less("catch-up-bytes", "/faults/*/catch_up_bytes", Bytes, "bytes that replicas received while they caught up").rank(9),
     less("lag", "/faults/*/lag_slots", Number, "most slots that the replica was behind").rank(5),
     less("lag-grows", "/faults/*/lag_grows", Number, "1 if a slowed replica still fell back at the end, or else 0").rank(2),
     less("others-keep", "/faults/*/others_kept_bytes", Bytes, "most bytes of log that another replica kept in memory").rank(10),
     less("unknown", "/faults/*/unknown", Number, "commands whose outcome was unknown").rank(7),
     less("resent", "/faults/*/resent", Number, "commands that were sent again").rank(8),
-    less("lost", "/faults/*/lost", Number, "acknowledged writes that were lost").rank(1).summed(),
+    less("lost", "/faults/*/lost", Number, "acknowledged writes that were lost").rank(1).summed().only_with("--check"),
 ];
 
 #[rustfmt::skip]
@@ -172,3 +177,22 @@ const LARGE_SIDE: &[Figure] = &[
     less("large-uncommitted", "/faults/*/split/large/uncommitted", Number, "commands that the large side only logged").rank(3),
     less("large-rolled-back", "/faults/*/split/large/rolled_back", Number, "commands rolled back on the large side").rank(0),
 ];
+
+/// Returns whether nothing was answered from a fault to the end of the run.
+fn ended_service(line: &Json, fault: usize) -> bool {
+    let outage = &line["effects"][fault]["outage"];
+    outage["lasted"] == true && outage["of"] == ""
+}
+
+fn is_change(line: &Json, fault: usize) -> bool {
+    matches!(line["faults"][fault]["kind"].as_str(), Some("add" | "remove" | "replace"))
+}
+
+/// Returns whether a replica had to catch up after the last fault. After an earlier one, the next may end the measuring.
+fn left_behind(line: &Json, index: usize) -> bool {
+    let fault = &line["faults"][index];
+    let mut starts = line["faults"].as_array().into_iter().flatten().map(|other| other["at_ns"].as_i64());
+    let has_returned = fault["until_ns"].is_number() && fault["lag_slots"].as_u64() > Some(0);
+    let is_behind = if is_change(line, index) { fault["kind"] != "remove" } else { has_returned };
+    is_behind && starts.all(|start| start <= fault["at_ns"].as_i64())
+}

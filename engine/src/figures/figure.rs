@@ -29,10 +29,12 @@ pub struct Figure {
     pub(crate) theory: Option<&'static str>,
     /// Place of a number that must be above zero in some line for the terminal to show the figure.
     pub(crate) shown_if: Option<&'static str>,
-    /// Place of a flag that puts the figure in doubt.
+    /// Place of a flag, or of a count, that puts the figure in doubt.
     pub(crate) doubted_if: Option<&'static str>,
-    /// True if a fault without a value means that it never came to that.
-    pub(crate) is_awaited: bool,
+    /// Tells whether a fault of a line should have come to a value. Without one, it then has the worst of all.
+    is_awaited: fn(&Json, usize) -> bool,
+    /// A setting or flag without which the figure is not measured; empty if its table's needs suffice.
+    option: &'static str,
 }
 
 /// Unit of a figure.
@@ -131,7 +133,8 @@ pub(super) const fn less(name: &'static str, place: &'static str, scale: Scale, 
         theory: None,
         shown_if: None,
         doubted_if: None,
-        is_awaited: false,
+        is_awaited: |_, _| false,
+        option: "",
     }
 }
 
@@ -177,8 +180,17 @@ impl Figure {
         Self { doubted_if: Some(place), ..self }
     }
 
-    pub(super) const fn awaited(self) -> Self {
-        Self { is_awaited: true, ..self }
+    pub(super) const fn awaited(self, is_awaited: fn(&Json, usize) -> bool) -> Self {
+        Self { is_awaited, ..self }
+    }
+
+    pub(super) const fn only_with(self, option: &'static str) -> Self {
+        Self { option, ..self }
+    }
+
+    /// Returns words such as `lost (it needs --check)`, for a figure that was not measured.
+    pub(crate) fn as_absent(self) -> String {
+        if self.option.is_empty() { self.name.to_owned() } else { format!("{} (it needs {})", self.name, self.option) }
     }
 
     /// Returns the value in a result line; `None` if the line has none.
@@ -200,7 +212,10 @@ impl Figure {
     pub(crate) fn of_fault(self, line: &Json, fault: usize) -> Option<f64> {
         let places = std::iter::once(self.place).chain(self.second_place);
         let value = places.filter_map(|place| self.at(line, &place.replace('*', &fault.to_string()))).reduce(f64::max);
-        value.or_else(|| (self.is_awaited && line["faults"][fault]["gap_ns"].is_number()).then_some(f64::INFINITY))
+        let worst = if self.more_is_better { 0.0 } else { f64::INFINITY };
+        value.or_else(|| {
+            (line["faults"][fault]["gap_ns"].is_number() && (self.is_awaited)(line, fault)).then_some(worst)
+        })
     }
 
     /// Returns the worse of two values.

@@ -28,6 +28,7 @@ impl Family {
 impl Figure {
     /// Every figure. A result line has those of commands, of epidemics, of failure detection, or of replicas that reconcile.
     pub const ALL: [Self; count()] = {
+        #[expect(clippy::large_stack_arrays, reason = "the compiler fills it")]
         let mut all = [COMMANDS.tables[0].figures[0]; count()];
         let mut index = 0;
         while let Some(figure) = nth(index) {

@@ -98,9 +98,11 @@ const DETECTION: &[Figure] = &[
     less("first-detection", "/detection/first_detection/mean", Number, "periods until a crash was first detected")
         .rank(1).compared().theory("/detection/first_detection_theory"),
     less("declared-dead", "/detection/declared_dead/mean", Number, "periods until a crashed node was declared dead").rank(6),
-    less("all-know", "/detection/all_know/mean", Number, "periods until all knew of a crash").rank(0).compared(),
-    less("all-know-p99", "/detection/all_know/p99", Number, "p99 of the periods until all knew of a crash"),
-    less("all-know-time", "/detection/all_know_ns", Time, "time until all knew of a crash").rank(5),
+    less("all-know", "/detection/all_know/mean", Number, "periods until all knew of a crash")
+        .rank(0).compared().doubted_if(UNFINISHED),
+    less("all-know-p99", "/detection/all_know/p99", Number, "p99 of the periods until all knew of a crash")
+        .doubted_if(UNFINISHED),
+    less("all-know-time", "/detection/all_know_ns", Time, "time until all knew of a crash").rank(5).doubted_if(UNFINISHED),
     less("false-alarms", "/detection/false_alarms/mean", Share, "probes that failed at a running node").rank(0).compared(),
     less("false-deaths", "/detection/false_deaths/mean", Share, "running nodes that were declared dead").rank(0).compared(),
     less("messages-per-period", "/detection/messages/mean", Number, "messages that a node sent in a period").rank(1).compared(),
@@ -130,3 +132,6 @@ const CONVERGENCE: &[Figure] = &[
     less("resurrected", "/convergence/database/resurrected/mean", Share, "deleted items that came back").rank(1),
     more("agreed-trials", "/convergence/settled", Number, "trials in which all replicas agreed in the end"),
 ];
+
+/// Place of the number of crashes that the times until all knew leave out.
+const UNFINISHED: &str = "/detection/unfinished";

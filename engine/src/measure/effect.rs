@@ -12,8 +12,8 @@ pub(crate) struct Effect {
     pub(crate) cut_off: Option<Outage>,
     /// Commands a second before the first fault, or those that an open loop offers; null without either.
     pub(crate) expected_per_s: Option<f64>,
-    /// Commands a second outside of outages, while the fault lasted or after it, whichever is less; null if the next fault
-    /// left no time to tell.
+    /// Commands a second outside of outages, while the fault lasted or after it, whichever is less; at most what an open
+    /// loop offers. Null if an outage or the next fault left no time to tell.
     pub(crate) completed_per_s: Option<f64>,
     /// True if `completed_per_s` is over a tenth below `expected_per_s`, by more than chance explains.
     pub(crate) fell: bool,

@@ -117,7 +117,9 @@ fn finding(plan: &Plan, contenders: &[Contender], whole: &[Whole]) -> Finding {
         Verdict::Missed(why) => Some(why.clone()),
         _ => None,
     });
-    let missed = missed.or_else(|| nearest_miss(plan, whole));
+    let runs: Vec<_> = whole.iter().map(|run| &run.seen).collect();
+    let absent = plan.slo.never_measured(&runs).filter(|_| !runs.is_empty());
+    let missed = absent.or(missed).or_else(|| nearest_miss(plan, whole));
     Finding::NotFound { why: missed.unwrap_or_else(|| "the SLO did not hold in most of the confirming runs".into()) }
 }
 

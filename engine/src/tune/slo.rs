@@ -162,6 +162,15 @@ impl Slo {
         self.conditions.iter().any(|condition| condition.name == name)
     }
 
+    /// Names a figure of the conditions that none of these runs has.
+    pub(super) fn never_measured(&self, runs: &[&Observation]) -> Option<String> {
+        let is_absent = |condition: &&Condition| !runs.iter().any(|seen| seen.figures.contains_key(condition.name));
+        self.conditions
+            .iter()
+            .find(is_absent)
+            .map(|condition| format!("no run has {}", condition.limit.figure.as_absent()))
+    }
+
     /// Refuses a config that cannot have one of the figures.
     pub(super) fn check(&self, spec: &Spec) -> Result<(), String> {
         self.conditions.iter().try_for_each(|condition| condition.limit.check(spec))

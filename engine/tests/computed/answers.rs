@@ -201,9 +201,9 @@ fn delays(set: &[&str]) -> Answered {
 #[test]
 fn a_winner_needs_the_repetitions_that_compare_needs() {
     let once = delays(&[]);
-    once.says("Lowest p50: one repetition cannot tell (4 can).");
+    once.says("Lowest p50: no winner from one repetition (that takes 4).");
     once.says(" with 1500us, ");
-    delays(&["repetitions=3"]).says("3 repetitions cannot tell");
+    delays(&["repetitions=3"]).says("no winner from 3 repetitions");
     delays(&["repetitions=4"]).says("Lowest p50: delay=1ms.");
     Answered::of_cluster("", &["rate=100", "heartbeat=40ms,50ms", "repetitions=4"]).says("Lowest p50: a tie of ");
 }
@@ -232,7 +232,7 @@ fn conditions_are_held_fixed_and_named_and_a_verdict_says_where_it_holds() {
         ],
     );
     ran.begins("Median response time (p50) by replicas at delay=5ms: ");
-    ran.says("a tie at delay=0s");
+    ran.says("a tie of replicas=1 and replicas=3 at delay=0s");
     ran.says("replicas=1 at delay=5ms");
     let axes: Vec<&Json> = ran.cells().iter().map(|cell| &cell["axes"]).collect();
     assert_eq!(axes, [&json!({"replicas": 1, "delay": "5ms"}), &json!({"replicas": 3, "delay": "5ms"})]);
@@ -300,6 +300,44 @@ fn an_slo_passes_or_fails_a_run() {
     fails(&run("residue<1%"), 2, &["residue needs cluster.protocol \"gossip\""]);
     fails(&run("no-servise<2s"), 2, &["did you mean `no-service`?"]);
     fails(&run("availability>99"), 2, &["availability is 100 % at best"]);
+}
+
+#[test]
+fn a_fault_that_recovers_does_not_hide_one_that_never_does() {
+    let kills = "faults = [{ at = '300ms', kind = 'kill' }, { at = '1500ms', kind = 'kill' }]";
+    let returns = "network.bandwidth = '1Mbit'\nfaults = [{ at = '300ms', kind = 'kill', target = 2, for = '20ms' },
+        { at = '500ms', kind = 'kill', target = 2, for = '1490ms' }]";
+    let changes = "faults = [{ at = '300ms', kind = 'add' }, { at = '1s', kind = 'kill', target = 1 },
+        { at = '1s', kind = 'kill', target = 2 }, { at = '1500ms', kind = 'add' }]";
+    let cases =
+        [(kills, "new-leader<1s"), (kills, "throughput-after>1"), (returns, "caught-up<1s"), (changes, "change<1s")];
+    for (faults, slo) in cases {
+        let desk = Desk::new(&format!("{CLUSTER}load.rate = 200\n{faults}"));
+        let said = desk.run(&["run", "x.toml", "--quiet", "--slo", slo]);
+        assert_eq!(said.code, Some(4), "{slo}: {said:?}");
+    }
+}
+
+#[test]
+fn an_outage_that_is_older_than_a_fault_is_not_blamed_on_it() {
+    let faults = "faults = [{ at = '1500ms', kind = 'kill', target = 'follower' }]";
+    let set = ["sync=20ms", "commands=1", "window=2", "rate=400", "load.timeout=200ms"];
+    Answered::of_cluster(faults, &set).says(", until the run ended, from before a replica died");
+}
+
+#[test]
+fn a_figure_that_was_not_measured_is_no_good_news() {
+    let ran =
+        Answered::of_cluster("question.figures = ['lost', 'p50']\nfaults = [{ at = '1s', kind = 'kill' }]", &[OPEN]);
+    ran.says("Not measured at any point: lost (it needs --check).");
+}
+
+#[test]
+fn a_detector_that_declares_most_running_nodes_dead_does_not_win() {
+    let config = "name = 'x'\ncluster = { protocol = 'swim', transport = 'sim', nodes = 30 }\nnetwork.loss = 0.2
+        swim = { period = '100ms', suspicion = [0, 15], crashes = 2, trials = 10, periods_after = 30 }
+        question.figures = ['all-know']";
+    Answered::of(config, &[]).says("Lowest all-know: no winner (the first is marked: ");
 }
 
 #[test]
@@ -372,5 +410,5 @@ fn every_fan_out_is_given_and_only_all_is_a_hundred_percent() {
 #[ignore = "long"]
 fn the_cheapest_digest_depends_on_the_rate_of_updates() {
     let ran = Answered::bundled("gossip-digests", &[]);
-    ran.says("Lowest bytes-per-update: recent recent_window=5 at update_rate=0.1 or 1; a tie at update_rate=5.");
+    ran.says("Lowest bytes-per-update: recent recent_window=5 at update_rate=0.1 or 1; a tie of recent recent_window=5 and peel-back at update_rate=5.");
 }

@@ -237,7 +237,7 @@ impl Oracle {
             title_of(sentence)
         };
         let (Some(figure), Some((head, entries))) = (title, sentence.split_once(": ")) else { return Ok(()) };
-        let entries = entries.split("; each ").next().unwrap_or_default().trim_end_matches('.');
+        let entries = entries.split("; all marked: ").next().unwrap_or_default().trim_end_matches('.');
         for entry in entries.split(", ") {
             let name = entry.rsplit_once(" with ").expect("a value of the compared axis").1;
             let cell = self.cell(figure, name, head).ok_or_else(|| format!("{entry} has no cell"))?;

@@ -149,10 +149,13 @@ impl<'a> Layout<'a> {
         let rivals: Vec<&Point> = points.iter().copied().filter(|point| point.floor_axis().is_none()).collect();
         let spoiling: Vec<_> = points.iter().map(|point| troubles::spoiling(point, figure)).collect();
         let of_rivals = || points.iter().zip(&spoiling).filter(|(point, _)| point.floor_axis().is_none());
-        let is_shared = |mark: &str| of_rivals().all(|(_, all)| all.iter().any(|(other, _)| *other == mark));
-        let cell = |(&point, spoiling): (&&'a Point, &Vec<(&'static str, Spoils)>)| {
-            let doubts = spoiling.iter().filter(|&&(mark, spoils)| spoils != Spoils::UnlessShared || !is_shared(mark));
-            let doubts = doubts.map(|&(mark, _)| mark).collect();
+        let is_shared = |mark: &str, size: f64| {
+            of_rivals().all(|(_, all)| all.iter().any(|&(other, _, theirs)| other == mark && 2.0 * theirs >= size))
+        };
+        let cell = |(&point, spoiling): (&&'a Point, &Vec<(&'static str, Spoils, f64)>)| {
+            let doubts =
+                spoiling.iter().filter(|&&(mark, spoils, size)| spoils == Spoils::All || !is_shared(mark, size));
+            let doubts = doubts.map(|&(mark, ..)| mark).collect();
             Cell { name: self.name(point), point, estimate: point.estimate(figure), doubts }
         };
         let mut conditions = Coordinates::new();
@@ -180,8 +183,10 @@ impl<'a> Layout<'a> {
     /// Names a point by its values on the compared axes, such as `2pc work=before`.
     fn name(&self, point: &Point) -> String {
         let word = |(index, axis): (usize, &&Varied)| {
-            let value = point.at.get(&axis.name)?;
-            let is_clear = index == 0 && value.parse::<bool>().is_err();
+            let value =
+                point.at.get(&axis.name).filter(|&value| axis.name != LED_BY || value != point.axis("leader"))?;
+            let is_clear =
+                index == 0 && value.parse::<bool>().is_err() && !(axis.is_quantity() && self.compared.len() > 1);
             Some(if is_clear { value_text(value) } else { coordinate(&axis.name, &[value]) })
         };
         let mut words: Vec<String> = self.compared.iter().enumerate().filter_map(word).collect();

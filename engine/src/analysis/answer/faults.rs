@@ -77,24 +77,30 @@ fn longest(result: &PointResult, outages: impl IntoIterator<Item = (usize, Outag
     let others = if others.is_empty() { others } else { format!(", and for {others}") };
     let whom = if worst.of.is_empty() { String::new() } else { format!(" to {}", worst.of) };
     let end = if worst.lasted { ", until the run ended," } else { "" };
-    let text = format!("{head}{whom} for {}{end} after {}{others}", length(worst), event(result, *index));
+    let ahead_ns = result.faults[*index].at_ns.unwrap_or_default() as f64 - worst.at_ns as f64;
+    let is_older = ahead_ns > (MIN_WAIT_NS + result.response_ns.p50) as f64 + usual_gap_ns(result);
+    let when = if is_older { "from before" } else { "after" };
+    let text = format!("{head}{whom} for {}{end} {when} {}{others}", length(worst), event(result, *index));
     Some(Found { size: Some(worst.length_ns as f64 + f64::from(worst.lasted) * result.window_ns as f64), text })
 }
 
 /// Returns the longest gap between any two answers as the outage of its fault, if chance does not explain it. Lines of older
 /// versions have no other sign of an outage, and neither has a run whose clients are all dead.
 fn longest_gap(result: &PointResult) -> Option<(usize, Outage)> {
-    let commands = result.commands.max(1) as f64;
-    // One run in a hundred has a longer gap between random arrivals. A closed loop waits for two answers at most.
-    let by_chance = result
-        .offered_per_s
-        .map_or(2.0 * result.response_ns.p50 as f64, |_| result.window_ns as f64 / commands * (100.0 * commands).ln());
     let length_ns = result.faults.iter().filter_map(|fault| fault.gap_ns).max()?;
     let index = result.faults.iter().position(|fault| fault.gap_ns == Some(length_ns))?;
     let at_ns = result.faults[index].at_ns?.max(0).cast_unsigned();
     let outage =
         Outage { at_ns, length_ns, lasted: at_ns.saturating_add(length_ns) >= result.window_ns, of: String::new() };
-    (length_ns >= MIN_WAIT_NS && length_ns as f64 > 2.0 * by_chance).then_some((index, outage))
+    (length_ns >= MIN_WAIT_NS && length_ns as f64 > usual_gap_ns(result)).then_some((index, outage))
+}
+
+/// Returns twice the longest gap between answers that needs no fault.
+fn usual_gap_ns(result: &PointResult) -> f64 {
+    let commands = result.commands.max(1) as f64;
+    // One run in a hundred has a longer gap between random arrivals. A closed loop waits for two answers at most.
+    let by_chance = result.window_ns as f64 / commands * (100.0 * commands).ln();
+    2.0 * result.offered_per_s.map_or(2.0 * result.response_ns.p50 as f64, |_| by_chance)
 }
 
 /// Describes a fault by the role that its target had when it began.

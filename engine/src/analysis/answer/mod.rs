@@ -48,9 +48,9 @@ impl Answer {
         let mut first = Vec::from_iter(unfinished(run));
         first.extend(groups.iter().flat_map(troubles::sentences));
         let absent = question.figures.iter().filter(|figure| !figures.contains(figure) && !parts.is_empty());
-        let absent: Vec<&str> = absent.map(|figure| figure.name).collect();
-        let mut last = Vec::from_iter((!absent.is_empty()).then(|| format!("No point has {}.", joined(&absent, "or"))));
-        last.extend(groups.iter().flat_map(|group| remarks::sentences(group, &parts)));
+        let absent: Vec<String> = absent.map(|figure| figure.as_absent()).collect();
+        first.extend((!absent.is_empty()).then(|| format!("Not measured at any point: {}.", joined(&absent, "and"))));
+        let last: Vec<String> = groups.iter().flat_map(|group| remarks::sentences(group, &parts)).collect();
         let sentences = sentences::around(&first, &parts, &last);
         Ok(Self { sentences, cells: all().flat_map(documents).collect(), figures })
     }

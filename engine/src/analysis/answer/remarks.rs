@@ -14,10 +14,9 @@ pub(super) fn sentences(group: &Group, parts: &[Vec<Cells<'_>>]) -> Vec<String> 
     let mut said = Vec::new();
     if group.results().next().is_some() && group.points.iter().all(is_served) {
         let has_faults = group.results().any(|result| !result.faults.is_empty());
-        said.extend(
-            has_faults
-                .then(|| "No fault interrupted service: such gaps between answers are usual at this load.".into()),
-        );
+        let has_gaps = parts.iter().flatten().any(|cells| cells.figure.name == "no-service");
+        let gaps = if has_gaps { ": such gaps between answers are usual at this load" } else { "" };
+        said.extend(has_faults.then(|| format!("No fault interrupted service{gaps}.")));
         let highest = group.axis("rate").and_then(|rates| rates.values.last());
         said.extend(
             highest.map(|rate| format!("Every point kept up, so the limit is above rate={}.", value_text(rate))),

@@ -4,7 +4,6 @@ use super::cells::{Cell, Cells, Row};
 use super::winner;
 use super::words::at;
 use crate::figures::Figure;
-use crate::text::joined;
 use crate::text::terminal::wrap;
 
 /// Lines of 80 columns for the answer, which leave room for the paths below it on a screen of 24.
@@ -48,7 +47,7 @@ fn sentence(cells: &Cells<'_>, row: &Row<'_>, is_first_row: bool, has_intervals:
         entry(cells.figure, cell, has_intervals, cell.doubts.iter().copied().filter(|doubt| !shared.contains(doubt)))
     });
     let mut said = said.collect::<Vec<_>>().join(", ");
-    said.extend((!shared.is_empty()).then(|| format!("; each {}", joined(&shared, "and"))));
+    said.extend((!shared.is_empty()).then(|| format!("; all marked: {}", shared.join("; "))));
     let thinned = if step > 1 { format!("; the chart has all {} values", row.cells.len()) } else { String::new() };
     let head = if is_first_row {
         let conditions: Vec<&str> = [&*row.name, &row.fixed].into_iter().filter(|text| !text.is_empty()).collect();
@@ -62,7 +61,7 @@ fn sentence(cells: &Cells<'_>, row: &Row<'_>, is_first_row: bool, has_intervals:
 /// Returns words such as `146 us (140 to 150) with raft`.
 fn entry<'a>(figure: Figure, cell: &Cell<'_>, has_interval: bool, doubts: impl Iterator<Item = &'a str>) -> String {
     let text = |value: f64| if value.is_finite() { figure.text(value) } else { "never".to_owned() };
-    let value = cell.estimate.as_ref().map_or_else(|| "none".to_owned(), |estimate| text(estimate.value));
+    let value = cell.estimate.as_ref().map_or_else(|| "no value".to_owned(), |estimate| text(estimate.value));
     let mut notes = Vec::new();
     if let Some(estimate) = &cell.estimate {
         let ends = estimate.interval.filter(|_| has_interval).map(|ends| ends.map(text));

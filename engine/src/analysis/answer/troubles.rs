@@ -34,7 +34,7 @@ enum Source {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Spoils {
     Nothing,
-    /// Those with a rival that is free of it.
+    /// Those with a rival that has less than half as much of it.
     UnlessShared,
     All,
 }
@@ -67,7 +67,7 @@ const TROUBLES: &[Trouble] = &[
     spoiler(Source::Commands(faults::no_majority), "lost the majority", Spoils::UnlessShared),
     told(Source::Commands(faults::outage)),
     told(Source::Commands(faults::cut_off)),
-    spoiler(Source::Line(no_result), "came to no result", Spoils::All),
+    spoiler(Source::Line(no_result), "without a valid result", Spoils::All),
     harm("lost", None, "lost writes"),
     harm("split", None, "broke transactions"),
     harm("anomalies", Some("/transactions/counts/audits"), "failed audits"),
@@ -82,7 +82,7 @@ const TROUBLES: &[Trouble] = &[
     harm("false-deaths", None, "declared running nodes dead"),
     harm("resurrected", None, "brought deleted items back"),
     spoiler(Source::Line(no_agreement), "did not always agree", Spoils::UnlessShared),
-    told(Source::Warning("unfinished", "")),
+    told(Source::Line(unknown_crashes)),
     told(Source::Warning("split_view", "")),
     spoiler(Source::Warning("busy_machine", "The machine was disturbed: "), DISTURBED, Spoils::All),
     spoiler(Source::Warning("late_rounds", "The machine was too slow: "), DISTURBED, Spoils::All),
@@ -112,26 +112,34 @@ pub(super) fn sentences(group: &Group) -> Vec<String> {
         let place = match at(&label(place, &axes)) {
             place if some.len() == 1 => format!("{place}{repetitions}"),
             _ if is_alike => format!("{repetitions}, in {whose}"),
-            place if worst.size.is_some() => format!("{place}{repetitions}; the worst of {whose}"),
+            place if worst.size.is_some() => {
+                format!("{place}{repetitions}; the worst of {}", whose.replace("both", "the two"))
+            }
             place => format!("{place}{repetitions}; likewise in {whose}"),
         };
-        let spared =
-            Some(spared).filter(|spared| !spared.is_empty()).and_then(|spared| described(&spared, &all, &axes));
+        // A point that lacks the figure is not known to be free of the trouble.
+        let spared = Some(spared)
+            .filter(|_| group.points.iter().all(|point| trouble.is_measured(point)))
+            .filter(|spared| !spared.is_empty())
+            .and_then(|spared| described(&spared, &all, &axes));
         let spared = spared.map(|place| format!("; not at {place}")).unwrap_or_default();
         Some(format!("{}{place}{spared}.", capitalized(&worst.text)))
     };
     TROUBLES.iter().filter_map(sentence).collect()
 }
 
-/// Returns the marks of a point's troubles that may spoil a figure.
-pub(super) fn spoiling(point: &Point, figure: Figure) -> Vec<(&'static str, Spoils)> {
+/// Returns the marks of a point's troubles that may spoil a figure, each with its size.
+pub(super) fn spoiling(point: &Point, figure: Figure) -> Vec<(&'static str, Spoils, f64)> {
     let troubles = TROUBLES.iter().filter(|trouble| trouble.spoils != Spoils::Nothing && trouble.spares != figure.name);
     let mut marks: Vec<_> = troubles
-        .filter(|trouble| trouble.in_point(point).is_some())
-        .map(|trouble| (trouble.mark, trouble.spoils))
+        .filter_map(|trouble| Some((trouble.mark, trouble.spoils, trouble.in_point(point)?.0.weight())))
         .collect();
-    marks.extend(point.is_mostly_lag(figure).then_some((GENERATOR, Spoils::All)));
-    marks.extend(point.is_given_up(figure).then_some(("counts commands that were given up", Spoils::All)));
+    let own = [
+        (point.is_mostly_lag(figure), GENERATOR),
+        (point.is_given_up(figure), "counts commands that were given up"),
+        (point.is_flagged(figure), "in doubt"),
+    ];
+    marks.extend(own.into_iter().filter(|&(applies, _)| applies).map(|(_, mark)| (mark, Spoils::All, 0.0)));
     marks.dedup();
     marks
 }
@@ -144,6 +152,10 @@ pub(super) fn is_served(point: &Point) -> bool {
 }
 
 impl Trouble {
+    fn is_measured(&self, point: &Point) -> bool {
+        !matches!(self.source, Source::Figure(name, _) if point.estimate(Figure::known(name)).is_none())
+    }
+
     /// Returns the worst case among a point's repetitions, and words for how many have one.
     fn in_point(&self, point: &Point) -> Option<(Found, String)> {
         let all = point.lines.len();
@@ -202,6 +214,12 @@ fn no_agreement(line: &Json) -> Option<Found> {
     let (trials, agreed) = line["convergence"]["trials"].as_f64().zip(line["convergence"]["settled"].as_f64())?;
     let text = format!("replicas agreed in only {agreed} of {trials} trials");
     (0.0 < agreed && agreed < trials).then_some(Found { size: Some(trials - agreed), text })
+}
+
+fn unknown_crashes(line: &Json) -> Option<Found> {
+    let (unknown, all) = line["detection"]["unfinished"].as_f64().zip(line["detection"]["crashes"].as_f64())?;
+    let text = format!("crashes that not all knew of after swim.periods_after: {unknown} of {all}");
+    (unknown > 0.0).then_some(Found { size: Some(unknown / all), text })
 }
 
 fn is_warned(result: &PointResult, code: &str) -> bool {

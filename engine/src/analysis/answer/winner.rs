@@ -32,8 +32,8 @@ pub(super) fn sentence(cells: &Cells<'_>) -> Option<String> {
     }
     let mut outcomes: Vec<(Outcome, &Row<'_>)> =
         cells.rows.iter().filter_map(|row| Some((outcome(cells, row)?, row))).collect();
-    let first = outcomes.first()?.0.clone();
-    if outcomes.iter().any(|(outcome, _)| *outcome != first) {
+    outcomes.first()?;
+    if grouped(&outcomes, |(outcome, _)| outcome).len() > MAX_CLAUSES {
         // Ties of different rivals count as one result.
         let ties = outcomes.iter_mut().filter(|(outcome, _)| matches!(outcome, Outcome::Tie(_)));
         ties.for_each(|(outcome, _)| *outcome = Outcome::Tie(Vec::new()));
@@ -53,7 +53,7 @@ pub(super) fn sentence(cells: &Cells<'_>) -> Option<String> {
             Outcome::Tie(names) if (2..=MAX_TIED).contains(&names.len()) => {
                 format!("a tie of {}{place}", joined(&names, "and"))
             }
-            Outcome::Tie(_) => format!("a tie{place}"),
+            Outcome::Tie(_) => format!("a tie for first place{place}"),
             Outcome::Undecided(why) => format!("{why}{place}"),
         }
     };
@@ -76,16 +76,19 @@ fn outcome(cells: &Cells<'_>, row: &Row<'_>) -> Option<Outcome> {
     let rivals: Vec<(&Cell<'_>, &Estimate)> = rivals.filter_map(|cell| Some((cell, cell.estimate.as_ref()?))).collect();
     let worth = |estimate: &Estimate| if figure.more_is_better { -estimate.value } else { estimate.value };
     let &(best, own) = rivals.iter().min_by(|a, b| worth(a.1).total_cmp(&worth(b.1))).filter(|_| rivals.len() > 1)?;
-    let name = |cell: &Cell<'_>| match cells.compared.first().filter(|axis| axis.is_quantity()) {
-        Some(axis) => format!("{}={}", axis.name, cell.name),
-        None => cell.name.clone(),
-    };
+    let name =
+        |cell: &Cell<'_>| match cells.compared.first().filter(|axis| axis.is_quantity() && cells.compared.len() == 1) {
+            Some(axis) => format!("{}={}", axis.name, cell.name),
+            None => cell.name.clone(),
+        };
     let is_computed = rivals.iter().all(|(cell, _)| cell.point.is_virtual());
     let are_trials = rivals.iter().all(|(_, estimate)| estimate.is_of_trials);
     let repetitions = rivals.iter().map(|(_, estimate)| estimate.values.len()).min()?;
     let needed = fewest_repetitions();
     let undecided = |why: String| Some(Outcome::Undecided(why));
-    if rivals.iter().any(|(cell, _)| cell.doubts.contains(&DISTURBED)) {
+    if own.value.is_infinite() {
+        return undecided("none came to a value".into());
+    } else if rivals.iter().any(|(cell, _)| cell.doubts.contains(&DISTURBED)) {
         return undecided("no winner on a disturbed machine".into());
     } else if figure.unit != Unit::Number && !is_computed && rivals.iter().any(|(cell, _)| cell.point.is_virtual()) {
         return undecided("no winner between measured and computed times".into());
@@ -94,7 +97,7 @@ fn outcome(cells: &Cells<'_>, row: &Row<'_>) -> Option<Outcome> {
         let few = trials.filter(|&trials| repetitions == 1 && trials < needed as u64);
         let (count, noun) = few.map_or((repetitions, "repetition"), |trials| (trials as usize, "trial"));
         let count = if count == 1 { format!("one {noun}") } else { format!("{count} {noun}s") };
-        return undecided(format!("{count} cannot tell ({needed} can)"));
+        return undecided(format!("no winner from {count} (that takes {needed})"));
     }
     let threshold = if is_computed { COMPUTED_THRESHOLD } else { MEASURED_THRESHOLD };
     // The best does not beat itself.

@@ -86,7 +86,7 @@ impl Unit {
             Self::Times if value < 100.0 => format!("{value:.1}x"),
             Self::Times => format!("{value:.0}x"),
             Self::Bytes => format!("{} B", digits(value)),
-            Self::Number => digits(value),
+            Self::Number => trimmed(&digits(value)),
         }
     }
 

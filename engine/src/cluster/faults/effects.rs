@@ -54,7 +54,9 @@ impl Evidence<'_> {
                 outage: outages[index].clone(),
                 cut_off: self.outage(&cut_off[index]),
                 expected_per_s,
-                completed_per_s: slowest.map(Span::per_second),
+                // More than an open loop offers is only the backlog of an outage.
+                completed_per_s: slowest
+                    .map(|span| span.per_second().min(self.point.load.arrival.rate().unwrap_or(f64::MAX))),
                 fell: slowest
                     .zip(expected_per_s)
                     .is_some_and(|(span, expected)| self.is_short_of(span, expected, usual_trip_ns)),
