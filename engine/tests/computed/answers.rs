@@ -209,6 +209,15 @@ fn a_winner_needs_the_repetitions_that_compare_needs() {
 }
 
 #[test]
+fn a_floor_that_was_slower_is_called_noise() {
+    let ran = Answered::of_cluster("question.by = ['protocol']", &["protocol=echo,raft", "rate=100", "duration=200ms"]);
+    ran.never_says("A floor");
+    let slow = json!(["slow_floor: echo does less and was slower"]);
+    let answer = ran.after_edit(|number, line| line["warnings"] = if number == 1 { slow.clone() } else { json!([]) });
+    assert!(answer.ends_with("was slower than one point: such differences are noise."), "{answer}");
+}
+
+#[test]
 fn a_disturbed_machine_has_no_winner() {
     let busy = json!(["busy_machine: other programs took 80 % of the cores"]);
     let answer = delays(&["repetitions=4"]).after_edit(|_, line| line["warnings"] = busy.clone());

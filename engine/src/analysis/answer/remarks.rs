@@ -29,10 +29,19 @@ pub(super) fn sentences(group: &Group, parts: &[Vec<Cells<'_>>]) -> Vec<String> 
     said
 }
 
-/// Compares the shown points with `echo`, unless it is among them.
+/// Compares the shown points with `echo`. If floors are among them, only says where one was the slower.
 fn floor(cells: &Cells<'_>) -> Option<String> {
     let points: Vec<&Point> = cells.shown().flat_map(|row| &row.cells).map(|cell| cell.point).collect();
-    let first = points.first().filter(|_| !points.iter().any(|point| point.is_floor()))?;
+    if points.iter().any(|point| point.is_floor()) {
+        let is_ahead = |point: &&&Point| {
+            2 * point.lines.iter().filter(|line| warning(line, "slow_floor").is_some()).count() > point.lines.len()
+        };
+        let count = points.iter().filter(is_ahead).count();
+        let whom = if count == 1 { "one point".to_owned() } else { format!("{count} points") };
+        return (count > 0)
+            .then(|| format!("A floor, which does less, was slower than {whom}: such differences are noise."));
+    }
+    let first = points.first()?;
     let figure = Figure::known(if first.is_closed() { "throughput-to-echo" } else { "p50-to-echo" });
     let ratios = points.iter().map(|point| point.value(figure)).collect::<Option<Vec<f64>>>()?;
     let [low, high] = bounds(ratios).map(|ratio| figure.text(ratio));

@@ -12,7 +12,7 @@ const MAX_LINES: usize = 18;
 const MAX_CELLS: usize = 16;
 
 /// Returns the sentences of all cells and their winners, between the `first` and the `last` ones. While these do not fit,
-/// figures are cut to their last row, and then left out, from the last figure on.
+/// figures are cut to their last row with a cell beyond doubt, and then left out, from the last figure on.
 pub(super) fn around(first: &[String], parts: &[Vec<Cells<'_>>], last: &[String]) -> Vec<String> {
     let winners: Vec<Option<String>> = parts.iter().map(|part| winner::sentence(&part[0])).collect();
     let most = parts.iter().map(Vec::len).max().unwrap_or_default();
@@ -23,7 +23,11 @@ pub(super) fn around(first: &[String], parts: &[Vec<Cells<'_>>], last: &[String]
             for (index, cells) in part.iter().enumerate().take(kept) {
                 let mut rows: Vec<&Row<'_>> = cells.shown().collect();
                 rows.retain(|row| row.cells.iter().any(|cell| cell.estimate.is_some()));
-                is_cut |= index >= whole && rows.drain(..rows.len().saturating_sub(1)).count() > 0;
+                if index >= whole && rows.len() > 1 {
+                    let is_sound = |row: &&Row<'_>| row.cells.iter().any(|cell| cell.doubts.is_empty());
+                    rows = Vec::from_iter(rows.iter().copied().max_by_key(is_sound));
+                    is_cut = true;
+                }
                 said.extend(rows.iter().enumerate().map(|(at, row)| sentence(cells, row, at == 0, index == 0)));
                 said.extend(winner.clone().filter(|_| index == 0));
             }

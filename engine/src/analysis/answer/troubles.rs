@@ -104,7 +104,8 @@ pub(super) fn sentences(group: &Group) -> Vec<String> {
         let is_alike = cases.clone().all(|(_, (found, count))| found.text == worst.text && count == repetitions);
         let some: Vec<_> = cases.map(|(place, _)| place).collect();
         let spared: Vec<_> = found.iter().filter(|(_, found)| found.is_none()).map(|(place, _)| *place).collect();
-        let whose = match (some.len(), described(&some, &all, &axes)) {
+        let their_place = described(&some, &all, &axes).filter(|_| some.len() > 1);
+        let whose = match (some.len(), &their_place) {
             (count, _) if spared.is_empty() => format!("{} points", words::all(count)),
             (count, Some(place)) => format!("the {count} points at {place}"),
             (count, None) => format!("{count} of {} points", all.len()),
@@ -112,15 +113,14 @@ pub(super) fn sentences(group: &Group) -> Vec<String> {
         let place = match at(&label(place, &axes)) {
             place if some.len() == 1 => format!("{place}{repetitions}"),
             _ if is_alike => format!("{repetitions}, in {whose}"),
-            place if worst.size.is_some() => {
-                format!("{place}{repetitions}; the worst of {}", whose.replace("both", "the two"))
-            }
+            place if worst.size.is_some() && some.len() == 2 => format!("{place}{repetitions}; the worse of {whose}"),
+            place if worst.size.is_some() => format!("{place}{repetitions}; the worst of {whose}"),
             place => format!("{place}{repetitions}; likewise in {whose}"),
         };
         // A point that lacks the figure is not known to be free of the trouble.
         let spared = Some(spared)
             .filter(|_| group.points.iter().all(|point| trouble.is_measured(point)))
-            .filter(|spared| !spared.is_empty())
+            .filter(|spared| !spared.is_empty() && their_place.is_none())
             .and_then(|spared| described(&spared, &all, &axes));
         let spared = spared.map(|place| format!("; not at {place}")).unwrap_or_default();
         Some(format!("{}{place}{spared}.", capitalized(&worst.text)))
