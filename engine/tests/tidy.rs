@@ -333,8 +333,9 @@ fn the_readme_has_the_table_of_the_reference_run() {
     const MARK: &str = "<!-- results/reference/quickstart/table.txt -->\n```text\n";
     let (readme, table) = (root().join("README.md"), root().join("results/reference/quickstart/table.txt"));
     let table = std::fs::read_to_string(table).expect("the reference run's table");
-    // The notes below the rows are for readers of the run.
-    let table = table.split("\n wider terminals").next().unwrap_or_default();
+    // The notes between the rows and the answer are for readers of the run.
+    let (rows, notes) = table.trim_end().split_once("\n wider terminals").expect("a table of 80 columns");
+    let table = format!("{rows}\n\n{}", notes.rsplit("\n\n").next().unwrap_or_default());
     let text = std::fs::read_to_string(&readme).expect("a README");
     let (before, after) = text.split_once(MARK).expect("the mark, and a block of text");
     let (shown, after) = after.split_once("```\n").expect("the block's end");
