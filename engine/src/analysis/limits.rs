@@ -2,7 +2,8 @@
 
 use serde_json::Value as Json;
 
-use super::points::{BadLine, Point, groups, value_text};
+use super::answer::label;
+use super::points::{BadLine, Point, groups};
 use crate::figures::{Combine, Figure, Scale};
 use crate::results::{StoredRun, WORLD};
 use crate::spec::{Spec, duration_ns, figure_help, size_bytes};
@@ -144,12 +145,10 @@ impl Limits {
             }
             let missed: Vec<_> = judged.iter().filter_map(|point| Some((limit.missed_by(point)?, *point))).collect();
             let ((_, how), point) = missed.iter().max_by(|a, b| a.0.0.total_cmp(&b.0.0))?;
-            let axes = group.axes_but(&[WORLD]).into_iter().filter(|axis| point.at.contains_key(&axis.name));
-            let place: Vec<String> =
-                axes.map(|axis| format!("{}={}", axis.name, value_text(point.axis(&axis.name)))).collect();
+            let place = label(&point.at, &group.axes_but(&[WORLD]));
             Some(match judged.len() {
                 1 => how.clone(),
-                all => format!("{how} at {} ({} of {all} points miss it)", place.join(", "), missed.len()),
+                all => format!("{how} at {place} ({} of {all} points miss it)", missed.len()),
             })
         };
         Ok(Judgement { text: self.text.clone(), missed: self.limits.iter().filter_map(missed).collect() })

@@ -30,7 +30,7 @@ pub(crate) struct Table {
     pub(crate) figures: &'static [Figure],
 }
 
-/// What a point must have for the figures of a table.
+/// The protocol or setting that a point needs to have the figures of a table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Needs {
     Commands,

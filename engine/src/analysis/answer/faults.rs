@@ -98,7 +98,7 @@ fn longest_gap(result: &PointResult) -> Option<(usize, Outage)> {
 /// Returns twice the longest gap between answers that needs no fault.
 fn usual_gap_ns(result: &PointResult) -> f64 {
     let commands = result.commands.max(1) as f64;
-    // One run in a hundred has a longer gap between random arrivals. A closed loop waits for two answers at most.
+    // Random arrivals have a longer gap in one run of a hundred. A closed loop waits for two answers at most.
     let by_chance = result.window_ns as f64 / commands * (100.0 * commands).ln();
     2.0 * result.offered_per_s.map_or(2.0 * result.response_ns.p50 as f64, |_| by_chance)
 }

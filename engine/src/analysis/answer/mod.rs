@@ -26,6 +26,7 @@ mod words;
 
 pub(super) use cells::Cells;
 use cells::Layout;
+pub(super) use words::label;
 
 /// The answer of a run.
 #[derive(Debug, Default)]

@@ -1,4 +1,4 @@
-//! What went wrong in a run. Each kind of trouble is sought in every point, whatever the question, and gets one sentence.
+//! The troubles of a run, such as an outage. Each kind is sought in every point, whatever the question, and gets one sentence.
 
 use serde_json::Value as Json;
 
@@ -34,7 +34,7 @@ enum Source {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Spoils {
     Nothing,
-    /// Those with a rival that has less than half as much of it.
+    /// Comparisons with a rival that has less than half as much of the trouble.
     UnlessShared,
     All,
 }

@@ -33,7 +33,7 @@ pub(super) fn at(place: &str) -> String {
 }
 
 /// Returns all coordinates of a place on these axes.
-pub(super) fn label(place: &Coordinates, axes: &[&Varied]) -> String {
+pub(in crate::analysis) fn label(place: &Coordinates, axes: &[&Varied]) -> String {
     let coordinates = axes.iter().filter_map(|axis| Some(coordinate(&axis.name, &[place.get(&axis.name)?])));
     coordinates.collect::<Vec<_>>().join(", ")
 }
