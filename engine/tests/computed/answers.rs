@@ -209,12 +209,12 @@ fn a_winner_needs_the_repetitions_that_compare_needs() {
 }
 
 #[test]
-fn a_floor_that_was_slower_is_called_noise() {
+fn a_floor_that_was_slower_is_no_reference() {
     let ran = Answered::of_cluster("question.by = ['protocol']", &["protocol=echo,raft", "rate=100", "duration=200ms"]);
     ran.never_says("A floor");
     let slow = json!(["slow_floor: echo does less and was slower"]);
     let answer = ran.after_edit(|number, line| line["warnings"] = if number == 1 { slow.clone() } else { json!([]) });
-    assert!(answer.ends_with("was slower than one point: such differences are noise."), "{answer}");
+    assert!(answer.ends_with("was slower than one point: it is no reference there."), "{answer}");
 }
 
 #[test]

@@ -39,7 +39,7 @@ fn floor(cells: &Cells<'_>) -> Option<String> {
         let count = points.iter().filter(is_ahead).count();
         let whom = if count == 1 { "one point".to_owned() } else { format!("{count} points") };
         return (count > 0)
-            .then(|| format!("A floor, which does less, was slower than {whom}: such differences are noise."));
+            .then(|| format!("A floor, which does less, was slower than {whom}: it is no reference there."));
     }
     let first = points.first()?;
     let figure = Figure::known(if first.is_closed() { "throughput-to-echo" } else { "p50-to-echo" });
