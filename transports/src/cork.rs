@@ -9,7 +9,7 @@ use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Recipients, Transmit};
 
 use crate::sleep::Sleep;
 use crate::storage::{FileWrite, FileWritten};
-use crate::{Counters, Transport};
+use crate::{ConnectionChange, Counters, Transport};
 
 /// The transport of a replica that shares its thread with clients.
 ///
@@ -61,6 +61,10 @@ impl Transport for Cork {
 
     fn written(&mut self, done: &mut Vec<FileWritten>) {
         self.inner.written(done);
+    }
+
+    fn connections(&mut self, changes: &mut Vec<ConnectionChange>) {
+        self.inner.connections(changes);
     }
 
     fn counters(&self) -> Counters {

@@ -102,6 +102,10 @@ pub trait Transport {
     /// Returns the counters since the transport was created.
     fn counters(&self) -> Counters;
 
+    /// Appends the connections that have opened or closed since the last call, in order. Call it after
+    /// [`recv`](Self::recv), which returns when a connection closes. Of a peer's changes, only the last two are kept.
+    fn connections(&mut self, _changes: &mut Vec<ConnectionChange>) {}
+
     /// Appends the frames that have arrived by `now`, and never waits. Returns whether there was any work, be it only a part
     /// of a frame.
     ///
@@ -121,6 +125,29 @@ pub trait Transport {
     /// Makes `sleep` end as soon as [`poll`](Self::poll) has work.
     fn listen<'a>(&'a mut self, sleep: &mut Sleep<'a>) {
         sleep.end_by(Nanos::ZERO);
+    }
+}
+
+/// A connection that has opened or closed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ConnectionChange {
+    /// The node at the other end.
+    pub peer: NodeId,
+    /// True if the connection has opened.
+    pub up: bool,
+}
+
+impl ConnectionChange {
+    /// Describes a connection to `peer` that has opened (`up`) or closed.
+    pub const fn new(peer: NodeId, up: bool) -> Self {
+        Self { peer, up }
+    }
+
+    /// Appends the change to a list, which keeps the last two of each peer.
+    fn add_to(self, changes: &mut Vec<Self>) {
+        changes.retain(|&earlier| earlier != self);
+        changes.push(self);
     }
 }
 
@@ -150,6 +177,10 @@ impl<T: Transport + ?Sized> Transport for &mut T {
 
     fn counters(&self) -> Counters {
         (**self).counters()
+    }
+
+    fn connections(&mut self, changes: &mut Vec<ConnectionChange>) {
+        (**self).connections(changes);
     }
 
     fn poll(&mut self, now: Nanos, inbox: &mut Vec<Frame>) -> io::Result<bool> {

@@ -15,7 +15,7 @@ use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, Transmit};
 use crate::halt_polling::HaltPolling;
 use crate::sleep::{Bell, Sleep, timeout};
 use crate::storage::{FileWrite, FileWritten, Writer};
-use crate::{Clock, Counters, Options, Transport, Wait};
+use crate::{Clock, ConnectionChange, Counters, Options, Transport, Wait};
 
 /// A node of a [`mesh`].
 #[derive(Debug)]
@@ -35,6 +35,8 @@ pub struct Mem {
     staged: Vec<Bundle>,
     /// Peers of the current `send`.
     touched: Vec<usize>,
+    /// Changes that the caller has not taken.
+    changes: Vec<ConnectionChange>,
     writer: Writer,
     /// The own doorbell.
     waker: Waker,
@@ -106,6 +108,10 @@ struct Doorbell {
     unparker: Unparker,
     /// The bell of a thread that serves other nodes too.
     shared: OnceLock<Arc<Bell>>,
+    /// Set while `changes` has any, so that a look takes no lock.
+    has_changes: AtomicBool,
+    /// Peers that have left or returned.
+    changes: Mutex<Vec<ConnectionChange>>,
 }
 
 impl Doorbell {
@@ -133,6 +139,8 @@ pub fn mesh(nodes: usize, clock: Clock, options: &Options) -> Vec<Mem> {
         asleep: AtomicBool::new(false),
         unparker: parker.unparker().clone(),
         shared: OnceLock::new(),
+        has_changes: AtomicBool::new(false),
+        changes: Mutex::default(),
     };
     let doorbells: Vec<_> = parkers.iter().map(|parker| Arc::new(doorbell(parker))).collect();
     let mailboxes: Vec<Vec<Arc<Mailbox>>> = (0..nodes).map(|_| (0..nodes).map(|_| Arc::default()).collect()).collect();
@@ -147,6 +155,7 @@ pub fn mesh(nodes: usize, clock: Clock, options: &Options) -> Vec<Mem> {
         parker,
         staged: (0..nodes).map(|_| Bundle::default()).collect(),
         touched: Vec::new(),
+        changes: Vec::new(),
         writer: Writer::default(),
         waker: doorbells[id].clone().into(),
         counters: Counters::default(),
@@ -156,13 +165,40 @@ pub fn mesh(nodes: usize, clock: Clock, options: &Options) -> Vec<Mem> {
 }
 
 impl Mem {
-    /// Takes all that has arrived.
+    /// Closes the node's connections, as the death of a process does, or opens them again (`up`). Frames that wait for the
+    /// node are lost.
+    pub fn set_connected(&mut self, up: bool) {
+        for mailbox in &self.incoming {
+            mailbox.take(&mut Vec::new(), &mut Counters::default());
+        }
+        for (_, doorbell) in self.doorbells.iter().enumerate().filter(|&(peer, _)| peer != self.id.0 as usize) {
+            let mut changes = doorbell.changes.lock().unwrap_or_else(PoisonError::into_inner);
+            ConnectionChange::new(self.id, up).add_to(&mut changes);
+            doorbell.has_changes.store(true, Ordering::SeqCst);
+            doorbell.ring();
+        }
+    }
+
+    /// Moves the changes that peers have announced to the node's own list. Returns whether there were any.
+    fn take_changes(&mut self) -> bool {
+        let doorbell = &self.doorbells[self.id.0 as usize];
+        if !doorbell.has_changes.load(Ordering::Acquire) {
+            return false;
+        }
+        let mut changes = doorbell.changes.lock().unwrap_or_else(PoisonError::into_inner);
+        doorbell.has_changes.store(false, Ordering::Relaxed);
+        changes.drain(..).for_each(|change| change.add_to(&mut self.changes));
+        true
+    }
+
+    /// Takes all that has arrived. Changes come first, so that none is seen before the last frames of its peer.
     fn take_all(&mut self, inbox: &mut Vec<Frame>) -> bool {
+        let has_changed = self.take_changes();
         let before = inbox.len();
         for mailbox in self.incoming.iter().filter(|mailbox| mailbox.has_frames()) {
             mailbox.take(inbox, &mut self.counters);
         }
-        inbox.len() > before
+        has_changed || inbox.len() > before
     }
 
     fn sleep_until(&mut self, deadline: Nanos) {
@@ -182,7 +218,8 @@ impl Mem {
         // Pairs with the fences before the bell is rung: either the sender sees this node asleep, or this node sees the
         // input.
         fence(Ordering::SeqCst);
-        !self.incoming.iter().any(|mailbox| mailbox.has_frames())
+        let has_changes = self.doorbells[self.id.0 as usize].has_changes.load(Ordering::Relaxed);
+        !has_changes && !self.incoming.iter().any(|mailbox| mailbox.has_frames())
     }
 
     /// Adds frames to those for one peer.
@@ -264,6 +301,10 @@ impl Transport for Mem {
 
     fn written(&mut self, done: &mut Vec<FileWritten>) {
         self.writer.written(done);
+    }
+
+    fn connections(&mut self, changes: &mut Vec<ConnectionChange>) {
+        changes.append(&mut self.changes);
     }
 
     fn counters(&self) -> Counters {

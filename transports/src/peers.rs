@@ -4,7 +4,7 @@ use quorumbench_protocols::{Frame, Head, Nanos, NodeId};
 
 use crate::framing::TooLong;
 use crate::hello::{self, Hello};
-use crate::{Counters, Mesh};
+use crate::{ConnectionChange, Counters, Mesh};
 
 /// The nodes that have said hello, and the number that the transport gave the connection of each.
 #[derive(Debug)]
@@ -15,6 +15,8 @@ pub struct Peers {
     dialled: Vec<NodeId>,
     /// By id.
     reached: Vec<Option<u32>>,
+    /// Changes that the transport's caller has not taken.
+    pub(crate) changes: Vec<ConnectionChange>,
 }
 
 /// The origin of a connection.
@@ -59,7 +61,7 @@ impl Peers {
     /// Starts with no connections.
     pub fn new(mesh: &Mesh) -> Self {
         let dialled = mesh.dial.iter().map(|(peer, _)| *peer).collect();
-        Self { run: mesh.run, hello: Hello::head(mesh), dialled, reached: Vec::new() }
+        Self { run: mesh.run, hello: Hello::head(mesh), dialled, reached: Vec::new(), changes: Vec::new() }
     }
 
     /// Returns this node's hello. It is sent at once on dialled connections, and on others when the other end has
@@ -87,13 +89,19 @@ impl Peers {
         if self.reached.len() <= index {
             self.reached.resize(index + 1, None);
         }
-        self.reached[index].replace(connection as u32).map(|older| older as usize)
+        let older = self.reached[index].replace(connection as u32);
+        if older.is_some() {
+            ConnectionChange::new(peer, false).add_to(&mut self.changes);
+        }
+        ConnectionChange::new(peer, true).add_to(&mut self.changes);
+        older.map(|older| older as usize)
     }
 
     /// `connection` is gone; if it was replaced before, that changes nothing.
     pub fn disconnect(&mut self, peer: NodeId, connection: usize) {
-        if let Some(reached) = self.reached.get_mut(peer.0 as usize) {
-            *reached = reached.filter(|&current| current as usize != connection);
+        if self.reach(peer) == Some(connection) {
+            self.reached[peer.0 as usize] = None;
+            ConnectionChange::new(peer, false).add_to(&mut self.changes);
         }
     }
 
@@ -172,6 +180,8 @@ mod tests {
         peers.disconnect(NodeId(9), 2);
         assert_eq!((peers.reach(NodeId(9)), peers.reach(NodeId(4))), (None, Some(1)));
         assert_eq!((peers.reach(NodeId(3)), peers.reach(NodeId(u32::MAX))), (None, None), "never there");
+        let changes: Vec<_> = peers.changes.iter().map(|change| (change.peer.0, change.up)).collect();
+        assert_eq!(changes, [(4, true), (9, true), (9, false)], "the last two of each peer");
     }
 
     #[test]

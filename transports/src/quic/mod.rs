@@ -40,7 +40,7 @@ use crate::peers::{End, Origin, Peers, makes_room};
 use crate::pool::{Pool, STARVED_NS};
 use crate::sleep::{Bell, Interest, Sleep};
 use crate::storage::{FileWrite, FileWritten, Writer};
-use crate::{Clock, Counters, Mesh, Options, Transport, Wait};
+use crate::{Clock, ConnectionChange, Counters, Mesh, Options, Transport, Wait};
 
 mod connection;
 mod credentials;
@@ -348,6 +348,7 @@ impl Transport for Quic {
 
     fn recv(&mut self, deadline: Nanos, inbox: &mut Vec<Frame>) -> io::Result<()> {
         let before = inbox.len();
+        let lost = self.counters.lost_connections;
         // This also acknowledges the last frames, if no answer to them has gone out since.
         let is_late = self.clock.now() >= deadline;
         self.send_packets(is_late);
@@ -357,7 +358,7 @@ impl Transport for Quic {
         }
         loop {
             self.look(inbox)?;
-            if inbox.len() > before || self.writer.any_over() {
+            if inbox.len() > before || self.writer.any_over() || self.counters.lost_connections > lost {
                 return Ok(());
             }
             if self.clock.now() >= deadline {
@@ -374,6 +375,10 @@ impl Transport for Quic {
 
     fn written(&mut self, done: &mut Vec<FileWritten>) {
         self.writer.written(done);
+    }
+
+    fn connections(&mut self, changes: &mut Vec<ConnectionChange>) {
+        changes.append(&mut self.peers.changes);
     }
 
     fn counters(&self) -> Counters {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use quorumbench_protocols::{Frame, Nanos, NodeId, PeerSet, Recipients, Transmit};
 
 use crate::storage::{FileWrite, FileWritten};
-use crate::{Clock, Counters, Transport};
+use crate::{Clock, ConnectionChange, Counters, Transport};
 
 /// A transport with injected link faults.
 ///
@@ -40,8 +40,10 @@ pub struct Faulty<T> {
     clock: Clock,
     /// Set while any fault is active. Otherwise frames just pass.
     active: bool,
-    /// Peers that are cut off, ascending.
-    cut: Vec<NodeId>,
+    /// Peers that get no frames, ascending.
+    unreached: Vec<NodeId>,
+    /// Peers whose frames are lost, ascending.
+    unheard: Vec<NodeId>,
     delay_ns: u64,
     /// Held frames in order, each with the time at which it leaves.
     held: VecDeque<(Nanos, Transmit)>,
@@ -57,7 +59,8 @@ impl<T: Transport> Faulty<T> {
             inner,
             clock,
             active: false,
-            cut: Vec::new(),
+            unreached: Vec::new(),
+            unheard: Vec::new(),
             delay_ns: 0,
             held: VecDeque::new(),
             leaving: Vec::new(),
@@ -68,9 +71,16 @@ impl<T: Transport> Faulty<T> {
     /// Cuts off exactly these peers, in both directions, and reconnects all others. Outgoing frames to them count as
     /// dropped.
     pub fn cut_off(&mut self, peers: impl IntoIterator<Item = NodeId>) {
-        self.cut.clear();
-        self.cut.extend(peers);
-        self.cut.sort_unstable();
+        let peers = Vec::from_iter(peers);
+        self.cut_directions(peers.clone(), peers);
+    }
+
+    /// Like [`cut_off`](Self::cut_off), with other peers for each direction: frames `to` some are lost, and those `from`
+    /// others.
+    pub fn cut_directions(&mut self, to: Vec<NodeId>, from: Vec<NodeId>) {
+        (self.unreached, self.unheard) = (to, from);
+        self.unreached.sort_unstable();
+        self.unheard.sort_unstable();
         self.look();
     }
 
@@ -82,11 +92,16 @@ impl<T: Transport> Faulty<T> {
     }
 
     fn look(&mut self) {
-        self.active = !self.cut.is_empty() || self.delay_ns > 0 || !self.held.is_empty();
+        let has_cuts = !self.unreached.is_empty() || !self.unheard.is_empty();
+        self.active = has_cuts || self.delay_ns > 0 || !self.held.is_empty();
     }
 
     fn is_cut(&self, peer: NodeId) -> bool {
-        self.cut.binary_search(&peer).is_ok()
+        self.unreached.binary_search(&peer).is_ok()
+    }
+
+    fn hears(&self, peer: NodeId) -> bool {
+        self.unheard.binary_search(&peer).is_err()
     }
 
     /// Returns the recipients that are not cut off; `None` if all are.
@@ -138,9 +153,9 @@ impl<T: Transport> Transport for Faulty<T> {
         let before = inbox.len();
         let leaves = self.held.front().map_or(Nanos::NEVER, |&(leaves, _)| leaves);
         self.inner.recv(deadline.min(leaves), inbox)?;
-        if !self.cut.is_empty() {
+        if !self.unheard.is_empty() {
             let mut heard = inbox.split_off(before);
-            heard.retain(|frame| !self.is_cut(frame.head.from));
+            heard.retain(|frame| self.hears(frame.head.from));
             inbox.append(&mut heard);
         }
         self.release(self.clock.now())
@@ -152,6 +167,12 @@ impl<T: Transport> Transport for Faulty<T> {
 
     fn written(&mut self, done: &mut Vec<FileWritten>) {
         self.inner.written(done);
+    }
+
+    /// Leaves out the close of a peer that is not heard: it would not arrive either.
+    fn connections(&mut self, changes: &mut Vec<ConnectionChange>) {
+        self.inner.connections(changes);
+        changes.retain(|change| change.up || self.hears(change.peer));
     }
 
     fn counters(&self) -> Counters {

@@ -17,7 +17,7 @@ use hdrhistogram::Histogram;
 use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Recipients, Transmit};
 
 use crate::storage::{FileWrite, FileWritten};
-use crate::{Clock, Counters, Transport};
+use crate::{Clock, ConnectionChange, Counters, Transport};
 
 pub use faulty::Faulty;
 pub use jitter::Distribution;
@@ -165,6 +165,10 @@ impl<T: Transport> Transport for Shape<T> {
 
     fn written(&mut self, done: &mut Vec<FileWritten>) {
         self.inner.written(done);
+    }
+
+    fn connections(&mut self, changes: &mut Vec<ConnectionChange>) {
+        self.inner.connections(changes);
     }
 
     fn counters(&self) -> Counters {

@@ -104,8 +104,7 @@ impl LinkState {
             jitter_ns: nanos(model.jitter),
             distribution: model.distribution,
             line: model.rate.map(|rate| Line::new(rate, model.queue)),
-            // The good state is left as often as it takes for the share of the bad one to be `loss`.
-            loss: [chance(loss / loss_burst), chance(1.0 - (1.0 - loss) / loss_burst)],
+            loss: loss_chances(loss, loss_burst),
             lost: false,
             reorder: chance(reorder),
             reorder_ns: nanos(model.reorder_delay),
@@ -115,6 +114,11 @@ impl LinkState {
             jitter_dice: dice.fork(1),
             reorder_dice: dice.fork(2),
         }
+    }
+
+    /// Changes the share that is lost from now on, and the length of its runs, as in [`LinkModel`].
+    pub fn set_loss(&mut self, loss: f64, loss_burst: f64) {
+        (self.loss, self.lost) = (loss_chances(loss, loss_burst), false);
     }
 
     /// Sends `bytes` now, and returns their fate.
@@ -196,6 +200,12 @@ const NANOS_PER_SECOND: u128 = 1_000_000_000;
 
 fn nanos(time: Duration) -> u64 {
     time.as_nanos().min(u128::from(u64::MAX)) as u64
+}
+
+/// Returns the chances of a loss after a success and after a loss. The good state is left as often as it takes for the share
+/// of the bad one to be `loss`.
+fn loss_chances(loss: f64, burst: f64) -> [u64; 2] {
+    [chance(loss / burst), chance(1.0 - (1.0 - loss) / burst)]
 }
 
 /// In parts of 2^64. A certainty is off by one of them.

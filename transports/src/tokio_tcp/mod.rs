@@ -17,7 +17,7 @@ use crate::hello::Hello;
 use crate::peers::{ACCEPT_PAUSE_NS, End, MAX_SILENT, Origin, Peers, makes_room};
 use crate::pool::STARVED_NS;
 use crate::storage::{FileWrite, FileWritten, Writer};
-use crate::{Clock, Counters, Mesh, Options, Transport, Wait, socket};
+use crate::{Clock, ConnectionChange, Counters, Mesh, Options, Transport, Wait, socket};
 
 mod alarm;
 mod chunks;
@@ -114,13 +114,15 @@ impl Transport for TokioTcp {
     fn recv(&mut self, deadline: Nanos, inbox: &mut Vec<Frame>) -> io::Result<()> {
         let Self { node, runtime } = self;
         let before = inbox.len();
+        let lost = node.counters.lost_connections;
         // Tokio's readiness may be out of date: more input may have arrived than the first poll finds.
         let mut polled = false;
         runtime.block_on(poll_fn(|cx| {
             node.writer.stop_listening();
             let more = node.look(cx, inbox)?;
             let now = node.clock.now();
-            let done = inbox.len() > before || node.writer.any_over() || now >= deadline;
+            let has_news = inbox.len() > before || node.writer.any_over() || node.counters.lost_connections > lost;
+            let done = has_news || now >= deadline;
             if done && polled {
                 return Poll::Ready(Ok(()));
             }
@@ -149,6 +151,10 @@ impl Transport for TokioTcp {
 
     fn written(&mut self, done: &mut Vec<FileWritten>) {
         self.node.writer.written(done);
+    }
+
+    fn connections(&mut self, changes: &mut Vec<ConnectionChange>) {
+        changes.append(&mut self.node.peers.changes);
     }
 
     fn counters(&self) -> Counters {

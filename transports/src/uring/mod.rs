@@ -24,7 +24,7 @@ use crate::peers::{End, Peers};
 use crate::pool::Pool;
 use crate::sleep::{Interest, Sleep, timeout};
 use crate::storage::{FileWrite, FileWritten};
-use crate::{Clock, Counters, Mesh, Options, Transport, Wait};
+use crate::{Clock, ConnectionChange, Counters, Mesh, Options, Transport, Wait};
 
 mod capabilities;
 mod connection;
@@ -349,6 +349,7 @@ impl Transport for Uring {
 
     fn recv(&mut self, deadline: Nanos, inbox: &mut Vec<Frame>) -> io::Result<()> {
         let before = inbox.len();
+        let lost = self.counters.lost_connections;
         let mut now = self.clock.now();
         loop {
             if self.alarm <= now {
@@ -358,7 +359,7 @@ impl Transport for Uring {
             self.files.start(&mut self.ring)?;
             self.enter(now, if self.files.any_over() { Nanos::ZERO } else { deadline })?;
             self.take_completions(inbox)?;
-            let done = inbox.len() > before || self.files.any_over();
+            let done = inbox.len() > before || self.files.any_over() || self.counters.lost_connections > lost;
             now = self.clock.now();
             if done || now >= deadline {
                 self.polling.end(now);
@@ -374,6 +375,10 @@ impl Transport for Uring {
 
     fn written(&mut self, done: &mut Vec<FileWritten>) {
         self.files.written(done);
+    }
+
+    fn connections(&mut self, changes: &mut Vec<ConnectionChange>) {
+        changes.append(&mut self.peers.changes);
     }
 
     fn counters(&self) -> Counters {

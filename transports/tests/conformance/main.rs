@@ -145,6 +145,7 @@ macro_rules! over_sockets {
                 pressure::a_chunk_that_comes_home_ends_the_wait,
                 reconnect::a_listener_that_comes_back_is_dialled_again,
                 reconnect::a_dialler_that_comes_back_is_accepted_again,
+                reconnect::a_connection_that_closes_and_opens_again_is_reported,
                 reconnect::a_newer_connection_replaces_the_older,
                 reconnect::frames_queued_for_a_lost_connection_are_counted,
                 reconnect::a_node_that_leaves_closes_its_connections,

@@ -74,6 +74,26 @@ pub(crate) fn a_dialler_that_comes_back_is_accepted_again<T: Socketed>() {
     exchange(&mut cluster);
 }
 
+pub(crate) fn a_connection_that_closes_and_opens_again_is_reported<T: Socketed>() {
+    let (mut cluster, at) = pair::<T>();
+    let clock = cluster.clock;
+    exchange(&mut cluster);
+    assert_eq!(changes(&mut cluster), [(1, true)]);
+    cluster.nodes[1] = T::join(mesh(1, None, &[], clock, &patient())).expect("joins");
+    send_in_vain(&mut cluster, 0);
+    assert_eq!(changes(&mut cluster), [(1, false)]);
+    cluster.nodes[1] = T::join(mesh(1, None, &[at], clock, &patient())).expect("joins");
+    exchange(&mut cluster);
+    assert_eq!(changes(&mut cluster), [(1, true)]);
+}
+
+/// Takes the changes of node 0's connections.
+fn changes<T: Socketed>(cluster: &mut Cluster<T>) -> Vec<(u32, bool)> {
+    let mut changes = Vec::new();
+    cluster.nodes[0].connections(&mut changes);
+    changes.iter().map(|change| (change.peer.0, change.up)).collect()
+}
+
 /// A bare socket that has said hello as node 9 and was answered.
 fn node_9<T: Socketed>(cluster: &mut Cluster<T>, at: SocketAddr) -> T::Raw {
     let mut raw = T::Raw::connect(at, 0, 9);

@@ -42,6 +42,10 @@ impl Transport for Uring61 {
         self.0.written(done);
     }
 
+    fn connections(&mut self, changes: &mut Vec<quorumbench_transports::ConnectionChange>) {
+        self.0.connections(changes);
+    }
+
     fn counters(&self) -> Counters {
         self.0.counters()
     }
