@@ -47,6 +47,13 @@ pub trait Protocol: Sized {
     /// Emits the combined result of all steps since the last flush: appends, one acknowledgement, one commit, deliveries.
     fn flush(&mut self, now: Nanos, out: &mut Outbox);
 
+    /// Takes the news that the connection to a node has opened (`up`) or closed, between two turns. That node may be a client.
+    ///
+    /// A connection closes when the peer's process dies, and sometimes while it lives; frames may be lost with it. A peer that
+    /// stands still, is cut off or loses its power closes nothing. So the news may speed a protocol up, and must not decide
+    /// whether it is safe.
+    fn connection(&mut self, _now: Nanos, _peer: NodeId, _up: bool, _out: &mut Outbox) {}
+
     /// Steps an [`Input::Frame`] whose payload the protocol may keep.
     ///
     /// This method and the next three only save clones of payloads, which are atomic operations on memory that cores

@@ -5,7 +5,8 @@ use crate::journal::Journal;
 use crate::log::SlotLog;
 use crate::mutant::Mutant;
 use crate::transfer::{Part, Transfer};
-use crate::wire::{Head, Lsn, Payload, Slot};
+use crate::window::MAX_WINDOWS_SENT;
+use crate::wire::{Head, Lsn, NodeId, Payload, Slot};
 
 /// The last snapshot, taken here or received.
 #[derive(Clone, Debug, Default)]
@@ -15,8 +16,8 @@ pub(crate) struct Snapshots {
     cut: Option<Cut>,
     /// The last slot in a durable snapshot.
     covered: Slot,
-    /// Slot of the oldest snapshot being sent to another node, which will need the slots after it.
-    wanted: Option<Slot>,
+    /// Nodes that get a snapshot, or the slots after it.
+    receivers: Vec<Receiver>,
     /// The slot up to which every member holds the log, durable and committed. It stays true when the leader that
     /// announced it is gone. It is not recorded: a recovered node merely keeps more than it must.
     agreed: Slot,
@@ -26,6 +27,19 @@ pub(crate) struct Snapshots {
     chunk: usize,
     /// Bytes of the protocol's own at the start of a snapshot's body.
     prefix: usize,
+}
+
+/// A node for which the log is kept until it has caught up. Otherwise one snapshot would follow another, where sending one
+/// takes longer than the time between two.
+#[derive(Clone, Copy, Debug)]
+struct Receiver {
+    id: NodeId,
+    /// The slot of its snapshot, or the last that it has acknowledged since.
+    has: Slot,
+    /// Set if the snapshot was still being sent in this flush.
+    is_installing: bool,
+    /// The lag in slots at which it is given up: a node that is dead or too slow must not fill the memory.
+    max_lag: u64,
 }
 
 /// A release of records: nothing before `from` is needed once everything up to `until` is durable.
@@ -91,12 +105,20 @@ impl Snapshots {
         self.last.as_ref().filter(|last| last.slot >= trimmed)
     }
 
-    /// The next part to send of a snapshot, if the limit in flight allows one. The log keeps the slots after a snapshot
-    /// that is asked for in each flush.
-    pub(crate) fn next_part(&mut self, transfer: &mut Transfer) -> Option<(Part, Payload)> {
-        let slot = transfer.snapshot.slot;
-        self.wanted = Some(self.wanted.map_or(slot, |wanted| wanted.min(slot)));
+    /// The next part of a snapshot to send to a node, if the limit in flight allows one. The log keeps the slots after a
+    /// snapshot that is asked for in each flush.
+    pub(crate) fn next_part(&mut self, to: NodeId, transfer: &mut Transfer) -> Option<(Part, Payload)> {
+        self.receivers.retain(|receiver| receiver.id != to);
+        self.receivers.push(Receiver { id: to, has: transfer.snapshot.slot, is_installing: true, max_lag: 0 });
         transfer.next(self.chunk)
+    }
+
+    /// Notes how far the nodes have come that were sent a snapshot. `has` returns a node's last slot, if it is known.
+    #[inline]
+    pub(crate) fn follow_receivers(&mut self, has: impl Fn(NodeId) -> Option<Slot>) {
+        for receiver in &mut self.receivers {
+            receiver.has = receiver.has.max(has(receiver.id).unwrap_or(Slot::ZERO));
+        }
     }
 
     /// Notes that every member holds everything up to `slot`, durable and committed. None will ask for it, and no leader
@@ -156,8 +178,24 @@ impl Snapshots {
             self.covered = self.last.as_ref().map_or(Slot::ZERO, |last| last.slot);
         }
         let covered = Slot(self.covered.saturating_since(Slot(self.window as u64)));
-        let covered = self.wanted.take().map_or(covered, |wanted| wanted.min(covered));
+        let covered = if self.receivers.is_empty() { covered } else { covered.min(self.wanted(delivered)) };
         self.agreed.min(delivered).min(journal.slot()).max(covered)
+    }
+
+    /// Returns the slot after which receivers need the log. Forgets those that have caught up, or have fallen twice as far
+    /// behind as they were when they had their snapshot.
+    #[cold]
+    fn wanted(&mut self, delivered: Slot) -> Slot {
+        let window = self.window as u64;
+        self.receivers.retain_mut(|receiver| {
+            let lag = delivered.saturating_since(receiver.has);
+            if std::mem::take(&mut receiver.is_installing) {
+                receiver.max_lag = 2 * lag + MAX_WINDOWS_SENT as u64 * window;
+                return true;
+            }
+            (window..=receiver.max_lag).contains(&lag)
+        });
+        self.receivers.iter().map(|receiver| receiver.has).min().unwrap_or(delivered)
     }
 }
 

@@ -45,6 +45,28 @@ fn nothing_is_said_in_an_epoch_that_a_crash_would_take() {
     assert!(cluster.node(0).leader().is_some(), "{}", cluster.trace);
 }
 
+#[test]
+fn followers_elect_at_once_when_the_connection_to_their_leader_closes() {
+    for closes in [true, false] {
+        let mut cluster = elected();
+        cluster.split(&[&[0, 1]]);
+        if closes {
+            (0..2).for_each(|id| cluster.close(id, LEADER));
+        }
+        cluster.run(milliseconds(60));
+        assert_eq!(cluster.node(0).leader(), Some(if closes { FOLLOWER } else { LEADER }), "{}", cluster.trace);
+    }
+}
+
+#[test]
+fn a_closed_connection_to_another_follower_changes_nothing() {
+    let mut cluster = elected();
+    cluster.close(FOLLOWER.0, NodeId(0));
+    cluster.run(milliseconds(1));
+    assert_eq!(cluster.node(FOLLOWER.0).leader(), Some(LEADER));
+    assert_follows(cluster);
+}
+
 /// Returns a cluster that n2 leads.
 fn elected() -> Cluster<Zab> {
     let mut cluster = Cluster::<Zab>::new(3);

@@ -37,6 +37,7 @@ impl Replica {
             }
             return;
         }
+        self.snapshots.follow_receivers(|id| (id == from).then(|| first - 1));
         self.teacher.lacking = self.teacher.lacking.without(from);
         self.teacher.lessons.retain(|lesson| lesson.to != from);
         for slot in (first.0..=self.log.last().0).take(self.window).map(Slot) {
@@ -87,7 +88,8 @@ impl Replica {
         self.teacher.lessons.retain(|lesson| now.saturating_since(lesson.heard_at) <= patience);
         let mut lessons = std::mem::take(&mut self.teacher.lessons);
         for Lesson { to, transfer, .. } in &mut lessons {
-            while let Some((Part { slot, stamp: word, offset, total }, body)) = self.snapshots.next_part(transfer) {
+            while let Some((Part { slot, stamp: word, offset, total }, body)) = self.snapshots.next_part(*to, transfer)
+            {
                 let chunk = Chunk { slot, stamp: stamp(word), offset, total };
                 out.transmit(Recipients::One(*to), self.head(Message::Chunk(chunk)), body);
             }

@@ -138,6 +138,7 @@ impl Learner {
     pub(super) fn on_standing(&mut self, from: NodeId, chosen: &Chosen) {
         let other = &mut self.others[from.0 as usize];
         other.durable = other.durable.max(chosen.durable);
+        self.snapshots.follow_receivers(|id| (id == from).then_some(chosen.slot));
         if other.transfer.take_if(|transfer| transfer.snapshot.slot <= chosen.slot).is_some() {
             self.sending = self.sending.without(from);
         }

@@ -112,7 +112,7 @@ impl Learner {
         }
         for id in self.sending.iter() {
             let Some(transfer) = &mut self.others[id.0 as usize].transfer else { continue };
-            while let Some((Part { slot, stamp, offset, total }, body)) = self.snapshots.next_part(transfer) {
+            while let Some((Part { slot, stamp, offset, total }, body)) = self.snapshots.next_part(id, transfer) {
                 let ballot = Ballot::read(stamp).unwrap_or(Ballot::ZERO);
                 site.send(Recipients::One(id), Message::Chunk(Chunk { slot, ballot, offset, total }), body, out);
             }

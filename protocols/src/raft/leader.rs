@@ -340,8 +340,9 @@ impl Leader {
     }
 
     /// Sends the last snapshot to the followers that lack trimmed slots, a few parts at a time, if the snapshot reaches
-    /// the start of the log. The slots after it are kept as long as these followers answer.
+    /// the start of the log.
     fn send_snapshots(&mut self, replica: &mut Replica, out: &mut Outbox) {
+        replica.snapshots.follow_receivers(|id| self.progress.get(id.0 as usize).map(Progress::matched));
         if (self.lacking | self.installing).is_empty() {
             return;
         }
@@ -356,7 +357,7 @@ impl Leader {
                 self.installing = self.installing.without(id);
                 continue;
             };
-            while let Some((Part { slot, stamp, offset, total }, body)) = replica.snapshots.next_part(transfer) {
+            while let Some((Part { slot, stamp, offset, total }, body)) = replica.snapshots.next_part(id, transfer) {
                 let chunk = Chunk { term: replica.term, slot, stamp, offset, total };
                 out.transmit(Recipients::One(id), replica.head(Message::Chunk(chunk)), body);
             }

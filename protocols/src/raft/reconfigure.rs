@@ -8,6 +8,7 @@ use super::progress::Progress;
 use super::replica::Replica;
 use crate::io::{Change, DeliveryKind, Outbox};
 use crate::mutant::Mutant;
+use crate::window::MAX_WINDOWS_SENT;
 use crate::wire::{Nanos, NodeId, PeerSet, Recipients};
 
 impl Leader {
@@ -32,12 +33,12 @@ impl Leader {
         if replica.memberships.slot() > replica.committed || !replica.members.outgoing.is_empty() {
             return Err("another change is under way");
         }
-        let members = self.changed(replica, change)?;
+        let members = self.changed(replica, now, change)?;
         self.write_members(replica, now, members, out);
         Ok(())
     }
 
-    fn changed(&self, replica: &Replica, change: Change) -> Result<Members, &'static str> {
+    fn changed(&self, replica: &Replica, now: Nanos, change: Change) -> Result<Members, &'static str> {
         let Members { voters, learners, .. } = replica.members;
         let unless = |wrong, why| if wrong { Err(why) } else { Ok(()) };
         match change {
@@ -48,7 +49,7 @@ impl Leader {
             }
             Change::Promote(id) => {
                 unless(!learners.contains(id), "it is no learner")?;
-                unless(!self.has_caught_up(replica, id), "it has not caught up")?;
+                unless(!self.has_caught_up(replica, now, id), "it has not caught up")?;
                 Ok(Members { voters: voters.with(id), learners: learners.without(id), ..replica.members })
             }
             Change::Remove(id) => {
@@ -59,7 +60,7 @@ impl Leader {
             Change::Replace { voters: new } => {
                 unless(new.is_empty(), "nobody would vote")?;
                 unless(new == voters, "they vote")?;
-                let fit = |id| voters.contains(id) || (learners.contains(id) && self.has_caught_up(replica, id));
+                let fit = |id| voters.contains(id) || (learners.contains(id) && self.has_caught_up(replica, now, id));
                 unless(!new.iter().all(fit), "a new voter has not caught up")?;
                 Ok(Members { voters: new, outgoing: voters, learners: learners.minus(new) })
             }
@@ -67,11 +68,14 @@ impl Leader {
     }
 
     /// Returns whether a learner is fit to vote without delaying commits (thesis, section 4.2.1). It must durably hold
-    /// its own membership, need no snapshot, and be within a window of the log's end.
-    fn has_caught_up(&self, replica: &Replica, id: NodeId) -> bool {
+    /// its own membership, need no snapshot, and be within a window of the log's end. A far learner that answers may lack
+    /// all that can be in flight to it.
+    fn has_caught_up(&self, replica: &Replica, now: Nanos, id: NodeId) -> bool {
         let matched = self.matched(replica, id);
         let least = replica.memberships.slot().max(replica.log.trimmed());
-        matched >= least && matched + replica.window as u64 >= replica.log.last()
+        let answers = now.saturating_since(self.progress[id.0 as usize].heard_at) <= replica.timer.shortest();
+        let windows = if answers { MAX_WINDOWS_SENT } else { 1 };
+        matched >= least && matched + (replica.window * windows) as u64 >= replica.log.last()
     }
 
     fn write_members(&mut self, replica: &mut Replica, now: Nanos, members: Members, out: &mut Outbox) {

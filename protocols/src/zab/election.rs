@@ -20,6 +20,9 @@ use crate::quorum;
 use crate::timer::FIRST_TIMEOUTS;
 use crate::wire::{Nanos, NodeId, PeerSet};
 
+/// `ZooKeeper`'s *finalizeWait*.
+const MAX_FINALIZE_WAIT_NS: u64 = 200_000_000;
+
 #[derive(Clone, Debug)]
 pub(super) struct Election {
     /// Last vote of each voter, by node id.
@@ -65,6 +68,17 @@ impl Election {
     pub(super) fn on_follower_info(&mut self, id: NodeId, accepted: u64, session: u64) {
         self.callers.retain(|caller| caller.id != id);
         self.callers.push(Caller { id, accepted, session });
+    }
+
+    /// Sends the vote over a new connection. Forgets a voter whose connection has closed, so that no dead node is elected.
+    pub(super) fn on_connection(&mut self, replica: &mut Replica, now: Nanos, peer: NodeId, up: bool) {
+        if !up {
+            self.words[peer.0 as usize] = None;
+            self.electable = self.electable.without(peer);
+            self.reconsider(replica, now);
+            self.agreed_at = self.agreed_at.filter(|_| self.agrees(replica));
+        }
+        self.repeat_at = self.repeat_at.min(now);
     }
 
     pub(super) fn deadline(&self, replica: &Replica) -> Nanos {
@@ -230,13 +244,12 @@ impl Zab {
 }
 
 impl Replica {
-    /// Time to wait for a better vote once a quorum agrees (`ZooKeeper`'s *finalizeWait*): a heartbeat. It is longer in
-    /// the very first election of a cluster, when the [first leader](crate::io::Config::first_leader) may not even have
-    /// started.
+    /// Time to wait for a better vote once a quorum agrees: a heartbeat, up to [`MAX_FINALIZE_WAIT_NS`]. It is longer in the
+    /// very first election of a cluster, when the [first leader](crate::io::Config::first_leader) may not even have started.
     fn finalize_wait(&self) -> u64 {
         let is_first = self.round == 1 && self.accepted == 0;
         let awaits = is_first && self.first_leader.is_some_and(|first| self.vote.is_none_or(|vote| vote.id != first));
-        if awaits { self.patience.saturating_mul(FIRST_TIMEOUTS) } else { self.heartbeat }
+        if awaits { self.patience.saturating_mul(FIRST_TIMEOUTS) } else { self.heartbeat.min(MAX_FINALIZE_WAIT_NS) }
     }
 
     /// Returns whether `vote` is greater than this node's `own`.

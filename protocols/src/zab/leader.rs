@@ -202,6 +202,7 @@ impl Leader {
             self.flush_discovery(replica, out);
         }
         self.advance_commit(replica);
+        replica.snapshots.follow_receivers(|id| Some(self.channels[id.0 as usize].acknowledged));
         if !reads.is_empty() {
             self.serve(replica, reads, out);
         }

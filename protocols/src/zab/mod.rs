@@ -285,6 +285,16 @@ impl Protocol for Zab {
         Ok(())
     }
 
+    /// A follower leaves a leader whose connection has closed (DSN 2011, section IV.C), and an election forgets such a voter.
+    fn connection(&mut self, now: Nanos, peer: NodeId, up: bool, _out: &mut Outbox) {
+        match &mut self.state {
+            _ if !self.replica.others.contains(peer) => {}
+            State::Looking(election) => election.on_connection(&mut self.replica, now, peer, up),
+            State::Following(follower) => follower.leaves |= !up && follower.leader == peer,
+            State::Leading(_) => {}
+        }
+    }
+
     #[inline(always)]
     fn step_frame(&mut self, now: Nanos, head: &Head, body: Payload, out: &mut Outbox) -> Result<(), Malformed> {
         match &mut self.state {
@@ -332,6 +342,7 @@ impl Protocol for Zab {
     fn deadline(&self) -> Nanos {
         match &self.state {
             State::Looking(election) => election.deadline(&self.replica),
+            State::Following(follower) if follower.leaves => Nanos::ZERO,
             State::Following(follower) => follower.deadline(&self.replica),
             State::Leading(leader) => leader.deadline(),
         }

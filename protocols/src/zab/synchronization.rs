@@ -71,7 +71,7 @@ impl Leader {
             channel.flow = Flow::Snap(Transfer::new(snapshot.clone()));
         }
         let Flow::Snap(transfer) = &mut channel.flow else { return };
-        while let Some((Part { slot, stamp, offset, total }, body)) = replica.snapshots.next_part(transfer) {
+        while let Some((Part { slot, stamp, offset, total }, body)) = replica.snapshots.next_part(id, transfer) {
             let chunk = Chunk { epoch, session: channel.session, slot, zxid: Zxid(stamp), offset, total };
             out.transmit(Recipients::One(id), replica.head(Message::Chunk(chunk)), body);
         }

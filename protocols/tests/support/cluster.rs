@@ -324,6 +324,13 @@ impl<P: Scripted> Cluster<P> {
         }
     }
 
+    /// Tells a node that its connection to `peer` has closed.
+    pub fn close(&mut self, id: u32, peer: NodeId) {
+        let node = &mut self.nodes[id as usize];
+        node.protocol.connection(self.now, peer, false, &mut node.out);
+        self.one_turn(NodeId(id), &[]);
+    }
+
     fn one_turn(&mut self, id: NodeId, events: &[Event]) {
         let now = self.now;
         let node = &mut self.nodes[id.0 as usize];
