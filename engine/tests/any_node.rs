@@ -68,10 +68,12 @@ fn forwarded_commands_and_follower_reads_stay_linearizable_when_a_replica_dies()
 
 #[test]
 fn a_client_leaves_a_dead_entry() {
-    let death = Fault::new(Duration::from_millis(10), FaultKind::Kill).on(Target::Id(2));
+    let death = |kind| Fault::new(Duration::from_millis(10), kind).on(Target::Id(2));
     for entry in ["entry=redirect", "entry=forward"] {
-        let resent = far(&[entry, "duration=1s"], &[death]).recording.tally.resent;
+        let resent = far(&[entry, "duration=1s"], &[death(FaultKind::PowerOff)]).recording.tally.resent;
         assert!((1..=4).contains(&resent), "{entry}: {resent}");
+        let longest = longest_ms(&far(&[entry, "duration=1s"], &[death(FaultKind::Kill)]));
+        assert!(longest < 50, "{entry}: a closed connection needs no time-out, but {longest} ms");
     }
 }
 

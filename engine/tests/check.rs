@@ -19,7 +19,7 @@ fn leader_dies(transport: &str, more: &[&str]) -> (Outcome, Trace) {
     support::assert_succeeded(&outcome);
     assert!(outcome.events.iter().any(|event| event.kind == EventKind::Restarted), "{:?}", outcome.events);
     let replicated = trace.replicas.iter().filter(|replica| !replica.applied.is_empty()).count();
-    assert_eq!(replicated, 3, "the trace of a replica outlives its thread");
+    assert_eq!(replicated, 4, "each incarnation has a trace, which outlives its thread");
     (outcome, trace)
 }
 

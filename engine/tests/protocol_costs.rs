@@ -234,7 +234,7 @@ fn silence(spec: &Spec, seed: u64) -> Option<f64> {
     let point = &spec.points()[0];
     // The times of death are spread over the time between two commands.
     let at = Duration::from_millis(100) + GAP * seed as u32 / DEATHS as u32;
-    let dies = Fault::new(at, FaultKind::Kill);
+    let dies = Fault::new(at, FaultKind::PowerOff);
     let (outcome, trace) =
         cluster::measure_and_trace(point, spec.run(), seed, &[dies], true, &AtomicBool::new(false), &mut |_| ())
             .expect("it runs");
@@ -264,7 +264,7 @@ fn the_time_without_service_is_what_the_election_timeouts_say() {
 
 /// With different delays, followers notice the leader's death and receive votes at different times.
 #[test]
-fn zab_waits_for_one_heartbeat_over_links_that_differ() {
+fn zab_waits_once_for_a_better_vote_over_links_that_differ() {
     for replicas in [3, 5] {
         let spec = spec(&format!(
             "cluster = {{ transport = 'sim', protocol = 'zab', replicas = {replicas}, election_timeout = '1s', heartbeat = '400ms' }}
@@ -274,8 +274,8 @@ fn zab_waits_for_one_heartbeat_over_links_that_differ() {
         ));
         for seed in 0..DEATHS {
             let silent = silence(&spec, seed).expect("service returns");
-            // A timeout, a heartbeat, and some round trips over the slowest link.
-            assert!((1.3..1.4 + 6.0 * 0.03).contains(&silent), "{replicas} replicas, seed {seed}: {silent} s");
+            // A timeout, 200 ms, and some round trips over the slowest link.
+            assert!((1.1..1.2 + 6.0 * 0.03).contains(&silent), "{replicas} replicas, seed {seed}: {silent} s");
         }
     }
 }

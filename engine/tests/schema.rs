@@ -40,7 +40,7 @@ fn every_key_is_in_the_schema_with_what_it_means() {
         assert!(said.starts_with(key.doc), "{said}");
         assert_eq!(property["anyOf"][1]["type"] == "array", key.axis, "{key}");
     }
-    assert!(schema["properties"]["faults"]["items"]["properties"]["kind"]["enum"].is_array());
+    assert!(schema["properties"]["faults"]["items"]["properties"]["kind"]["anyOf"][0]["enum"].is_array());
     assert!(schema["properties"]["links"]["items"]["properties"]["to"]["anyOf"].is_array());
 }
 

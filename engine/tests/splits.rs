@@ -24,7 +24,7 @@ fn only_the_majority_answers_and_the_old_leaders_tail_is_rolled_back() {
     for (index, point) in story.points.iter().enumerate() {
         let SplitReport { small, large } = split(&story, index);
         assert_eq!([small.replicas, small.clients, large.replicas, large.clients], [2, 2, 3, 3]);
-        assert_eq!((small.answered, small.stale_ns, large.stale_ns), (0, None, Some(0)));
+        assert_eq!((small.answered, small.stale_ns, large.stale_ns), (0, None, None), "nothing is read");
         assert!(small.refused > 0 && small.errors > small.sent / 2, "{small:?}");
         assert!(small.uncommitted > Some(0) && small.rolled_back == small.uncommitted, "{small:?}");
         assert!(large.answered > large.sent * 3 / 4 && large.rolled_back == Some(0), "{large:?}");
@@ -111,7 +111,7 @@ fn the_check_finds_an_acknowledged_write_that_a_split_lost() {
 #[ignore = "long"]
 fn a_client_waits_no_longer_than_its_limit() {
     let story = Story::checked("client-timeout", &VIRTUAL);
-    story.says("Commands answered within load.timeout (availability) by client_timeout: ");
+    story.says("Share of the load answered within load.timeout (availability) by client_timeout: ");
     // Two fifths of the commands in 2 of 5 s wait for the end of the split, and others for an election.
     for (limit, limit_ns, shares) in [("100ms", 1e8, 0.72..0.86), ("1s", 1e9, 0.88..0.95), ("3s", 3e9, 1.0..1.1)] {
         let point = story.points.iter().find(|point| point.axis("client_timeout") == limit).expect("a point");

@@ -9,7 +9,7 @@ use super::lists::{distinct, grouped};
 use crate::figures::{COMMANDS, FAMILIES, Family};
 use crate::measure::Effect;
 use crate::results::{Coordinates, PointResult, StoredRun, WORLD, code_of, voids, warnings_of};
-use crate::spec::{ProtocolName, Spec, duration_ns, size_bytes};
+use crate::spec::{ProtocolName, Spec, duration_ns, fault_values, size_bytes};
 use crate::text::{json_text, thousands};
 
 /// Axis that distinguishes several runs.
@@ -223,7 +223,8 @@ fn varied(points: &[Point], runs: &[StoredRun]) -> Vec<Varied> {
 /// Returns the values of an axis as the runs' configs list them.
 fn configured(axis: &str, runs: &[StoredRun]) -> Vec<String> {
     let Some(key) = Spec::keys().iter().find(|key| key.coordinate == axis) else {
-        return if axis == RUN { run_names(runs) } else { Vec::new() };
+        let of_faults = runs.iter().flat_map(|run| fault_values(&run.manifest["spec"], axis)).map(json_text);
+        return if axis == RUN { run_names(runs) } else { of_faults.collect() };
     };
     let lists = runs.iter().filter_map(|run| run.manifest["spec"][key.section].get(key.name));
     lists.flat_map(|list| list.as_array().map_or(std::slice::from_ref(list), Vec::as_slice)).map(json_text).collect()

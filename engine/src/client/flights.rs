@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use quorumbench_protocols::{Nanos, Payload};
+use quorumbench_protocols::{Nanos, NodeId, Payload};
 
 use crate::load::KvCommand;
 use crate::load::batch::{BatchHead, Commands};
@@ -28,6 +28,8 @@ pub(super) struct Flight {
     /// The batch consists of reads that are answered without the log.
     pub(super) reads: bool,
     pub(super) answered: bool,
+    /// The recipient of the last copy.
+    pub(super) to: NodeId,
     /// The time at which the first copy was sent.
     pub(super) sent: Nanos,
     /// The time before sending in which the batch was held back to keep its distance from the last one.
@@ -62,6 +64,7 @@ impl Flight {
             commands,
             reads,
             answered: false,
+            to: NodeId(0),
             sent,
             held_ns: 0,
             retry_at,
@@ -73,15 +76,22 @@ impl Flight {
         }
     }
 
-    pub(super) fn ending(&self) -> Ending {
-        Ending { answered: self.answered, refused: self.refusals > 0, writes: self.writes() }
+    /// Returns whether only the leader can answer the batch, if replicas answer reads `anywhere` or not.
+    pub(super) fn needs_leader(&self, anywhere: bool) -> bool {
+        !(anywhere && self.reads)
     }
 
-    fn writes(&self) -> bool {
+    pub(super) fn ending(&self) -> Ending {
+        let (answered, refused) = (self.answered, self.refusals > 0);
+        Ending { answered, refused, writes: self.has_any(false), reads: self.has_any(true) }
+    }
+
+    /// Returns whether the batch has any read, or any write.
+    fn has_any(&self, read: bool) -> bool {
         let Some(head) = BatchHead::read(&self.body) else { return false };
         let mut commands = Commands::new(&head, &self.body);
         let is_read = |command: &[u8]| matches!(KvCommand::read(command), Some(KvCommand::Get(_)));
-        std::iter::from_fn(|| commands.next_command().map(is_read)).any(|is_read| !is_read)
+        std::iter::from_fn(|| commands.next_command().map(is_read)).any(|is_read| is_read == read)
     }
 }
 
@@ -123,6 +133,11 @@ impl Flights {
     /// The batch of this sequence, unless it is settled or was never sent.
     pub(super) fn get_mut(&mut self, sequence: u64) -> Option<&mut Flight> {
         self.batches.get_mut(sequence.checked_sub(self.settled)? as usize)
+    }
+
+    /// Lists the unanswered batches with their sequences.
+    pub(super) fn unanswered(&self) -> impl Iterator<Item = (u64, &Flight)> {
+        (self.settled..).zip(&self.batches).filter(|(_, flight)| !flight.answered)
     }
 
     /// The first batch, with the intended time of its first command.

@@ -6,34 +6,36 @@ use std::ops::Range;
 use bytes::BytesMut;
 use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, PeerSet, ReadMode, Recipients, Slot, Transmit};
 
-use super::entry::Entry;
-use super::flights::{Copies, Flight, Flights};
+use super::flights::{Flight, Flights};
 use super::retries::Retries;
+use super::route::Route;
 use super::spacing::{Spacing, WindowShare};
-use super::{ClientOptions, MAX_REDIRECTS, SEARCH_PAUSE_NS, Shared, Stage};
+use super::{ClientOptions, PROBE_PAUSE_NS, Shared, Stage};
 use crate::check::witness::{Asked, ClientTrace, Served, digest};
 use crate::load::CommandStream;
 use crate::load::batch::{BatchHead, Writer};
+use crate::load::probe::LeaderProbe;
 use crate::load::request::{Request, WindowLoad};
 use crate::measure::{Recorder, Stream, Wait, WaitTimer};
+
+mod resending;
 
 /// A client's session with one consensus group. Batches are numbered from 0.
 #[derive(Debug)]
 pub(super) struct Lane {
     group: u16,
     commands: CommandStream,
-    /// The replicas that hold the group.
-    replicas: PeerSet,
-    /// The presumed leader.
-    target: NodeId,
-    /// The last time that `target` was named as the leader or answered.
-    trusted_at: Nanos,
-    /// The replica that receives the load at first, whichever replica answered the search.
-    home: Option<NodeId>,
-    /// The replica that gets new batches for the log, if that is not the presumed leader.
-    entry: Option<Entry>,
-    /// The replica that last received a read which any replica may answer.
-    asked_last: NodeId,
+    pub(super) route: Route,
+    /// The last replica that answered as the leader, or claimed to be it.
+    leader: Option<NodeId>,
+    /// Set from a sign that the leader is gone until a replica acts as one.
+    is_leaderless: bool,
+    /// The last time that batches were resent before their time-outs.
+    resent_at: Nanos,
+    /// The slot of the first answer from another replica than the home. A home that has it takes part again.
+    away_since: Option<Slot>,
+    /// The last slot that the home is known to have delivered.
+    home_slot: Slot,
     /// Set once the group has answered the search.
     answered: bool,
     pub(super) flights: Flights,
@@ -86,15 +88,16 @@ impl Lane {
     /// Creates a session with a group that was not contacted yet. The search begins at a different replica for each group,
     /// as the groups' first leaders do.
     pub(super) fn new(group: u16, options: &ClientOptions, commands: &CommandStream) -> Self {
+        let first = NodeId(u32::from(group) % options.replicas as u32);
         Self {
             group,
             commands: commands.of_group(group, options.groups),
-            target: NodeId(u32::from(group) % options.replicas as u32),
-            replicas: PeerSet::first(options.replicas),
-            trusted_at: Nanos::ZERO,
-            home: None,
-            entry: None,
-            asked_last: NodeId(options.id.0 % options.replicas as u32),
+            route: Route::new(PeerSet::first(options.replicas), first, NodeId(options.id.0 % options.replicas as u32)),
+            leader: None,
+            is_leaderless: false,
+            resent_at: Nanos::ZERO,
+            away_since: None,
+            home_slot: Slot::ZERO,
             answered: false,
             flights: Flights::default(),
             retries: Retries::default(),
@@ -115,27 +118,8 @@ impl Lane {
 
     /// Sends the load to `home`. Other groups use the replicas after it, in turn.
     pub(super) fn settle_at(&mut self, home: NodeId, options: &ClientOptions) {
-        self.target = NodeId((home.0 + u32::from(self.group)) % options.replicas as u32);
-        self.home = Some(self.target);
-    }
-
-    /// Talks only to these replicas, and first to `leader`.
-    pub(super) fn place(&mut self, replicas: PeerSet, leader: NodeId) {
-        self.replicas = replicas;
-        self.target = leader;
-    }
-
-    /// The group's replica after `id`, in a circle.
-    fn next_replica(&self, id: NodeId) -> NodeId {
-        self.replicas.iter().find(|next| next.0 > id.0).or(self.replicas.iter().next()).unwrap_or(id)
-    }
-
-    pub(super) fn enter_at(&mut self, replica: NodeId) {
-        self.entry = Some(Entry::new(replica));
-    }
-
-    pub(super) fn go_home(&mut self) {
-        self.target = self.home.unwrap_or(self.target);
+        self.route.home = Some(NodeId((home.0 + u32::from(self.group)) % options.replicas as u32));
+        self.route.go_home();
     }
 
     pub(super) fn keep_trace(&mut self, options: &ClientOptions) {
@@ -206,8 +190,17 @@ impl Lane {
         } else if self.due.len() >= shared.full_batch {
             Nanos::ZERO
         } else {
-            self.left_at + self.spacing.map_or(0, |spacing| spacing.least_ns(self.window_load))
+            let spaced_ns = self.spacing.map_or(0, |spacing| spacing.least_ns(self.window_load));
+            self.left_at + spaced_ns.max(self.outage_distance_ns(shared))
         }
+    }
+
+    /// The distance between batches while the oldest waits unusually long. It grows with the wait, so that an outage leaves few
+    /// and large batches, which the next leader commits in a few rounds. Reads that any replica answers are not held up.
+    fn outage_distance_ns(&self, shared: &Shared) -> u64 {
+        let waited_ns = self.flights.oldest().map_or(0, |(flight, _)| self.left_at.saturating_since(flight.sent));
+        let is_outage = shared.usual_wait_ns.is_some_and(|usual_ns| waited_ns > usual_ns);
+        if is_outage && !shared.options.anywhere { waited_ns / WAIT_PER_DISTANCE } else { 0 }
     }
 
     /// Builds a batch of at most `most` commands. Returns it with the number of its commands, and whether it consists of
@@ -267,18 +260,20 @@ impl Lane {
         let retry_at = now + shared.patience_ns();
         self.retries.add(retry_at, self.flights.next_sequence());
         shared.retry_by(retry_at);
+        shared.probe_by(now + PROBE_PAUSE_NS);
         if let Some(trace) = &mut self.trace {
             let (answered_ns, told, overlapping) = (Asked::UNANSWERED, 0, 0);
             trace.asked.push(Asked { sent_ns: now.0, answered_ns, told, commands, overlapping });
         }
         // The search goes to the presumed leader, so that the entry is not given up while the cluster starts.
-        let to = match self.entry.as_mut().filter(|_| !reads && commands > 0) {
-            Some(entry) => entry.recipient(now, shared.patience_ns(), shared.options.replicas),
-            None => self.recipient(reads, &shared.options),
+        let to = match reads {
+            true if shared.options.anywhere => self.route.next_reader(),
+            false if commands > 0 => self.route.entry(now, shared.patience_ns()),
+            _ => self.route.target,
         };
-        self.transmit_to(to, body.clone(), reads, shared);
+        self.transmit(to, body.clone(), reads, shared);
         let mut flight = Flight::new(body, commands, reads, now, retry_at);
-        flight.held_ns = held_ns;
+        (flight.held_ns, flight.to) = (held_ns, to);
         self.flights.push(flight);
         if let Some(timers) = &mut self.waits {
             timers[usize::from(reads)].sent(now);
@@ -289,23 +284,8 @@ impl Lane {
         (self.left_at, self.due_since) = (now, now);
     }
 
-    /// Chooses the leader, or each replica in turn for reads that any replica may answer.
-    fn recipient(&mut self, reads: bool, options: &ClientOptions) -> NodeId {
-        if reads && options.anywhere {
-            self.asked_last = self.next_replica(self.asked_last);
-            self.asked_last
-        } else {
-            self.target
-        }
-    }
-
-    fn transmit(&mut self, body: Payload, reads: bool, shared: &mut Shared) {
-        let to = self.recipient(reads, &shared.options);
-        self.transmit_to(to, body, reads, shared);
-    }
-
     #[inline(always)]
-    fn transmit_to(&mut self, to: NodeId, body: Payload, reads: bool, shared: &mut Shared) {
+    fn transmit(&mut self, to: NodeId, body: Payload, reads: bool, shared: &mut Shared) {
         let mode = shared.options.reads.filter(|_| reads);
         // For other reads, the protocol determines the slot that they must see.
         let least = if mode == Some(ReadMode::Stale) { self.seen } else { Slot::ZERO };
@@ -318,24 +298,21 @@ impl Lane {
     pub(super) fn on_frame(&mut self, now: Nanos, frame: &Frame, shared: &mut Shared) {
         match Request::read(&frame.head) {
             Some(Request::Applied { first, batches, slot }) => {
-                if let Some(entry) = &mut self.entry {
-                    entry.on_answer(frame.head.from);
-                    // A forwarded answer is no sign of the presumed leader.
-                    if frame.head.from == self.target {
-                        self.trusted_at = now;
-                    }
-                }
                 let told = self.told(frame);
                 self.on_slot(frame.head.from, slot);
+                if self.leaves_at(shared) >= now {
+                    self.load_changed_at = now;
+                }
                 let load = WindowLoad::read(&frame.head);
                 if load.commit_ns > 0 {
-                    if self.leaves_at(shared) >= now {
-                        self.load_changed_at = now;
-                    }
                     self.window_load = load;
                 }
                 let to = first.saturating_add(batches).min(self.flights.next_sequence());
                 self.on_answers(now, first.max(self.flights.settled())..to, told, None, shared);
+                self.route.on_answer(frame.head.from);
+                if !self.route.may_forward(frame.head.from) {
+                    self.on_leader(now, frame.head.from, shared);
+                }
             }
             Some(Request::Served { sequence, slot }) => {
                 let told = self.told(frame);
@@ -343,13 +320,18 @@ impl Lane {
                 self.on_answers(now, sequence..sequence.saturating_add(1), told, Some(slot), shared);
             }
             Some(Request::Redirect { sequence, leader }) => {
-                if let Some(entry) = self.entry.as_mut().filter(|_| leader.is_some()) {
-                    entry.on_answer(frame.head.from);
+                if leader.is_some() {
+                    self.route.on_answer(frame.head.from);
                 }
                 self.on_redirect(now, frame.head.from, sequence, leader, shared);
             }
             Some(Request::Busy { sequence }) => self.postpone(now, sequence, shared),
-            Some(Request::Submit | Request::Read { .. }) | None => {}
+            Some(Request::Submit | Request::Read { .. }) => {}
+            None => {
+                if let Some(probe) = LeaderProbe::read(LeaderProbe::CLAIM, &frame.head) {
+                    self.on_claim(now, frame.head.from, probe, shared);
+                }
+            }
         }
     }
 
@@ -377,9 +359,6 @@ impl Lane {
                 continue;
             }
             if slot.is_none() {
-                if self.entry.is_none() {
-                    self.trusted_at = now;
-                }
                 let last = self.progress.map_or(0, |(last, _)| last);
                 self.progress = Some((last.max(sequence), now));
             }
@@ -420,163 +399,10 @@ impl Lane {
             run.record(now, recorder);
         }
     }
-
-    /// Handles a replica that does not lead, or that leads and lacks this batch. Resends the batch at once if the leader is
-    /// known, otherwise after a pause and to the next replica.
-    fn on_redirect(&mut self, now: Nanos, from: NodeId, sequence: u64, leader: Option<NodeId>, shared: &mut Shared) {
-        let options = &shared.options;
-        let known = leader.filter(|&leader| (leader.0 as usize) < options.replicas);
-        // A redirected read that any replica may answer is no evidence against the presumed leader.
-        let is_read = self.flights.get_mut(sequence).is_some_and(|flight| flight.reads);
-        let is_stale = is_read && options.reads == Some(ReadMode::Stale);
-        let may_stay = options.anywhere && is_read;
-        // A replica too far behind for a stale read may not know the current leader either.
-        if !is_stale && (known.is_some() || !may_stay) {
-            self.target = known.unwrap_or(self.next_replica(from));
-            self.trusted_at = now;
-        }
-        // A batch that waits to be sent again ignores what becomes of its other copies: each would be sent on, for ever if
-        // replicas redirect to each other.
-        let is_under_way = |flight: &&mut Flight| !flight.answered && !flight.refused;
-        let Some(flight) = self.flights.get_mut(sequence).filter(is_under_way) else { return };
-        flight.redirects = flight.redirects.saturating_add(1);
-        flight.refusals = flight.refusals.saturating_add(1);
-        flight.refused = true;
-        if (known.is_some() || is_stale) && flight.redirects <= MAX_REDIRECTS {
-            flight.refused = false;
-            let (body, reads) = (flight.body.clone(), flight.reads);
-            if is_stale && self.seen_at != from {
-                self.transmit_to(self.seen_at, body, reads, shared);
-            } else {
-                self.transmit(body, reads, shared);
-            }
-        } else {
-            self.postpone(now, sequence, shared);
-        }
-    }
-
-    fn postpone(&mut self, now: Nanos, sequence: u64, shared: &mut Shared) {
-        if let Some(flight) = self.flights.get_mut(sequence) {
-            flight.redirects = 0;
-            flight.refused = true;
-            flight.retry_at = now + SEARCH_PAUSE_NS;
-            self.retries.add(flight.retry_at, sequence);
-            shared.retry_by(flight.retry_at);
-        }
-    }
-
-    /// Resends batches that were not answered in time. After a whole time-out without a sign of the leader, the next replica
-    /// is presumed to lead.
-    pub(super) fn resend(&mut self, now: Nanos, shared: &mut Shared) {
-        let pause = shared.patience_ns();
-        let timed_out = self.take_timed_out(now, pause);
-        // Unanswered reads that any replica may answer are no evidence against the leader. A refusal is an answer, and may
-        // have named another replica to try.
-        let anywhere = shared.options.anywhere;
-        let silent = |flight: &Flight| now >= flight.sent + pause && !flight.refused && !(anywhere && flight.reads);
-        if now >= self.trusted_at + pause
-            && timed_out.iter().any(|&sequence| self.flights.get_mut(sequence).is_some_and(|flight| silent(flight)))
-        {
-            self.target = self.next_replica(self.target);
-            self.trusted_at = now;
-        }
-        for sequence in timed_out {
-            let Some(flight) = self.flights.get_mut(sequence) else { continue };
-            flight.retry_at = now + pause;
-            self.retries.add(flight.retry_at, sequence);
-            let before = flight.copies;
-            let refused = std::mem::take(&mut flight.refused);
-            flight.copies = if refused && before != Copies::Unknown { Copies::More } else { Copies::Unknown };
-            let commands = |is: bool| is.then_some(flight.commands);
-            let first = commands(before == Copies::One);
-            let unknown = commands(before != flight.copies && flight.copies == Copies::Unknown);
-            let (body, reads) = (flight.body.clone(), flight.reads);
-            self.transmit(body, reads, shared);
-            if let Stage::Loading { recorder, .. } = &mut shared.stage {
-                recorder.resent(now, first);
-                if let Some(commands) = unknown {
-                    recorder.unknown(now, commands);
-                }
-            }
-        }
-        shared.retry_by(self.retries.next_at());
-    }
-
-    /// Gives up all batches in flight.
-    pub(super) fn give_up(&mut self, now: Nanos, shared: &mut Shared) {
-        while !self.flights.is_empty() {
-            self.give_up_oldest(now, shared);
-        }
-    }
-
-    /// The time at which the oldest command in flight has waited for `timeout_ns`.
-    pub(super) fn expires_at(&self, timeout_ns: u64) -> Nanos {
-        self.flights.oldest().map_or(Nanos::NEVER, |(_, intended)| intended + timeout_ns)
-    }
-
-    /// Gives up the batches whose first command has waited for `timeout_ns`. They may never have been sent again, so a
-    /// leader that was silent for that long is given up too.
-    pub(super) fn expire(&mut self, now: Nanos, timeout_ns: u64, shared: &mut Shared) {
-        while self.expires_at(timeout_ns) <= now {
-            if let Some(entry) = &mut self.entry {
-                entry.leave_if_silent(now, timeout_ns, shared.options.replicas);
-            }
-            if now >= self.trusted_at + timeout_ns {
-                self.target = self.next_replica(self.target);
-                self.trusted_at = now;
-            }
-            self.give_up_oldest(now, shared);
-        }
-    }
-
-    fn give_up_oldest(&mut self, now: Nanos, shared: &mut Shared) {
-        let Some((flight, _)) = self.flights.oldest() else { return };
-        debug_assert!(!flight.answered, "each turn forgets what is settled");
-        shared.in_flight -= flight.commands as usize;
-        if let Some(timers) = &mut self.waits {
-            timers[usize::from(flight.reads)].gave_up(now);
-        }
-        if let Stage::Loading { recorder, .. } = &mut shared.stage {
-            recorder.abandoned(now, flight.commands.into());
-            if flight.copies != Copies::Unknown {
-                recorder.unknown(now, flight.commands);
-            }
-            if shared.keeps_fates {
-                recorder.ended(now, shared.options.id, flight.sent, flight.commands, flight.ending());
-            }
-            self.flights.each_intended(self.flights.settled(), |intended, commands| {
-                recorder.gave_up(now, intended, flight.sent, commands);
-            });
-        }
-        self.flights.give_up_oldest();
-    }
-
-    /// Removes the batches that are due to be sent again, in order. While answers arrive, batches after the last answered
-    /// one are still queued at the leader, and get more time.
-    fn take_timed_out(&mut self, now: Nanos, pause: u64) -> Vec<u64> {
-        let mut timed_out = Vec::new();
-        while let Some((at, sequence)) = self.retries.take_due(now) {
-            let Some(flight) = self.flights.get_mut(sequence) else { continue };
-            if flight.answered || flight.retry_at != at {
-                continue;
-            }
-            let in_line = self.progress.filter(|&(last, _)| sequence > last && !flight.reads && !flight.refused);
-            match in_line.map(|(_, answered_at)| answered_at + pause) {
-                Some(later) if later > now => {
-                    flight.retry_at = later;
-                    self.retries.add(later, sequence);
-                }
-                _ => {
-                    // A second entry may have the same time.
-                    flight.retry_at = Nanos::NEVER;
-                    timed_out.push(sequence);
-                }
-            }
-        }
-        timed_out.sort_unstable();
-        timed_out
-    }
 }
+
+/// The wait of the oldest batch in an outage, as a multiple of the distance between batches.
+const WAIT_PER_DISTANCE: u64 = 16;
 
 fn record_wait(group: u16, reads: bool, during: Option<Range<Nanos>>, shared: &mut Shared) {
     if let (Some(during), Stage::Loading { recorder, .. }) = (during, &mut shared.stage) {

@@ -16,19 +16,22 @@ use quorumbench_transports::pool::Pool;
 
 use crate::check::witness::ClientTrace;
 use crate::load::batch::BatchHead;
+use crate::load::surge::Surge;
 use crate::load::{Arrivals, CommandStream};
 use crate::measure::live::Slot;
 use crate::measure::{Answers, Past, Recorder, Recording, Window, histogram};
 use crate::spec::FaultKind;
 
-mod entry;
 mod flights;
 mod lane;
 mod retries;
+mod route;
+mod shared;
 mod spacing;
 mod transactions;
 
 use lane::Lane;
+use shared::{Setback, Shared, Stage};
 use spacing::WindowShare;
 pub(crate) use transactions::TransactionManager;
 
@@ -63,22 +66,6 @@ pub struct Client {
     slot: Option<Arc<Slot>>,
     /// The source of all commands, if users run transactions.
     transactions: Option<Box<TransactionManager>>,
-}
-
-/// The state that all consensus groups share.
-#[derive(Debug)]
-struct Shared {
-    options: ClientOptions,
-    /// Commands that fill a batch, by count or by bytes.
-    full_batch: usize,
-    stage: Stage,
-    transmits: Vec<Transmit>,
-    /// Commands in flight, including due ones that are assigned to a group.
-    in_flight: usize,
-    /// The earliest time at which a batch may have to be sent again.
-    retry_at: Nanos,
-    /// Record the fate of each batch in the timeline.
-    keeps_fates: bool,
 }
 
 /// A client's settings.
@@ -118,14 +105,10 @@ pub enum Pace {
     Open(Arrivals),
 }
 
-#[derive(Debug)]
-enum Stage {
-    Searching,
-    Loading { pace: Pace, recorder: Box<Recorder>, window: Window, give_up_at: Nanos },
-}
-
 /// The pause before a client that does not know the leader asks again.
 const SEARCH_PAUSE_NS: u64 = 5_000_000;
+/// The pause between two probes.
+const PROBE_PAUSE_NS: u64 = 25_000_000;
 /// Redirects in a row after which a batch waits, since replicas may redirect to each other.
 const MAX_REDIRECTS: u8 = 3;
 /// The most commands, or one batch if larger, that a client sends in one turn. They share the turn's time as their time of
@@ -147,20 +130,11 @@ impl Client {
         let chunk_bytes = CHUNK_BYTES.max(2 * reserve);
         let commands = if options.reads.is_some() { commands.with_reads_apart() } else { commands };
         let lanes = (0..options.groups).map(|group| Lane::new(group, &options, &commands)).collect();
-        let (stage, transmits) = (Stage::Searching, Vec::new());
         Self {
             inbox: Vec::new(),
             lanes,
             next: 0,
-            shared: Shared {
-                options,
-                full_batch,
-                stage,
-                transmits,
-                in_flight: 0,
-                retry_at: Nanos::NEVER,
-                keeps_fates: false,
-            },
+            shared: Shared::new(options, full_batch),
             timeout: None,
             pool: Pool::new(chunk_bytes, CHUNKS),
             chunk: None,
@@ -198,6 +172,11 @@ impl Client {
         Self { timeout, ..self }
     }
 
+    /// Probes for a new leader when an answer takes longer than these round trips explain, whatever `resend` is.
+    pub(crate) fn probe_after(&mut self, round_trips: Duration) {
+        self.shared.usual_wait_ns = Some(PROBE_PAUSE_NS + round_trips.as_nanos() as u64);
+    }
+
     /// Adds the fate of each batch to the timeline.
     pub(crate) fn keep_fates(&mut self) {
         self.shared.keeps_fates = true;
@@ -210,11 +189,24 @@ impl Client {
 
     /// Sends a group's batches only to these replicas, and first to `leader`.
     pub(crate) fn place(&mut self, group: u16, replicas: PeerSet, leader: NodeId) {
-        self.lanes[usize::from(group)].place(replicas, leader);
+        self.lanes[usize::from(group)].route.place(replicas, leader);
     }
 
-    /// Begins or ends a pause or the death of a client with transactions. Returns whether that changed its state.
+    /// Takes the news that the connection to a replica has opened (`up`) or closed. This may add transmits.
+    pub(crate) fn connection(&mut self, now: Nanos, peer: NodeId, up: bool) {
+        self.lanes.iter_mut().for_each(|lane| lane.on_connection(now, peer, up, &mut self.shared));
+    }
+
+    /// Begins or ends a change of the load, or a pause or the death of a client with transactions. Returns whether the client
+    /// stopped or went on.
     pub(crate) fn set_fault(&mut self, now: Nanos, kind: FaultKind, on: bool) -> bool {
+        if let (Some(surge), Stage::Loading { pace: Pace::Open(arrivals), .. }) =
+            (Surge::of(kind, now), &mut self.shared.stage)
+        {
+            arrivals.set_surge(surge, on);
+            self.keep_distance();
+            return false;
+        }
         let Some(manager) = &mut self.transactions else { return false };
         let state = if kind == FaultKind::Pause { &mut manager.health.is_paused } else { &mut manager.health.is_down };
         let was_on = std::mem::replace(state, on);
@@ -228,7 +220,7 @@ impl Client {
     /// Sends each batch for the log to `replica` first, even if it does not lead, as long as it answers.
     #[must_use]
     pub fn entering_at(mut self, replica: NodeId) -> Self {
-        self.lanes.iter_mut().for_each(|lane| lane.enter_at(replica));
+        self.lanes.iter_mut().for_each(|lane| lane.route.enter_at(replica));
         self
     }
 
@@ -279,6 +271,9 @@ impl Client {
             self.shared.retry_at = Nanos::NEVER;
             self.lanes.iter_mut().for_each(|lane| lane.resend(now, &mut self.shared));
         }
+        if now >= self.shared.probe_at {
+            self.probe(now);
+        }
     }
 
     /// The latest time for the next turn if nothing arrives.
@@ -303,7 +298,7 @@ impl Client {
             Stage::Searching => Nanos::NEVER,
         };
         let expiry = self.timeout_ns().and_then(|limit| self.lanes.iter().map(|lane| lane.expires_at(limit)).min());
-        let next = due.min(self.shared.retry_at).min(expiry.unwrap_or(Nanos::NEVER));
+        let next = due.min(self.shared.retry_at).min(self.shared.probe_at).min(expiry.unwrap_or(Nanos::NEVER));
         match (&self.transactions, &self.shared.stage) {
             (Some(manager), Stage::Loading { .. }) => manager.deadline(next).min(give_up),
             _ => next.min(give_up),
@@ -326,15 +321,12 @@ impl Client {
 
     /// Starts the load. Commands intended inside `window` are recorded; those not answered by `give_up_at` are given up.
     pub fn start(&mut self, pace: Pace, window: Window, give_up_at: Nanos) {
-        self.lanes.iter_mut().for_each(Lane::go_home);
-        if let (Pace::Open(arrivals), Some(share)) = (&pace, self.share) {
-            let arrival_ns = arrivals.mean_gap_ns() * self.lanes.len() as f64;
-            self.lanes.iter_mut().for_each(|lane| lane.keep_distance(share, arrival_ns));
-        }
+        self.lanes.iter_mut().for_each(|lane| lane.route.go_home());
         let recorder = Recorder::new(window).showing(self.slot.take());
         let recorder = if matches!(pace, Pace::Closed { .. }) { recorder.of_closed_loop() } else { recorder };
         let recorder = Box::new(if self.timeline { recorder.with_timeline() } else { recorder });
         self.shared.stage = Stage::Loading { pace, recorder, window, give_up_at };
+        self.keep_distance();
     }
 
     /// Ends the load earlier than [`start`](Self::start) said.
@@ -404,9 +396,25 @@ impl Client {
         Some(*recorder)
     }
 
-    /// The time limit of a command. The search for the cluster has none.
+    /// Spaces the batches of an open loop for its present rate.
+    fn keep_distance(&mut self) {
+        if let (Stage::Loading { pace: Pace::Open(arrivals), .. }, Some(share)) = (&self.shared.stage, self.share) {
+            let arrival_ns = arrivals.mean_gap_ns() * self.lanes.len() as f64;
+            self.lanes.iter_mut().for_each(|lane| lane.keep_distance(share, arrival_ns));
+        }
+    }
+
+    #[cold]
+    fn probe(&mut self, now: Nanos) {
+        self.shared.probe_at = if self.batches_in_flight() > 0 { now + PROBE_PAUSE_NS } else { Nanos::NEVER };
+        if let Some(usual_wait_ns) = self.shared.usual_wait_ns {
+            self.lanes.iter_mut().for_each(|lane| lane.probe(now, usual_wait_ns, &mut self.shared));
+        }
+    }
+
+    /// The time limit of a batch. The search for the cluster has none, and the limit of a transaction is its user's.
     fn timeout_ns(&self) -> Option<u64> {
-        let is_loading = matches!(self.shared.stage, Stage::Loading { .. });
+        let is_loading = matches!(self.shared.stage, Stage::Loading { .. }) && self.transactions.is_none();
         self.timeout.filter(|_| is_loading).map(|timeout| timeout.as_nanos() as u64)
     }
 
@@ -541,20 +549,5 @@ fn give_up_unsent(recorder: &mut Recorder, mut arrivals: Arrivals, window: Windo
         let shortest = waits.lowest_equivalent(now.saturating_since(intended));
         let commands = arrivals.skip_due(last.min(Nanos(now.0 - shortest)));
         recorder.gave_up(now, intended, now, commands);
-    }
-}
-
-impl Shared {
-    /// The time to wait for an answer. It is short during the search, when the cluster may still be starting.
-    fn patience_ns(&self) -> u64 {
-        match self.stage {
-            Stage::Searching => SEARCH_PAUSE_NS,
-            Stage::Loading { .. } => self.options.resend.as_nanos() as u64,
-        }
-    }
-
-    /// Schedules a check for unanswered batches, at `at` or earlier.
-    fn retry_by(&mut self, at: Nanos) {
-        self.retry_at = self.retry_at.min(at);
     }
 }

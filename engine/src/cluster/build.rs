@@ -17,7 +17,7 @@ use super::orders::AppliedSlots;
 use super::replica::{MeasuredStore, Replica};
 use super::setup::NodeSetup;
 use crate::replica::machine::{Bank, Kv, Machine, Null};
-use crate::replica::node::{Node, SnapshotPolicy, Storage};
+use crate::replica::node::{MemoryLog, Node, SnapshotPolicy, Storage};
 use crate::spec::{EntryName, MachineName, Point, ProtocolName};
 
 /// Builds replica `id` of `point`'s cluster, with an empty log. With [`Storage::Deferred`], the caller writes its records to
@@ -31,13 +31,61 @@ pub(super) fn build(point: &Point, id: NodeId, seed: u64, storage: Storage) -> B
             let protocol = P::new(&config(point, id, group), seed_of(point, seed, group));
             node::<P, M>(point, id, group, storage, protocol)
         };
-        if point.cluster.groups == 1 {
-            Box::new(make(0))
-        } else {
-            let held = point.groups_of(id);
-            Box::new(Groups::new(held.iter().copied().map(make).collect()).numbered(&held))
-        }
+        replica_of(point, id, point.groups_of(id).into_iter().map(make).collect())
     }))
+}
+
+/// Builds the next incarnation of a replica from the durable records in the memory of the `last` one. It has forgotten its
+/// role, its leases and its queues. Returns `None` for a store, which has no records and goes on as it is.
+pub(super) fn restart_from_memory(
+    point: &Point,
+    id: NodeId,
+    seed: u64,
+    storage: Storage,
+    last: &mut dyn Replica,
+    incarnations: &mut Incarnations,
+) -> io::Result<Option<Box<dyn Replica>>> {
+    let logs: Vec<MemoryLog> = last.memory_logs().into_iter().filter_map(Option::take).collect();
+    if logs.is_empty() {
+        return Ok(None);
+    }
+    incarnations.add(Some(&last.applied_slots()));
+    let seed = Prng::new(seed).fork(incarnations.count).next_u64();
+    let mut replica = by_name!(point.cluster.protocol, P => by_machine!(point.cluster.machine, M => {
+        let make = |(group, log): (u16, MemoryLog)| {
+            let records = log.into_durable();
+            let protocol = P::recover(&config(point, id, group), seed_of(point, seed, group), &records)?;
+            let mut node = node::<P, M>(point, id, group, storage, protocol);
+            node.memory_log = Some(MemoryLog::of_durable(records));
+            Ok(node)
+        };
+        let nodes = point.groups_of(id).into_iter().zip(logs).map(make).collect::<Result<_, Malformed>>();
+        replica_of(point, id, nodes.map_err(foreign_log)?)
+    }));
+    incarnations.reached.iter().for_each(|reached| replica.count_from(reached));
+    Ok(Some(replica))
+}
+
+/// Makes a new replica keep its records in memory, so that it can restart.
+pub(super) fn keep_records(replica: &mut dyn Replica) {
+    replica.memory_logs().into_iter().for_each(|log| *log = Some(MemoryLog::default()));
+}
+
+/// Makes a replica of the nodes of its consensus groups.
+fn replica_of<P: Protocol + Send + 'static, M: Machine + 'static>(
+    point: &Point,
+    id: NodeId,
+    mut nodes: Vec<Node<P, M>>,
+) -> Box<dyn Replica> {
+    if point.cluster.groups == 1 {
+        Box::new(nodes.remove(0))
+    } else {
+        Box::new(Groups::new(nodes).numbered(&point.groups_of(id)))
+    }
+}
+
+fn foreign_log(why: Malformed) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, format!("its log is not one of this protocol: {why}"))
 }
 
 /// Rebuilds a replica from the records of its log. The caller continues that log.
@@ -185,15 +233,16 @@ impl ReplicaWithLog {
             (Some(place), Some(reached)) => {
                 let (log, recovered) = place.open()?;
                 let seed = Prng::new(setup.seed).fork(incarnations.count).next_u64();
-                let mut replica = recover(point, setup.id(), seed, recovered.records).map_err(|why| {
-                    io::Error::new(io::ErrorKind::InvalidData, format!("its log is not one of this protocol: {why}"))
-                })?;
+                let mut replica = recover(point, setup.id(), seed, recovered.records).map_err(foreign_log)?;
                 replica.count_from(reached);
                 (replica, Some(log))
             }
         };
         if setup.record.trace {
             replica.keep_trace();
+        }
+        if setup.record.restarts && log.is_none() {
+            keep_records(&mut *replica);
         }
         Ok(Self { replica, log })
     }

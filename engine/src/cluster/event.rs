@@ -60,13 +60,27 @@ pub enum EventKind {
         /// The new voters.
         voters: PeerSet,
     },
+    /// Links were cut.
+    Cut {
+        /// The replicas at their two ends.
+        ends: [PeerSet; 2],
+    },
+    /// A cut ended.
+    Mended {
+        /// The replicas at the two ends of its links.
+        ends: [PeerSet; 2],
+    },
+    /// Links began or ceased to lose packets.
+    LossChanged,
+    /// A change of the load began or ended.
+    LoadChanged,
 }
 
 impl EventKind {
     /// Returns the event that marks the start of a fault (`on`), or its end. Its sets of replicas are empty.
     pub(super) fn of_fault(kind: FaultKind, on: bool) -> Self {
         let [begins, ends] = match kind {
-            FaultKind::Kill | FaultKind::Restart => [Self::Killed, Self::Restarted],
+            FaultKind::Kill | FaultKind::Restart | FaultKind::PowerOff => [Self::Killed, Self::Restarted],
             FaultKind::Pause => [Self::Paused, Self::Resumed],
             FaultKind::Partition => [Self::Isolated, Self::Healed],
             FaultKind::SlowDisk { .. } | FaultKind::SlowLink { .. } | FaultKind::Slow { .. } => {
@@ -75,6 +89,11 @@ impl EventKind {
             FaultKind::Transfer => [Self::Transfer; 2],
             FaultKind::Split { .. } => [Self::Split { side: PeerSet::EMPTY }, Self::Joined],
             FaultKind::Reconfigure { .. } => [Self::Reconfiguring, Self::Reconfigured { voters: PeerSet::EMPTY }],
+            FaultKind::Cut { .. } => {
+                [Self::Cut { ends: [PeerSet::EMPTY; 2] }, Self::Mended { ends: [PeerSet::EMPTY; 2] }]
+            }
+            FaultKind::Loss { .. } => [Self::LossChanged; 2],
+            FaultKind::Load { .. } => [Self::LoadChanged; 2],
         };
         if on { begins } else { ends }
     }
@@ -97,6 +116,10 @@ impl EventKind {
             Self::Joined => "joined",
             Self::Reconfiguring => "reconfiguring",
             Self::Reconfigured { .. } => "reconfigured",
+            Self::Cut { .. } => "cut",
+            Self::Mended { .. } => "mended",
+            Self::LossChanged => "loss-changed",
+            Self::LoadChanged => "load-changed",
         }
     }
 }
@@ -104,7 +127,7 @@ impl EventKind {
 /// The voters that were up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct VotersUp {
-    /// Size of the largest set of running voters that could reach each other.
+    /// The most running voters that one of them could reach in both directions, itself included.
     pub up: usize,
     /// All voters.
     pub of: usize,
@@ -135,6 +158,7 @@ pub(crate) fn voters_up(point: &Point, events: &[Event]) -> Vec<VotersSince> {
     let shards: Vec<PeerSet> =
         (0..point.cluster.groups).filter(|_| point.is_sharded()).map(|group| point.voters_of(group)).collect();
     let [mut dead, mut paused, mut isolated, mut split_off] = [PeerSet::EMPTY; 4];
+    let mut cuts: Vec<[PeerSet; 2]> = Vec::new();
     let after = |&Event { at_ns, kind, node }: &Event| {
         match kind {
             EventKind::Killed => dead = dead.with(node),
@@ -147,12 +171,25 @@ pub(crate) fn voters_up(point: &Point, events: &[Event]) -> Vec<VotersSince> {
             EventKind::Split { side } => split_off = side,
             EventKind::Joined => split_off = PeerSet::EMPTY,
             EventKind::Reconfigured { voters: new } => voters = new,
+            EventKind::Cut { ends } => cuts.push(ends),
+            EventKind::Mended { ends } => {
+                // Another fault may cut the same links for longer.
+                if let Some(index) = cuts.iter().position(|cut| *cut == ends) {
+                    cuts.remove(index);
+                }
+            }
             _ => {}
         }
         let count = |voters: PeerSet| {
             let running = voters.minus(dead | paused | isolated);
-            let beyond = running.minus(split_off).len();
-            VotersUp { up: beyond.max(running.len() - beyond), of: voters.len() }
+            let reached = |id: NodeId| {
+                let other_side = if split_off.contains(id) { running.minus(split_off) } else { split_off };
+                let directions = cuts.iter().flat_map(|&[from, to]| [(from, to), (to, from)]);
+                let cut_off =
+                    directions.filter(|(near, _)| near.contains(id)).fold(other_side, |all, (_, far)| all | far);
+                running.minus(cut_off).with(id).len()
+            };
+            VotersUp { up: running.iter().map(reached).max().unwrap_or_default(), of: voters.len() }
         };
         let weakest = (0..).zip(&shards).map(|(group, &own)| (Some(group), count(own))).min_by_key(|(_, own)| own.up);
         let (group, voters) = weakest.unwrap_or((None, count(voters)));

@@ -40,6 +40,7 @@ pub(super) fn run_replica(
     let (endpoint, counters, ((), shaping)) = match endpoint {
         Endpoint::Mem(mut mem) => {
             let ran = run(&mut *mem)?;
+            mem.set_connected(false);
             node.log.as_mut().map_or(Ok(()), |log| log.leave(shared.control.clock(), &mut *mem))?;
             (Some(Endpoint::Mem(mem)), Counters::default(), ran)
         }
@@ -69,6 +70,7 @@ fn replica_loop(
     let mut injector = FaultInjector::new(id, transport, shared);
     while !shared.control.stopped() {
         injector.link.recv(node.deadline(clock.now()), node.inbox())?;
+        injector.count(node.inbox());
         if injector.obey(&mut *node.replica, node.log.as_mut()).is_break() {
             return Ok(());
         }

@@ -127,17 +127,18 @@ pub fn measure_with(
     progress: &mut dyn FnMut(Phase),
 ) -> Result<(Outcome, Trace), DriveError> {
     let fates = faults.iter().any(|fault| matches!(fault.kind, FaultKind::Split { .. }));
-    let record = RecordOptions { trace: traced, timeline: !faults.is_empty(), fates, live: live.is_some() };
+    let restarts = faults.iter().any(|fault| fault.returns() && fault.target != Target::Client);
+    let record = RecordOptions { trace: traced, timeline: !faults.is_empty(), fates, live: live.is_some(), restarts };
     tcp_congestion(point)?;
     let mut control = Control::new(Clock::start());
     control.live = live;
-    if !point.remembers() && faults.iter().any(|fault| fault.returns() && fault.target != Target::Client) {
+    if restarts && !point.remembers() {
         return Err(DriveError::Blank);
     }
     let setups = NodeSetup::all(point, seed, record);
     let network = Network::of(point, seed, control.clock())?;
     let mut cluster: Box<dyn Cluster> = match point.cluster.placement {
-        _ if point.is_virtual() => Box::new(World::new(point, seed, record, &control)),
+        _ if point.is_virtual() => Box::new(World::new(point, seed, faults, record, &control)),
         Placement::Threads => Box::new(Threads::start(point, &setups, &control, network)?),
         Placement::Processes | Placement::Hosts => Box::new(Processes::start(point, &setups, &control, network)?),
     };
@@ -334,6 +335,10 @@ mod tests {
         fn kill(&mut self, _: usize) -> Result<(), DriveError> {
             Ok(())
         }
+
+        fn power_off(&mut self, _: usize) {}
+
+        fn set_loss(&mut self, _: &[crate::packets::LinkLoss]) {}
 
         fn restart(&mut self, _: usize) -> Result<(), DriveError> {
             Ok(())

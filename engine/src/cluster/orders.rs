@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
-use quorumbench_protocols::{Change, LogSize, NodeId, PeerSet, Slot};
+use quorumbench_protocols::{LogSize, NodeId, PeerSet, Slot};
 use serde::{Deserialize, Serialize};
 
 use super::control::Control;
@@ -13,13 +13,14 @@ use super::endpoint::Shaped;
 use super::node_report::NodeReport;
 use super::setup::NodeSetup;
 use crate::check::witness::ReplicaTrace;
+use crate::replica::reconfiguration::{Reconfiguration, WantedVoters};
 use crate::replica::rollback::Rollback;
 use crate::spec::{FaultKind, Placement, Point};
 
 /// An order from the conductor to a replica's thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Order {
-    /// End, and lose every connection.
+    /// End, and close every connection.
     Die,
     /// Hand leadership to another replica.
     Transfer { to: u32 },
@@ -29,10 +30,21 @@ pub(super) enum Order {
     Split(Sides),
     /// End a split, and track the fate of uncommitted commands.
     Join,
-    /// Take the next step towards these voters.
+    /// Begin (`on`) or cease to lose all frames over these links.
+    Cut { links: Links, on: bool },
+    /// Work towards these voters whenever this replica leads.
     Reconfigure(WantedVoters),
     /// Report when this slot is delivered. The other replicas had reached it when this one's fault ended.
     CatchUp { slot: u64 },
+}
+
+impl Order {
+    /// Returns the order that begins (`on`) or ends a fault of a replica that lives on; `None` for other kinds.
+    pub(super) fn of_fault(kind: FaultKind, on: bool) -> Option<Self> {
+        use FaultKind::{Partition, Pause, Slow, SlowDisk, SlowLink};
+        matches!(kind, Pause | Partition | SlowDisk { .. } | SlowLink { .. } | Slow { .. })
+            .then_some(Self::Fault { kind, on })
+    }
 }
 
 /// Queue of orders to one replica, which its thread checks each turn.
@@ -72,8 +84,7 @@ pub(super) struct ReplicaStatus {
     pub(super) kept: LogSize,
     /// Commands that were uncommitted when the last split ended.
     pub(super) rollback: Rollback,
-    /// The voters, if they can change and no change is under way.
-    pub(super) voters: Option<PeerSet>,
+    pub(super) reconfiguration: Reconfiguration,
 }
 
 impl ReplicaStatus {
@@ -84,7 +95,7 @@ impl ReplicaStatus {
             uncommitted: self.rollback.uncommitted + other.rollback.uncommitted,
             rolled_back: self.rollback.rolled_back + other.rollback.rolled_back,
         };
-        Self { delivered: self.delivered + other.delivered, kept, rollback, voters: None }
+        Self { delivered: self.delivered + other.delivered, kept, rollback, reconfiguration: Reconfiguration::None }
     }
 }
 
@@ -170,6 +181,8 @@ pub(super) struct Sides {
     /// Clients by their index.
     pub(super) clients: PeerSet,
     first_client: u32,
+    /// True if the other side has at least as many voters.
+    pub(super) is_small: bool,
 }
 
 impl Sides {
@@ -177,14 +190,21 @@ impl Sides {
     /// at least one on each side.
     pub(super) fn new(target: NodeId, replicas: PeerSet, voters: PeerSet, point: &Point) -> Self {
         let count = point.load.clients;
+        let near = voters.len() - voters.minus(replicas).len();
         let clients = if count < voters.len() {
-            PeerSet::first((count * replicas.len() / voters.len()).max(1))
+            PeerSet::first((count * near / voters.len()).max(1))
         } else {
             let voters: Vec<NodeId> = voters.iter().collect();
             let beside = (0..count).filter(|index| replicas.contains(voters[index % voters.len()]));
             beside.map(|index| NodeId(index as u32)).collect()
         };
-        Self { target, replicas, clients, first_client: point.cluster.replicas as u32 }
+        Self {
+            target,
+            replicas,
+            clients,
+            first_client: point.cluster.replicas as u32,
+            is_small: 2 * near <= voters.len(),
+        }
     }
 
     /// Returns whether a replica or client is on the target's side.
@@ -201,27 +221,31 @@ impl Sides {
     }
 }
 
-/// The voters that a cluster is to have.
+/// The links between two sets of nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct WantedVoters {
-    pub(super) voters: PeerSet,
-    /// Changes all voters at once (section 4.3) instead of one at a time (section 4.1).
-    pub(super) joint: bool,
+pub(super) struct Links {
+    pub(super) from: NodeSet,
+    pub(super) to: NodeSet,
+    /// Leaves out the links from `to` back to `from`.
+    pub(super) one_way: bool,
+    pub(super) first_client: u32,
 }
 
-impl WantedVoters {
-    /// Returns the next change to ask `leader` for. New replicas catch up as learners (section 4.2.1), and vote before old
-    /// ones leave (section 4.4). The leader leaves last, so that there is one election at most.
-    pub(super) fn next_change(self, leader: NodeId, voters: PeerSet, learners: PeerSet) -> Option<Change> {
-        let joining = self.voters.minus(voters);
-        if let Some(stranger) = joining.minus(learners).iter().next() {
-            return Some(Change::AddLearner(stranger));
-        }
-        if self.joint {
-            return (voters != self.voters).then_some(Change::Replace { voters: self.voters });
-        }
-        let leaving = voters.minus(self.voters).iter().min_by_key(|&voter| voter == leader);
-        joining.iter().next().map(Change::Promote).or(leaving.map(Change::Remove))
+/// Some replicas, and all clients or none.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct NodeSet {
+    pub(super) replicas: PeerSet,
+    pub(super) clients: bool,
+}
+
+impl Links {
+    /// Returns whether the link from one node to another is among these.
+    pub(super) fn includes(&self, sender: NodeId, receiver: NodeId) -> bool {
+        let has = |set: NodeSet, node: NodeId| {
+            if node.0 < self.first_client { set.replicas.contains(node) } else { set.clients }
+        };
+        has(self.from, sender) && has(self.to, receiver)
+            || !self.one_way && has(self.to, sender) && has(self.from, receiver)
     }
 }
 

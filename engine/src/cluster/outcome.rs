@@ -7,7 +7,7 @@ use quorumbench_protocols::NodeId;
 
 use super::control::Control;
 use super::event::Event;
-use super::faults::{self, Evidence, FaultPlan, FaultReport};
+use super::faults::{self, Evidence, FaultPlan, FaultReport, Offer};
 use super::node_report::{Memory, NodeReport, Timings, Usage};
 use crate::check::witness::Trace;
 use crate::host::Interference;
@@ -67,6 +67,11 @@ impl Outcome {
     pub(crate) fn shared_threads(&self, point: &Point) -> Option<usize> {
         let had_faults = self.recording.timeline.is_some();
         (!had_faults && point.shares_threads(self.cores)).then_some(self.cores)
+    }
+
+    /// Returns the mean rate that an open loop offered in the window.
+    pub(crate) fn offered_per_s(&self, point: &Point) -> Option<f64> {
+        Offer::of(point, &self.faults).map(|offer| offer.per_second(0..self.window_ns))
     }
 
     /// Returns the longest wait of a client's thread for a core, as a share of the window.
@@ -148,10 +153,21 @@ impl ClusterReport {
     ) -> Vec<FaultReport> {
         let done = plan.into_done();
         let faults = faults::reports(&done, point, window, timeline, events);
-        let sides: Vec<_> = done.iter().map(|(_, done)| done.sides).collect();
+        let offer = Offer::of(point, &faults);
         let writes: Vec<&[u64]> = self.nodes[..point.cluster.replicas].iter().map(|node| &node.writes[..]).collect();
-        let evidence = Evidence { point, window, timeline, events, faults: &faults, sides: &sides, writes: &writes };
-        timeline.effects = evidence.effects();
+        let evidence = Evidence {
+            point,
+            window,
+            timeline,
+            events,
+            faults: &faults,
+            done: &done,
+            offer: offer.as_ref(),
+            writes: &writes,
+        };
+        let effects = evidence.effects();
+        let faults = (0..faults.len()).map(|index| evidence.with_recovery(index, &effects)).collect();
+        timeline.effects = effects;
         faults
     }
 }

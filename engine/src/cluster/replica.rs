@@ -1,14 +1,15 @@
 //! A replica of any protocol, as its thread drives it.
 
 use quorumbench_protocols::deltas::Propagation;
-use quorumbench_protocols::{Config, Frame, LogSize, Lsn, Nanos, NodeId, Protocol, Record, Transmit};
+use quorumbench_protocols::{Config, Frame, LogSize, Lsn, Nanos, NodeId, PeerSet, Protocol, Record, Transmit};
 
-use super::orders::{AppliedSlots, ReplicaStatus, WantedVoters};
+use super::orders::{AppliedSlots, ReplicaStatus};
 use crate::check::witness::ReplicaTrace;
 use crate::measure::{Staleness, Window, histogram};
 use crate::replica::machine::Machine;
-use crate::replica::node::{Node, NodeStats};
-use crate::replica::rollback::UncommittedTail;
+use crate::replica::node::{MemoryLog, Node, NodeStats};
+use crate::replica::reconfiguration::{Reconfiguration, WantedVoters};
+use crate::replica::rollback::{Rollback, UncommittedTail};
 use crate::replica::store::Store;
 use crate::spec::Point;
 
@@ -45,11 +46,22 @@ pub(super) trait Replica: Send {
         Vec::new()
     }
 
-    /// Asks for the next step towards these voters, where members can change.
+    /// Takes the news that the connection to a node has opened (`up`) or closed. Take a turn next.
+    fn connection(&mut self, _: Nanos, _peer: NodeId, _up: bool) {}
+
+    /// Works towards these voters, where members can change.
     fn approach(&mut self, _: WantedVoters) {}
 
-    /// Tracks the commands that are uncommitted now, where there is a log.
-    fn follow_uncommitted(&mut self) {}
+    /// Notes a split, after which this replica reaches only those of its `side`.
+    fn begin_split(&mut self, _: Nanos, _side: PeerSet) {}
+
+    /// Tracks the commands that the end of a split may roll back.
+    fn end_split(&mut self, now: Nanos);
+
+    /// Returns the place for a copy of each consensus group's records; none for a store.
+    fn memory_logs(&mut self) -> Vec<&mut Option<MemoryLog>> {
+        Vec::new()
+    }
 }
 
 impl<P: Protocol + Send, M: Machine> Replica for Node<P, M> {
@@ -102,20 +114,23 @@ impl<P: Protocol + Send, M: Machine> Replica for Node<P, M> {
             delivered: self.delivered().0,
             kept: self.protocol().kept(),
             rollback: self.tail.counts,
-            voters: self.protocol().committed_members().map(|(voters, _)| voters),
+            reconfiguration: self.reconfiguration,
         }
+    }
+
+    fn connection(&mut self, now: Nanos, peer: NodeId, up: bool) {
+        Self::connection(self, now, peer, up);
     }
 
     fn approach(&mut self, wanted: WantedVoters) {
-        if let Some(leader) = self.protocol().leader()
-            && let Some((voters, learners)) = self.protocol().committed_members()
-            && let Some(change) = wanted.next_change(leader, voters, learners)
-        {
-            self.reconfigure(change);
-        }
+        self.reconfiguration = Reconfiguration::Wanted(wanted);
     }
 
-    fn follow_uncommitted(&mut self) {
+    fn memory_logs(&mut self) -> Vec<&mut Option<MemoryLog>> {
+        vec![&mut self.memory_log]
+    }
+
+    fn end_split(&mut self, _: Nanos) {
         self.tail = UncommittedTail::new(&self.protocol().uncommitted());
     }
 
@@ -222,6 +237,7 @@ impl Replica for MeasuredStore {
         ReplicaStatus {
             delivered: self.store.exchange().merged(),
             kept: self.store.exchange().kept(),
+            rollback: Rollback { uncommitted: 0, rolled_back: self.store.dropped_writes() },
             ..ReplicaStatus::default()
         }
     }
@@ -231,6 +247,14 @@ impl Replica for MeasuredStore {
     }
 
     fn count_from(&mut self, _: &AppliedSlots) {}
+
+    fn begin_split(&mut self, now: Nanos, side: PeerSet) {
+        self.store.begin_split(now, side);
+    }
+
+    fn end_split(&mut self, now: Nanos) {
+        self.store.end_split(now);
+    }
 
     fn keep_trace(&mut self) {}
 

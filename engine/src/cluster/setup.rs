@@ -20,6 +20,8 @@ pub(super) struct RecordOptions {
     pub(super) fates: bool,
     /// Live counters of the clients.
     pub(super) live: bool,
+    /// The records of replicas without a disk, because a fault restarts one.
+    pub(super) restarts: bool,
 }
 
 /// Settings of one node, made before the node itself.
@@ -120,6 +122,9 @@ pub(super) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions
     }
     if point.cluster.protocol.merges() {
         return client.at_home_at(NodeId(id.0 % point.cluster.replicas as u32));
+    }
+    if !point.cluster.protocol.is_floor() {
+        client.probe_after(4 * point.longest_way());
     }
     if point.cluster.entry != EntryName::Leader {
         // Counts down from the last member, because the first one leads by default.

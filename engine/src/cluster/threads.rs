@@ -4,7 +4,7 @@ use std::io;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
-use super::build::{Incarnations, ReplicaWithLog};
+use super::build::{self, Incarnations, ReplicaWithLog};
 use super::control::{Begun, Control};
 use super::core_thread::{self, CoreThread, NodeParts};
 use super::endpoint::{self, Endpoint, EndpointConfig};
@@ -22,10 +22,11 @@ use super::setup::NodeSetup;
 use super::turns::{RunningNode, RunningReplica};
 use crate::check::witness::ReplicaTrace;
 use crate::host;
-use crate::packets::Network;
+use crate::packets::{LinkLoss, Network};
 use crate::process::error::DriveError;
 use crate::process::ports::{ReservedPort, bind_again};
-use crate::spec::{Durability, Point};
+use crate::replica::node::Storage;
+use crate::spec::{Durability, FaultKind, Point};
 
 /// A cluster with its clients, with a thread for each node or for each core.
 pub(super) struct Threads {
@@ -50,6 +51,8 @@ struct ReplicaThread {
     /// Settings of its socket endpoint; `None` on `mem`, whose endpoint is kept instead.
     config: Option<EndpointConfig>,
     running: Option<JoinHandle<io::Result<ReplicaEnd>>>,
+    /// True if the replica has lost its power. Its thread stands still until the restart, so that its connections stay open.
+    is_off: bool,
     /// Remains of the replica while it is down.
     ended: Option<ReplicaEnd>,
     incarnations: Incarnations,
@@ -95,8 +98,15 @@ impl Threads {
         for (index, (&setup, (endpoint, config))) in setups.iter().zip(endpoints).enumerate() {
             if setup.is_replica(point) {
                 let incarnations = Incarnations::default();
-                let thread =
-                    ReplicaThread { setup, config, running: None, ended: None, incarnations, past: Vec::new() };
+                let thread = ReplicaThread {
+                    setup,
+                    config,
+                    running: None,
+                    is_off: false,
+                    ended: None,
+                    incarnations,
+                    past: Vec::new(),
+                };
                 cluster.replicas.push(thread);
                 cluster.run_replica(index, None, Meter::default(), endpoint)?;
             } else {
@@ -107,7 +117,7 @@ impl Threads {
         Ok(cluster)
     }
 
-    /// Starts a replica's thread. `memory` has its last incarnation, and whether it led, if that stands in for a log.
+    /// Starts a replica's thread. `memory` has the replica, and whether it leads already, if it restarts without a log.
     fn run_replica(
         &mut self,
         index: usize,
@@ -212,7 +222,19 @@ impl FaultTarget for Threads {
         self.replicas[index].wait()
     }
 
+    fn power_off(&mut self, index: usize) {
+        self.replicas[index].is_off = true;
+        self.order(index, Order::Fault { kind: FaultKind::PowerOff, on: true });
+    }
+
+    fn set_loss(&mut self, links: &[LinkLoss]) {
+        self.network.set_loss(links);
+    }
+
     fn restart(&mut self, index: usize) -> Result<(), DriveError> {
+        if std::mem::take(&mut self.replicas[index].is_off) {
+            self.kill(index)?;
+        }
         let thread = &mut self.replicas[index];
         let Some(ReplicaEnd { node, mut endpoint }) = thread.ended.take() else { return Ok(()) };
         let RunningReplica { mut replica, mut meter, led, .. } = *node;
@@ -221,15 +243,34 @@ impl FaultTarget for Threads {
             let listener = listener.map_err(DriveError::at(&thread.setup.name(&self.point)))?;
             endpoint = Some(config.endpoint(&self.point, self.control.clock(), Some(listener)));
         }
-        let endpoint = endpoint.expect("an endpoint without sockets is kept");
-        self.control.note(EventKind::Restarted, thread.setup.id());
+        let mut endpoint = endpoint.expect("an endpoint without sockets is kept");
+        let (setup, name) = (thread.setup, thread.setup.name(&self.point));
+        self.control.note(EventKind::Restarted, setup.id());
+        if let Endpoint::Mem(mem) = &mut endpoint {
+            mem.set_connected(true);
+        }
+        let mut next = None;
         if self.point.storage.durability == Durability::None {
-            return self.run_replica(index, Some((replica, led)), meter, endpoint);
+            let (last, storage) = (&mut *replica, Storage::Immediate);
+            next = build::restart_from_memory(
+                &self.point,
+                setup.id(),
+                setup.seed,
+                storage,
+                last,
+                &mut thread.incarnations,
+            )
+            .map_err(DriveError::at(&name))?;
+            if next.is_none() {
+                return self.run_replica(index, Some((replica, led)), meter, endpoint);
+            }
+        } else {
+            thread.incarnations.add(Some(&replica.applied_slots()));
         }
         meter.carry_stats(replica.stats());
-        thread.incarnations.add(Some(&replica.applied_slots()));
         thread.past.extend(replica.take_traces());
-        self.run_replica(index, None, meter, endpoint)
+        next.iter_mut().filter(|_| setup.record.trace).for_each(|next| next.keep_trace());
+        self.run_replica(index, next.map(|next| (next, false)), meter, endpoint)
     }
 
     fn order(&mut self, index: usize, order: Order) {

@@ -4,7 +4,7 @@ use std::io;
 use std::sync::Arc;
 
 use quorumbench_protocols::{Frame, Nanos, NodeId};
-use quorumbench_transports::{Counters, Transport};
+use quorumbench_transports::{ConnectionChange, Counters, Transport};
 
 use super::build::ReplicaWithLog;
 use super::event::EventKind;
@@ -47,12 +47,14 @@ pub(super) struct RunningReplica {
     id: NodeId,
     /// The window as of the last turn.
     window: Option<Window>,
+    /// The connections that changed in the last turn. The replica takes another at once for them.
+    changes: Vec<ConnectionChange>,
     shared: Arc<Shared>,
 }
 
 impl RunningReplica {
     pub(super) fn new(body: ReplicaWithLog, meter: Meter, led: bool, id: NodeId, shared: Arc<Shared>) -> Self {
-        Self { replica: body.replica, log: body.log, meter, led, id, window: None, shared }
+        Self { replica: body.replica, log: body.log, meter, led, id, window: None, changes: Vec::new(), shared }
     }
 }
 
@@ -62,6 +64,9 @@ impl RunningNode for RunningReplica {
     }
 
     fn deadline(&self, now: Nanos) -> Nanos {
+        if !self.changes.is_empty() {
+            return now;
+        }
         let log_due = self.log.as_ref().map_or(Nanos::NEVER, Log::deadline);
         self.replica.deadline().min(self.meter.deadline(now, self.shared.control.window())).min(log_due)
     }
@@ -82,6 +87,9 @@ impl RunningNode for RunningReplica {
             log.give(now, transport, &mut **replica)?;
         }
         transport.send(replica.transmits())?;
+        self.changes.clear();
+        transport.connections(&mut self.changes);
+        self.changes.iter().for_each(|change| replica.connection(now, change.peer, change.up));
         self.read_meter(now, transport);
         let leads = self.replica.leader() == Some(self.id);
         if leads && !self.led {
@@ -137,6 +145,8 @@ pub(super) struct RunningClient {
     is_ready: bool,
     /// True if the conductor waits for answers.
     reports_answers: bool,
+    /// Buffer, reused each turn.
+    changes: Vec<ConnectionChange>,
     /// The input of a finished client.
     ignored: Vec<Frame>,
     /// The recording and the traces of a finished client.
@@ -157,6 +167,7 @@ impl RunningClient {
             window: None,
             is_ready: false,
             reports_answers: point.until_answered.is_some(),
+            changes: Vec::new(),
             ignored: Vec::new(),
             results: NodeReport::default(),
             shared,
@@ -206,6 +217,8 @@ impl RunningNode for RunningClient {
             }
         }
         client.turn(now);
+        transport.connections(&mut self.changes);
+        self.changes.drain(..).for_each(|change| client.connection(now, change.peer, change.up));
         transport.send(client.transmits())?;
         if self.meter.turn(now, self.window, || transport.counters(), Default::default) {
             control.take_past(client);

@@ -1,30 +1,34 @@
 //! Measures a point in virtual time: the same replicas and clients as on real threads, driven by a queue of events. The
 //! network has the delays of `[network]`, and work costs what `[cost]` says.
 //!
-//! Each link keeps the order of frames, as a connection does. A node takes one turn at a time, with all frames that have
+//! Each link keeps the order of frames, as a connection does, and sends lost packets again as TCP does. A node takes one turn at a time, with all frames that have
 //! arrived. The frames it sends leave when the turn's cost is over. Its records go to the disk at that time too, and the
 //! disk works in parallel with the network. Applying a command costs nothing, and a snapshot costs only its bytes on the
 //! disk. No code here reads a clock, so the same seed gives the same result on every machine.
 
 use quorumbench_protocols::{Frame, Head, Lsn, Nanos, NodeId, Prng, Transmit};
+use quorumbench_transports::ConnectionChange;
 
-use super::build;
 use super::control::{Begun, Control, Notice};
 use super::event::EventKind;
 use super::faults::{ActiveFaults, FaultTarget};
 use super::meter::CounterSnapshot;
 use super::orders::{Order, ReplicaStatus};
 use super::outcome::ClusterReport;
-use super::replica::Replica;
 use super::running::Cluster;
 use super::setup::{self, RecordOptions};
 use crate::client::Client;
+use crate::packets::LinkLoss;
 use crate::process::error::DriveError;
-use crate::replica::node::Storage;
-use crate::spec::{Cost, FaultKind, Point};
-use crate::virtual_time::disk::{Disk, Written};
+use crate::spec::{Cost, Fault, FaultKind, Point};
+use crate::virtual_time::disk::Written;
 use crate::virtual_time::network::Network;
 use crate::virtual_time::queue::Queue;
+use crate::virtual_time::streams::Streams;
+
+mod member;
+
+use member::{Actor, Member};
 
 /// Events between two calls of `progress` and checks for an interruption.
 const LOOK_STEPS: u64 = 1 << 16;
@@ -34,71 +38,61 @@ pub(super) struct World {
     point: Point,
     control: Control,
     now: Nanos,
-    queue: Queue<What>,
+    queue: Queue<Planned>,
     /// All nodes, replicas first.
     members: Vec<Member>,
     network: Network,
+    /// Connections in place of `network`, if any link loses or reorders packets at some time.
+    streams: Option<Streams<Planned>>,
+    /// The time from which each node is connected to each, by sender and then by receiver.
+    connected_at: Vec<Nanos>,
+    record: RecordOptions,
     cost: Cost,
     /// Readings of all nodes when the window opened, and when it closed.
     readings: [Vec<CounterSnapshot>; 2],
     prng: Prng,
 }
 
-struct Member {
-    actor: Actor,
-    /// Disk of a replica; `None` where records are durable at once.
-    disk: Option<Disk>,
-    /// End of the current turn.
-    busy_until: Nanos,
-    /// Time of the next turn; [`Nanos::NEVER`] if none is scheduled.
-    turn_at: Nanos,
-    /// Takes no turns and loses all frames.
-    down: bool,
-    faults: ActiveFaults,
-    leads: bool,
-    reading: CounterSnapshot,
+/// A future event of one member.
+struct Planned {
+    index: usize,
+    /// The member's deaths when the event was planned.
+    deaths: u32,
+    what: What,
 }
 
-enum Actor {
-    Replica(Box<dyn Replica>),
-    Client(Box<Client>),
-}
-
-/// A future event.
 enum What {
-    Turn(usize),
-    Arrival(usize, Frame),
-    Write(usize, Written),
-    Synced(usize, Lsn),
+    Turn,
+    Frame(Frame),
+    Connection(ConnectionChange),
+    Write(Written),
+    Synced(Lsn),
 }
 
 impl World {
-    pub(super) fn new(point: &Point, seed: u64, record: RecordOptions, control: &Control) -> Self {
+    pub(super) fn new(point: &Point, seed: u64, faults: &[Fault], record: RecordOptions, control: &Control) -> Self {
         let mut prng = Prng::new(seed);
-        let replicas = point.cluster.replicas;
-        let nodes = replicas + point.load.clients;
-        let mut actor = |index: usize| {
-            let (id, seed) = (NodeId(index as u32), prng.next_u64());
-            if index < replicas {
-                let storage = if disk(point.cost).is_some() { Storage::Deferred } else { Storage::Immediate };
-                let mut replica = build::build(point, id, seed, storage);
-                if record.trace {
-                    replica.keep_trace();
-                }
-                Actor::Replica(replica)
-            } else {
-                Actor::Client(Box::new(setup::client(point, id, seed, record)))
-            }
-        };
-        let members = (0..nodes).map(|index| Member::new(actor(index), disk(point.cost))).collect();
-        let network = Network::emulated(nodes, point.link_states(prng.next_u64()));
+        let nodes = point.nodes();
+        let members =
+            (0..nodes).map(|index| Member::new(point, NodeId(index as u32), prng.next_u64(), record)).collect();
+        let links = point.link_states(prng.next_u64());
+        let is_unsteady =
+            point.has_unsteady_links() || faults.iter().any(|fault| matches!(fault.kind, FaultKind::Loss { .. }));
+        let streams = is_unsteady.then(|| {
+            let round_trips =
+                (0..nodes * nodes).map(|link| point.round_trip(link / nodes, link % nodes, 1).as_nanos() as u64);
+            Streams::new(nodes, links.iter().cloned().zip(round_trips), point.network.mtu)
+        });
         let mut world = Self {
             point: point.clone(),
             control: control.clone(),
             now: Nanos::ZERO,
             queue: Queue::new(),
             members,
-            network,
+            network: Network::emulated(nodes, links),
+            streams,
+            connected_at: vec![Nanos::ZERO; nodes * nodes],
+            record,
             cost: point.cost,
             readings: Default::default(),
             prng,
@@ -132,34 +126,53 @@ impl World {
 
     /// Handles the next event if it is before `until`; otherwise advances time to `until` and returns false.
     fn step(&mut self, until: Nanos) -> bool {
-        if self.queue.next_at().is_none_or(|at| at >= until) {
-            self.now = until;
+        let next_at = self.queue.next_at().unwrap_or(Nanos::NEVER).min(until);
+        if let Some(streams) = &mut self.streams
+            && let Some(at) = streams.next_at().filter(|&at| at <= next_at && at < until)
+        {
+            self.now = at;
+            streams.step(|planned| self.queue.push(at, planned));
+            return true;
+        }
+        self.now = next_at;
+        if next_at == until {
             return false;
         }
-        let Some((at, what)) = self.queue.pop() else { return false };
-        self.now = at;
+        let Some((at, Planned { index, deaths, what })) = self.queue.pop() else { return false };
+        let member = &mut self.members[index];
+        let is_void = member.down || member.deaths != deaths;
         match what {
-            What::Arrival(to, frame) => self.arrive(to, frame),
-            What::Turn(index) if self.members[index].turn_at == at => self.turn(index),
+            What::Frame(frame) if is_void || member.faults.loses(frame.head.from, NodeId(index as u32)) => {
+                self.members[frame.head.from.0 as usize].reading.counters.dropped_frames += 1;
+            }
+            _ if is_void => {}
+            What::Frame(frame) => self.arrive(index, frame),
+            What::Connection(change) => {
+                if change.up || !member.faults.loses(change.peer, NodeId(index as u32)) {
+                    member.changes.push(change);
+                    self.wake(index);
+                }
+            }
+            What::Turn if member.turn_at == at => self.turn(index),
             // The turn has been moved to an earlier time.
-            What::Turn(_) => {}
-            What::Write(index, written) => {
-                if let Some(disk) = &mut self.members[index].disk {
+            What::Turn => {}
+            What::Write(written) => {
+                if let Some(disk) = &mut member.disk {
                     disk.write(written);
                 }
                 self.sync(index);
             }
-            What::Synced(index, last) => self.synced(index, last),
+            What::Synced(last) => self.synced(index, last),
         }
         true
     }
 
+    fn plan(&mut self, at: Nanos, index: usize, what: What) {
+        self.queue.push(at, Planned { index, deaths: self.members[index].deaths, what });
+    }
+
     fn arrive(&mut self, to: usize, frame: Frame) {
         let member = &mut self.members[to];
-        if member.down || member.faults.loses(NodeId(to as u32), frame.head.from) {
-            self.members[frame.head.from.0 as usize].reading.counters.dropped_frames += 1;
-            return;
-        }
         member.reading.counters.received_frames += 1;
         member.reading.counters.received_bytes += (Head::BYTES + frame.body.len()) as u64;
         member.actor.inbox().push(frame);
@@ -169,7 +182,7 @@ impl World {
     /// Begins a sync if the member's disk has records for one.
     fn sync(&mut self, index: usize) {
         if let Some(sync) = self.members[index].disk.as_mut().and_then(|disk| disk.sync(self.now)) {
-            self.queue.push(sync.ends, What::Synced(index, sync.last));
+            self.plan(sync.ends, index, What::Synced(sync.last));
         }
     }
 
@@ -194,7 +207,7 @@ impl World {
         let member = &mut self.members[index];
         if at < member.turn_at && !member.down && !member.faults.paused {
             member.turn_at = at;
-            self.queue.push(at, What::Turn(index));
+            self.plan(at, index, What::Turn);
         }
     }
 
@@ -227,11 +240,13 @@ impl World {
                 self.control.take_answers(client);
             }
         }
-        let (departs, deadline) = (member.busy_until, member.actor.deadline());
-        if let Some(written) = member.actor.take_written() {
-            self.queue.push(departs, What::Write(index, written));
-        }
+        let (departs, written) = (member.busy_until, member.actor.take_written());
+        let deadline = if member.changes.is_empty() { member.actor.deadline() } else { now };
+        member.changes.drain(..).for_each(|change| member.actor.connection(now, change));
         let leaves = departs + member.faults.link_extra.as_nanos() as u64;
+        if let Some(written) = written {
+            self.plan(departs, index, What::Write(written));
+        }
         for transmit in transmits {
             self.send(index, leaves, &transmit);
         }
@@ -252,17 +267,66 @@ impl World {
 
     fn send(&mut self, from: usize, departs: Nanos, transmit: &Transmit) {
         let bytes = Head::BYTES + transmit.body.len();
-        let sender = &mut self.members[from];
         for to in transmit.to.iter() {
-            // Emulated links duplicate no frame.
-            let [arrives, _] = self.network.send(departs, NodeId(from as u32), to, bytes);
-            if arrives == Nanos::NEVER || sender.faults.loses(NodeId(from as u32), to) {
-                sender.reading.counters.dropped_frames += 1;
-            } else {
-                let frame = Frame { head: transmit.head, body: transmit.body.clone() };
-                self.queue.push(arrives, What::Arrival(to.0 as usize, frame));
+            let frame = Frame { head: transmit.head, body: transmit.body.clone() };
+            if !self.pass(departs, from, to.0 as usize, bytes, What::Frame(frame)) {
+                self.members[from].reading.counters.dropped_frames += 1;
             }
         }
+    }
+
+    /// Puts something on the connection from one member to another. Returns false if it is lost.
+    fn pass(&mut self, departs: Nanos, from: usize, to: usize, bytes: usize, what: What) -> bool {
+        let ids = [from, to].map(|index| NodeId(index as u32));
+        let passes = departs >= self.connected_at[from * self.members.len() + to]
+            && !self.members[from].faults.loses(ids[0], ids[1]);
+        if passes {
+            self.carry(departs, from, to, bytes, what);
+        }
+        passes
+    }
+
+    /// Carries something over a link, behind all that was put on it before.
+    fn carry(&mut self, departs: Nanos, from: usize, to: usize, bytes: usize, what: What) {
+        let planned = Planned { index: to, deaths: self.members[to].deaths, what };
+        if let Some(streams) = &mut self.streams {
+            streams.send(departs, from, to, bytes, planned);
+        } else {
+            // Steady links neither lose nor duplicate a frame.
+            let [arrives, _] = self.network.send(departs, NodeId(from as u32), NodeId(to as u32), bytes);
+            self.queue.push(arrives, planned);
+        }
+    }
+
+    /// Closes the connections of a replica, after its last frames.
+    fn close(&mut self, index: usize) {
+        let closed = ConnectionChange::new(NodeId(index as u32), false);
+        for peer in (0..self.members.len()).filter(|&peer| peer != index) {
+            self.pass(self.now, index, peer, 0, What::Connection(closed));
+        }
+    }
+
+    /// Connects a replica that has restarted. The greetings leave after two round trips, and never overtake the close.
+    fn connect(&mut self, index: usize) {
+        let nodes = self.members.len();
+        for peer in (0..nodes).filter(|&peer| peer != index) {
+            let at = self.now + 2 * self.point.round_trip(index, peer, 1).as_nanos() as u64;
+            for (to, from) in [(index, peer), (peer, index)] {
+                self.connected_at[from * nodes + to] = at;
+                self.carry(at, from, to, 0, What::Connection(ConnectionChange::new(NodeId(from as u32), true)));
+            }
+        }
+    }
+
+    /// Stops a replica at once. Frames that it sent before still arrive.
+    fn stop(&mut self, index: usize) {
+        let member = &mut self.members[index];
+        (member.down, member.deaths) = (true, member.deaths + 1);
+        // Other faults end with the replica's incarnation.
+        member.faults = ActiveFaults::default();
+        member.actor.inbox().clear();
+        member.changes.clear();
+        self.order(index, Order::Die);
     }
 }
 
@@ -317,9 +381,10 @@ impl Cluster for World {
         for (node, member) in nodes.iter_mut().zip(self.members) {
             match member.actor {
                 Actor::Replica(mut replica) => {
-                    node.total = replica.stats();
+                    node.total = member.past_stats.plus(replica.stats());
                     node.writes = replica.writes();
                     node.applied = replica.take_traces();
+                    node.applied.extend(member.past_traces);
                     if let Some(staleness) = replica.take_staleness() {
                         node.timings.get_or_insert_default().merged(Some(&staleness));
                     }
@@ -336,71 +401,6 @@ impl Cluster for World {
     }
 }
 
-impl Member {
-    fn new(actor: Actor, disk: Option<Disk>) -> Self {
-        Self {
-            actor,
-            disk,
-            busy_until: Nanos::ZERO,
-            turn_at: Nanos::NEVER,
-            down: false,
-            faults: ActiveFaults::default(),
-            leads: false,
-            reading: CounterSnapshot::default(),
-        }
-    }
-
-    fn read(&self) -> CounterSnapshot {
-        let Actor::Replica(replica) = &self.actor else { return self.reading };
-        // A replica that is down leads no group, whatever its memory says.
-        let groups_led = if self.down { 0 } else { replica.groups_led() };
-        CounterSnapshot { stats: replica.stats(), groups_led, ..self.reading }
-    }
-}
-
-impl Actor {
-    fn inbox(&mut self) -> &mut Vec<Frame> {
-        match self {
-            Self::Replica(replica) => replica.inbox(),
-            Self::Client(client) => &mut client.inbox,
-        }
-    }
-
-    fn turn(&mut self, now: Nanos) -> Vec<Transmit> {
-        match self {
-            Self::Replica(replica) => {
-                replica.turn(now);
-                std::mem::take(replica.transmits())
-            }
-            Self::Client(client) => {
-                client.turn(now);
-                std::mem::take(client.transmits())
-            }
-        }
-    }
-
-    /// Takes the size of the turn's records. The records themselves are dropped, because no virtual node reads them again.
-    fn take_written(&mut self) -> Option<Written> {
-        let Self::Replica(replica) = self else { return None };
-        let written = Written::of(replica.records());
-        replica.records().clear();
-        written
-    }
-
-    fn deadline(&self) -> Nanos {
-        match self {
-            Self::Replica(replica) => replica.deadline(),
-            Self::Client(client) => client.deadline(),
-        }
-    }
-}
-
-/// Creates a replica's disk; `None` where a sync takes no time, so that records are durable at once.
-fn disk(cost: Cost) -> Option<Disk> {
-    let takes_time = !cost.sync.is_zero() || cost.disk_bandwidth.is_some();
-    takes_time.then(|| Disk::with_group_commit(cost.sync, cost.disk_bandwidth))
-}
-
 impl FaultTarget for World {
     fn control(&self) -> &Control {
         &self.control
@@ -410,20 +410,32 @@ impl FaultTarget for World {
         if let Actor::Replica(replica) = &self.members[index].actor { Some(replica.status()) } else { None }
     }
 
-    /// Stops a replica at once. Frames that it sent before still arrive.
     fn kill(&mut self, index: usize) -> Result<(), DriveError> {
-        let member = &mut self.members[index];
-        member.down = true;
-        // Other faults end with the replica's incarnation.
-        member.faults = ActiveFaults::default();
-        member.actor.inbox().clear();
-        self.order(index, Order::Die);
+        self.close(index);
+        self.stop(index);
         Ok(())
     }
 
-    /// Restarts a replica with the contents of its memory.
+    fn power_off(&mut self, index: usize) {
+        self.members[index].is_off = true;
+        self.stop(index);
+    }
+
+    fn set_loss(&mut self, links: &[LinkLoss]) {
+        let Some(streams) = &mut self.streams else { return };
+        for &LinkLoss { from, to, loss, burst } in links {
+            streams.link(from.0 as usize, to.0 as usize).set_loss(loss, burst);
+        }
+    }
+
     fn restart(&mut self, index: usize) -> Result<(), DriveError> {
-        self.members[index].down = false;
+        // A machine that is back resets the connections that its peers still hold.
+        if std::mem::take(&mut self.members[index].is_off) {
+            self.close(index);
+        }
+        let restarted = self.members[index].restart(&self.point, NodeId(index as u32), self.record);
+        restarted.map_err(DriveError::at(&format!("replica {index}")))?;
+        self.connect(index);
         self.order(index, Order::Fault { kind: FaultKind::Restart, on: false });
         Ok(())
     }
@@ -432,7 +444,9 @@ impl FaultTarget for World {
         let member = &mut self.members[index];
         let received = member.reading.counters.received_bytes;
         let event = match (&mut member.actor, order) {
-            (Actor::Replica(replica), _) => member.faults.follow(order, NodeId(index as u32), &mut **replica, received),
+            (Actor::Replica(replica), _) => {
+                member.faults.follow(self.now, order, NodeId(index as u32), &mut **replica, received)
+            }
             (Actor::Client(client), Order::Fault { kind, on }) => {
                 client.set_fault(self.now, kind, on).then(|| EventKind::of_fault(kind, on))
             }

@@ -21,7 +21,7 @@ pub(crate) const COMMANDS: Family = Family {
         Table {
             section: "timeline",
             title: "On the small side of a split",
-            legend: "stale: the time from the other side's first acknowledged write to this side's last answer",
+            legend: "stale: an upper bound, the time from the other side's first acknowledged write to this side's last read",
             needs: Needs::Split,
             figures: SMALL_SIDE,
         },
@@ -53,7 +53,7 @@ const RESULTS: &[Figure] = &[
     less("p99.99", "/response_ns/p99_99", Time, "99.99th percentile of response times").rank(ON_REQUEST),
     less("max", "/response_ns/max", Time, "longest response time").rank(ON_REQUEST),
     less("mean", "/response_ns/mean", Time, "mean response time").rank(ON_REQUEST),
-    more("availability", "/availability", Share, "commands answered within load.timeout")
+    more("availability", "/availability", Share, "share of the load answered within load.timeout")
         .rank(1).compared().only_with("load.timeout"),
     less("errors", "/errors", Number, "commands that were never answered").rank(2).summed().unless_zero(),
     less("cpu", "/cost/cpu_ns_per_command", Time, "CPU time of a command").rank(4).compared(),
@@ -137,16 +137,17 @@ const FAULTS: &[Figure] = &[
     less("new-leader", "/faults/*/leader_ns", Time, "time until a replica began to lead").rank(0).awaited(ended_service),
     more("throughput-after", "/effects/*/completed_per_s", PerSecond, "throughput after a fault, outside of outages")
         .rank(3).awaited(ended_service),
-    less("throughput-back", "/faults/*/throughput_back_ns", Time, "time until throughput was back")
-        .rank(3).awaited(|_, _| true),
-    less("p99-back", "/faults/*/p99_back_ns", Time, "time until p99 was back").rank(4).awaited(|_, _| true),
+    less("throughput-back", "/faults/*/throughput_back_ns", Time, "time until throughput was back and stayed so")
+        .rank(3).awaited(|line, fault| has_baseline(line, fault, "expected_per_s")),
+    less("p99-back", "/faults/*/p99_back_ns", Time, "time until p99 was back and stayed so")
+        .rank(4).awaited(|line, fault| has_baseline(line, fault, "usual_p99_ns")),
     more("voters-up", "/faults/*/voters/up", Number, "voters that were up"),
     less("dip", "/faults/*/dip_percent", Percent, "deepest fall of throughput").rank(1).shown_if("/faults/*/change_ns"),
     less("change", "/faults/*/change_ns", Time, "time that a change of members took").rank(1).awaited(is_change),
     less("caught-up", "/faults/*/catch_up_ns", Time, "time until replicas had caught up").rank(1).awaited(left_behind),
     less("catch-up-bytes", "/faults/*/catch_up_bytes", Bytes, "bytes that replicas received while they caught up").rank(9),
     less("lag", "/faults/*/lag_slots", Number, "most slots that the replica was behind").rank(5),
-    less("lag-grows", "/faults/*/lag_grows", Number, "1 if a slowed replica still fell back at the end, or else 0").rank(2),
+    less("lag-grows", "/faults/*/lag_grows", Number, "1 if a replica still fell back at the end, or else 0").rank(2),
     less("others-keep", "/faults/*/others_kept_bytes", Bytes, "most bytes of log that another replica kept in memory").rank(10),
     less("unknown", "/faults/*/unknown", Number, "commands whose outcome was unknown").rank(7),
     less("resent", "/faults/*/resent", Number, "commands that were sent again").rank(8),
@@ -159,7 +160,7 @@ const SMALL_SIDE: &[Figure] = &[
     more("small-sent", "/faults/*/split/small/sent", Number, "commands sent on the small side").rank(2),
     more("small-answered", "/faults/*/split/small/answered", Number, "commands answered on the small side").rank(0),
     less("small-no-service", "/effects/*/cut_off/length_ns", Time, "longest time without service on the small side").rank(4),
-    less("small-stale", "/faults/*/split/small/stale_ns", Time, "highest possible age of an answer on the small side").rank(0),
+    less("small-stale", "/faults/*/split/small/stale_ns", Time, "highest possible age of a read on the small side").rank(0),
     less("small-refused", "/faults/*/split/small/refused", Number, "commands turned away on the small side").rank(3),
     less("small-errors", "/faults/*/split/small/errors", Number, "commands given up on the small side").rank(1),
     less("small-uncommitted", "/faults/*/split/small/uncommitted", Number, "commands that the small side only logged").rank(3),
@@ -171,7 +172,7 @@ const LARGE_SIDE: &[Figure] = &[
     more("large-replicas", "/faults/*/split/large/replicas", Number, "voters on the large side").rank(5),
     more("large-sent", "/faults/*/split/large/sent", Number, "commands sent on the large side").rank(2),
     more("large-answered", "/faults/*/split/large/answered", Number, "commands answered on the large side").rank(0),
-    less("large-stale", "/faults/*/split/large/stale_ns", Time, "highest possible age of an answer on the large side").rank(0),
+    less("large-stale", "/faults/*/split/large/stale_ns", Time, "highest possible age of a read on the large side").rank(0),
     less("large-refused", "/faults/*/split/large/refused", Number, "commands turned away on the large side").rank(3),
     less("large-errors", "/faults/*/split/large/errors", Number, "commands given up on the large side").rank(1),
     less("large-uncommitted", "/faults/*/split/large/uncommitted", Number, "commands that the large side only logged").rank(3),
@@ -182,6 +183,11 @@ const LARGE_SIDE: &[Figure] = &[
 fn ended_service(line: &Json, fault: usize) -> bool {
     let outage = &line["effects"][fault]["outage"];
     outage["lasted"] == true && outage["of"] == ""
+}
+
+/// Returns whether a fault's effect has the figure with which a recovery is compared. Older lines do not say.
+fn has_baseline(line: &Json, fault: usize, key: &str) -> bool {
+    line["effects"][fault].get(key) != Some(&Json::Null)
 }
 
 fn is_change(line: &Json, fault: usize) -> bool {

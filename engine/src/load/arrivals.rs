@@ -2,6 +2,8 @@
 
 use quorumbench_protocols::{Nanos, Prng};
 
+use super::surge::Surge;
+
 /// Distribution of the gaps between commands in an open loop.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Schedule {
@@ -23,6 +25,8 @@ pub struct Arrivals {
     /// Time at which the next command is due, in nanoseconds after `begin`.
     next_ns: f64,
     prng: Prng,
+    /// Changes of the rate, in the order of their starts.
+    surges: Vec<Surge>,
 }
 
 /// Number of due arrivals below which they are drawn one by one.
@@ -35,7 +39,8 @@ impl Arrivals {
     /// If `rate` is not a positive number.
     pub fn new(schedule: Schedule, rate: f64, begin: Nanos, seed: u64) -> Self {
         assert!(rate > 0.0 && rate.is_finite(), "a rate is a positive number");
-        let mut arrivals = Self { schedule, mean_gap_ns: 1e9 / rate, begin, next_ns: 0.0, prng: Prng::new(seed) };
+        let prng = Prng::new(seed);
+        let mut arrivals = Self { schedule, mean_gap_ns: 1e9 / rate, begin, next_ns: 0.0, prng, surges: Vec::new() };
         arrivals.next_ns = arrivals.gap();
         arrivals
     }
@@ -54,9 +59,25 @@ impl Arrivals {
         self
     }
 
-    /// Mean time between two commands.
+    /// Mean time between two commands, once the surges in progress have reached their factors.
     pub(crate) fn mean_gap_ns(&self) -> f64 {
-        self.mean_gap_ns
+        self.mean_gap_ns / Surge::factor_at(&self.surges, Nanos(Nanos::NEVER.0 - 1))
+    }
+
+    /// Begins a surge (`on`), or ends the first one like it, at the surge's own start.
+    pub(crate) fn set_surge(&mut self, surge: Surge, on: bool) {
+        let now = surge.from;
+        let before = Surge::factor_at(&self.surges, now);
+        if on {
+            self.surges.push(surge);
+        } else if let Some(same) = self.surges.iter_mut().find(|other| Surge { from: now, ..**other } == surge) {
+            same.until = now;
+        }
+        // The rest of the present gap is at the new rate.
+        let rest_ns = self.next().saturating_since(now) as f64;
+        self.next_ns += rest_ns * (before / Surge::factor_at(&self.surges, now) - 1.0);
+        let past = now.min(self.next());
+        self.surges.retain(|surge| surge.until > past);
     }
 
     /// Time at which the next command is due.
@@ -82,13 +103,14 @@ impl Arrivals {
             return 0;
         }
         let end_ns = (now.saturating_since(self.begin) + 1) as f64;
-        let expected = (end_ns - self.next_ns) / self.mean_gap_ns;
+        let gap_ns = self.present_gap_ns();
+        let expected = (end_ns - self.next_ns) / gap_ns;
         let mut skipped = 0;
         if expected >= MIN_COUNTED {
             match self.schedule {
                 Schedule::Constant => {
                     let gaps = expected.floor();
-                    self.next_ns += gaps * self.mean_gap_ns;
+                    self.next_ns += gaps * gap_ns;
                     skipped = gaps as u64;
                 }
                 Schedule::Poisson => {
@@ -110,11 +132,21 @@ impl Arrivals {
         radius * (std::f64::consts::TAU * self.prng.unit()).cos()
     }
 
+    /// Mean time from the next command to the one after it.
+    #[inline]
+    fn present_gap_ns(&self) -> f64 {
+        if self.surges.is_empty() {
+            self.mean_gap_ns
+        } else {
+            self.mean_gap_ns / Surge::factor_at(&self.surges, self.next())
+        }
+    }
+
     fn gap(&mut self) -> f64 {
         match self.schedule {
-            Schedule::Constant => self.mean_gap_ns,
+            Schedule::Constant => self.present_gap_ns(),
             // Inverse of the exponential distribution function; `1 - unit` is never zero.
-            Schedule::Poisson => -(1.0 - self.prng.unit()).ln() * self.mean_gap_ns,
+            Schedule::Poisson => -(1.0 - self.prng.unit()).ln() * self.present_gap_ns(),
         }
     }
 }

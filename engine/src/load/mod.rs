@@ -8,7 +8,9 @@ pub(crate) mod bank;
 pub mod batch;
 mod commands;
 mod kv;
+pub(crate) mod probe;
 pub mod request;
+pub(crate) mod surge;
 mod transfers;
 mod zipf;
 

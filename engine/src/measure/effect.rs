@@ -12,6 +12,9 @@ pub(crate) struct Effect {
     pub(crate) cut_off: Option<Outage>,
     /// Commands a second before the first fault, or those that an open loop offers; null without either.
     pub(crate) expected_per_s: Option<f64>,
+    /// The p99 of response times before the first fault; null without any, and then nothing says when p99 is back.
+    #[serde(default)]
+    pub(crate) usual_p99_ns: Option<u64>,
     /// Commands a second outside of outages, while the fault lasted or after it, whichever is less; at most what an open
     /// loop offers. Null if an outage or the next fault left no time to tell.
     pub(crate) completed_per_s: Option<f64>,
@@ -19,6 +22,9 @@ pub(crate) struct Effect {
     pub(crate) fell: bool,
     /// The consensus group that the fault's `voters` are of; null if all groups have the same voters.
     pub(crate) group: Option<u16>,
+    /// The links or the several replicas that the fault hit, in words; absent for other faults.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(crate) subject: String,
     /// Acknowledged writes that no surviving replica of a store has. The fault's own result stores it.
     #[serde(skip)]
     pub(crate) lost: Option<u64>,

@@ -17,6 +17,7 @@ pub(crate) struct Fate {
 
 /// The way in which a batch ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(crate) struct Ending {
     /// False if the batch was given up.
     pub(crate) answered: bool,
@@ -24,6 +25,8 @@ pub(crate) struct Ending {
     pub(crate) refused: bool,
     /// The batch has a command that is no read.
     pub(crate) writes: bool,
+    /// The batch has a read.
+    pub(crate) reads: bool,
 }
 
 impl Fate {

@@ -232,6 +232,7 @@ impl Recorder {
         self.send_lag.saturating_record_n(sent.saturating_since(intended + held_ns), commands);
         if let Some(timeline) = &mut self.past.timeline {
             timeline.took(now, now.saturating_since(intended), commands);
+            timeline.was_due(intended, commands);
         }
     }
 
@@ -257,7 +258,14 @@ impl Recorder {
     /// Records that a batch was sent again. `commands` is its size if this is the first time.
     pub fn resent(&mut self, now: Nanos, commands: Option<u32>) {
         self.tally.resent += u64::from(self.window.contains(now));
-        if let (Some(timeline), Some(commands)) = (&mut self.past.timeline, commands) {
+        if let Some(commands) = commands {
+            self.resent_commands(now, commands);
+        }
+    }
+
+    /// Records in the timeline that commands were sent again for the first time.
+    pub(crate) fn resent_commands(&mut self, now: Nanos, commands: u32) {
+        if let Some(timeline) = &mut self.past.timeline {
             timeline.resent(now, commands);
         }
     }

@@ -92,7 +92,7 @@ impl Buckets {
     }
 
     /// Iterates over the buckets: highest value and count.
-    fn iter(&self) -> impl Iterator<Item = (u64, u64)> {
+    pub(super) fn iter(&self) -> impl Iterator<Item = (u64, u64)> {
         let (mut bytes, mut value) = (&*self.0, 0);
         iter::from_fn(move || {
             value += read(&mut bytes)? << step(value);

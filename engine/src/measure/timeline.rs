@@ -1,6 +1,6 @@
 //! Completions over time, in enough detail to see the effect of a fault. Kept only for points with faults.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
 use hdrhistogram::Histogram;
@@ -18,6 +18,10 @@ pub struct Timeline {
     /// The index of the first bin.
     first_bin: usize,
     bins: Vec<Bin>,
+    /// The millisecond of the first entry of `due`.
+    first_due: usize,
+    /// Commands that were meant to be sent in each millisecond, once they are answered or given up.
+    due: VecDeque<u32>,
     /// Response times for each slice before the current one.
     slices: BTreeMap<usize, Buckets>,
     current_slice: usize,
@@ -64,6 +68,8 @@ impl Timeline {
             window,
             first_bin: 0,
             bins: Vec::new(),
+            first_due: 0,
+            due: VecDeque::new(),
             slices: BTreeMap::new(),
             current_slice: 0,
             current: coarse(),
@@ -120,6 +126,26 @@ impl Timeline {
         self.current.saturating_record_n(response_ns, commands);
     }
 
+    /// Records commands by the time at which they were meant to be sent.
+    pub(crate) fn was_due(&mut self, intended: Nanos, commands: u64) {
+        if self.window.contains(intended) {
+            self.add_due((intended.saturating_since(self.window.from) / BIN_NS) as usize, commands as u32);
+        }
+    }
+
+    fn add_due(&mut self, bin: usize, commands: u32) {
+        if self.due.is_empty() {
+            self.first_due = bin;
+        }
+        while bin < self.first_due {
+            self.due.push_front(0);
+            self.first_due -= 1;
+        }
+        let index = bin - self.first_due;
+        self.due.resize(self.due.len().max(index + 1), 0);
+        self.due[index] = self.due[index].saturating_add(commands);
+    }
+
     fn add_to_slice(&mut self, slice: usize, times: &Buckets) {
         let sum = self.slices.entry(slice).or_default();
         *sum = sum.merged(times);
@@ -148,6 +174,7 @@ impl Timeline {
                 }
             }
         }
+        (other.first_due..).zip(&other.due).for_each(|(bin, &commands)| self.add_due(bin, commands));
         other.slices.iter().for_each(|(&slice, times)| self.add_to_slice(slice, times));
         self.add_to_slice(other.current_slice, &Buckets::of(&other.current));
         self.unknown.extend(&other.unknown);
@@ -159,6 +186,17 @@ impl Timeline {
     /// The bins of the window, one per millisecond.
     pub fn bins(&self) -> &[Bin] {
         &self.bins
+    }
+
+    /// Returns the commands that were due in a millisecond of the window.
+    pub(crate) fn due(&self, bin: usize) -> u32 {
+        bin.checked_sub(self.first_due).and_then(|index| self.due.get(index)).copied().unwrap_or_default()
+    }
+
+    /// Counts the commands that ended in a slice of a whole timeline: those that took longer than `limit_ns`, and all.
+    pub(crate) fn slower_than(&self, slice: usize, limit_ns: u64) -> (u64, u64) {
+        let buckets = self.slices.get(&slice).into_iter().flat_map(Buckets::iter);
+        buckets.fold((0, 0), |(slow, all), (ns, count)| (slow + if ns > limit_ns { count } else { 0 }, all + count))
     }
 
     /// Returns the time from the last answer before a millisecond without any to the next, or to the edges of the window.

@@ -28,6 +28,7 @@ mod netem;
 mod process;
 mod report;
 
+pub(crate) use mover::LinkLoss;
 use moving::Moving;
 pub use process::mover;
 pub use report::{Effort, LinkCounts, LinkLine, PacketsReport};
@@ -85,6 +86,13 @@ impl Network {
     pub(crate) fn begin(&self, window: Window) {
         if let Some(moving) = &self.moving {
             moving.begin(window);
+        }
+    }
+
+    /// Tells the mover the share of packets that some links lose from now on.
+    pub(crate) fn set_loss(&self, links: &[LinkLoss]) {
+        if let Some(moving) = &self.moving {
+            moving.set_loss(links);
         }
     }
 

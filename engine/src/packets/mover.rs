@@ -8,12 +8,13 @@ use std::net::Ipv4Addr;
 use std::os::fd::AsFd;
 
 use hdrhistogram::Histogram;
-use quorumbench_protocols::Nanos;
+use quorumbench_protocols::{Nanos, NodeId};
 use quorumbench_transports::Clock;
 use quorumbench_transports::shape::{Fate, LinkState};
 use quorumbench_transports::tun::Tun;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
+use serde::{Deserialize, Serialize};
 
 use super::LinkCounts;
 use crate::measure::histogram;
@@ -32,6 +33,15 @@ pub(super) struct Mover<'a> {
     /// True in the window, when packets are counted.
     counting: bool,
     late: Histogram<u64>,
+}
+
+/// The share of packets that a link is to lose, and the length of its runs of losses.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct LinkLoss {
+    pub(crate) from: NodeId,
+    pub(crate) to: NodeId,
+    pub(crate) loss: f64,
+    pub(crate) burst: f64,
 }
 
 struct Link {
@@ -67,6 +77,12 @@ impl<'a> Mover<'a> {
     /// Starts or stops counting.
     pub(super) fn count(&mut self, counting: bool) {
         self.counting = counting;
+    }
+
+    pub(super) fn set_loss(&mut self, links: &[LinkLoss]) {
+        for &LinkLoss { from, to, loss, burst } in links {
+            self.links[from.0 as usize * self.devices.len() + to.0 as usize].state.set_loss(loss, burst);
+        }
     }
 
     /// Returns the counts of each link, and the lateness of packets.

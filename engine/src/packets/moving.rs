@@ -12,6 +12,7 @@ use quorumbench_transports::tun::{Namespace, Tun};
 
 use super::descriptors;
 use super::mover;
+use super::mover::LinkLoss;
 use super::process::{self, Assignment, MoverReport, ToMover};
 use super::{Effort, LinkCounts, LinkLine, PacketsReport, failed};
 use crate::measure::Window;
@@ -62,6 +63,10 @@ impl Moving {
     pub(super) fn begin(&self, window: Window) {
         // If the mover has ended, its reader thread finds out.
         let _ = self.outlet.send(&ToMover::Begin(window));
+    }
+
+    pub(super) fn set_loss(&self, links: &[LinkLoss]) {
+        let _ = self.outlet.send(&ToMover::Loss(links.into()));
     }
 
     /// # Errors

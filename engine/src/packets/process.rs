@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use super::LinkCounts;
 use super::descriptors;
-use super::mover::Mover;
+use super::mover::{LinkLoss, Mover};
 use crate::host::thread_cpu_ns;
 use crate::measure::Window;
 use crate::process::channel::{Inlet, Outlet};
@@ -31,6 +31,8 @@ pub(super) enum ToMover<'a> {
     Assignment(Box<Assignment<'a>>),
     /// The measured window.
     Begin(Window),
+    /// New losses of some links.
+    Loss(Cow<'a, [LinkLoss]>),
     /// The end of the run.
     Stop,
 }
@@ -95,6 +97,7 @@ fn serve(mut mover: Mover<'_>, wait: Wait, clock: Clock, messages: &Receiver<ToM
     loop {
         match messages.try_recv() {
             Ok(ToMover::Begin(window)) => edges = [window.from, window.until],
+            Ok(ToMover::Loss(links)) => mover.set_loss(&links),
             Ok(_) => break,
             Err(_) => {}
         }

@@ -2,6 +2,7 @@
 
 pub mod machine;
 pub mod node;
+pub(crate) mod reconfiguration;
 pub(crate) mod rollback;
 pub mod session;
 pub mod store;

@@ -3,6 +3,8 @@
 //! [`Node::turn`] is the same in the real driver and in the simulator: time and frames are passed in, frames are handed out,
 //! and there are no sockets, threads or clocks here.
 
+use std::collections::BTreeMap;
+
 use quorumbench_protocols::mutant::Switch;
 use quorumbench_protocols::{
     Change, Frame, Head, Input, Lsn, Nanos, NodeId, Outbox, Payload, Protocol, Recipients, Record, Refusal, Slot,
@@ -12,7 +14,9 @@ use quorumbench_transports::combine;
 use serde::{Deserialize, Serialize};
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
+use super::reconfiguration::Reconfiguration;
 use crate::load::batch::BatchHead;
+use crate::load::probe::LeaderProbe;
 use crate::load::request::{Request, WindowLoad};
 use crate::replica::machine::Machine;
 use crate::replica::rollback::UncommittedTail;
@@ -20,6 +24,9 @@ use crate::replica::session::{Seen, Sessions};
 
 mod admission;
 mod forwarding;
+mod members;
+mod memory_log;
+mod probes;
 mod reads;
 mod service;
 mod snapshots;
@@ -27,6 +34,7 @@ mod trace;
 
 use admission::Admission;
 use forwarding::Forwarding;
+pub(crate) use memory_log::MemoryLog;
 use reads::ReadQueue;
 use service::{Answer, Applier, Service};
 pub use snapshots::SnapshotPolicy;
@@ -50,6 +58,11 @@ pub struct Node<P, M> {
     transfer_to: Option<NodeId>,
     /// The membership change that an operator wants.
     change: Option<Change>,
+    pub(crate) reconfiguration: Reconfiguration,
+    /// The last question of each client that looks for a leader.
+    probes: BTreeMap<NodeId, LeaderProbe>,
+    /// A copy of the records, if the node is to restart from its memory.
+    pub(crate) memory_log: Option<MemoryLog>,
     storage: Storage,
     /// The last record reported durable since the last turn.
     durable: Option<Lsn>,
@@ -152,6 +165,9 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             forwarding: None,
             transfer_to: None,
             change: None,
+            reconfiguration: Reconfiguration::None,
+            probes: BTreeMap::new(),
+            memory_log: None,
             storage,
             durable: None,
             snapshots: SnapshotPolicy::NEVER,
@@ -196,7 +212,8 @@ impl<P: Protocol, M: Machine> Node<P, M> {
     pub fn turn(&mut self, now: Nanos) {
         let led_by = self.protocol.leader();
         self.stats.turns += 1;
-        self.outbox.merges_records = self.storage == Storage::Immediate && !self.service.tracer.is_on();
+        let reads_records = self.service.tracer.is_on() || self.memory_log.is_some();
+        self.outbox.merges_records = self.storage == Storage::Immediate && !reads_records;
         self.step_inbox(now);
         if let Some(lsn) = self.durable.take() {
             self.service.tracer.on_durable(lsn);
@@ -221,6 +238,11 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             self.protocol.begin_flush(now, &mut self.outbox);
             self.deliver(now);
             self.snapshot(now);
+            if let Reconfiguration::Wanted(wanted) = self.reconfiguration
+                && self.approach(now, wanted, led_by == Some(self.id))
+            {
+                continue;
+            }
             let admissible = !self.service.waiting.is_empty() && self.protocol.room() > 0;
             let settled = self.outbox.records.is_empty() || self.storage == Storage::Deferred;
             if settled && !admissible {
@@ -228,6 +250,10 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             }
         }
         self.trace_records();
+        if let Some(log) = &mut self.memory_log {
+            log.write(&self.outbox.records);
+            log.release(self.outbox.release.unwrap_or_default());
+        }
         self.stats.count_messages(&self.outbox.transmits);
         self.redirect_waiting();
         self.answer();
@@ -235,8 +261,16 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             forwarding.route_answers(self.protocol.leader() == Some(self.id), &mut self.outbox.transmits);
         }
         self.answer_reads();
+        if !self.probes.is_empty() && self.leads() {
+            self.claim();
+        }
         self.stats.rounds = self.protocol.rounds();
         self.stats.leader_changes += u64::from(led_by != self.protocol.leader() && self.protocol.leader().is_some());
+    }
+
+    /// Tells the protocol that the connection to a node has opened (`up`) or closed. Take a turn next.
+    pub(crate) fn connection(&mut self, now: Nanos, peer: NodeId, up: bool) {
+        self.protocol.connection(now, peer, up, &mut self.outbox);
     }
 
     /// The latest time for the next turn if nothing arrives.
@@ -264,6 +298,9 @@ impl<P: Protocol, M: Machine> Node<P, M> {
     /// Reports all records up to and including `lsn` as durable; the protocol learns of it in the next turn.
     pub fn durable(&mut self, lsn: Lsn) {
         self.durable = self.durable.max(Some(lsn));
+        if let Some(log) = &mut self.memory_log {
+            log.on_durable(lsn);
+        }
     }
 
     /// Asks the protocol to hand leadership to `target` in the next turn.
@@ -372,7 +409,10 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             _ => None,
         };
         let Some(head) = batch else {
-            self.stats.malformed += 1;
+            match LeaderProbe::read(LeaderProbe::QUESTION, frame) {
+                Some(probe) => drop(self.probes.insert(frame.from, probe)),
+                None => self.stats.malformed += 1,
+            }
             return;
         };
         // Leaderless protocols keep no order between batches: each replica proposes those it receives.
@@ -419,8 +459,8 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         }
     }
 
-    /// Without a disk, reports all written records as durable at once. They are not kept, so [`Outbox::release`] has nothing
-    /// to free: they would be a second copy of the log.
+    /// Without a disk, reports all written records as durable at once. They are kept only for a restart, because they
+    /// are a second copy of the log.
     fn make_durable(&mut self, now: Nanos) {
         if self.storage == Storage::Deferred {
             return;
@@ -429,6 +469,10 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             let lsn = last.lsn;
             self.trace_records();
             self.service.tracer.on_durable(lsn);
+            if let Some(log) = &mut self.memory_log {
+                log.write(&self.outbox.records);
+                log.on_durable(lsn);
+            }
             self.outbox.records.clear();
             self.step(now, Input::Durable(lsn));
         }

@@ -3,12 +3,14 @@
 use bytes::{BufMut, Bytes, BytesMut};
 use quorumbench_protocols::crdt::Stamp;
 use quorumbench_protocols::deltas::{Delta, DeltaExchange, Propagation};
-use quorumbench_protocols::{Config, Frame, Head, LogSize, Nanos, NodeId, Outbox, Payload, Recipients, Slot, Transmit};
+use quorumbench_protocols::{
+    Config, Frame, Head, LogSize, Nanos, NodeId, Outbox, Payload, PeerSet, Recipients, Slot, Transmit,
+};
 
 use crate::load::KvCommand;
 use crate::load::batch::{BatchHead, Commands, Writer};
 use crate::load::request::Request;
-use crate::replica::machine::Registers;
+use crate::replica::machine::{Registers, SplitWrites};
 use crate::replica::node::NodeStats;
 use crate::replica::session::{Seen, Sessions};
 use crate::spec::MachineName;
@@ -94,6 +96,24 @@ impl Store {
     /// The counters so far. Each delta counts as a slot.
     pub fn stats(&self) -> NodeStats {
         self.stats
+    }
+
+    /// Begins to count the writes that the merge after a split drops. `side` has the replicas that this one reaches.
+    pub(crate) fn begin_split(&mut self, now: Nanos, side: PeerSet) {
+        if let Some(registers) = &mut self.registers {
+            registers.split = Some(SplitWrites { side, during: now.0..u64::MAX, dropped: 0 });
+        }
+    }
+
+    pub(crate) fn end_split(&mut self, now: Nanos) {
+        if let Some(split) = self.registers.as_mut().and_then(|registers| registers.split.as_mut()) {
+            split.during.end = now.0;
+        }
+    }
+
+    /// Returns the number of keys whose last write on this side of the last split was dropped.
+    pub(crate) fn dropped_writes(&self) -> u64 {
+        self.registers.as_ref().and_then(|registers| registers.split.as_ref()).map_or(0, |split| split.dropped)
     }
 
     /// Answers a client's batch; `None` if it is malformed.

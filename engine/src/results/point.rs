@@ -34,7 +34,7 @@ pub struct PointResult {
     /// shared them.
     #[serde(default, skip_serializing_if = "Map::is_empty")]
     pub chosen: Map<String, Json>,
-    /// Commands a second that the open loop was to send; null in a closed loop, which offers nothing.
+    /// Commands a second that the open loop was to send, on average; null in a closed loop, which offers nothing.
     pub offered_per_s: Option<f64>,
     /// Commands a second that were answered inside the window.
     pub completed_per_s: f64,
@@ -43,7 +43,8 @@ pub struct PointResult {
     pub commands: u64,
     /// The part of `commands` that was never answered. The time until each was given up is in the histograms.
     pub errors: u64,
-    /// Share of `commands` that were answered within `load.timeout`; absent without that limit.
+    /// Share of `commands` that were answered within `load.timeout`; absent without that limit. In a closed loop, each weighs
+    /// as much as the time that it took.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub availability: Option<f64>,
     /// Commands dropped by the generator. Always 0: it sends them late instead.
@@ -329,7 +330,7 @@ pub struct EventLine {
 pub struct FaultLine {
     /// The kind of fault, as in the config.
     pub kind: String,
-    /// The replica that was hit; null if the fault never began.
+    /// The replica that was hit, or the last of several; null if the fault never began, or has no single replica.
     pub target: Option<u32>,
     /// The actual start, in nanoseconds from the start of the window.
     pub at_ns: Option<i64>,
@@ -339,18 +340,19 @@ pub struct FaultLine {
     pub gap_ns: Option<u64>,
     /// Time until a replica began to lead.
     pub leader_ns: Option<u64>,
-    /// Time until throughput was back within a tenth of what it had been; zero if it never left.
+    /// Time until throughput stayed within a tenth of what was due, or in a closed loop of what it had been; zero if it never
+    /// left.
     pub throughput_back_ns: Option<u64>,
-    /// Time until p99 was back within twice what it had been; zero if it never left.
+    /// Time until p99 stayed within twice what it had been; zero if it never left.
     pub p99_back_ns: Option<u64>,
-    /// From the fault's end until the replica had applied what the others had at that moment. After a split, until all
-    /// replicas had; for new members, from the fault's start.
+    /// From the fault's end until the replica had applied what the others had at that moment, and was no longer far
+    /// behind. After a split or a cut, until all replicas had; for new members, from the fault's start.
     pub catch_up_ns: Option<u64>,
     /// Bytes that the replica received while catching up, for any purpose.
     pub catch_up_bytes: Option<u64>,
     /// The replica's largest lag, in slots.
     pub lag_slots: Option<u64>,
-    /// For a replica that was slowed down and works on: whether the lag still grew at the end.
+    /// For a replica that was slowed down, or never caught up: whether the lag still grew at the end.
     pub lag_grows: Option<bool>,
     /// The most bytes of log that the replica kept in memory.
     pub kept_bytes: Option<u64>,
@@ -363,7 +365,7 @@ pub struct FaultLine {
     /// Acknowledged writes that are gone. Of a store, those that no survivor has of the replica that this fault killed.
     /// With a log, only `--check` counts them, and a run with any is not stored.
     pub lost: Option<u64>,
-    /// The deepest fall of throughput, in percent of what it had been.
+    /// The deepest fall of throughput, in percent of what was due, or in a closed loop of what it had been.
     #[serde(default)]
     pub dip_percent: Option<u64>,
     /// The time that a change of membership took.

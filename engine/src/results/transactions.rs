@@ -61,7 +61,8 @@ pub struct TransactionTheory {
     pub records: u32,
     /// Commands and replies.
     pub messages: u32,
-    /// Share of refused first attempts, `1 - exp(-n² λ H / K)`, with the measured rate and hold time of attempts.
+    /// Share of refused first attempts, `1 - exp(-n² λ H / K)`, with the rate and the hold time of this theory. Without
+    /// that time, and in a closed loop, it takes the measured ones.
     /// Three-phase commit looks at each account twice, which doubles the exponent.
     pub refused: f64,
 }
@@ -93,8 +94,8 @@ impl TransactionResult {
 }
 
 impl TransactionTheory {
-    /// Returns the predictions for a point at which `open_branches` hold locks on average: n λ H by Little's law.
-    fn of(point: &Point, open_branches: f64) -> Option<Self> {
+    /// Returns the predictions for a point. `measured_branches` held locks on average.
+    fn of(point: &Point, measured_branches: f64) -> Option<Self> {
         let settings = point.transactions;
         if settings.audits + settings.rollback + settings.cross.fract() > 0.0 {
             return None;
@@ -107,10 +108,15 @@ impl TransactionTheory {
         let accounts = 2 * settings.customers(point.cluster.groups) * u32::from(point.cluster.groups);
         // A question can meet a lock too. A transfer within one participant takes two accounts.
         let looks = participants.max(2) + costs.questions;
+        let held_ns = rounds_ns(costs.rounds_settled - 1);
+        // Little's law: n λ H.
+        let predicted =
+            held_ns.zip(point.load.arrival.rate()).map(|(ns, rate)| f64::from(participants) * rate * ns as f64 / 1e9);
+        let open_branches = predicted.unwrap_or(measured_branches);
         Some(Self {
             answered_ns: rounds_ns(costs.rounds_answered).map(|ns| asking_ns + ns),
             settled_ns: rounds_ns(costs.rounds_settled).map(|ns| asking_ns + ns),
-            held_ns: rounds_ns(costs.rounds_settled - 1),
+            held_ns,
             awaited_records: costs.awaited_records,
             records: costs.records,
             messages: costs.messages(),

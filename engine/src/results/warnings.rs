@@ -220,7 +220,7 @@ fn too_few_samples(response: &Histogram<u64>) -> Option<Warning> {
 }
 
 fn overloaded(point: &Point, outcome: &Outcome) -> Option<Warning> {
-    let offered = point.load.arrival.rate()? * outcome.window_ns as f64 / 1e9;
+    let offered = outcome.offered_per_s(point)? * outcome.window_ns as f64 / 1e9;
     // Random arrivals differ from the offered number: allow three standard deviations.
     let intended = (outcome.recording.tally.intended as f64).max(offered - 3.0 * offered.sqrt()).min(offered);
     let share = outcome.recording.tally.completed as f64 / intended;
@@ -330,7 +330,8 @@ fn disturbed(outcome: &Outcome) -> Option<Warning> {
 /// Checks Little's law: commands in flight equal throughput times the time that each takes.
 fn littles_law(outcome: &Outcome) -> Option<Warning> {
     let tally = &outcome.recording.tally;
-    if tally.completed == 0 {
+    // Commands that were given up were in flight, and have no service time.
+    if tally.completed == 0 || tally.unanswered > 0 {
         return None;
     }
     let ratio = tally.service_sum_ns as f64 / tally.in_flight_ns as f64;

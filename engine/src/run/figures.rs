@@ -5,7 +5,7 @@ use serde_json::{Map, Value as Json};
 use super::job::PointRun;
 use crate::cluster::{self, FaultReport, LinkLine, Outcome, PacketsReport, Usage};
 use crate::host::disk::Disk;
-use crate::measure::{Effect, Staleness};
+use crate::measure::{Effect, Recording, Staleness};
 use crate::results::warnings::Warning;
 use crate::results::{
     Cost, EventLine, FaultLine, Histograms, Leaders, Link, POINT_SCHEMA, Packets, Percentiles, PointResult, Polling,
@@ -36,12 +36,11 @@ pub(super) fn result(
         seed: point_run.seed,
         axes: point.axes(),
         chosen: chosen(point, outcome),
-        offered_per_s: point.load.arrival.rate(),
+        offered_per_s: outcome.offered_per_s(point),
         completed_per_s: tally.completed as f64 * 1e9 / outcome.window_ns as f64,
         commands: tally.intended,
         errors: tally.unanswered,
-        availability: (point.load.timeout.is_some() && tally.intended > 0)
-            .then(|| 1.0 - tally.unanswered as f64 / tally.intended as f64),
+        availability: availability(point, recording),
         shed: 0,
         late: tally.late,
         resent: tally.resent,
@@ -77,6 +76,19 @@ pub(super) fn result(
             send_lag: encode_histogram(&recording.send_lag),
         },
     }
+}
+
+/// Returns the share of commands that were answered in time. Blocked users of a closed loop send nothing, so there each command
+/// weighs as much as the time that it took.
+fn availability(point: &Point, Recording { tally, response, .. }: &Recording) -> Option<f64> {
+    let timeout = point.load.timeout.filter(|_| tally.intended > 0)?;
+    let failed = tally.unanswered as f64 / tally.intended as f64;
+    let weight = if point.load.arrival.is_open() || tally.is_void() {
+        1.0
+    } else {
+        timeout.as_nanos() as f64 / response.mean().max(1.0)
+    };
+    Some((1.0 - failed * weight).max(0.0))
 }
 
 /// Formats a warning. One about a lost majority names the group, if each has voters of its own.

@@ -32,6 +32,7 @@ mod notes;
 mod output;
 mod references;
 mod resume;
+mod settings;
 
 #[doc(hidden)]
 pub use crate::progress::NoObserver as Silence;

@@ -1,7 +1,7 @@
 //! Fault injection: starts and ends the faults that recur while a world is in its first phase.
 
 use quorumbench_protocols::mutant::Mutant;
-use quorumbench_protocols::{Nanos, NodeId, PeerSet};
+use quorumbench_protocols::{Nanos, NodeId, PeerSet, Prng};
 
 use super::checked_protocol::CheckedProtocol;
 use super::checks::Violation;
@@ -111,6 +111,13 @@ impl<P: CheckedProtocol> World<P> {
         }
         let held_for = self.a_while();
         self.hold(from, to, held_for);
+        if self.closes_connections() {
+            // Both nodes live, and connect again at once.
+            for up in [false, true] {
+                self.tell(from, to, up);
+                self.tell(to, from, up);
+            }
+        }
         self.injected(Fault::Clog, from, to);
     }
 
@@ -220,6 +227,29 @@ impl<P: CheckedProtocol> World<P> {
         let replica = &mut self.replicas[id.0 as usize];
         replica.stop();
         replica.disk.crash();
+        if self.closes_connections() {
+            self.tell_peers(id, false);
+        }
+    }
+
+    /// Decides whether a fault closes connections, as every second one does. A crash that closes none is a dead machine.
+    fn closes_connections(&self) -> bool {
+        Prng::new(self.now.0).below(2) == 0
+    }
+
+    /// Tells the other replicas that their connections to `id` have opened (`up`) or closed.
+    pub(super) fn tell_peers(&mut self, id: NodeId, up: bool) {
+        for peer in (0..self.replicas.len() as u32).map(NodeId) {
+            self.tell(peer, id, up);
+        }
+    }
+
+    fn tell(&mut self, id: NodeId, peer: NodeId, up: bool) {
+        let Some(replica) = self.replicas.get_mut(id.0 as usize).filter(|_| id != peer) else { return };
+        if let Some(node) = &mut replica.node {
+            node.connection(replica.clock.local(self.now), peer, up);
+            self.plan_wake(id);
+        }
     }
 
     fn crash_for_a_while(&mut self, id: NodeId, fault: Fault) {

@@ -214,6 +214,10 @@ impl<P: Protocol> Protocol for Tap<P> {
         self.deliveries.extend_from_slice(&out.deliveries[before..]);
     }
 
+    fn connection(&mut self, now: Nanos, peer: NodeId, up: bool, out: &mut Outbox) {
+        self.protocol.connection(now, peer, up, out);
+    }
+
     fn deadline(&self) -> Nanos {
         self.protocol.deadline()
     }

@@ -466,6 +466,7 @@ impl<P: CheckedProtocol> World<P> {
                 let node = replica.node.as_ref().expect("it was started just now");
                 self.checks.on_restart(at, &node.protocol().protocol, records)?;
                 self.note(id, What::Restart);
+                self.tell_peers(id, true);
                 self.plan_wake(id);
             }
             Err(Lost::Rotten) => self.note(id, What::Lost),

@@ -1,7 +1,5 @@
 //! The keys that a TOML document writes, with their places, and complaints about unknown ones.
 
-use std::ops::Range;
-
 use toml::de::{DeTable, DeValue};
 
 use super::error::{Complaint, Source, SpecError, brief, nearest};
@@ -10,30 +8,7 @@ use super::key::Key;
 use super::keys::{self, TABLE};
 use super::links;
 use super::scalar::described;
-use super::tables::{self, List};
-
-/// Value of a key as written: a scalar, or a list of scalars.
-#[derive(Debug)]
-pub(super) struct Written<'a> {
-    pub(super) key: &'static Key,
-    pub(super) source: &'a Source<'a>,
-    /// Place of the whole value.
-    pub(super) at: Range<usize>,
-    pub(super) list: bool,
-    pub(super) items: Vec<(DeValue<'a>, Range<usize>)>,
-}
-
-impl<'a> Written<'a> {
-    pub(super) fn new(key: &'static Key, source: &'a Source<'a>, value: DeValue<'a>, at: Range<usize>) -> Self {
-        let list = value.is_array();
-        let items = match value {
-            DeValue::Array(items) => items.into_iter().map(|item| (item.span(), item.into_inner())).collect(),
-            scalar => vec![(at.clone(), scalar)],
-        };
-        let items = items.into_iter().map(|(at, item)| (item, at)).collect();
-        Self { key, source, at, list, items }
-    }
-}
+use super::tables::{self, List, Written};
 
 /// Settings of a document in their order, and its lists of tables.
 pub(super) struct Document<'a> {

@@ -9,7 +9,7 @@ use quorumbench_transports::peers::HELLO_PATIENCE_NS;
 use super::conflict::{Conflict, excluded};
 use super::copies;
 use super::gossip;
-use super::key::{BATCH_BYTES, Draft, Key};
+use super::key::{BATCH_BYTES, Draft, Key, MAX_POINTS};
 use super::keys::{
     self, ARRIVAL, BASE_PORT, BIND, BYTES, CLIENT_DELAY, CLIENTS, DELAY, DISK_BANDWIDTH, DURABILITY, ELECTION_TIMEOUT,
     EMULATION, GROUPS, HEARTBEAT, KEYS, LOSS, MODE, OBSERVERS, PAYLOAD, PHASE1, PHASE2, PLACEMENT, PROPOSERS, PROTOCOL,
@@ -27,9 +27,6 @@ use super::tcp;
 use super::transactions;
 use super::units::{duration_text, size_text};
 use super::value::Value;
-
-/// Most points of an experiment. A longer expansion is probably a mistake in a list.
-pub(super) const MAX_POINTS: usize = 10_000;
 
 /// Expands the settings (parallel to the table) into all combinations, with later keys varying fastest.
 ///

@@ -38,6 +38,17 @@ impl Key {
         if self.section.is_empty() { self.name.to_owned() } else { format!("{}.{}", self.section, self.name) }
     }
 
+    /// Returns whether the key names nodes of a fault. Such a key takes a region or several ids too.
+    pub(super) fn takes_several_nodes(&self) -> bool {
+        matches!(self.kind, Kind::Target(_)) && self.axis
+    }
+
+    /// Describes the key's values. The text completes "must be ...".
+    pub(super) fn expects(&self) -> String {
+        let several = if self.takes_several_nodes() { "; or a list of ids, or a region" } else { "" };
+        format!("{}{several}", self.kind)
+    }
+
     pub(super) fn apply(&self, draft: &mut Draft, value: &Value) {
         (self.apply)(draft, value);
     }
@@ -118,17 +129,6 @@ pub(super) const fn axis(name: &'static str, kind: Kind, default: &'static str) 
     Key { axis: true, ..key(name, kind, default) }
 }
 
-/// Creates a key for the tables of a [list](super::tables), whose values are read by name instead of applied.
-pub(super) const fn listed(
-    list: &'static str,
-    name: &'static str,
-    kind: Kind,
-    example: &'static str,
-    doc: &'static str,
-) -> Key {
-    Key { section: list, doc, ..key(name, kind, example) }
-}
-
 pub(super) const fn count(min: u64, max: u64) -> Kind {
     Kind::Count { min, max }
 }
@@ -155,6 +155,9 @@ macro_rules! table {
     };
 }
 pub(super) use table;
+
+/// Most points of an experiment. A longer expansion is probably a mistake in a list.
+pub(super) const MAX_POINTS: usize = 10_000;
 
 /// Largest batch in bytes: far above any useful size, and small enough that a full window fits in memory.
 pub(super) const BATCH_BYTES: u64 = 64 << 20;

@@ -276,12 +276,12 @@ table! {
         /// the distribution of the jitter
         JITTER_DISTRIBUTION = axis("jitter_distribution", Kind::Choice(JitterDistribution::CHOICES), "exponential")
             .when(Applies::Jitter) => network.usual.jitter_distribution;
-        /// share of lost packets; of frames on links without packets
+        /// share of lost packets; for gossip, of messages
         LOSS = axis("loss", Kind::Number { min: 0.0, max: 0.9 }, "0.0").when(Applies::Ways) => network.usual.loss;
         /// length of loss bursts, as a multiple of their length under independent losses (Gilbert's model)
         LOSS_BURST = axis("loss_burst", Kind::Number { min: 1.0, max: 1e6 }, "1.0")
             .when(Applies::Loss) => network.usual.loss_burst;
-        /// share of packets that later ones overtake; of frames on links without packets
+        /// share of packets that later ones overtake; for gossip, of messages
         REORDER = axis("reorder", Kind::Number { min: 0.0, max: 0.9 }, "0.0")
             .when(Applies::Ways) => network.usual.reorder;
         /// additional delay of packets that are overtaken

@@ -46,7 +46,7 @@ impl Point {
     }
 
     /// Round-trip time from a leader to a quorum, if each direction takes its delay plus `jitters` times its mean jitter.
-    fn quorum_round_trip(&self, leader: usize, jitters: u32) -> Duration {
+    pub(crate) fn quorum_round_trip(&self, leader: usize, jitters: u32) -> Duration {
         let others = (0..self.voters()).filter(|&other| other != leader);
         let mut round_trips: Vec<_> = others.map(|other| self.round_trip(leader, other, jitters)).collect();
         round_trips.sort_unstable();
@@ -55,12 +55,12 @@ impl Point {
     }
 
     /// Round-trip time between two nodes; replicas are numbered before clients.
-    fn round_trip(&self, a: usize, b: usize, jitters: u32) -> Duration {
+    pub(crate) fn round_trip(&self, a: usize, b: usize, jitters: u32) -> Duration {
         [self.way(a, b), self.way(b, a)].iter().map(|way| way.delay + jitters * way.jitter).sum()
     }
 
     /// First leaders of all groups.
-    pub(super) fn first_leaders(&self) -> impl Iterator<Item = usize> {
+    pub(crate) fn first_leaders(&self) -> impl Iterator<Item = usize> {
         (0..self.cluster.groups.min(self.voters() as u16)).filter_map(|group| self.first_leader(group))
     }
 }

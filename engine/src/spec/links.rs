@@ -75,6 +75,11 @@ impl Point {
         self.ways().max().unwrap_or_default()
     }
 
+    /// Returns whether any link loses or reorders packets.
+    pub(crate) fn has_unsteady_links(&self) -> bool {
+        self.pairs().map(|(from, to)| self.way(from, to)).any(|way| way.loss > 0.0 || way.reorder > 0.0)
+    }
+
     /// Number of nodes that are placed in the regions in turn: the replicas, or every node that gossips.
     fn placed(&self) -> usize {
         if self.cluster.protocol.shares_hosts() { usize::MAX } else { self.cluster.replicas }
@@ -101,7 +106,7 @@ impl Point {
     }
 
     /// Returns whether the links are simulated or emulated, so that each can have its own properties.
-    pub(super) fn has_links(&self) -> bool {
+    pub(crate) fn has_links(&self) -> bool {
         self.cluster.protocol.orders() && (self.is_virtual() || self.network.emulation != Emulation::None)
     }
 }

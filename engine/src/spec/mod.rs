@@ -13,7 +13,8 @@
 //! - `transport = "tcp"`, the default, uses `io_uring` where this machine provides rings, and tokio elsewhere. The same
 //!   config may therefore expand to different points on different machines.
 //! - Each `[[links]]` is a [`Link`]: it overrides `[network]` for one or several directed links.
-//! - Each `[[faults]]` is one or several [`Fault`]s, injected into the cluster while each point is measured.
+//! - Each `[[faults]]` is one or several [`Fault`]s, injected into the cluster while each point is measured. Its lists and cases
+//!   are axes too.
 //! - `tune = ["batch.commands"]`, at the top, names the axes that [`tune`](crate::tune) may change.
 //! - `[question]` names the figures of the run's answer, and the axes by which it compares them.
 //! - Overrides (`--set key=value`) replace values of the file; the last one wins.
@@ -50,6 +51,7 @@
 mod any_path;
 mod distribution;
 mod error;
+mod fault_kinds;
 mod names;
 mod network;
 mod point;
@@ -105,8 +107,8 @@ pub use applies::Applies;
 pub use distribution::Keys;
 pub use error::SpecError;
 pub(crate) use error::nearest;
-pub(crate) use fault::fewest_voters;
-pub use fault::{Fault, FaultKind, FaultName, Target};
+pub(crate) use fault::{fault_values, fewest_voters};
+pub use fault_kinds::{Fault, FaultKind, FaultName, Nodes, Ratio, Target};
 pub use key::Key;
 pub(crate) use names::TRANSPORTS;
 pub use names::{
@@ -135,7 +137,7 @@ pub struct Spec {
     points: Vec<Point>,
     /// Indices of `points` among all combinations; `None` if these are all.
     chosen: Option<Vec<usize>>,
-    faults: Vec<fault::Setting>,
+    faults: Vec<Row>,
     links: Vec<Row>,
     /// The axes that may be tuned, by their names as coordinates.
     tuned: Vec<&'static str>,
@@ -200,9 +202,9 @@ impl Spec {
         self.chosen.as_deref()
     }
 
-    /// The faults injected at every point, one entry per occurrence, in the order of the config.
+    /// The faults of the first point. All points have the same, unless faults have lists or cases: see [`Point::faults`].
     pub fn faults(&self) -> Vec<Fault> {
-        self.faults.iter().flat_map(fault::Setting::faults).collect()
+        self.points.first().map(|point| point.faults.clone()).unwrap_or_default()
     }
 
     /// The axes listed in the config's `tune`, in its order, which [`tune`](crate::tune) may change. `run` treats them like
@@ -229,14 +231,13 @@ impl Spec {
     pub fn varied(&self) -> Vec<&'static str> {
         let lists = TABLE.iter().zip(&self.settings).filter(|(_, values)| values.len() > 1);
         let lists = lists.filter(|(key, _)| self.points.iter().any(|point| point.coordinate(key).is_some()));
-        lists.map(|(key, _)| key.coordinate).collect()
+        lists.map(|(key, _)| key.coordinate).chain(fault::varied(&self.faults)).collect()
     }
 
     /// Returns whether any point has what the figures of a table need.
     pub(crate) fn has(&self, needs: Needs) -> bool {
-        let faults = self.faults();
         self.points.iter().any(|point| {
-            let kind = point.cluster.protocol.experiment();
+            let (kind, faults) = (point.cluster.protocol.experiment(), point.faults());
             match needs {
                 Needs::Commands => kind == ExperimentKind::Commands,
                 Needs::Transactions => kind == ExperimentKind::Commands && point.cluster.machine == MachineName::Bank,
@@ -307,11 +308,8 @@ impl Spec {
         let sections = keys::sections().into_iter().map(|section| (section, table(section)));
         let sections = sections.chain([(keys::FIGURES.section, self.question.table())]);
         root.extend(sections.filter(|(_, keys)| !keys.is_empty()).map(|(name, keys)| (name.to_owned(), keys.into())));
-        let table = |row: &Row| -> Map<String, Json> {
-            row.entries().map(|(key, value)| (key.name.to_owned(), value.to_json())).collect()
-        };
         let lists = self.lists().into_iter().filter(|(_, rows)| !rows.is_empty());
-        root.extend(lists.map(|(list, rows)| (list.name.to_owned(), rows.into_iter().map(table).collect())));
+        root.extend(lists.map(|(list, rows)| (list.name.to_owned(), rows.iter().map(Row::table).collect())));
         root.into()
     }
 
@@ -337,21 +335,17 @@ impl Spec {
         let question = self.question.table();
         lines.extend((!question.is_empty()).then(|| format!("\n[{}]", keys::FIGURES.section)));
         lines.extend(question.iter().map(|(key, list)| format!("{key} = {list}")));
-        for (list, row) in
-            self.lists().into_iter().flat_map(|(list, rows)| rows.into_iter().map(move |row| (list, row)))
-        {
+        for (list, row) in self.lists().into_iter().flat_map(|(list, rows)| rows.iter().map(move |row| (list, row))) {
             lines.push(format!("\n[[{}]]", list.name));
-            lines.extend(row.entries().map(|(key, value)| format!("{} = {}", key.name, value.to_toml())));
+            let table = row.table();
+            lines.extend(row.entries().map(|(key, _)| format!("{} = {}", key.name, table[key.name])));
         }
         lines.join("\n") + "\n"
     }
 
     /// The config's lists of tables, with the rows of each.
-    fn lists(&self) -> [(&'static List, Vec<&Row>); 2] {
-        [
-            (&links::LIST, self.links.iter().collect()),
-            (&fault::LIST, self.faults.iter().map(|fault| &fault.0).collect()),
-        ]
+    fn lists(&self) -> [(&'static List, &[Row]); 2] {
+        [(&links::LIST, &self.links), (&fault::LIST, &self.faults)]
     }
 }
 

@@ -120,7 +120,7 @@ impl ProtocolName {
     }
 
     /// Returns whether one replica leads the others.
-    pub(super) const fn has_leader(self) -> bool {
+    pub(crate) const fn has_leader(self) -> bool {
         self.orders() && !self.is_leaderless()
     }
 

@@ -74,7 +74,7 @@ pub struct Way {
     pub jitter: Duration,
     /// Distribution of the jitter.
     pub jitter_distribution: JitterDistribution,
-    /// Share of packets lost; of frames, where the transport has no packets.
+    /// Share of packets lost; for gossip, of messages.
     pub loss: f64,
     /// Mean length of a run of losses, relative to independent losses.
     pub loss_burst: f64,

@@ -9,11 +9,13 @@ use std::ops::Range;
 
 use toml::de::DeValue;
 
-use super::document::{Written, keys_of, syntax, unknown_key};
+use super::document::{keys_of, syntax, unknown_key};
 use super::error::{Complaint, Source, SpecError};
+use super::fault;
 use super::key::Key;
 use super::keys;
 use super::scalar::scalar;
+use super::tables::Written;
 use super::value::Kind;
 
 /// Wraps an override as a source; errors name it as it was typed.
@@ -98,7 +100,10 @@ fn shifted(written: Written<'_>, by: usize) -> Written<'_> {
 
 fn find(name: &str) -> Result<&'static Key, Complaint> {
     let key = keys::all().find(|key| key.full() == name || key.coordinate == name);
-    key.ok_or_else(|| {
+    key.or_else(|| fault::key_named(name).map(|(_, key)| key)).ok_or_else(|| {
+        if let Some(rest) = name.strip_prefix("faults.") {
+            return fault::LIST.unknown(rest);
+        }
         if keys::sections().contains(&name) {
             return Complaint::new(format!("`{name}` is a section")).help(keys_of(name));
         }

@@ -1,21 +1,20 @@
 //! Parsing of TOML and overrides into settings, checked against the table of keys.
 
-use std::collections::HashSet;
 use std::ops::Range;
 
 use super::Spec;
 use super::conflict::Conflict;
-use super::document::{Document, Written, read_document};
+use super::document::{Document, read_document};
 use super::error::{Complaint, Source, SpecError};
-use super::expand::{self, MAX_POINTS};
+use super::expand;
 use super::fault;
-use super::key::{Draft, Key};
+use super::key::{Draft, Key, MAX_POINTS};
 use super::keys::{self, TABLE};
 use super::links;
 use super::overrides;
 use super::point::Point;
 use super::question::Question;
-use super::tables;
+use super::tables::{self, Written};
 use super::tune;
 use super::value::Value;
 
@@ -33,7 +32,8 @@ struct Given<'a> {
 pub(super) fn read(document: &Source<'_>, overrides: &[Source<'_>], is_resolved: bool) -> Result<Spec, SpecError> {
     let mut given: Vec<Option<Given<'_>>> = TABLE.iter().map(|_| None).collect();
     let overridden = overrides.iter().map(overrides::read);
-    let Document { written, links, faults } = read_document(document)?;
+    let Document { written, links, mut faults } = read_document(document)?;
+    fault::assume_targets(&mut faults);
     let mut tuned = Vec::new();
     let mut question = Question::default();
     for written in written.into_iter().map(Ok).chain(overridden) {
@@ -44,6 +44,10 @@ pub(super) fn read(document: &Source<'_>, overrides: &[Source<'_>], is_resolved:
         }
         if written.key.section == keys::FIGURES.section {
             question.read(written)?;
+            continue;
+        }
+        if written.key.section == fault::LIST.name {
+            fault::set(&mut faults, &written)?;
             continue;
         }
         let place = keys::position(written.key);
@@ -57,8 +61,8 @@ pub(super) fn read(document: &Source<'_>, overrides: &[Source<'_>], is_resolved:
     if is_resolved {
         reset_idle(&mut settings);
     }
-    let mut drafts = validate(&settings, &given, &links, document, is_resolved)?;
-    let faults = fault::check(&faults, &mut drafts)?;
+    let drafts = validate(&settings, &given, [&links, &faults], document, is_resolved)?;
+    let faults = faults.into_iter().map(|fault| fault.row).collect();
     let lists = TABLE.iter().zip(&given).filter(|(_, given)| given.as_ref().is_some_and(|given| given.list));
     let lists = lists.map(|(key, _)| key.coordinate).collect();
     // Overrides may have left no point with links; the tables are dropped then.
@@ -84,24 +88,10 @@ fn missing(key: &Key, document: &Source<'_>) -> SpecError {
 
 /// Validates the values of one key, none of which may occur twice.
 fn check(written: Written<'_>) -> Result<Given<'_>, SpecError> {
-    let Written { key, source, at, list, items } = written;
-    let error = |at: &Range<usize>, complaint| source.error_of(key, at, complaint);
-    if list && !key.axis {
-        return Err(error(&at, Complaint::new("takes one value, not a list")));
-    }
-    if items.is_empty() {
-        return Err(error(&at, Complaint::new("is an empty list").help("give it at least one value")));
-    }
-    let (mut values, mut places, mut seen) = (Vec::new(), Vec::new(), HashSet::new());
-    for (item, at) in items {
-        let value = Value::read(&item, key).map_err(|complaint| error(&at, complaint))?;
-        if !seen.insert(value.to_string()) {
-            let complaint = Complaint::new(format!("lists {} twice", value.to_toml()));
-            return Err(error(&at, complaint.help("leave one of them out")));
-        }
-        values.push(value);
-        places.push(at);
-    }
+    written.check_length()?;
+    let values = written.values()?;
+    let Written { source, at, list, items, .. } = written;
+    let places = items.into_iter().map(|(_, at)| at).collect();
     Ok(Given { source, at, list, values, places })
 }
 
@@ -109,7 +99,7 @@ fn check(written: Written<'_>) -> Result<Given<'_>, SpecError> {
 fn validate(
     settings: &[Vec<Value>],
     given: &[Option<Given<'_>>],
-    links: &[tables::Given<'_>],
+    [links, faults]: [&[tables::Given<'_>]; 2],
     document: &Source<'_>,
     is_resolved: bool,
 ) -> Result<Vec<Draft>, SpecError> {
@@ -127,6 +117,7 @@ fn validate(
             return Err(conflicting(conflict, Some(&draft.point), given, document));
         }
     }
+    let drafts = fault::lay(faults, drafts)?;
     links::check(links, &drafts, is_overridden)?;
     let is_set = |key: &Key| key.default_value().is_none_or(|default| settings[keys::position(key)] != [default]);
     if let Some(conflict) = links::idle(&drafts, is_set) {

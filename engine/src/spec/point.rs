@@ -10,6 +10,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::distribution::Keys;
+use super::fault_kinds::Fault;
 use super::names::{
     ArrivalName, Cipher, Durability, Emulation, EntryName, MachineName, Pin, Placement, ProtocolName, QuicCongestion,
     QuicStreams, ReadsMode, SnapshotBasis, TransportName, Wait,
@@ -57,6 +58,9 @@ pub struct Point {
     /// Answers after which the window closes and faults go on; `None` if only the clock counts.
     #[serde(default)]
     pub(crate) until_answered: Option<u64>,
+    /// Only the conductor needs them.
+    #[serde(skip)]
+    pub(super) faults: Vec<Fault>,
     /// Value of each axis that applies to this point, in the table's order.
     #[serde(skip)]
     pub(super) coordinates: Vec<(&'static str, Value)>,
@@ -92,8 +96,8 @@ impl Point {
         }
     }
 
-    /// Returns whether a replica that is killed and restarted still knows its promises: from its log, or because a thread's
-    /// memory survives and stands in for a disk. A process that restarted without them could vote twice.
+    /// Returns whether a replica that is killed and restarted still knows its promises: from its log, or because a thread
+    /// keeps its records in memory. A process that restarted without them could vote twice.
     pub fn remembers(&self) -> bool {
         self.cluster.placement == Placement::Threads || self.storage.durability != Durability::None
     }

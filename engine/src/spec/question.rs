@@ -3,9 +3,10 @@
 use serde_json::{Map, Value as Json};
 use toml::de::DeTable;
 
-use super::document::Written;
 use super::error::{Complaint, SpecError, brief, nearest};
+use super::fault;
 use super::keys;
+use super::tables::Written;
 use super::tune::axis;
 use crate::figures::Figure;
 
@@ -77,7 +78,8 @@ impl Question {
     fn add_axes(&mut self, names: &str) -> Result<(), Complaint> {
         let mut axes: Vec<String> = Vec::new();
         for name in names.split('+') {
-            let coordinate = axis(&brief(name.trim()))?.coordinate;
+            let coordinate = axis(&brief(name.trim())).map(|key| key.coordinate);
+            let coordinate = coordinate.or_else(|unknown| fault::axis_named(name.trim()).ok_or(unknown))?;
             if self.by.iter().flatten().chain(&axes).any(|axis| axis == coordinate) {
                 return Err(twice(coordinate));
             }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::units::{self, DURATIONS, duration_text};
 
 /// Regions and the round-trip times between them, written `virginia-ireland 68ms, virginia-tokyo 145ms, ireland-tokyo
-/// 205ms`. Replicas are placed in the regions in turn; clients are in the first.
+/// 205ms`, or with a space between names that have hyphens. Replicas are placed in the regions in turn; clients are in the first.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Regions {
     /// In the order of first mention.
@@ -44,7 +44,7 @@ impl Regions {
 
     /// Returns whether a region may have this name.
     pub(super) fn is_name(text: &str) -> bool {
-        let fits = |c: char| c.is_ascii_alphanumeric() || c == '_';
+        let fits = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == '-';
         (1..=32).contains(&text.len()) && text.chars().all(fits)
     }
 
@@ -52,20 +52,33 @@ impl Regions {
     pub(super) fn parse(text: &str) -> Result<Self, BadRegions> {
         let mut regions = Self { names: Vec::new(), round_trips: Vec::new() };
         for pair in text.split(',') {
-            let mut words = pair.split_whitespace();
-            let (Some(ends), Some(time), None) = (words.next(), words.next(), words.next()) else {
-                return Err(BadRegions::Pair(pair.trim().into()));
-            };
-            let (a, b) = ends.split_once('-').ok_or_else(|| BadRegions::Pair(pair.trim().into()))?;
+            let (a, b, time) = Self::words(pair.trim())?;
+            let ends = Self::pair_text(a, b);
             let (a, b) = (regions.named(a)?, regions.named(b)?);
             let time = units::parse(time, DURATIONS).ok().map(Duration::from_nanos).filter(|time| *time <= LONGEST);
             let time = time.ok_or_else(|| BadRegions::Pair(pair.trim().into()))?;
             if a == b || regions.distance(a, b).is_some() {
-                return Err(BadRegions::Twice(ends.into()));
+                return Err(BadRegions::Twice(ends));
             }
             regions.round_trips.push((a, b, time));
         }
         regions.missing().map_or(Ok(regions), Err)
+    }
+
+    /// Splits `a-b 68ms` or `a b 68ms` into its names and its time.
+    fn words(pair: &str) -> Result<(&str, &str, &str), BadRegions> {
+        match pair.split_whitespace().collect::<Vec<_>>()[..] {
+            [ends, _] if ends.matches('-').count() > 1 => Err(BadRegions::Hyphens(ends.into())),
+            [ends, time] => {
+                ends.split_once('-').map(|(a, b)| (a, b, time)).ok_or_else(|| BadRegions::Pair(pair.into()))
+            }
+            [a, b, time] | [a, "-", b, time] if units::parse(b, DURATIONS).is_err() => Ok((a, b, time)),
+            _ => Err(BadRegions::Pair(pair.into())),
+        }
+    }
+
+    fn pair_text(a: &str, b: &str) -> String {
+        format!("{a}{}{b}", if a.contains('-') || b.contains('-') { ' ' } else { '-' })
     }
 
     fn named(&mut self, name: &str) -> Result<usize, BadRegions> {
@@ -88,7 +101,7 @@ impl Regions {
     fn missing(&self) -> Option<BadRegions> {
         let mut pairs = (0..self.count()).flat_map(|a| (a + 1..self.count()).map(move |b| (a, b)));
         let missing = pairs.find(|&(a, b)| self.distance(a, b).is_none());
-        missing.map(|(a, b)| BadRegions::Missing(format!("{}-{}", self.names[a], self.names[b])))
+        missing.map(|(a, b)| BadRegions::Missing(Self::pair_text(&self.names[a], &self.names[b])))
     }
 }
 
@@ -96,7 +109,7 @@ impl fmt::Display for Regions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (index, (a, b, time)) in self.round_trips.iter().enumerate() {
             let comma = if index == 0 { "" } else { ", " };
-            write!(f, "{comma}{}-{} {}", self.names[*a], self.names[*b], duration_text(*time))?;
+            write!(f, "{comma}{} {}", Self::pair_text(&self.names[*a], &self.names[*b]), duration_text(*time))?;
         }
         Ok(())
     }
@@ -107,7 +120,9 @@ impl fmt::Display for Regions {
 pub(super) enum BadRegions {
     #[error("`{0:.60}` is no `from-to TIME`")]
     Pair(String),
-    #[error("`{0}` is no name of letters, digits and `_`")]
+    #[error("`{0:.80}` has several hyphens: put a space between two names that have any, as in `us-east us-west 60ms`")]
+    Hyphens(String),
+    #[error("`{0}` is no name of letters, digits, `-` and `_`")]
     Name(String),
     #[error("`{0:.80}` is there twice, or goes nowhere")]
     Twice(String),
@@ -129,6 +144,15 @@ mod tests {
         assert_eq!((regions.count(), regions.to_string().as_str()), (3, text));
         assert_eq!(regions.round_trip(2, 1), Duration::from_millis(205));
         assert_eq!(regions.round_trip(1, 1), Duration::ZERO);
+    }
+
+    #[test]
+    fn names_with_hyphens_are_separated_by_a_space() {
+        let text = "us-east-1a us-east-1b 1ms, us-east-1a london 80ms, us-east-1b london 81ms";
+        let regions = Regions::parse(text).expect(text);
+        assert_eq!((regions.names()[1].as_str(), regions.to_string().as_str()), ("us-east-1b", text));
+        assert_eq!(Regions::parse("a - b 5ms"), Regions::parse("a-b 5ms"));
+        assert_eq!(Regions::parse("us-east-london 5ms"), Err(BadRegions::Hyphens("us-east-london".into())));
     }
 
     #[test]

@@ -1,10 +1,12 @@
 //! Parsing of a single value of a key, as a config or the key's default writes it.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::fmt;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use quorumbench_protocols::PeerSet;
 use quorumbench_protocols::names::Choice;
 use toml::de::DeValue;
 
@@ -26,7 +28,7 @@ impl Value {
     /// Parses a written value of `key`. The complaint continues a sentence that begins with the key.
     pub(super) fn read(written: &DeValue<'_>, key: &Key) -> Result<Self, Complaint> {
         let kind = key.kind;
-        let refused = || Complaint::new(format!("must be {kind}, not {}", described(written)));
+        let refused = || Complaint::new(format!("must be {}, not {}", key.expects(), described(written)));
         let value = match (kind, written) {
             (Kind::Label { max }, DeValue::String(text)) => label(text, max),
             (Kind::Choice(choices), DeValue::String(text)) => {
@@ -44,8 +46,16 @@ impl Value {
             }
             (Kind::Quorum { max }, _) => whole(written, 1..=max),
             (Kind::Target(_) | Kind::Leader, DeValue::Integer(_)) => whole(written, 0..=u64::from(u32::MAX)),
-            (Kind::Target(names), DeValue::String(text)) => {
-                names.iter().find(|name| *name == text).map(|name| Self::Choice(name))
+            (Kind::Target(names), DeValue::String(text)) => match names.iter().find(|name| is_word(text, name)) {
+                Some(name) => Some(Self::Choice(name)),
+                None if !key.takes_several_nodes() => None,
+                None if text.split('+').all(|id| whole_text(id).is_some()) => {
+                    return Self::of_ids(&text.split('+').map(scalar).collect::<Vec<_>>());
+                }
+                None => Regions::is_name(text).then(|| Self::Label(text.to_string())),
+            },
+            (Kind::Target(_), DeValue::Array(ids)) if key.takes_several_nodes() => {
+                return Self::of_ids(ids.iter().map(toml::Spanned::get_ref));
             }
             (Kind::Number { min, max }, _) => {
                 // Adding zero turns -0 into 0: they are equal and should look the same.
@@ -74,6 +84,24 @@ impl Value {
             _ => None,
         };
         value.ok_or_else(refused)
+    }
+
+    /// Parses the ids of replicas. Several are written `0+2`.
+    pub(super) fn of_ids<'a>(ids: impl IntoIterator<Item = &'a DeValue<'a>>) -> Result<Self, Complaint> {
+        let last = PeerSet::CAPACITY as u64 - 1;
+        let mut all = BTreeSet::new();
+        for id in ids {
+            let unfit = || Complaint::new(format!("takes ids from 0 to {last}, not {}", described(id)));
+            let id: u64 = whole(id, 0..=last).ok_or_else(unfit)?.get();
+            if !all.insert(id) {
+                return Err(Complaint::new(format!("lists {id} twice")).help("leave one of them out"));
+            }
+        }
+        match Vec::from_iter(all)[..] {
+            [] => Err(Complaint::new("has an empty list").help("give it at least one id")),
+            [id] => Ok(Self::Count(id)),
+            ref ids => Ok(Self::Label(ids.iter().map(u64::to_string).collect::<Vec<_>>().join("+"))),
+        }
     }
 
     fn duration_of_ns(ns: u64) -> Self {

@@ -46,11 +46,13 @@ fn table(section: &str, keys: &[&Key]) -> Json {
 }
 
 fn property(key: &Key) -> Json {
-    let scalar = scalar(key.kind);
+    let ids = json!({"type": "array", "minItems": 1, "items": {"type": "integer", "minimum": 0}});
+    let several = json!({"anyOf": [scalar(key.kind), {"type": "string"}, ids]});
+    let scalar = if key.takes_several_nodes() { several } else { scalar(key.kind) };
     let values =
         if key.axis { json!({"anyOf": [scalar, {"type": "array", "minItems": 1, "items": scalar}]}) } else { scalar };
     let about = if key.axis { format!("{}; a list makes it an axis", key.doc) } else { key.doc.to_owned() };
-    let property = with(values, "description", &format!("{about}. It must be {}.", key.kind));
+    let property = with(values, "description", &format!("{about}. It must be {}.", key.expects()));
     let is_example = [links::LIST.name, fault::LIST.name].contains(&key.section);
     match key.default.filter(|_| !is_example) {
         Some(default) => with(property, "default", default),

@@ -1,13 +1,67 @@
-//! Lists of tables, `[[faults]]` and `[[links]]`: parsing and range checks, table by table.
+//! Written values, and the lists of tables `[[faults]]` and `[[links]]`: parsing and range checks, table by table.
 
+use std::collections::HashSet;
 use std::ops::Range;
 
+use serde_json::{Map, Value as Json};
 use toml::de::{DeTable, DeValue};
 
 use super::error::{Complaint, Source, SpecError, brief, nearest};
 use super::key::Key;
 use super::scalar::described;
 use super::value::{FromValue, Value};
+
+/// Value of a key as written: a scalar, or a list of scalars.
+#[derive(Debug)]
+pub(super) struct Written<'a> {
+    pub(super) key: &'static Key,
+    pub(super) source: &'a Source<'a>,
+    /// Place of the whole value.
+    pub(super) at: Range<usize>,
+    pub(super) list: bool,
+    pub(super) items: Vec<(DeValue<'a>, Range<usize>)>,
+}
+
+impl<'a> Written<'a> {
+    pub(super) fn new(key: &'static Key, source: &'a Source<'a>, value: DeValue<'a>, at: Range<usize>) -> Self {
+        let list = value.is_array();
+        let items = match value {
+            DeValue::Array(items) => items.into_iter().map(|item| (item.span(), item.into_inner())).collect(),
+            scalar => vec![(at.clone(), scalar)],
+        };
+        let items = items.into_iter().map(|(at, item)| (item, at)).collect();
+        Self { key, source, at, list, items }
+    }
+
+    /// Validates the values, none of which may occur twice. A list of ids is one value where a key takes several nodes.
+    pub(super) fn values(&self) -> Result<Vec<Value>, SpecError> {
+        let Self { key, source, at, items, .. } = self;
+        let error = |at: &Range<usize>, complaint| source.error_of(key, at, complaint);
+        if items.is_empty() {
+            return Err(error(at, Complaint::new("is an empty list").help("give it at least one value")));
+        }
+        if self.list && key.takes_several_nodes() && items.iter().all(|(item, _)| item.is_integer()) {
+            let ids = Value::of_ids(items.iter().map(|(item, _)| item));
+            return Ok(vec![ids.map_err(|complaint| error(at, complaint))?]);
+        }
+        let mut seen = HashSet::new();
+        let read = |(item, at): &(DeValue<'_>, Range<usize>)| {
+            let value = Value::read(item, key).map_err(|complaint| error(at, complaint))?;
+            if !seen.insert(value.to_string()) {
+                let complaint = Complaint::new(format!("lists {} twice", value.to_toml()));
+                return Err(error(at, complaint.help("leave one of them out")));
+            }
+            Ok(value)
+        };
+        items.iter().map(read).collect()
+    }
+
+    /// Refuses a list for a key that is no axis.
+    pub(super) fn check_length(&self) -> Result<(), SpecError> {
+        let complaint = Complaint::new("takes one value, not a list");
+        if self.list && !self.key.axis { Err(self.source.error_of(self.key, &self.at, complaint)) } else { Ok(()) }
+    }
+}
 
 /// A kind of list that a config may have.
 #[derive(Debug)]
@@ -28,8 +82,8 @@ pub(super) struct List {
 #[derive(Clone, Debug)]
 pub(super) struct Row {
     list: &'static List,
-    /// Parallel to the list's keys.
-    values: Vec<Option<Value>>,
+    /// Parallel to the list's keys; empty for a key that is not set.
+    values: Vec<Vec<Value>>,
 }
 
 impl PartialEq for Row {
@@ -40,42 +94,74 @@ impl PartialEq for Row {
 
 impl Row {
     /// Keys that are set, in the order in which they are written out.
-    pub(super) fn entries(&self) -> impl Iterator<Item = (&'static Key, &Value)> {
-        self.list.keys.iter().zip(&self.values).filter_map(|(key, value)| Some((*key, value.as_ref()?)))
+    pub(super) fn entries(&self) -> impl Iterator<Item = (&'static Key, &[Value])> {
+        let all = self.list.keys.iter().copied().zip(self.values.iter().map(Vec::as_slice));
+        all.filter(|(_, values)| !values.is_empty())
     }
 
     pub(super) fn get<T: FromValue>(&self, key: &Key) -> Option<T> {
         self.value(key).map(Value::get)
     }
 
+    /// Returns the first value of a key.
     pub(super) fn value(&self, key: &Key) -> Option<&Value> {
-        self.entries().find(|(each, _)| each.name == key.name).map(|(_, value)| value)
+        self.values(key).first()
+    }
+
+    pub(super) fn values(&self, key: &Key) -> &[Value] {
+        self.entries().find(|(each, _)| each.name == key.name).map_or(&[], |(_, values)| values)
+    }
+
+    pub(super) fn set(&mut self, key: &Key, values: Vec<Value>) {
+        let index = self.list.keys.iter().position(|each| each.name == key.name).expect("a key of this list");
+        self.values[index] = values;
+    }
+
+    /// Returns the keys that are set, with their values as a config writes them.
+    pub(super) fn table(&self) -> Map<String, Json> {
+        let json = |key: &Key, values: &[Value]| match values {
+            [value] => value.to_json(),
+            // A list of numbers would read back as several nodes.
+            _ if key.takes_several_nodes() => values.iter().map(Value::to_string).collect(),
+            _ => values.iter().map(Value::to_json).collect(),
+        };
+        self.entries().map(|(key, values)| (key.name.to_owned(), json(key, values))).collect()
     }
 }
 
 /// A table as the config gives it, with the place of each key for errors.
 #[derive(Debug)]
 pub(super) struct Given<'a> {
-    source: &'a Source<'a>,
     /// Place of the table's header.
-    at: Range<usize>,
-    places: Vec<(&'static Key, Range<usize>)>,
+    header: Place<'a>,
+    /// Places of the keys. That of an override comes after the one that it replaces.
+    places: Vec<(&'static Key, Place<'a>)>,
     pub(super) row: Row,
 }
 
-impl Given<'_> {
+type Place<'a> = (&'a Source<'a>, Range<usize>);
+
+impl<'a> Given<'a> {
+    /// Sets a key to the values that were read from `written`.
+    pub(super) fn set(&mut self, written: &Written<'a>, values: Vec<Value>) {
+        self.places.push((written.key, (written.source, written.at.clone())));
+        self.row.set(written.key, values);
+    }
+
     /// Builds an error that points at this key, or at the table's header if the key is missing.
     pub(super) fn error(&self, key: &Key, complaint: Complaint) -> SpecError {
-        let place = self.places.iter().find(|(each, _)| each.name == key.name).map_or(&self.at, |(_, place)| place);
-        self.source.error(place, Some(key.full()), complaint)
+        let own = self.places.iter().rfind(|(each, _)| each.name == key.name);
+        let (source, at) = own.map_or(&self.header, |(_, place)| place);
+        source.error(at, Some(key.full()), complaint)
     }
 }
 
-/// Declares the keys of a list's tables, each with an example instead of a default, and collects them in `KEYS`.
+/// Declares the keys of a list's tables, each a `key` or an `axis` with an example instead of a default, and collects them in
+/// `KEYS`. Their values are read by name instead of applied.
 macro_rules! keys_of_list {
-    ($list:literal: $($id:ident = key($name:expr, $kind:expr, $example:expr, $doc:expr);)+) => {
-        $(static $id: $crate::spec::key::Key = $crate::spec::key::listed($list, $name, $kind, $example, $doc);)+
-        static KEYS: &[&$crate::spec::key::Key] = &[$(&$id),+];
+    ($list:literal: $($id:ident = $make:ident($name:expr, $kind:expr, $example:expr, $doc:expr);)+) => {
+        $(pub(super) static $id: Key = Key { section: $list, doc: $doc, ..$crate::spec::key::$make($name, $kind, $example) };)+
+        pub(super) static KEYS: &[&Key] = &[$(&$id),+];
     };
 }
 
@@ -113,30 +199,27 @@ impl List {
     ) -> Result<Given<'a>, SpecError> {
         let mut entries: Vec<_> = table.into_iter().collect();
         entries.sort_by_key(|(name, _)| name.span().start);
-        let mut places: Vec<(&Key, Range<usize>)> = Vec::new();
-        let is_assumed = |key: &Key| self.assumed.iter().any(|each| each.name == key.name);
-        let mut values: Vec<_> = self.keys.iter().map(|key| key.default_value().filter(|_| is_assumed(key))).collect();
+        let mut row = Row { list: self, values: vec![Vec::new(); self.keys.len()] };
+        self.assumed.iter().for_each(|key| row.set(key, Vec::from_iter(key.default_value())));
+        let mut given = Given { header: (source, at), places: Vec::new(), row };
         for (name, value) in entries {
             let full = || format!("{}.{}", self.name, brief(name.get_ref()));
             let unknown = || source.error(&name.span(), Some(full()), self.unknown(name.get_ref()));
-            let index = self.keys.iter().position(|key| key.name == &**name.get_ref()).ok_or_else(unknown)?;
-            let key = self.keys[index];
+            let key = self.keys.iter().find(|key| key.name == &**name.get_ref()).ok_or_else(unknown)?;
             let at = value.span();
-            let value = Value::read(value.get_ref(), key).map_err(|complaint| source.error_of(key, &at, complaint))?;
-            places.push((key, at));
-            values[index] = Some(value);
+            let written = Written::new(key, source, value.into_inner(), at);
+            written.check_length()?;
+            given.set(&written, written.values()?);
         }
-        let has = |key: &Key| places.iter().any(|(each, _)| each.name == key.name);
-        if let Some(key) = self.required.iter().find(|key| !has(key)) {
+        if let Some(key) = self.required.iter().find(|key| given.row.value(key).is_none()) {
             let complaint = Complaint::new(format!("{key} is missing: {}", key.doc));
             let example = key.default_value().expect("it is in range").to_toml();
-            let complaint = complaint.help(format!("for example `{} = {example}`", key.name));
-            return Err(source.error(&at, Some(key.full()), complaint));
+            return Err(given.error(key, complaint.help(format!("for example `{} = {example}`", key.name))));
         }
-        Ok(Given { source, at, places, row: Row { list: self, values } })
+        Ok(given)
     }
 
-    fn unknown(&self, name: &str) -> Complaint {
+    pub(super) fn unknown(&self, name: &str) -> Complaint {
         let complaint = Complaint::new(format!("unknown key `{}.{}`", self.name, brief(name)));
         let names = || self.keys.iter().map(|key| key.name);
         match nearest(name, names()) {

@@ -37,12 +37,7 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
         (&keys::VOTE_TIMEOUT, "so short that every attempt would abort".into(), help)
     } else {
         let why = format!("{bank}, whose coordinators write and time their own commands");
-        return excluded(
-            point,
-            &[&keys::PAYLOAD, &keys::LINGER, &keys::CLIENT_TIMEOUT, &keys::ENTRY],
-            &keys::MACHINE,
-            &why,
-        );
+        return excluded(point, &[&keys::PAYLOAD, &keys::LINGER, &keys::ENTRY], &keys::MACHINE, &why);
     };
     Some(Conflict { keys: [key, &keys::MACHINE], message: format!("{bank} with {key} {wrong}"), help })
 }

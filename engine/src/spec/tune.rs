@@ -1,9 +1,9 @@
 //! The top-level key `tune`, which lists the axes that a search may change: `tune = ["batch.commands", "batch.window"]`.
 
-use super::document::Written;
 use super::error::{Complaint, SpecError, nearest};
 use super::key::Key;
 use super::keys::TABLE;
+use super::tables::Written;
 use super::value::Value;
 
 /// Parses the list into coordinate names.

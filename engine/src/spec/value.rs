@@ -120,7 +120,7 @@ impl fmt::Display for Kind {
 /// A valid value of a key. Equal values compare equal however they were written.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Value {
-    /// A [`Kind::Label`], or the region's name of a [`Kind::Leader`].
+    /// A [`Kind::Label`], the region's name of a [`Kind::Leader`], or a fault's [`Kind::Target`] of several nodes.
     Label(String),
     /// A name from a [`Kind::Choice`] or [`Kind::Target`].
     Choice(&'static str),

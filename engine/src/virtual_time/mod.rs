@@ -1,8 +1,11 @@
 //! Tools for simulations: a queue of events in virtual time, the network and disks that cause them, and trials that run in
 //! parallel.
 
+mod congestion;
 pub(crate) mod disk;
 pub(crate) mod fault;
 pub(crate) mod network;
 pub(crate) mod queue;
+mod sender;
+pub(crate) mod streams;
 pub(crate) mod trials;

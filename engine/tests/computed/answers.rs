@@ -110,9 +110,9 @@ fn stale_reads_do_not_hide_that_writes_have_stopped() {
 fn other_groups_do_not_hide_the_outage_of_one() {
     let ran = Answered::of_cluster(LEADER_DIES, &[OPEN, "groups=3"]);
     ran.begins("No service to commands of group 0 for ");
-    assert!(
-        ran.values("no-service")[0] >= ran.document["points"][0]["faults"][0]["leader_ns"].as_f64().expect("a leader")
-    );
+    // The wait begins with the group's next command.
+    let leader_ns = ran.document["points"][0]["faults"][0]["leader_ns"].as_f64().expect("a leader");
+    assert!((leader_ns - 30e6..leader_ns + 1e6).contains(&ran.values("no-service")[0]), "{:?}", ran.answer);
 }
 
 #[test]

@@ -76,7 +76,8 @@ fn each_step_of_a_fault_waits_for_answers_to_commands_sent_after_the_last() {
     let [killed, leader, restarted] = ["killed", "leader", "restarted"].map(|name| first_ms(&outcome, name));
     assert!((101..=104).contains(&killed) && leader > killed + 280, "{:?}", outcome.events);
     assert!((leader..leader + 110).contains(&restarted), "{:?}", outcome.events);
-    assert!((100..120).contains(&(outcome.window_ns / MS - restarted)), "{} ns", outcome.window_ns);
+    // The commands of the last round trip before the restart were held back, and are sent after it.
+    assert!((96..110).contains(&(outcome.window_ns / MS - restarted)), "{:?}", outcome.events);
     assert!(outcome.faults[0].catch_up_ns.is_some() && outcome.faults[0].gap_ns > Some(280 * MS));
 }
 

@@ -59,14 +59,14 @@ fn is_within(measured: Option<u64>, least_ms: u64, most_ms: u64) -> bool {
 }
 
 /// Followers wait for one to two election timeouts after the leader's last message, which was sent within a command of its
-/// death. The election, the client's time-out and its search for the new leader are added to this.
+/// death. The election is added to this.
 #[test]
 #[ignore = "long"]
-fn a_leader_that_dies_costs_an_election_timeout_and_what_clients_take_to_notice() {
+fn a_leader_that_loses_its_power_costs_an_election_timeout() {
     for protocol in ["raft", "multipaxos", "zab"] {
         for timeout in [100, 300] {
             let set = [format!("protocol={protocol}"), format!("election_timeout={timeout}ms")];
-            let after = report(&set.each_ref().map(String::as_str), Fault::new(AT, FaultKind::Kill));
+            let after = report(&set.each_ref().map(String::as_str), Fault::new(AT, FaultKind::PowerOff));
             assert!(is_within(after.leader_ns, timeout - 15, 2 * timeout + 30), "{protocol} {timeout}: {after:?}");
             let leader = after.leader_ns.expect("it was just looked at");
             assert!(is_within(after.gap_ns, leader / MS - 2, leader / MS + 35), "{protocol} {timeout}: {after:?}");
@@ -169,8 +169,7 @@ fn a_slow_link_adds_what_it_says_to_every_way_from_there() {
     let for_good = slow(None);
     assert_eq!((for_good.p99_back_ns, for_good.until_ns), (None, None), "{for_good:?}");
     let for_a_second = slow(Some(ms(1000)));
-    // The last late answers have left the period of one second.
-    assert!(is_within(for_a_second.p99_back_ns, 2000, 2100), "{for_a_second:?}");
+    assert!(is_within(for_a_second.p99_back_ns, 1000, 1050), "{for_a_second:?}");
 }
 
 #[test]

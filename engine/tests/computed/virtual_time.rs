@@ -201,11 +201,11 @@ fn beyond_its_limit_an_open_loop_does_not_flood_the_leader() {
 }
 
 #[test]
-fn lost_frames_delay_and_lose_nothing() {
+fn lost_packets_delay_frames_and_lose_none() {
     let outcome = measure(&["loss=0.05", "resend=40ms", "outstanding=16", "window=16"]);
     assert_eq!(outcome.recording.tally.unanswered, 0);
     assert!(outcome.recording.tally.completed > 500, "{:?}", outcome.recording.tally);
-    assert!(outcome.replicas.counters.dropped_frames > 0);
+    assert_eq!(outcome.replicas.counters.dropped_frames, 0);
     assert!(outcome.recording.response.max() > 2 * outcome.recording.response.value_at_quantile(0.5));
 }
 

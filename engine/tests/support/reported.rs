@@ -26,7 +26,7 @@ pub fn failover() -> Ran {
         run = { warmup = '300ms', duration = '5s' }
         [[faults]]
         at = '1s'
-        kind = 'kill'
+        kind = 'power-off'
         target = 'leader'
         for = '1s'",
     ))

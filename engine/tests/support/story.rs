@@ -30,6 +30,12 @@ impl Story {
         Self::run(&Desk::new(text), &["x.toml", "--check"], set)
     }
 
+    /// Returns a point with this value of an axis.
+    #[track_caller]
+    pub fn at(&self, axis: &str, value: &str) -> &PointResult {
+        self.points.iter().find(|point| point.axis(axis) == value).unwrap_or_else(|| panic!("no {axis}={value}"))
+    }
+
     #[track_caller]
     pub fn opens_with(&self, answer: &str) {
         assert!(self.answer.starts_with(answer), "{}", self.answer);

@@ -11,7 +11,7 @@ pub(super) fn no_majority(result: &PointResult, effects: &[Effect]) -> Option<Fo
     // Faults at the same time leave the same voters, and the last of them took the majority.
     let (index, voters) = lacking.min_by_key(|&(index, _)| (result.faults[index].at_ns, std::cmp::Reverse(index)))?;
     let group = effects.get(index).and_then(|effect| effect.group).map(|group| format!(" in group {group}"));
-    let (group, after) = (group.unwrap_or_default(), event(result, index));
+    let (group, after) = (group.unwrap_or_default(), event(result, effects, index));
     Some(Found {
         size: None,
         text: format!("no majority{group}: {} of {} voters were up after {after}", voters.up, voters.of),
@@ -20,7 +20,8 @@ pub(super) fn no_majority(result: &PointResult, effects: &[Effect]) -> Option<Fo
 
 pub(super) fn outage(result: &PointResult, effects: &[Effect]) -> Option<Found> {
     let found = effects.iter().enumerate().filter_map(|(index, effect)| Some((index, effect.outage.clone()?)));
-    longest(result, found, "no service").or_else(|| longest(result, longest_gap(result), "no service"))
+    longest(result, effects, found, "no service")
+        .or_else(|| longest(result, effects, longest_gap(result), "no service"))
 }
 
 pub(super) fn cut_off(result: &PointResult, effects: &[Effect]) -> Option<Found> {
@@ -35,7 +36,7 @@ pub(super) fn cut_off(result: &PointResult, effects: &[Effect]) -> Option<Found>
         let of = if outage.of.starts_with("writes") { "writes".into() } else { String::new() };
         Some((cause.unwrap_or(split), Outage { of, ..outage }))
     });
-    longest(result, outages, "no service on the small side")
+    longest(result, effects, outages, "no service on the small side")
 }
 
 /// Finds throughput that fell, unless commands were left unanswered anyway.
@@ -44,12 +45,12 @@ pub(super) fn fell(result: &PointResult, effects: &[Effect]) -> Option<Found> {
     let fallen = effects.iter().enumerate().filter(|(_, effect)| effect.fell && !is_told);
     let rates = fallen.filter_map(|(index, effect)| Some((index, effect.expected_per_s?, effect.completed_per_s?)));
     let (index, from, to) = rates.min_by(|a, b| a.2.total_cmp(&b.2))?;
-    let text = format!(
-        "throughput fell from {} to {} commands/s after {}",
-        thousands(from),
-        thousands(to),
-        event(result, index)
-    );
+    let (expected, completed, after) = (thousands(from), thousands(to), event(result, effects, index));
+    let text = if result.faults.iter().any(|fault| fault.kind == FaultName::Load.name()) {
+        format!("only {completed} of {expected} commands/s were answered after {after}")
+    } else {
+        format!("throughput fell from {expected} to {completed} commands/s after {after}")
+    };
     Some(Found { size: Some(1.0 - to / from), text })
 }
 
@@ -64,7 +65,12 @@ pub(super) fn unfinished(result: &PointResult, _: &[Effect]) -> Option<Found> {
 }
 
 /// Describes the longest of the outages that each fault began, and lists the next ones.
-fn longest(result: &PointResult, outages: impl IntoIterator<Item = (usize, Outage)>, head: &str) -> Option<Found> {
+fn longest(
+    result: &PointResult,
+    effects: &[Effect],
+    outages: impl IntoIterator<Item = (usize, Outage)>,
+    head: &str,
+) -> Option<Found> {
     const MAX_OTHERS: usize = 4;
     let mut outages = Vec::from_iter(outages);
     outages.sort_by_key(|(_, outage)| std::cmp::Reverse((outage.lasted, outage.length_ns)));
@@ -80,7 +86,7 @@ fn longest(result: &PointResult, outages: impl IntoIterator<Item = (usize, Outag
     let ahead_ns = result.faults[*index].at_ns.unwrap_or_default() as f64 - worst.at_ns as f64;
     let is_older = ahead_ns > (MIN_WAIT_NS + result.response_ns.p50) as f64 + usual_gap_ns(result);
     let when = if is_older { "from before" } else { "after" };
-    let text = format!("{head}{whom} for {}{end} {when} {}{others}", length(worst), event(result, *index));
+    let text = format!("{head}{whom} for {}{end} {when} {}{others}", length(worst), event(result, effects, *index));
     Some(Found { size: Some(worst.length_ns as f64 + f64::from(worst.lasted) * result.window_ns as f64), text })
 }
 
@@ -104,12 +110,14 @@ fn usual_gap_ns(result: &PointResult) -> f64 {
 }
 
 /// Describes a fault by the role that its target had when it began.
-fn event(result: &PointResult, index: usize) -> String {
+fn event(result: &PointResult, effects: &[Effect], index: usize) -> String {
     let fault = &result.faults[index];
     let elections = result.events.iter().filter(|event| event.kind == "leader" && Some(event.at_ns) <= fault.at_ns);
     let leader = elections.max_by_key(|event| event.at_ns).map(|event| event.node);
     let replicas = result.leaders.as_ref().map_or(usize::MAX, |leaders| leaders.start.len());
+    let subject = effects.get(index).map_or("", |effect| &effect.subject);
     let whom = match fault.target {
+        _ if !subject.is_empty() => subject,
         Some(target) if target as usize >= replicas => "a client",
         target if target != leader || result.leaders_if_led().is_none() => "a replica",
         _ if ["", "1"].contains(&&*result.axis("groups")) => "the leader",
@@ -120,11 +128,17 @@ fn event(result: &PointResult, index: usize) -> String {
         Some(FaultName::Restart) => format!("{whom} restarted"),
         Some(FaultName::Pause) => format!("{whom} stood still"),
         Some(FaultName::Partition) => format!("{whom} was cut off"),
+        Some(FaultName::SlowDisk) if !subject.is_empty() => format!("the disk of {whom} was slowed"),
+        Some(FaultName::SlowLink) if !subject.is_empty() => format!("the link of {whom} was slowed"),
         Some(FaultName::SlowDisk) => format!("{whom}'s disk was slowed"),
         Some(FaultName::SlowLink) => format!("{whom}'s link was slowed"),
         Some(FaultName::Slow) => format!("{whom} was slowed"),
         Some(FaultName::Transfer) => format!("{whom} was asked to hand over"),
         Some(FaultName::Split) => "the split".to_owned(),
+        Some(FaultName::PowerOff) => format!("{whom} lost its power"),
+        Some(FaultName::Cut) => format!("{whom} was cut"),
+        Some(FaultName::Loss) => format!("{whom} began to lose packets"),
+        Some(FaultName::Load) => "the load changed".to_owned(),
         _ if is_change(fault) => "a change of members began".to_owned(),
         _ => format!("the fault {}", fault.kind),
     };

@@ -123,13 +123,13 @@ fn measure(
     let config = out.join(plan.config.file_name().unwrap_or_default()).with_extension("toml");
     let text = bundled::read(plan.config).map_err(|error| failure(plan.config, io::Error::other(error)))?;
     fs::create_dir_all(out).and_then(|()| fs::write(&config, &*text)).map_err(|source| failure(&config, source))?;
+    let [base, new] = [0, 1].map(|side| Kept::of(plan.programs[side], &out.join(format!("{}-program", SIDES[side]))));
+    let programs = [base?, new?];
     // The question changes no measurement, and the base may not know it.
     let configs = [out.join("single-runs").join(config.file_name().unwrap_or_default()), config];
     let written =
         fs::create_dir_all(out.join("single-runs")).and_then(|()| fs::write(&configs[0], without_question(&text)));
     written.map_err(|source| failure(&configs[0], source))?;
-    let [base, new] = [0, 1].map(|side| Kept::of(plan.programs[side], &out.join(format!("{}-program", SIDES[side]))));
-    let programs = [base?, new?];
     let begun = Instant::now();
     for (turn, [repetition, point, side]) in order(plan.points, plan.repetitions).enumerate() {
         if !plan.quiet {

@@ -152,7 +152,15 @@ impl PointResult {
 fn explains(fault: &FaultLine, warning: &str) -> bool {
     let cuts_off = matches!(
         FaultName::named(&fault.kind),
-        Some(FaultName::Kill | FaultName::Restart | FaultName::Pause | FaultName::Partition | FaultName::Split)
+        Some(
+            FaultName::Kill
+                | FaultName::PowerOff
+                | FaultName::Restart
+                | FaultName::Pause
+                | FaultName::Partition
+                | FaultName::Cut
+                | FaultName::Split
+        )
     );
     match code_of(warning) {
         "leader_changed" => fault.leader_ns.is_some(),

@@ -1,6 +1,6 @@
 //! The coordinators of one client: those of its users' attempts, and those that complete other clients' transactions.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use quorumbench_protocols::commit::{
     Call, Command, Coordinator, Participant, Plan, Reason, Reply, Scope, TxnId, Verdict,
@@ -13,12 +13,12 @@ use crate::load::bank::encode;
 use crate::measure::TransactionRecording;
 use crate::spec::Transactions;
 
-/// Runs and measures transactions. The caller takes `calls` and `answered` in each turn.
+/// Runs and measures transactions. The caller takes `calls` and `dismissed` in each turn.
 #[derive(Debug)]
 pub(super) struct Coordinators {
     pub(super) calls: Vec<(Participant, Call)>,
-    /// Users who have their final answer.
-    pub(super) answered: Vec<User>,
+    /// Users who have their final answer (true), or have given up.
+    pub(super) dismissed: Vec<(User, bool)>,
     pub(super) recording: TransactionRecording,
     is_traced: bool,
     settings: Transactions,
@@ -27,6 +27,8 @@ pub(super) struct Coordinators {
     running: BTreeMap<TxnId, Running>,
     /// Timeouts, in order of time.
     timers: VecDeque<(Nanos, TxnId)>,
+    /// The times at which the users of attempts give up, if there is a limit.
+    expiries: BTreeSet<(Nanos, TxnId)>,
     users: Users,
     /// The commands of the coordinator that took the last step.
     commands: Vec<(Participant, Command)>,
@@ -37,6 +39,8 @@ struct Running {
     coordinator: Coordinator,
     /// The user, until the verdict; `None` in a recovery.
     user: Option<User>,
+    /// The attempt is this client's own, and the transcript lacks its verdict.
+    owes_verdict: bool,
     /// The attempt is measured.
     counts: bool,
     /// The intended start of a user who counts, once this attempt has given the final answer.
@@ -52,20 +56,27 @@ impl Coordinators {
     pub(super) fn new(settings: Transactions, client: NodeId, prng: Prng, is_traced: bool) -> Self {
         Self {
             calls: Vec::new(),
-            answered: Vec::new(),
+            dismissed: Vec::new(),
             recording: TransactionRecording::default(),
             is_traced,
             settings,
             next: TxnId { owner: client.0, number: 0 },
             running: BTreeMap::new(),
             timers: VecDeque::new(),
+            expiries: BTreeSet::new(),
             users: Users::new(settings, prng),
             commands: Vec::new(),
         }
     }
 
-    /// Begins an attempt.
+    /// Begins an attempt, unless the user has waited too long already.
     pub(super) fn begin(&mut self, now: Nanos, user: User, plan: Plan) {
+        if user.expires_at <= now {
+            return self.dismissed.push((user, false));
+        }
+        if user.expires_at < Nanos::NEVER {
+            self.expiries.insert((user.expires_at, self.next));
+        }
         let coordinator = Coordinator::begin(self.settings.rules, plan, now, &mut self.commands);
         self.run(now, self.next, coordinator, Some(user));
         self.next.number += 1;
@@ -93,6 +104,20 @@ impl Coordinators {
         self.after_step(now, txn);
     }
 
+    /// Gives up the users who have waited too long. Their attempts run on.
+    pub(super) fn expire(&mut self, now: Nanos) {
+        while let Some(&(_, txn)) = self.expiries.first().filter(|&&(at, _)| at <= now) {
+            self.expiries.pop_first();
+            let user = self.running.get_mut(&txn).and_then(|running| running.user.take());
+            self.dismissed.extend(user.map(|user| (user, false)));
+        }
+    }
+
+    /// Returns the user who waits for an attempt.
+    pub(super) fn user_of(&mut self, txn: TxnId) -> Option<&mut User> {
+        self.running.get_mut(&txn)?.user.as_mut()
+    }
+
     /// Begins the retries and fires the timeouts that are due.
     pub(super) fn on_time(&mut self, now: Nanos) {
         while let Some((user, plan)) = self.users.take_due(now) {
@@ -118,6 +143,7 @@ impl Coordinators {
     pub(super) fn forget(&mut self) -> Vec<User> {
         self.next = TxnId { owner: self.next.owner + LIFE, number: 0 };
         self.timers.clear();
+        self.expiries.clear();
         let pausing = std::iter::from_fn(|| self.users.take_due(Nanos::NEVER)).map(|(user, _)| user);
         std::mem::take(&mut self.running).into_values().filter_map(|running| running.user).chain(pausing).collect()
     }
@@ -130,7 +156,8 @@ impl Coordinators {
     }
 
     pub(super) fn deadline(&self) -> Nanos {
-        self.timers.front().map_or(Nanos::NEVER, |&(at, _)| at).min(self.users.next_at())
+        let timers = self.timers.front().into_iter().chain(self.expiries.first());
+        timers.map(|&(at, _)| at).fold(self.users.next_at(), Nanos::min)
     }
 
     pub(super) fn unsettled(&self) -> impl ExactSizeIterator<Item = TxnId> {
@@ -139,7 +166,9 @@ impl Coordinators {
 
     fn run(&mut self, now: Nanos, txn: TxnId, coordinator: Coordinator, user: Option<User>) {
         let counts = user.is_some_and(|user| user.counts);
-        self.running.insert(txn, Running { coordinator, user, counts, answered: None, locked: Vec::new() });
+        let owes_verdict = user.is_some();
+        self.running
+            .insert(txn, Running { coordinator, user, owes_verdict, counts, answered: None, locked: Vec::new() });
         self.set_timer(now, txn);
         self.after_step(now, txn);
     }
@@ -173,8 +202,12 @@ impl Coordinators {
         {
             if self.users.on_verdict(now, user, (verdict, &running.coordinator), counts) {
                 running.answered = user.counts.then_some(user.intended);
-                self.answered.push(user);
+                self.dismissed.push((user, true));
             }
+            self.expiries.remove(&(user.expires_at, txn));
+        }
+        // The transcript gets the verdict at once, because the client or the run may end before the attempt does.
+        if let Some(verdict) = verdict.filter(|_| std::mem::take(&mut running.owes_verdict)) {
             self.note(|| Note::Verdict(txn, verdict));
         }
         if is_settled {

@@ -11,11 +11,11 @@ use quorumbench_protocols::commit::{Command, Scheme, TxnId};
 use quorumbench_protocols::{Frame, Nanos, NodeId, Prng};
 
 use super::lane::Lane;
-use super::{CHUNK_BYTES, Pace, Shared, Stage, TURN_COMMANDS};
+use super::{CHUNK_BYTES, Pace, Setback, Shared, Stage, TURN_COMMANDS};
 use crate::check::transactions::Note;
 use crate::load::Transfers;
 use crate::load::bank::{BankCommand, BankResult, decode, encode};
-use crate::load::batch::BatchHead;
+use crate::load::batch::{BatchHead, Commands};
 use crate::load::request::Request;
 use crate::measure::Ending;
 use crate::spec::{Point, Transactions};
@@ -36,6 +36,8 @@ pub(crate) struct TransactionManager {
     /// The client's share of a leader's window. With that many batches in flight, only full ones are sent.
     window: usize,
     recheck_ns: u64,
+    /// The time after which a user gives up; `u64::MAX` without a limit.
+    timeout_ns: u64,
     /// The time of the next poll for undecided transactions; never for a scheme without any.
     poll_at: Nanos,
     /// Open loop: set if the last turn reached the limit in flight.
@@ -86,6 +88,7 @@ impl TransactionManager {
             groups: vec![Group::default(); point.cluster.groups.into()],
             window: point.batch.window.div_ceil(point.load.clients),
             recheck_ns: settings.recheck.as_nanos() as u64,
+            timeout_ns: point.load.timeout.map_or(u64::MAX, |timeout| timeout.as_nanos() as u64),
             poll_at: if settings.rules.scheme == Scheme::None { Nanos::NEVER } else { Nanos::ZERO },
             is_full: false,
             chunk: BytesMut::new(),
@@ -98,6 +101,7 @@ impl TransactionManager {
             inbox.clear();
         }
         if self.is_running() {
+            self.coordinators.expire(now);
             inbox.iter().for_each(|frame| self.on_frame(now, frame));
         }
         self.is_running()
@@ -106,10 +110,10 @@ impl TransactionManager {
     /// Answers users, admits new ones, and sends the commands of all coordinators.
     pub(super) fn load(&mut self, now: Nanos, lanes: &mut [Lane], shared: &mut Shared) {
         self.coordinators.on_time(now);
-        let mut answered = std::mem::take(&mut self.coordinators.answered);
-        answered.drain(..).for_each(|user| dismiss(now, user, true, shared));
-        self.coordinators.answered = answered;
+        self.count_setbacks(now, shared);
+        self.dismiss_all(now, shared);
         self.admit(now, shared);
+        self.dismiss_all(now, shared);
         for (to, call) in self.coordinators.calls.drain(..) {
             let group = &mut self.groups[usize::from(to)];
             let queue =
@@ -128,6 +132,7 @@ impl TransactionManager {
     /// Forgets everything but the measurements, as a process that is killed does. Its users get no answer.
     pub(super) fn forget(&mut self, now: Nanos, shared: &mut Shared) {
         self.groups.fill(Group::default());
+        self.dismiss_all(now, shared);
         self.coordinators.forget().into_iter().for_each(|user| dismiss(now, user, false, shared));
     }
 
@@ -182,6 +187,28 @@ impl TransactionManager {
         }
     }
 
+    fn dismiss_all(&mut self, now: Nanos, shared: &mut Shared) {
+        self.coordinators.dismissed.drain(..).for_each(|(user, answered)| dismiss(now, user, answered, shared));
+    }
+
+    /// Marks the users whose commands were refused or sent again. Each counts once.
+    fn count_setbacks(&mut self, now: Nanos, shared: &mut Shared) {
+        for (setback, body) in shared.setbacks.drain(..) {
+            let (Some(head), Stage::Loading { recorder, .. }) = (BatchHead::read(&body), &mut shared.stage) else {
+                continue;
+            };
+            let mut commands = Commands::new(&head, &body);
+            while let Some(command) = commands.next_command() {
+                let Some(BankCommand::Call(call)) = decode(command).next() else { continue };
+                let Some(user) = self.coordinators.user_of(call.txn) else { continue };
+                user.setbacks.refused |= setback == Setback::Refused;
+                if setback == Setback::Resent && !std::mem::replace(&mut user.setbacks.resent, true) {
+                    recorder.resent_commands(now, 1);
+                }
+            }
+        }
+    }
+
     /// Begins the transactions of the users who are due.
     fn admit(&mut self, now: Nanos, shared: &mut Shared) {
         let Stage::Loading { pace, recorder, window, .. } = &mut shared.stage else { return };
@@ -198,7 +225,7 @@ impl TransactionManager {
             recorder.late(intended, self.is_full.into());
             recorder.sent(now, 1);
             shared.in_flight += 1;
-            let user = User::new(intended, now, window.contains(intended));
+            let user = User::new(intended, now, window.contains(intended), self.timeout_ns);
             self.coordinators.recording.counts.users += u64::from(user.counts);
             self.coordinators.begin(now, user, self.transfers.draw());
         }
@@ -254,6 +281,7 @@ fn dismiss(now: Nanos, user: User, answered: bool, shared: &mut Shared) {
         recorder.gave_up(now, user.intended, user.began, 1);
     }
     if shared.keeps_fates {
-        recorder.ended(now, shared.options.id, user.began, 1, Ending { answered, refused: false, writes: true });
+        let ending = Ending { answered, refused: user.setbacks.refused, writes: true, reads: false };
+        recorder.ended(now, shared.options.id, user.began, 1, ending);
     }
 }

@@ -17,8 +17,18 @@ pub(super) struct User {
     pub(super) began: Nanos,
     /// The user was to begin in the window.
     pub(super) counts: bool,
+    /// The time at which the user gives up; [`Nanos::NEVER`] without a limit.
+    pub(super) expires_at: Nanos,
+    pub(super) setbacks: Setbacks,
     refusals: u32,
     is_blocked: bool,
+}
+
+/// The setbacks of the batches that held a user's commands.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Setbacks {
+    pub(super) refused: bool,
+    pub(super) resent: bool,
 }
 
 /// The users who have no attempt under way.
@@ -34,8 +44,9 @@ pub(super) struct Users {
 const MAX_DOUBLINGS: u32 = 5;
 
 impl User {
-    pub(super) fn new(intended: Nanos, began: Nanos, counts: bool) -> Self {
-        Self { intended, began, counts, refusals: 0, is_blocked: false }
+    pub(super) fn new(intended: Nanos, began: Nanos, counts: bool, timeout_ns: u64) -> Self {
+        let expires_at = intended.later(timeout_ns);
+        Self { intended, began, counts, expires_at, setbacks: Setbacks::default(), refusals: 0, is_blocked: false }
     }
 }
 
@@ -75,7 +86,8 @@ impl Users {
         counts.retries += weight;
         user.refusals += 1;
         self.arrivals += 1;
-        self.waiting.insert((now + self.prng.below(2 * mean_ns), self.arrivals), (user, coordinator.plan().clone()));
+        let at = user.expires_at.min(now + self.prng.below(2 * mean_ns));
+        self.waiting.insert((at, self.arrivals), (user, coordinator.plan().clone()));
         false
     }
 

@@ -3,13 +3,15 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use quorumbench_protocols::NodeId;
+use quorumbench_protocols::{NodeId, PeerSet};
 
+use super::done::Done;
+use super::offer::Offer;
+use super::recovery::{Aftermath, Demand};
 use super::report::FaultReport;
 use crate::cluster::event::{Event, EventKind, voters_up};
-use crate::cluster::orders::Sides;
 use crate::measure::{BIN_NS, Effect, MIN_WAIT_NS, Outage, SLICE_NS, Stream, Timeline, Window};
-use crate::spec::{Arrival, FaultKind, Point, ReadsMode};
+use crate::spec::{Arrival, Fault, FaultKind, Point, ReadsMode};
 
 /// The measurements from which effects are found.
 pub(in crate::cluster) struct Evidence<'a> {
@@ -18,8 +20,9 @@ pub(in crate::cluster) struct Evidence<'a> {
     pub(in crate::cluster) timeline: &'a Timeline,
     pub(in crate::cluster) events: &'a [Event],
     pub(in crate::cluster) faults: &'a [FaultReport],
-    /// The sides of each fault that is a split.
-    pub(in crate::cluster) sides: &'a [Option<Sides>],
+    pub(in crate::cluster) done: &'a [(Fault, Done)],
+    /// `None` in a closed loop.
+    pub(in crate::cluster) offer: Option<&'a Offer>,
     /// For each replica of a store, the writes that it has of each replica; empty lists for other protocols.
     pub(in crate::cluster) writes: &'a [&'a [u64]],
 }
@@ -34,8 +37,10 @@ struct Wait {
 impl Evidence<'_> {
     /// Returns the effect of each fault.
     pub(in crate::cluster) fn effects(&self) -> Vec<Effect> {
-        let usual_trip_ns = self.timeline.p99(0..(self.first_start() / SLICE_NS) as usize).unwrap_or_default();
-        let expected_per_s = self.expected_per_s();
+        let usual_p99_ns = self.timeline.p99(0..(self.first_start() / SLICE_NS) as usize);
+        let usual_trip_ns = usual_p99_ns.unwrap_or(4 * self.point.longest_way().as_nanos() as u64);
+        let baseline_per_s =
+            self.span(0..self.first_start(), &[]).filter(|span| span.completed > 0).map(|span| span.per_second());
         let mut begun = vec![Vec::new(); self.faults.len()];
         let mut cut_off = begun.clone();
         for wait in self.unusual_waits() {
@@ -50,21 +55,49 @@ impl Evidence<'_> {
         let effect = |index: usize| {
             let Some(at) = self.start(index) else { return Effect::default() };
             let slowest = self.slowest(index, &outages);
+            let during = slowest.as_ref().map_or(at..self.next_start(at), |span| span.during.clone());
+            let offered_per_s = self.offer.map(|offer| offer.per_second(during));
+            let (fault, done) = &self.done[index];
             Effect {
                 outage: outages[index].clone(),
                 cut_off: self.outage(&cut_off[index]),
-                expected_per_s,
+                expected_per_s: offered_per_s.or(baseline_per_s),
+                usual_p99_ns,
                 // More than an open loop offers is only the backlog of an outage.
-                completed_per_s: slowest
-                    .map(|span| span.per_second().min(self.point.load.arrival.rate().unwrap_or(f64::MAX))),
-                fell: slowest
-                    .zip(expected_per_s)
-                    .is_some_and(|(span, expected)| self.is_short_of(span, expected, usual_trip_ns)),
+                completed_per_s: slowest.as_ref().map(|span| span.per_second().min(offered_per_s.unwrap_or(f64::MAX))),
+                fell: slowest.is_some_and(|span| self.is_short(&span, baseline_per_s, usual_trip_ns)),
+                subject: done.subject(fault, self.point),
                 group: voters.iter().rfind(|state| state.from_ns <= at.cast_signed()).and_then(|state| state.group),
                 lost: self.lost(index),
             }
         };
         (0..self.faults.len()).map(effect).collect()
+    }
+
+    /// Returns the report of a fault with the times of recovery, and with its dip.
+    pub(in crate::cluster) fn with_recovery(&self, index: usize, effects: &[Effect]) -> FaultReport {
+        let (report, effect) = (self.faults[index], &effects[index]);
+        let (Some(at), Some(per_s)) = (self.start(index), effect.expected_per_s) else { return report };
+        let earlier = effects.iter().enumerate().filter(|&(other, _)| self.start(other) <= Some(at));
+        let outages = earlier.filter_map(|(_, effect)| effect.outage.as_ref());
+        let offered = |during| self.offer.map_or(per_s, |offer| offer.per_second(during));
+        let aftermath = Aftermath {
+            timeline: self.timeline,
+            scope: at..self.next_start(at),
+            undone: self.end(index),
+            outages: outages.filter(|outage| outage.at_ns + outage.length_ns > at).collect(),
+            trip_ns: effect.usual_p99_ns.unwrap_or(4 * self.point.longest_way().as_nanos() as u64),
+            demand: match self.point.load.arrival {
+                Arrival::Closed { outstanding } => Demand::Closed { per_s, outstanding },
+                _ => Demand::Open(&offered),
+            },
+        };
+        FaultReport {
+            throughput_back_ns: aftermath.throughput_back_ns(),
+            p99_back_ns: effect.usual_p99_ns.and_then(|usual_ns| aftermath.p99_back_ns(usual_ns)),
+            dip_percent: aftermath.dip_percent(),
+            ..report
+        }
     }
 
     /// Returns the waits that outlast the window, span an election, or are twice as long as any before the first fault.
@@ -89,12 +122,8 @@ impl Evidence<'_> {
     /// Returns the split on whose small side a client waited.
     fn cut_off_by(&self, wait: &Wait) -> Option<usize> {
         (0..self.faults.len()).find(|&index| {
-            let fault = &self.faults[index];
-            let (Some(sides), Some(split), Some(at)) = (self.sides[index], fault.split, self.start(index)) else {
-                return false;
-            };
-            let is_targets_small = sides.replicas.len() == split.small.replicas;
-            let is_small = sides.is_with_target(NodeId(wait.stream.client)) == is_targets_small;
+            let (Some(sides), Some(at)) = (self.done[index].1.sides, self.start(index)) else { return false };
+            let is_small = sides.is_with_target(NodeId(wait.stream.client)) == sides.is_small;
             is_small && wait.during.end > at && wait.during.start < self.end(index)
         })
     }
@@ -154,43 +183,44 @@ impl Evidence<'_> {
         if names == ["commands"] { "some commands".to_owned() } else { names.join(" ") }
     }
 
-    fn expected_per_s(&self) -> Option<f64> {
-        let before = self.span(0..self.first_start(), &[]).filter(|span| span.completed > 0);
-        self.point.load.arrival.rate().or(before.map(Span::per_second))
-    }
-
     /// Returns the time with less throughput: that in which a fault lasts, or that from its end to the next fault.
     fn slowest(&self, index: usize, outages: &[Option<Outage>]) -> Option<Span> {
         let at = self.start(index)?;
-        let starts = (0..self.faults.len()).filter_map(|other| self.start(other));
-        let next = starts.filter(|&other| other > at).min().unwrap_or(self.window.length_ns());
+        let next = self.next_start(at);
         let outages = outages.iter().flatten().map(|outage| outage.at_ns..outage.at_ns + outage.length_ns);
         let outages: Vec<Range<u64>> = outages.filter(|outage| outage.start < next && outage.end > at).collect();
         let end = self.end(index).min(next);
-        let spans = [at..end, end..next].into_iter().filter_map(|during| self.span(during, &outages));
-        spans.min_by(|a, b| a.per_second().total_cmp(&b.per_second()))
+        let spans: Vec<Span> =
+            [at..end, end..next].into_iter().filter_map(|during| self.span(during, &outages)).collect();
+        // A change of the load is judged by the time in which it lasts.
+        let judged = if let FaultKind::Load { .. } = self.faults[index].kind { 1 } else { 2 };
+        spans.into_iter().take(judged).min_by(|a, b| a.per_second().total_cmp(&b.per_second()))
     }
 
-    /// Counts the answers in a time, outside of `outages`; `None` if too little of it is left.
+    /// Counts the commands in a time, outside of `outages`; `None` if too little of it is left.
     fn span(&self, during: Range<u64>, outages: &[Range<u64>]) -> Option<Span> {
         let bins = (during.start.div_ceil(BIN_NS)..during.end / BIN_NS)
             .filter(|bin| !outages.iter().any(|outage| (outage.start..outage.end - BIN_NS).contains(&(bin * BIN_NS))));
-        let mut span = Span::default();
+        let mut span = Span { during, ..Span::default() };
         for bin in bins {
             span.completed += u64::from(self.timeline.bins()[bin as usize].completed);
+            span.due += u64::from(self.timeline.due(bin as usize));
             span.length_ns += BIN_NS;
         }
         (span.length_ns >= MIN_SPAN_NS).then_some(span)
     }
 
-    /// Returns whether a span has clearly fewer answers than this rate gives. Those in flight at its edges count for it.
-    fn is_short_of(&self, span: Span, expected_per_s: f64, usual_trip_ns: u64) -> bool {
-        let expected = expected_per_s * span.length_ns as f64 / 1e9;
-        let in_flight = match self.point.load.arrival {
-            Arrival::Closed { outstanding } => outstanding as f64,
-            _ => expected_per_s * usual_trip_ns as f64 / 1e9,
+    /// Returns whether a span has clearly fewer answers than were due, or than a closed loop's baseline gives. Those in flight
+    /// at its edges count for it.
+    fn is_short(&self, span: &Span, baseline_per_s: Option<f64>, usual_trip_ns: u64) -> bool {
+        let (expected, in_flight) = match self.point.load.arrival {
+            Arrival::Closed { outstanding } => {
+                (baseline_per_s.unwrap_or_default() * span.length_ns as f64 / 1e9, outstanding as f64)
+            }
+            _ => (span.due as f64, span.due as f64 * usual_trip_ns as f64 / span.length_ns as f64),
         };
-        expected - span.completed as f64 > (0.1 * expected).max(4.0 * expected.sqrt() + in_flight)
+        let by_chance = 4.0 * if self.offer.is_some() { in_flight + 1.0 } else { expected }.sqrt();
+        expected - span.completed as f64 > (0.1 * expected).max(by_chance + in_flight)
     }
 
     /// Returns the writes that a replica of a store took with it, if this fault killed it for good.
@@ -198,14 +228,18 @@ impl Evidence<'_> {
         if !self.point.cluster.protocol.merges() {
             return None;
         }
-        let dead = |fault: &FaultReport| {
-            let is_final = fault.kind == FaultKind::Kill && fault.at_ns.is_some() && fault.until_ns.is_none();
-            fault.node.filter(|_| is_final).map(|node| node.0 as usize)
+        let dead = |index: usize| {
+            let fault = &self.faults[index];
+            let is_final = fault.kind.keeps_down() && fault.at_ns.is_some() && fault.until_ns.is_none();
+            if is_final { self.done[index].1.hit.replicas } else { PeerSet::EMPTY }
         };
-        let Some(origin) = dead(&self.faults[index]) else { return Some(0) };
-        let has = |replica: usize| self.writes[replica].get(origin).copied().unwrap_or_default();
-        let survivors = (0..self.writes.len()).filter(|&id| self.faults.iter().all(|fault| dead(fault) != Some(id)));
-        Some(has(origin).saturating_sub(survivors.map(has).max().unwrap_or_default()))
+        let survivors = (0..self.faults.len()).map(dead).fold(PeerSet::first(self.writes.len()), PeerSet::minus);
+        let lost = |origin: NodeId| {
+            let has =
+                |replica: NodeId| self.writes[replica.0 as usize].get(origin.0 as usize).copied().unwrap_or_default();
+            has(origin).saturating_sub(survivors.iter().map(has).max().unwrap_or_default())
+        };
+        Some(dead(index).iter().map(lost).sum())
     }
 
     /// Returns the start of a fault, if it is within the window.
@@ -216,6 +250,12 @@ impl Evidence<'_> {
     /// Returns the end of a fault, or that of the window.
     fn end(&self, index: usize) -> u64 {
         self.faults[index].until_ns.map_or(u64::MAX, |at| at.max(0).cast_unsigned()).min(self.window.length_ns())
+    }
+
+    /// Returns the start of the first fault after a time, or the end of the window.
+    fn next_start(&self, at: u64) -> u64 {
+        let starts = (0..self.faults.len()).filter_map(|index| self.start(index));
+        starts.filter(|&start| start > at).min().unwrap_or(self.window.length_ns())
     }
 
     fn first_start(&self) -> u64 {
@@ -229,15 +269,17 @@ impl Wait {
     }
 }
 
-/// Answers in some time.
-#[derive(Clone, Copy, Default)]
+/// The commands of some time, outside of its outages.
+#[derive(Default)]
 struct Span {
+    during: Range<u64>,
     completed: u64,
+    due: u64,
     length_ns: u64,
 }
 
 impl Span {
-    fn per_second(self) -> f64 {
+    fn per_second(&self) -> f64 {
         self.completed as f64 * 1e9 / self.length_ns as f64
     }
 }

@@ -4,14 +4,14 @@ use std::ops::ControlFlow;
 use std::thread;
 use std::time::Duration;
 
-use quorumbench_protocols::{Nanos, NodeId};
+use quorumbench_protocols::{Frame, Head, Nanos, NodeId, PeerSet};
 use quorumbench_transports::Transport;
 use quorumbench_transports::shape::Faulty;
 
 use crate::cluster::control::LOOK_NS;
 use crate::cluster::event::EventKind;
 use crate::cluster::log::Log;
-use crate::cluster::orders::{Order, Shared, Sides};
+use crate::cluster::orders::{Links, Order, Shared, Sides};
 use crate::cluster::replica::Replica;
 use crate::spec::FaultKind;
 
@@ -20,10 +20,14 @@ use crate::spec::FaultKind;
 pub(crate) struct ActiveFaults {
     /// Takes no turns.
     pub(crate) paused: bool,
+    /// Has lost its power: it is paused until it is told to die.
+    is_off: bool,
     /// Loses all frames, whatever the sides.
     isolated: bool,
     /// Loses frames from and to the other side.
     sides: Option<Sides>,
+    /// Loses frames over these links.
+    cuts: Vec<Links>,
     /// Extra delay of outgoing frames.
     pub(crate) link_extra: Duration,
     /// Extra time of each sync.
@@ -47,13 +51,14 @@ impl ActiveFaults {
     /// Carries out an order to replica `id`, which has got `received` bytes so far. Returns the event to record.
     pub(crate) fn follow(
         &mut self,
+        now: Nanos,
         order: Order,
         id: NodeId,
         replica: &mut dyn Replica,
         received: u64,
     ) -> Option<EventKind> {
         match order {
-            Order::Die => return Some(EventKind::Killed),
+            Order::Die => return (!self.is_off).then_some(EventKind::Killed),
             Order::Transfer { to } => {
                 replica.transfer(NodeId(to));
                 return Some(EventKind::Transfer);
@@ -61,12 +66,22 @@ impl ActiveFaults {
             Order::Fault { kind, on } => return self.switch(kind, on, received),
             Order::Split(sides) => {
                 self.sides = Some(sides);
+                let all = PeerSet::first(PeerSet::CAPACITY);
+                replica.begin_split(
+                    now,
+                    if sides.replicas.contains(id) { sides.replicas } else { all.minus(sides.replicas) },
+                );
                 return (sides.target == id).then_some(EventKind::Split { side: sides.replicas });
             }
             Order::Join => {
                 self.sides = None;
                 self.received = received;
-                replica.follow_uncommitted();
+                replica.end_split(now);
+            }
+            Order::Cut { links, on: true } => self.cuts.push(links),
+            Order::Cut { links, on: false } => {
+                self.cuts.iter().position(|cut| *cut == links).map(|index| self.cuts.remove(index));
+                self.received = received;
             }
             Order::Reconfigure(wanted) => replica.approach(wanted),
             Order::CatchUp { slot } => self.behind.push(CatchUpTarget { slot, received: self.received }),
@@ -81,9 +96,10 @@ impl ActiveFaults {
         reached.map(|target| EventKind::CaughtUp { slot: target.slot, bytes: received - target.received }).collect()
     }
 
-    /// Returns whether frames between replica `id` and another node are lost.
-    pub(crate) fn loses(&self, id: NodeId, other: NodeId) -> bool {
-        self.isolated || self.sides.is_some_and(|sides| sides.separates(id, other))
+    /// Returns whether frames from one node to another are lost, if this replica is one of the two.
+    pub(crate) fn loses(&self, from: NodeId, to: NodeId) -> bool {
+        let is_split = self.sides.is_some_and(|sides| sides.separates(from, to));
+        self.isolated || is_split || self.cuts.iter().any(|cut| cut.includes(from, to))
     }
 
     fn switch(&mut self, kind: FaultKind, on: bool, received: u64) -> Option<EventKind> {
@@ -98,11 +114,8 @@ impl ActiveFaults {
             FaultKind::SlowLink { extra } => self.link_extra = if on { extra } else { Duration::ZERO },
             FaultKind::SlowDisk { extra } => self.disk_extra = if on { extra } else { Duration::ZERO },
             FaultKind::Slow { factor } => self.slowdown = if on { factor.saturating_sub(1) } else { 0 },
-            FaultKind::Kill
-            | FaultKind::Restart
-            | FaultKind::Transfer
-            | FaultKind::Split { .. }
-            | FaultKind::Reconfigure { .. } => {}
+            FaultKind::PowerOff => (self.paused, self.is_off) = (on, on),
+            _ => {}
         }
         Some(EventKind::of_fault(kind, on))
     }
@@ -117,12 +130,21 @@ pub(crate) struct FaultInjector<'a> {
     faults: ActiveFaults,
     /// Sleep still owed to reach the slowdown factor; negative after sleeping too long.
     rest_ns: i64,
+    /// Bytes of the frames received. The transport's own count has more, such as the probes of a new QUIC connection.
+    received: u64,
 }
 
 impl<'a> FaultInjector<'a> {
     pub(crate) fn new(id: NodeId, transport: &'a mut (dyn Transport + 'a), shared: &'a Shared) -> Self {
-        let faults = ActiveFaults { received: transport.counters().received_bytes, ..ActiveFaults::default() };
-        Self { id, shared, link: Faulty::new(transport, shared.control.clock()), faults, rest_ns: 0 }
+        let link = Faulty::new(transport, shared.control.clock());
+        Self { id, shared, link, faults: ActiveFaults::default(), rest_ns: 0, received: 0 }
+    }
+
+    /// Counts the frames of the next turn, in a run with faults.
+    pub(crate) fn count(&mut self, inbox: &[Frame]) {
+        if self.shared.status.is_some() {
+            self.received += inbox.iter().map(|frame| (Head::BYTES + frame.body.len()) as u64).sum::<u64>();
+        }
     }
 
     /// Carries out the orders received since the last turn, and waits for more while the replica is paused. Breaks if the
@@ -132,17 +154,21 @@ impl<'a> FaultInjector<'a> {
             match self.shared.orders.take() {
                 Some(order) => self.follow(order, replica, log.as_deref_mut())?,
                 None if self.faults.paused && !self.shared.control.stopped() => thread::sleep(PAUSE),
+                None if self.faults.is_off => return ControlFlow::Break(()),
                 None => return ControlFlow::Continue(()),
             }
         }
     }
 
     fn follow(&mut self, order: Order, replica: &mut dyn Replica, log: Option<&mut Log>) -> ControlFlow<()> {
-        if let Some(kind) = self.faults.follow(order, self.id, replica, self.link.counters().received_bytes) {
+        if let Some(kind) =
+            self.faults.follow(self.shared.control.clock().now(), order, self.id, replica, self.received)
+        {
             self.shared.control.note(kind, self.id);
         }
         let others = (0..self.shared.nodes as u32).map(NodeId).filter(|&other| other != self.id);
-        self.link.cut_off(others.filter(|&other| self.faults.loses(self.id, other)));
+        let unreached = others.clone().filter(|&other| self.faults.loses(self.id, other)).collect();
+        self.link.cut_directions(unreached, others.filter(|&other| self.faults.loses(other, self.id)).collect());
         self.link.delay(self.faults.link_extra);
         if let Some(log) = log {
             log.slow_down(self.faults.disk_extra);
@@ -164,7 +190,7 @@ impl<'a> FaultInjector<'a> {
             let status = replica.status();
             *published.lock() = status;
             if !self.faults.behind.is_empty() {
-                for kind in self.faults.catch_up(status.delivered, self.link.counters().received_bytes) {
+                for kind in self.faults.catch_up(status.delivered, self.received) {
                     self.shared.control.note(kind, self.id);
                 }
             }

@@ -1,13 +1,18 @@
 //! Faults of a measured cluster: their schedule, their injection into replicas, and their effects.
 
+mod done;
 mod effects;
 mod inject;
+mod offer;
 mod pacing;
 mod plan;
+mod recovery;
 mod report;
+mod roster;
 
 pub(super) use effects::Evidence;
 pub(super) use inject::{ActiveFaults, FaultInjector};
+pub(super) use offer::Offer;
 pub(super) use pacing::{Pacer, Progress};
 pub(super) use plan::{FaultPlan, FaultTarget};
 pub(super) use report::of as reports;

@@ -7,7 +7,8 @@
 use quorumbench_protocols::quorum::majority;
 use quorumbench_protocols::{Nanos, NodeId};
 
-use super::plan::{Done, FaultPlan};
+use super::done::Done;
+use super::plan::FaultPlan;
 use crate::cluster::control::Control;
 use crate::cluster::event::{Event, EventKind, voters_up};
 use crate::measure::Window;
@@ -62,8 +63,7 @@ impl<'a> Pacer<'a> {
 
     /// Returns whether the target has reported the last step of a fault, or cannot.
     fn has_taken_effect(&self, fault: &Fault, done: &Done, plan: &FaultPlan, events: &[Event]) -> bool {
-        let (Some(node), Some(ordered)) = (done.node, done.last_step()) else { return true };
-        let node = NodeId(node as u32);
+        let (Some(node), Some(ordered)) = (done.hit.node, done.last_step()) else { return true };
         let name = EventKind::of_fault(fault.kind, done.ended.is_none()).name();
         let ordered_ns = ordered.saturating_since(self.window.from).cast_signed();
         let is_reported = |event: &Event| event.node == node && event.kind.name() == name && event.at_ns >= ordered_ns;
@@ -79,7 +79,7 @@ impl<'a> Pacer<'a> {
         };
         let has_quorum =
             voters_up(self.point, events).last().is_some_and(|state| state.voters.up >= largest(state.voters.of));
-        in_progress(plan).all(|(fault, _)| has_quorum && fault.target != Target::Client)
+        in_progress(plan).all(|(fault, done)| has_quorum && !hits_clients(fault, done))
     }
 }
 
@@ -88,19 +88,32 @@ fn has_recovered(fault: &Fault, done: &Done, plan: &FaultPlan, events: &[Event])
     let is_its = |kind| matches!(kind, EventKind::CaughtUp { slot, .. } if Some(slot) == done.behind);
     let has_caught_up = |node| events.iter().any(|event| event.node == node && is_its(event.kind));
     let is_changing = matches!(fault.kind, FaultKind::Reconfigure { .. }) && done.ended.is_none();
-    let behind = done.catching_up.minus(done.died_since | plan.removed);
+    let behind = done.catching_up.minus(done.died_since | plan.roster.removed);
     !is_changing && behind.iter().all(|node| has_caught_up(node) || is_held_up(node, done, plan))
 }
 
 /// Returns whether a fault other than `own` may keep a node from obeying, or from catching up.
 fn is_held_up(node: NodeId, own: &Done, plan: &FaultPlan) -> bool {
     in_progress(plan).filter(|(_, done)| !std::ptr::eq(*done, own)).any(|(fault, done)| match fault.kind {
-        FaultKind::Kill | FaultKind::Pause | FaultKind::Partition => done.node == Some(node.0 as usize),
-        FaultKind::Split { .. } => true,
+        FaultKind::Kill | FaultKind::PowerOff | FaultKind::Pause | FaultKind::Partition => {
+            done.hit.node == Some(node) || done.hit.replicas.contains(node)
+        }
+        FaultKind::Split { .. } | FaultKind::Cut { .. } => true,
         _ => false,
     })
 }
 
+/// Returns whether a fault stops a client, or may cut all clients off from the leader.
+fn hits_clients(fault: &Fault, done: &Done) -> bool {
+    match fault.kind {
+        FaultKind::Cut { .. } => done.hit.links.is_some_and(|links| links.from.clients || links.to.clients),
+        FaultKind::Split { .. } => done.sides.is_some_and(|sides| {
+            sides.is_small && matches!(fault.target, Target::Several(nodes) if nodes.has_clients())
+        }),
+        _ => fault.target == Target::Client,
+    }
+}
+
 fn in_progress(plan: &FaultPlan) -> impl Iterator<Item = (&Fault, &Done)> {
-    plan.records().filter(|(_, done)| done.began.is_some() && done.ended.is_none())
+    plan.records().filter(|(_, done)| done.is_in_progress())
 }

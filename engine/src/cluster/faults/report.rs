@@ -1,7 +1,7 @@
 //! Effects of each fault, computed from the completion times of commands and from events.
 //!
 //! The effects of a fault are sought in its *scope*: from its real start to that of the next fault, or to the end of the
-//! window. The baseline is the window up to the first fault.
+//! window.
 
 use std::ops::Range;
 
@@ -9,10 +9,10 @@ use quorumbench_protocols::{Nanos, NodeId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::plan::{Done, Sample};
+use super::done::{Done, Sample};
 use crate::cluster::event::{Event, EventKind, VotersUp, voters_up};
 use crate::cluster::orders::Sides;
-use crate::measure::{BIN_NS, Fate, SLICE_NS, Timeline, Window};
+use crate::measure::{BIN_NS, Fate, Timeline, Window};
 use crate::spec::{Fault, FaultKind, Point};
 
 /// Effects of one fault. Fields that do not apply, or that did not happen within the window, are `None`.
@@ -20,7 +20,7 @@ use crate::spec::{Fault, FaultKind, Point};
 pub struct FaultReport {
     /// Kind of fault.
     pub kind: FaultKind,
-    /// Replica hit by the fault.
+    /// Replica hit by the fault; of several, the last.
     pub node: Option<NodeId>,
     /// Real start of the fault, in nanoseconds from the start of the window.
     pub at_ns: Option<i64>,
@@ -31,19 +31,19 @@ pub struct FaultReport {
     pub gap_ns: Option<u64>,
     /// Time from the fault until a replica became leader; with several consensus groups, of the first one.
     pub leader_ns: Option<u64>,
-    /// Time from the fault until throughput recovered; zero if it never fell.
+    /// Time from the fault until throughput was back and stayed so; zero if it never fell.
     pub throughput_back_ns: Option<u64>,
-    /// Time from the fault until p99 latency recovered; zero if it never rose.
+    /// Time from the fault until p99 latency was back and stayed so; zero if it never rose.
     pub p99_back_ns: Option<u64>,
-    /// Time from the end of the fault until the replica was delivered all slots that another had by then. After a split,
-    /// until all replicas were; for new members, from the start of the change.
+    /// Time from the end of the fault until the replica was delivered all slots that another had by then, and was no
+    /// longer far behind. After a split or a cut, until all replicas were delivered those; for new members, from the start of the change.
     pub catch_up_ns: Option<u64>,
     /// Bytes that the replica received in that time, for whatever purpose.
     pub catch_up_bytes: Option<u64>,
     /// Most slots that the replica lagged behind in the scope, over all consensus groups.
     pub lag_slots: Option<u64>,
-    /// True if the lag of a slowed replica still grew when the fault, or its scope, ended. `None` for replicas that did not
-    /// work on.
+    /// True if the lag of a slowed replica still grew when the fault, or its scope, ended, or that of a replica which never
+    /// caught up. `None` for others.
     pub lag_grows: Option<bool>,
     /// Most bytes of log that the replica kept in memory in the scope.
     pub kept_bytes: Option<u64>,
@@ -53,7 +53,7 @@ pub struct FaultReport {
     pub unknown: u64,
     /// Commands that were sent again.
     pub resent: u64,
-    /// Deepest fall of throughput, in percent of that before the first fault.
+    /// Deepest fall of throughput, in percent of what was due; in a closed loop, of that before the first fault.
     pub dip_percent: Option<u64>,
     /// The voters that were up once the fault had begun.
     pub voters: Option<VotersUp>,
@@ -72,10 +72,11 @@ pub(in crate::cluster) fn of(
     let times = Times::of_all(faults, window, events);
     let length = window.length_ns().cast_signed();
     let began = || times.iter().filter_map(|times| times.began);
-    let first = began().min().unwrap_or(length).clamp(0, length).cast_unsigned();
-    let baseline = Baseline::before(first, timeline);
     let voters = voters_up(point, events);
-    let one = |((fault, done), times): (&(Fault, Done), &Times)| {
+    let one = |(index, (fault, done)): (usize, &(Fault, Done))| {
+        // Of faults at one instant, the last counts the commands.
+        let shares_start = times[index + 1..].iter().any(|later| later.began == times[index].began);
+        let times = &times[index];
         let next = began().filter(|&other| times.began.is_some_and(|at| other > at)).min();
         let mut report = FaultReport::none(fault.kind, done);
         (report.at_ns, report.until_ns) = (times.began, times.ended);
@@ -86,7 +87,10 @@ pub(in crate::cluster) fn of(
                 end: next.unwrap_or(length).min(length).cast_unsigned(),
                 is_last: next.is_none(),
             };
-            report.see_clients(scope, window, timeline, baseline.as_ref());
+            report.gap_ns = Some(gap_ns(timeline, scope.at, scope.end));
+            if !shares_start {
+                report.see_clients(scope, window, timeline);
+            }
             report.see_events(scope, times, done, events);
             report.voters = voters.iter().rfind(|state| state.from_ns <= at).map(|state| state.voters);
             report.split =
@@ -95,12 +99,11 @@ pub(in crate::cluster) fn of(
                 // Every replica leads from its start.
                 report.leader_ns = None;
             }
-            let slack = point.batch.window as u64 * u64::from(point.cluster.groups);
-            report.see_samples(&done.samples, scope, window, slack);
+            report.see_samples(done, scope, window, point);
         }
         report
     };
-    faults.iter().zip(&times).map(one).collect()
+    faults.iter().enumerate().map(one).collect()
 }
 
 /// Real start and end of a fault, relative to the start of the window.
@@ -122,13 +125,20 @@ impl Times {
         for index in order {
             let (fault, done) = &faults[index];
             let since = |at: Nanos| at.0.cast_signed() - window.from.0.cast_signed();
+            let is_of_cluster = fault.kind.needs_voter() || done.hit.replicas.is_empty();
+            let nodes: Vec<NodeId> =
+                if is_of_cluster { Vec::from_iter(done.hit.node) } else { done.hit.replicas.iter().collect() };
             let mut take = |kind: EventKind, ordered: Nanos| {
-                let is = |event: &Event| {
-                    event.kind.name() == kind.name()
-                        && event.at_ns >= since(ordered)
-                        && Some(event.node.0 as usize) == done.node
+                if done.hit.links.is_some() || nodes.is_empty() {
+                    return Some(since(ordered));
+                }
+                let of_node = |&node: &NodeId| {
+                    let is = |event: &Event| {
+                        event.kind.name() == kind.name() && event.at_ns >= since(ordered) && event.node == node
+                    };
+                    Some(rest.remove(rest.iter().position(is)?).at_ns)
                 };
-                Some(rest.remove(rest.iter().position(is)?).at_ns)
+                nodes.iter().filter_map(of_node).max()
             };
             let [begins, ends] = [true, false].map(|on| EventKind::of_fault(fault.kind, on));
             let began = done.began.and_then(|ordered| take(begins, ordered));
@@ -147,60 +157,11 @@ struct Scope {
     is_last: bool,
 }
 
-impl Scope {
-    /// The milliseconds at which a trailing span may end.
-    fn bins(self) -> Range<usize> {
-        (self.at / BIN_NS) as usize + 1..(self.end / BIN_NS) as usize + 1
-    }
-
-    /// The last of these at which a fall of throughput is attributed to the fault.
-    fn answerable_bin(self, baseline: &Baseline) -> usize {
-        ((self.undone.min(self.end) + ANSWERABLE_NS) / BIN_NS) as usize + baseline.span
-    }
-}
-
-/// Performance before the first fault.
-struct Baseline {
-    /// Commands a millisecond.
-    rate: f64,
-    p99: u64,
-    /// Milliseconds over which throughput is averaged.
-    span: usize,
-}
-
-/// Changes that begin later than this after the end of a fault are not attributed to it.
-const ANSWERABLE_NS: u64 = 1_000_000_000;
-/// Share of the baseline throughput that counts as recovered.
-const BACK: f64 = 0.9;
-/// Commands in the span over which throughput is averaged: chance then changes their number by about 2 %.
-const SPAN_COMMANDS: f64 = 2000.0;
-
-/// Commands in the shortest span in which it is no accident that none was answered.
-const RECENT_COMMANDS: f64 = 20.0;
-
-impl Baseline {
-    /// Computes the baseline from the time up to `first`; `None` if no command completed.
-    fn before(first: u64, timeline: &Timeline) -> Option<Self> {
-        let (bins, steps) = ((first / BIN_NS) as usize, (first / P99_STEP_NS) as usize);
-        let completed: u64 = timeline.bins()[..bins].iter().map(|bin| u64::from(bin.completed)).sum();
-        let rate = completed as f64 / bins.max(1) as f64;
-        let span = (SPAN_COMMANDS / rate).clamp(100.0, 1000.0) as usize;
-        (completed > 0).then_some(())?;
-        Some(Self { rate, p99: p99_of(timeline, 0..steps)?, span })
-    }
-
-    /// Returns the throughput of the span before millisecond `until`, as a share of the baseline.
-    fn share(&self, timeline: &Timeline, until: usize) -> f64 {
-        let bins = &timeline.bins()[until.saturating_sub(self.span)..until];
-        bins.iter().map(|bin| f64::from(bin.completed)).sum::<f64>() / (self.rate * bins.len() as f64)
-    }
-}
-
 impl FaultReport {
     fn none(kind: FaultKind, done: &Done) -> Self {
         Self {
             kind,
-            node: done.node.map(|node| NodeId(node as u32)),
+            node: done.hit.node,
             at_ns: None,
             until_ns: None,
             gap_ns: None,
@@ -221,13 +182,8 @@ impl FaultReport {
         }
     }
 
-    fn see_clients(&mut self, scope: Scope, window: Window, timeline: &Timeline, baseline: Option<&Baseline>) {
-        self.gap_ns = Some(gap_ns(timeline, scope.at, scope.end));
-        if let Some(baseline) = baseline {
-            self.throughput_back_ns = throughput_back_ns(timeline, scope, baseline);
-            self.dip_percent = dip_percent(timeline, scope, baseline);
-            self.p99_back_ns = p99_back_ns(timeline, scope, baseline);
-        }
+    /// Counts the commands whose outcome was unknown, and those that were sent again.
+    fn see_clients(&mut self, scope: Scope, window: Window, timeline: &Timeline) {
         // Commands are given up only after the end of the window.
         let until = if scope.is_last { Nanos::NEVER } else { window.from + scope.end };
         self.unknown = timeline.unknown_in(window.from + scope.at, until);
@@ -248,7 +204,7 @@ impl FaultReport {
         // Another fault may have ended shortly before or after; its slot tells them apart.
         let is_its = |kind| matches!(kind, EventKind::CaughtUp { slot, .. } if Some(slot) == done.behind);
         // Faults of single replicas do not end one of the whole cluster.
-        let end = if self.kind.needs_voter() { i64::MAX } else { scope.end.cast_signed() };
+        let end = if self.kind.needs_voter() || done.hit.links.is_some() { i64::MAX } else { scope.end.cast_signed() };
         let all = done.catching_up.iter().try_fold((0, 0), |(longest, sum), node| {
             let event = first(from..end, &|event| is_its(event.kind) && event.node == node)?;
             let EventKind::CaughtUp { bytes, .. } = event.kind else { return None };
@@ -257,16 +213,43 @@ impl FaultReport {
         (self.catch_up_ns, self.catch_up_bytes) = all.unzip();
     }
 
-    fn see_samples(&mut self, samples: &[Sample], scope: Scope, window: Window, slack: u64) {
-        let inside: Vec<_> = samples.iter().filter(|sample| sample.at < window.from + scope.end).collect();
+    fn see_samples(&mut self, done: &Done, scope: Scope, window: Window, point: &Point) {
+        let before = |end: u64| done.samples.partition_point(|sample| sample.at < window.from + end);
+        let inside = &done.samples[..before(scope.end)];
         self.lag_slots = inside.iter().map(|sample| sample.lag).max();
         self.kept_bytes = inside.iter().map(|sample| sample.kept_bytes).max();
         self.others_kept_bytes = inside.iter().map(|sample| sample.others_kept_bytes).max();
-        let works_on = EventKind::of_fault(self.kind, true) == EventKind::Slowed;
-        let during: Vec<u64> =
-            inside.iter().filter(|sample| sample.at < window.from + scope.undone).map(|sample| sample.lag).collect();
-        self.lag_grows = grows(&during, slack).filter(|_| works_on);
+        let slack = point.batch.window as u64 * u64::from(point.cluster.groups);
+        let grows = |samples: &[Sample]| grows(&samples.iter().map(|sample| sample.lag).collect::<Vec<_>>(), slack);
+        if EventKind::of_fault(self.kind, true) == EventKind::Slowed {
+            self.lag_grows = grows(&inside[..before(scope.undone.min(scope.end))]);
+        }
+        if done.catching_up.is_empty() || done.sides.is_some() || done.hit.links.is_some() {
+            return;
+        }
+        // The slot that the replica has reached may be long past by then.
+        let from = if matches!(self.kind, FaultKind::Reconfigure { .. }) { scope.at } else { scope.undone };
+        let reached = self.catch_up_ns.map_or(inside.len(), |ns| before(from + ns));
+        let usual_ns = (point.cluster.heartbeat + 2 * point.longest_way()).as_nanos() as u64 + USUAL_LAG_NS;
+        if reached < inside.len() && !is_close(inside, reached, usual_ns) {
+            let close = (reached..inside.len()).find(|&index| is_close(inside, index, usual_ns));
+            self.catch_up_ns = close.map(|index| inside[index].at.saturating_since(window.from + from));
+        }
+        if self.catch_up_ns.is_none() {
+            self.catch_up_bytes = None;
+            self.lag_grows = self.lag_grows.or(grows(&inside[before(from.min(scope.end))..]));
+        }
     }
+}
+
+/// The time by which a replica may seem to trail for no reason: processes report their slots only now and then.
+const USUAL_LAG_NS: u64 = 100_000_000;
+
+/// Returns whether the replica has, at a sample, all that the others had `usual_ns` before.
+fn is_close(samples: &[Sample], index: usize, usual_ns: u64) -> bool {
+    let Sample { at, ahead, lag, .. } = samples[index];
+    let earlier = samples.partition_point(|sample| sample.at + usual_ns < at);
+    ahead - lag >= samples[earlier].ahead || samples[0].at + usual_ns > at
 }
 
 /// Returns whether the mean lag of the last quarter exceeds that of the third by more than a tenth and `slack`. `None` with
@@ -301,50 +284,6 @@ fn gap_ns(timeline: &Timeline, at: u64, end: u64) -> u64 {
     longest.max(end.saturating_sub(last))
 }
 
-/// Returns the time until the throughput of the trailing span first recovers after it fell.
-fn throughput_back_ns(timeline: &Timeline, scope: Scope, baseline: &Baseline) -> Option<u64> {
-    let is_back = |until: usize| baseline.share(timeline, until) >= BACK;
-    back(scope.bins(), scope.answerable_bin(baseline), is_back)
-        .map(|bin| (bin as u64 * BIN_NS).saturating_sub(scope.at))
-}
-
-/// Returns the deepest fall of the trailing span's throughput.
-fn dip_percent(timeline: &Timeline, scope: Scope, baseline: &Baseline) -> Option<u64> {
-    let bins = scope.bins().take_while(|&bin| bin <= scope.answerable_bin(baseline));
-    bins.map(|until| ((1.0 - baseline.share(timeline, until)).max(0.0) * 100.0).round() as u64).max()
-}
-
-/// Returns the time until the p99 latency of the trailing span is again within twice the baseline after it rose.
-fn p99_back_ns(timeline: &Timeline, scope: Scope, baseline: &Baseline) -> Option<u64> {
-    let span = (baseline.span as u64 * BIN_NS).div_ceil(P99_STEP_NS) as usize;
-    let (first, end) = ((scope.at / P99_STEP_NS) as usize + 1, (scope.end / P99_STEP_NS) as usize);
-    let answerable = ((scope.undone.min(scope.end) + ANSWERABLE_NS) / P99_STEP_NS) as usize + span;
-    // While no command is answered, none is answered late; so require recent answers too.
-    let recent = ((RECENT_COMMANDS / baseline.rate / (P99_STEP_NS / BIN_NS) as f64).ceil() as usize).clamp(1, span);
-    let last = |steps: usize, until: usize| p99_of(timeline, until.saturating_sub(steps)..until);
-    let is_back =
-        |until: usize| last(recent, until).is_some() && last(span, until).is_some_and(|p99| p99 <= 2 * baseline.p99);
-    back(first..end + 1, answerable, is_back).map(|step| (step as u64 * P99_STEP_NS).saturating_sub(scope.at))
-}
-
-/// Step of the times at which p99 is judged. In a shorter one, the first answers after an outage may all be of new commands.
-const P99_STEP_NS: u64 = 2 * SLICE_NS;
-
-fn p99_of(timeline: &Timeline, steps: Range<usize>) -> Option<u64> {
-    let slices = (P99_STEP_NS / SLICE_NS) as usize;
-    timeline.p99(steps.start * slices..steps.end * slices)
-}
-
-/// Returns the first moment of recovery after one, up to `answerable`, that is not recovered. Zero if there is no such
-/// moment; `None` without recovery.
-fn back(mut moments: Range<usize>, answerable: usize, is_back: impl Fn(usize) -> bool) -> Option<usize> {
-    let left = moments.find(|&moment| moment > answerable || !is_back(moment));
-    if left.is_none_or(|moment| moment > answerable) {
-        return Some(0);
-    }
-    moments.find(|&moment| is_back(moment))
-}
-
 /// Effects of a split.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SplitReport {
@@ -369,11 +308,13 @@ pub struct Side {
     pub refused: u64,
     /// Commands that were given up, refused or not.
     pub errors: u64,
-    /// Age of the stalest answer: the time since the other side had acknowledged a write. Null without an answer.
+    /// Upper bound on the age of an answer to a read: the time since the other side had acknowledged a write. Null if no read
+    /// was answered.
     pub stale_ns: Option<u64>,
     /// Most commands that a replica had logged and not committed when the split ended; null if it never did.
     pub uncommitted: Option<u64>,
-    /// Most of these commands whose slots a replica then overwrote. Their clients may have sent them again.
+    /// Most of these commands whose slots a replica then overwrote. Their clients may have sent them again. For a
+    /// store, the keys whose last acknowledged write on this side lost against one on the other.
     pub rolled_back: Option<u64>,
 }
 
@@ -389,7 +330,8 @@ impl SplitReport {
             let (own, other): (Vec<Fate>, Vec<Fate>) = sent.clone().partition(|fate| is_here(fate.client.into()));
             let writes = other.iter().filter(is_answered).filter(|fate| fate.ending.writes);
             let missed_ms = writes.map(|fate| fate.ended_ms).min().unwrap_or(u32::MAX);
-            let last_ms = own.iter().filter(is_answered).map(|fate| fate.ended_ms).max();
+            let last_ms =
+                own.iter().filter(is_answered).filter(|fate| fate.ending.reads).map(|fate| fate.ended_ms).max();
             let rollbacks = done.rollbacks.iter().filter(|(id, _)| is_here(id.0)).map(|(_, counts)| counts);
             Side {
                 replicas: done.voters.iter().filter(|id| is_here(id.0)).count(),
@@ -403,7 +345,7 @@ impl SplitReport {
                 rolled_back: rollbacks.map(|counts| counts.rolled_back).max(),
             }
         });
-        if near.replicas <= far.replicas { Self { small: near, large: far } } else { Self { small: far, large: near } }
+        if sides.is_small { Self { small: near, large: far } } else { Self { small: far, large: near } }
     }
 }
 
@@ -413,8 +355,12 @@ fn commands<'a>(fates: impl Iterator<Item = &'a Fate>) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use quorumbench_protocols::PeerSet;
 
+    use super::*;
+    use crate::cluster::faults::roster::Hit;
+
+    const HIT: Hit = Hit { node: Some(NodeId(1)), replicas: PeerSet::EMPTY.with(NodeId(1)), links: None };
     const WINDOW: Window = Window { from: Nanos(0), until: Nanos(1000 * BIN_NS) };
 
     /// Returns a timeline with five commands a millisecond, except where `is_gap`.
@@ -441,7 +387,7 @@ mod tests {
     #[test]
     fn each_event_is_taken_for_one_fault() {
         let restart = Fault::new(std::time::Duration::ZERO, FaultKind::Restart);
-        let told = |at| Done { node: Some(1), began: Some(at), ended: Some(at), ..Done::default() };
+        let told = |at| Done { hit: HIT, began: Some(at), ended: Some(at), ..Done::default() };
         let faults = [5, 5, 0].map(|at| (restart, told(Nanos(at))));
         let event = |at_ns, kind, node| Event { at_ns, kind, node: NodeId(node) };
         let (killed, restarted) = (EventKind::Killed, EventKind::Restarted);
@@ -455,7 +401,7 @@ mod tests {
     /// Another fault of the replica ends a millisecond earlier, with a lower slot to catch up with.
     #[test]
     fn each_fault_has_a_catching_up_of_its_own() {
-        let done = Done { node: Some(1), catching_up: [NodeId(1)].into_iter().collect(), ..Done::default() };
+        let done = Done { hit: HIT, catching_up: [NodeId(1)].into_iter().collect(), ..Done::default() };
         let caught_up =
             |at_ns, slot, bytes| Event { at_ns, kind: EventKind::CaughtUp { slot, bytes }, node: NodeId(1) };
         let events = [caught_up(520, 100, 3), caught_up(600, 140, 5), caught_up(700, 190, 7)];
@@ -467,26 +413,6 @@ mod tests {
             report.catch_up_ns.zip(report.catch_up_bytes)
         };
         assert_eq!((of(Some(140)), of(Some(190)), of(Some(200))), (Some((90, 5)), Some((190, 7)), None));
-    }
-
-    #[test]
-    fn back_is_the_first_moment_after_it_was_gone() {
-        assert_eq!(back(0..9, 5, |_| true), Some(0), "it never left");
-        assert_eq!(back(0..9, 5, |at| !(2..4).contains(&at)), Some(4));
-        assert_eq!(back(0..9, 5, |at| at < 2), None, "it is not back");
-        assert_eq!(back(0..9, 5, |at| at < 7), Some(0), "what left so late is not the fault's doing");
-    }
-
-    #[test]
-    fn p99_is_not_back_while_nobody_is_served() {
-        let mut timeline = timeline(|ms| (410..800).contains(&ms));
-        for ms in (0..410).chain(800..1000) {
-            let slow = (301..305).contains(&ms);
-            timeline.took(Nanos(ms * BIN_NS + 100), if slow { 300 } else { 2 } * BIN_NS, 5);
-        }
-        let baseline = Baseline::before(300 * BIN_NS, &timeline).expect("300 ms of it");
-        let scope = Scope { at: 300 * BIN_NS, undone: 300 * BIN_NS, end: 1000 * BIN_NS, is_last: true };
-        assert_eq!(p99_back_ns(&timeline, scope, &Baseline { span: 200, ..baseline }), Some(600 * BIN_NS));
     }
 
     #[test]

@@ -10,7 +10,7 @@ use super::orders::{AppliedSlots, ReplicaStatus};
 use super::replica::Replica;
 use crate::check::witness::ReplicaTrace;
 use crate::replica::machine::Machine;
-use crate::replica::node::{Node, NodeStats};
+use crate::replica::node::{MemoryLog, Node, NodeStats};
 
 mod journal;
 
@@ -160,8 +160,17 @@ impl<P: Protocol + Send, M: Machine> Replica for Groups<P, M> {
         self.nodes.iter_mut().enumerate().for_each(|(group, node)| node.count_from(applied_slots.at(group)));
     }
 
-    fn follow_uncommitted(&mut self) {
-        self.nodes.iter_mut().for_each(Replica::follow_uncommitted);
+    fn connection(&mut self, now: Nanos, peer: NodeId, up: bool) {
+        self.nodes.iter_mut().for_each(|node| node.connection(now, peer, up));
+        self.deadlines.fill(DUE);
+    }
+
+    fn memory_logs(&mut self) -> Vec<&mut Option<MemoryLog>> {
+        self.nodes.iter_mut().map(|node| &mut node.memory_log).collect()
+    }
+
+    fn end_split(&mut self, now: Nanos) {
+        self.nodes.iter_mut().for_each(|node| node.end_split(now));
     }
 
     fn keep_trace(&mut self) {

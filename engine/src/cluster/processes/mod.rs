@@ -32,7 +32,7 @@ use super::outcome::ClusterReport;
 use super::running::{Cluster, LEAD_NS};
 use super::setup::NodeSetup;
 use crate::host;
-use crate::packets::Network;
+use crate::packets::{LinkLoss, Network};
 use crate::process::channel::{Inlet, Outlet};
 use crate::process::child;
 use crate::process::error::DriveError;
@@ -83,6 +83,8 @@ struct Node {
     shown: Arc<Shown>,
     /// Thread that reads the child's messages; `None` once it has been joined.
     reader: Option<JoinHandle<ChildReport>>,
+    /// True if the node has lost its power. It is stopped until the restart, so that its connections stay open.
+    is_off: bool,
     /// Incarnations that were ended by a kill, and their reports as far as they arrived.
     incarnations: Incarnations,
     past: Option<NodeReport>,
@@ -190,7 +192,10 @@ impl Cluster for Processes {
     }
 
     fn end(mut self: Box<Self>) -> Result<ClusterReport, DriveError> {
-        for node in &self.nodes {
+        for node in &mut self.nodes {
+            if node.is_off {
+                node.end_incarnation(&self.point);
+            }
             node.signal(Signal::CONT);
             node.tell(&ToNode::Stop);
         }
@@ -221,15 +226,27 @@ impl FaultTarget for Processes {
         if node.reader.is_some() && node.process.has_ended() {
             return node.wait().map(drop);
         }
-        if let Some(heard) = node.kill() {
-            node.incarnations.add(heard.applied_slots.as_ref());
-            node.past = Some(heard.into_report(node.past.take(), node.setup, &self.point));
-        }
+        node.end_incarnation(&self.point);
         self.control.note(EventKind::Killed, node.setup.id());
         Ok(())
     }
 
+    fn power_off(&mut self, index: usize) {
+        let node = &mut self.nodes[index];
+        node.wait_until_attached();
+        node.signal(Signal::STOP);
+        node.is_off = true;
+        self.control.note(EventKind::Killed, node.setup.id());
+    }
+
+    fn set_loss(&mut self, links: &[LinkLoss]) {
+        self.network.set_loss(links);
+    }
+
     fn restart(&mut self, index: usize) -> Result<(), DriveError> {
+        if self.nodes[index].is_off {
+            self.nodes[index].end_incarnation(&self.point);
+        }
         if self.nodes[index].reader.is_some() {
             return Ok(());
         }
@@ -287,7 +304,8 @@ impl Node {
         };
         let reader = Some(reader.inspect_err(|_| _ = process.kill())?);
         let incarnations = assignment.incarnations.clone();
-        let node = Self { setup: assignment.setup, name, process, outlet, shown, reader, incarnations, past: None };
+        let setup = assignment.setup;
+        let node = Self { setup, name, process, outlet, shown, reader, is_off: false, incarnations, past: None };
         node.tell(&ToNode::Assignment(Box::new(assignment)));
         Ok(node)
     }
@@ -311,6 +329,14 @@ impl Node {
     fn signal(&self, signal: Signal) {
         if self.reader.is_some() {
             self.process.signal(signal);
+        }
+    }
+
+    /// Kills the child, and keeps what it had reported.
+    fn end_incarnation(&mut self, point: &Point) {
+        if let Some(heard) = self.kill() {
+            self.incarnations.add(heard.applied_slots.as_ref());
+            self.past = Some(heard.into_report(self.past.take(), self.setup, point));
         }
     }
 

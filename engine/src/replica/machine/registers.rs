@@ -1,8 +1,10 @@
 //! A key-value map in which the last write to a key wins.
 
 use std::collections::HashMap;
+use std::ops::Range;
 
 use bytes::BytesMut;
+use quorumbench_protocols::PeerSet;
 use quorumbench_protocols::crdt::Stamp;
 
 use super::kv::{Status, push_result};
@@ -14,6 +16,24 @@ use crate::load::batch::Commands;
 #[derive(Debug, Default)]
 pub(crate) struct Registers {
     map: HashMap<Box<[u8]>, Register>,
+    pub(crate) split: Option<SplitWrites>,
+}
+
+/// Counts the keys that both sides of a split wrote, and whose write on this side the merge drops.
+#[derive(Debug)]
+pub(crate) struct SplitWrites {
+    /// The replicas on this side.
+    pub(crate) side: PeerSet,
+    /// The times in the stamps of writes during the split.
+    pub(crate) during: Range<u64>,
+    pub(crate) dropped: u64,
+}
+
+impl SplitWrites {
+    fn on_overwrite(&mut self, old: Stamp, new: Stamp) {
+        let is_concurrent = self.during.contains(&old.time) && self.during.contains(&new.time);
+        self.dropped += u64::from(is_concurrent && self.side.contains(old.node) && !self.side.contains(new.node));
+    }
 }
 
 #[derive(Debug)]
@@ -53,7 +73,12 @@ impl Registers {
     fn write(&mut self, key: &[u8], register: Register) {
         match self.map.get_mut(key) {
             Some(stored) if stored.stamp > register.stamp => {}
-            Some(stored) => *stored = register,
+            Some(stored) => {
+                if let Some(split) = &mut self.split {
+                    split.on_overwrite(stored.stamp, register.stamp);
+                }
+                *stored = register;
+            }
             None => drop(self.map.insert(key.into(), register)),
         }
     }

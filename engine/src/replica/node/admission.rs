@@ -34,7 +34,12 @@ impl Admission {
     /// Returns whether the batch was accepted, or needs no answer any more.
     #[inline]
     pub(super) fn has(&self, head: &BatchHead) -> bool {
-        !self.taken.is_new(head.client, head.sequence)
+        self.has_taken(head.client, head.sequence)
+    }
+
+    #[inline]
+    pub(super) fn has_taken(&self, client: u32, sequence: u64) -> bool {
+        !self.taken.is_new(client, sequence)
     }
 
     /// The number of batches that arrived early.

@@ -96,7 +96,8 @@ impl<M: Machine> Applier<'_, M> {
         let spoiled = (service.mutant.is(Mutant::Q7) && !self.leads).then(|| spoiled(body));
         let body = spoiled.as_ref().unwrap_or(body);
         service.since.bytes += body.len() as u64;
-        if slot > service.counted {
+        let counts = slot > service.counted;
+        if counts {
             self.stats.slots += 1;
             self.stats.commands += u64::from(head.commands);
         }
@@ -104,7 +105,7 @@ impl<M: Machine> Applier<'_, M> {
             admission.on_applied(self.now, &head, &mut service.waiting);
         }
         let results = if service.sessions.mark_new(&head) || service.mutant.is(Mutant::R12a) {
-            self.stats.applied += u64::from(head.commands);
+            self.stats.applied += u64::from(counts) * u64::from(head.commands);
             service.tracer.on_applied(slot, &head, body);
             service.machine.apply(&head, Commands::new(&head, body), &mut service.results);
             let results = (!service.results.is_empty()).then(|| service.results.split().freeze());

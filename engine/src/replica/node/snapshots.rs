@@ -34,7 +34,9 @@ impl<P: Protocol, M: Machine> Node<P, M> {
     /// Takes a snapshot of the sessions and the state machine, if the policy or the protocol wants one.
     pub(super) fn snapshot(&mut self, now: Nanos) {
         let asked = std::mem::take(&mut self.wants_snapshot) || self.protocol.wants_snapshot();
-        if !asked && !self.snapshots.is_due(self.service.since, self.protocol.kept()) {
+        // Only a snapshot releases the records in memory.
+        let kept = if self.memory_log.is_some() { self.service.since } else { self.protocol.kept() };
+        if !asked && !self.snapshots.is_due(self.service.since, kept) {
             return;
         }
         // This buffer belongs to the driver, not to a pool; it grows to about the last snapshot's size.

@@ -1,6 +1,5 @@
 //! Consensus, stores and transactions: clients send commands to a cluster.
 
-use quorumbench_protocols::commit::Scheme;
 use serde_json::Value as Json;
 
 use super::kind::Kind;
@@ -14,7 +13,8 @@ use crate::run::figures;
 use crate::run::finished::{Finished, RunError};
 use crate::run::job::Job;
 use crate::run::references::References;
-use crate::spec::{Placement, Point, Transactions, duration_text};
+use crate::run::settings;
+use crate::spec::{Placement, Point};
 
 pub(super) struct Commands;
 
@@ -44,21 +44,6 @@ impl Kind for Commands {
 const LIMIT_REACHED: &str = "limit_reached: run.duration ended the window while the point waited for run.until_answered, \
                              or for a fault; raise the duration";
 
-/// Warns if transactions usually take longer than a client waits before it completes those of others.
-fn short_recheck(point: &Point, result: &PointResult) -> Option<String> {
-    let settled_ns = result.transactions.as_ref()?.settled_ns.p50;
-    let Transactions { recheck, rules, .. } = point.transactions;
-    let is_short =
-        rules.scheme != Scheme::None && result.faults.is_empty() && u128::from(settled_ns) > recheck.as_nanos();
-    is_short.then(|| {
-        format!(
-            "short_recheck: transactions.recheck is {}, and shorter than most transactions, so that other clients would \
-             take them for abandoned; raise it",
-            duration_text(recheck)
-        )
-    })
-}
-
 /// Runs a fresh cluster under load, and checks the run if the experiment asks for it.
 fn measure(job: &mut Job<'_>) -> Result<(PointResult, Outcome), RunError> {
     let Job { experiment, point, point_run, label, interrupted, ref mut observer, ref mut references, .. } = *job;
@@ -70,18 +55,18 @@ fn measure(job: &mut Job<'_>) -> Result<(PointResult, Outcome), RunError> {
     let probe = || if is_elsewhere { 0.0 } else { host::core_round_trip_ns() };
     let before = probe();
     let run = experiment.spec.run();
-    let faults = experiment.spec.faults();
+    let faults = point.faults();
     // Replicas that merge (CRDTs) are not linearizable, so their results say that they were not checked.
     let check = experiment.check && !point.cluster.protocol.merges();
     let extras = Extras { traced: check, live: observer.live() };
     let progress = &mut |phase| observer.phase(phase);
-    let measured = cluster::measure_with(point, run, point_run.seed, &faults, extras, interrupted, progress);
+    let measured = cluster::measure_with(point, run, point_run.seed, faults, extras, interrupted, progress);
     let (outcome, trace) = measured.map_err(failed)?;
     let round_trip = [before, probe()];
     let mut checked_commands = 0;
     if check {
         observer.phase(Phase::Checking);
-        let claim = Claim::of(point, outcome.recording.tally.completed).under(&faults, point);
+        let claim = Claim::of(point, outcome.recording.tally.completed).under(faults, point);
         checked_commands = trace.verify_claim(point.cluster.machine, claim).map_err(violated)?.commands;
         if let Some(recorded) = &outcome.recording.transactions {
             transactions::verify(&trace, recorded, point.transactions.rules.scheme).map_err(violated)?;
@@ -98,7 +83,7 @@ fn measure(job: &mut Job<'_>) -> Result<(PointResult, Outcome), RunError> {
         // The check has just verified that no acknowledged command is lost.
         result.faults.iter_mut().for_each(|fault| fault.lost = Some(0));
     }
-    result.warnings.extend(short_recheck(point, &result));
+    result.warnings.extend(settings::warnings(point, &outcome, &result));
     result.core_round_trip_ns = round_trip;
     references.compare(point, &mut result);
     result.storage = disk.map(|disk| figures::storage(&disk, &outcome));

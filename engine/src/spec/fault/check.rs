@@ -2,62 +2,126 @@
 
 use std::time::Duration;
 
-use super::{
-    AT, EVERY, EXTRA, FACTOR, FOR, Fault, FaultName, JOINT, KIND, LEADER, REPLICAS, Setting, TARGET, TIMES, Target,
-    Wrong, members, shards,
+use super::axes::{Scenario, scenarios};
+use super::setting::{
+    AT, CASE, EVERY, EXTRA, FACTOR, FOR, FROM, JOINT, KIND, LEADER, LOSS, ONE_WAY, RAMP, REPLICAS, Setting, TARGET,
+    TIMES, TO, Wrong,
 };
+use super::{members, network, nodes, shards};
 use crate::spec::error::{Complaint, SpecError};
-use crate::spec::key::{Draft, Key};
+use crate::spec::fault_kinds::{Fault, FaultName, Target};
+use crate::spec::key::{Draft, Key, MAX_POINTS};
 use crate::spec::keys::{self, CRASHES, DURABILITY, DURATION, PLACEMENT, PROTOCOL, SLOW_NODES, SYNC};
 use crate::spec::names::{Durability, Placement, ProtocolName};
 use crate::spec::point::{Point, Run};
 use crate::spec::tables::Given;
 use crate::spec::units::duration_text;
+use crate::text::joined;
 
-/// Validates the faults of a config against all of its points, and gives each point the spare replicas that they add.
-pub(in crate::spec) fn check(given: &[Given<'_>], drafts: &mut [Draft]) -> Result<Vec<Setting>, SpecError> {
-    let run = drafts[0].run;
-    let settings: Vec<Setting> = given.iter().map(|fault| Setting(fault.row.clone())).collect();
-    let all: Vec<Fault> = settings.iter().flat_map(Setting::faults).collect();
-    let spares = members::spares(&all);
-    for (fault, setting) in given.iter().zip(&settings) {
-        let mut points = drafts.iter().map(|draft| &draft.point);
-        let wrong = by_itself(setting).or_else(|| in_window(setting, run)).or_else(|| {
-            points
-                .find_map(|point| at_point(setting, point, spares).or_else(|| members::at_point(setting, &all, point)))
-        });
-        if let Some((key, complaint)) = wrong {
-            return Err(fault.error(key, complaint));
+/// Returns each draft once for each scenario, with its faults and the spare replicas that they add. A case is left out where
+/// it does not fit, as long as it fits somewhere.
+pub(in crate::spec) fn lay(given: &[Given<'_>], drafts: Vec<Draft>) -> Result<Vec<Draft>, SpecError> {
+    let Some(first) = given.first() else { return Ok(drafts) };
+    let rows: Vec<_> = given.iter().map(|fault| &fault.row).collect();
+    let scenarios = scenarios(&rows, MAX_POINTS / drafts.len()).ok_or_else(|| {
+        let complaint = Complaint::new(format!("more than {MAX_POINTS} points with the lists and cases of the faults"));
+        first.error(&KIND, complaint.help("shorten the lists, or make them several configs"))
+    })?;
+    let mut laid = Vec::new();
+    let mut unfit = vec![Vec::new(); scenarios.len()];
+    for draft in &drafts {
+        for (scenario, unfit) in scenarios.iter().zip(&mut unfit) {
+            match with_faults(draft, scenario) {
+                Ok(draft) => laid.push(draft),
+                Err((index, wrong)) => unfit.push((index, wrong)),
+            }
         }
     }
-    for draft in drafts {
-        draft.point.cluster.spares = spares;
-        draft.point.cluster.replicas += spares;
+    for unfit in unfit {
+        let fits_nowhere = unfit.len() == drafts.len();
+        let is_error = |(index, _): &(usize, Wrong)| fits_nowhere || rows[*index].value(&CASE).is_none();
+        if let Some((index, (key, complaint))) = unfit.into_iter().find(is_error) {
+            return Err(given[index].error(key, complaint));
+        }
     }
-    Ok(settings)
+    Ok(laid)
 }
 
-fn by_itself(setting: &Setting) -> Option<Wrong> {
+/// Validates the faults of a scenario at one point. An error has the index of its fault.
+fn with_faults(draft: &Draft, scenario: &Scenario) -> Result<Draft, (usize, Wrong)> {
+    let settings = scenario.rows.iter().map(|(index, row)| (*index, Setting { row, point: &draft.point }));
+    let all: Vec<Fault> = settings.clone().flat_map(|(_, setting)| setting.faults()).collect();
+    let spares = members::spares(&all);
+    for (index, setting) in settings {
+        let wrong = misplaced(&setting)
+            .or_else(|| by_itself(&setting))
+            .or_else(|| network::by_itself(&setting))
+            .or_else(|| in_window(&setting, draft.run))
+            .or_else(|| at_point(&setting, &draft.point, spares))
+            .or_else(|| members::at_point(&setting, &all, &draft.point));
+        wrong.map_or(Ok(()), |wrong| Err((index, wrong)))?;
+    }
+    let mut draft = draft.clone();
+    draft.point.cluster.spares = spares;
+    draft.point.cluster.replicas += spares;
+    draft.point.coordinates.extend_from_slice(&scenario.coordinates);
+    draft.point.faults = all;
+    Ok(draft)
+}
+
+/// Keys that only some kinds take: the key, these kinds, whether they need it, and what other kinds lack.
+static OWN_KEYS: [(&Key, &[FaultName], bool, &str); 8] = [
+    (&JOINT, &[FaultName::Add, FaultName::Remove, FaultName::Replace], false, "changes no member"),
+    (&EXTRA, &[FaultName::SlowDisk, FaultName::SlowLink], true, "has no such amount"),
+    (&FACTOR, &[FaultName::Slow, FaultName::Load], true, "has no such number"),
+    (&RAMP, &[FaultName::Load], false, "begins at once"),
+    (&LOSS, &[FaultName::Loss], true, "has no such share"),
+    (&FROM, &[FaultName::Cut, FaultName::Loss], false, "has no two ends"),
+    (&TO, &[FaultName::Cut, FaultName::Loss], false, "has no two ends"),
+    (&ONE_WAY, &[FaultName::Cut, FaultName::Loss], false, "has no two ends"),
+];
+
+/// Finds a key that the fault's kind does not take, or needs.
+fn misplaced(setting: &Setting<'_>) -> Option<Wrong> {
+    let kind = setting.name();
+    OWN_KEYS.iter().find_map(|&(key, kinds, is_needed, why)| match (setting.value(key), kinds.contains(&kind)) {
+        (None, true) if is_needed => Some((&KIND, without(kind, key))),
+        (Some(_), false) => {
+            let kinds: Vec<_> = kinds.iter().map(|kind| format!("\"{kind}\"")).collect();
+            Some((key, with(kind, key, why).help(format!("it belongs to {}", joined(&kinds, "and")))))
+        }
+        _ => None,
+    })
+}
+
+fn with(kind: FaultName, key: &Key, why: &str) -> Complaint {
+    Complaint::new(format!("{key} with {KIND} \"{kind}\", which {why}"))
+}
+
+fn without(kind: FaultName, key: &Key) -> Complaint {
+    let complaint = Complaint::new(format!("{KIND} \"{kind}\" without {key}: {}", key.doc));
+    let example = key.default_value().expect("it is in range").to_toml();
+    complaint.help(format!("for example `{} = {example}`", key.name))
+}
+
+fn by_itself(setting: &Setting<'_>) -> Option<Wrong> {
     let (kind, has) = (setting.name(), |key: &Key| setting.value(key).is_some());
-    let with = |key: &'static Key, why: &str| Complaint::new(format!("{key} with {KIND} \"{kind}\", which {why}"));
-    let without = |key: &'static Key| {
-        let complaint = Complaint::new(format!("{KIND} \"{kind}\" without {key}: {}", key.doc));
-        let example = key.default_value().expect("it is in range").to_toml();
-        complaint.help(format!("for example `{} = {example}`", key.name))
-    };
+    let with = |key: &Key, why: &str| with(kind, key, why);
     let reconfigures = matches!(kind, FaultName::Add | FaultName::Remove | FaultName::Replace);
     let at_once = reconfigures || matches!(kind, FaultName::Restart | FaultName::Transfer);
-    let adds = matches!(kind, FaultName::SlowDisk | FaultName::SlowLink);
-    let divides = kind == FaultName::Slow;
     let (every, _) = setting.repeats();
     let lasts = setting.first().lasts.unwrap_or_default();
     match () {
         () if reconfigures && has(&FOR) => Some((&FOR, with(&FOR, "is never undone").help("leave it out"))),
-        () if !reconfigures && has(&JOINT) => {
-            Some((&JOINT, with(&JOINT, "changes no member").help("it belongs to \"add\", \"remove\" and \"replace\"")))
+        () if !kind.takes_target() && has(&TARGET) => {
+            let help = if kind == FaultName::Load { "leave it out".into() } else { format!("use {FROM} and {TO}") };
+            Some((&TARGET, with(&TARGET, "hits no replica").help(help)))
         }
         () if !reconfigures && kind != FaultName::Split && has(&REPLICAS) => {
-            Some((&REPLICAS, with(&REPLICAS, "hits one replica").help("write a fault for each")))
+            Some((&REPLICAS, with(&REPLICAS, "counts none").help(format!("name several in {TARGET}, such as [0, 2]"))))
+        }
+        () if has(&REPLICAS) && setting.targeted_voters().is_some() => {
+            Some((&REPLICAS, with(&REPLICAS, &format!("has them in its {TARGET}")).help("leave it out")))
         }
         () if kind == FaultName::Add && setting.first().target != Target::Leader => {
             Some((&TARGET, with(&TARGET, "takes the next free ids").help("leave it out")))
@@ -66,16 +130,7 @@ fn by_itself(setting: &Setting) -> Option<Wrong> {
             let help = if kind == FaultName::Restart { "leave it out, or use kind = \"kill\"" } else { "leave it out" };
             Some((&FOR, with(&FOR, "is over at once").help(help)))
         }
-        () if kind == FaultName::Pause && !has(&FOR) => Some((&KIND, without(&FOR))),
-        () if adds && !has(&EXTRA) => Some((&KIND, without(&EXTRA))),
-        () if !adds && has(&EXTRA) => {
-            let complaint = with(&EXTRA, "has no such amount");
-            Some((&EXTRA, complaint.help("it belongs to \"slow-disk\" and \"slow-link\"")))
-        }
-        () if divides && !has(&FACTOR) => Some((&KIND, without(&FACTOR))),
-        () if !divides && has(&FACTOR) => {
-            Some((&FACTOR, with(&FACTOR, "has no such number").help("it belongs to \"slow\"")))
-        }
+        () if kind == FaultName::Pause && !has(&FOR) => Some((&KIND, without(kind, &FOR))),
         () if has(&TIMES) != has(&EVERY) => {
             let (there, absent) = if has(&TIMES) { (&TIMES, &EVERY) } else { (&EVERY, &TIMES) };
             let complaint = Complaint::new(format!("{there} without {absent}: {}", absent.doc));
@@ -105,7 +160,7 @@ fn by_itself(setting: &Setting) -> Option<Wrong> {
 /// this.
 const LONGEST: Duration = Duration::from_secs(600);
 
-fn in_window(setting: &Setting, run: Run) -> Option<Wrong> {
+fn in_window(setting: &Setting<'_>, run: Run) -> Option<Wrong> {
     let fault = setting.first();
     let (every, times) = setting.repeats();
     let (duration, text) = (run.duration, duration_text(run.duration));
@@ -126,22 +181,27 @@ fn in_window(setting: &Setting, run: Run) -> Option<Wrong> {
     })
 }
 
-fn at_point(setting: &Setting, point: &Point, spares: usize) -> Option<Wrong> {
+fn at_point(setting: &Setting<'_>, point: &Point, spares: usize) -> Option<Wrong> {
     let (kind, target, cluster) = (setting.name(), setting.first().target, &point.cluster);
     let (protocol, replicas) = (cluster.protocol, cluster.replicas);
     let of_protocol = |key: &Key, value: &str| format!("{key} \"{value}\" with {PROTOCOL} \"{protocol}\"");
     let loses = matches!(
         kind,
-        FaultName::Kill | FaultName::Restart | FaultName::Partition | FaultName::Split | FaultName::Transfer
+        FaultName::Kill
+            | FaultName::PowerOff
+            | FaultName::Restart
+            | FaultName::Partition
+            | FaultName::Cut
+            | FaultName::Split
+            | FaultName::Transfer
     );
-    let named = match target {
-        Target::Leader => Some(super::LEADER),
-        Target::Follower => Some(super::FOLLOWER),
-        Target::Any | Target::Id(_) => None,
-        Target::Client => return shards::of_client(setting, point),
-    };
-    let followers = replicas - cluster.observers.min(replicas - 1) - 1;
-    match (target, named) {
+    if target == Target::Client {
+        return shards::of_client(setting, point);
+    }
+    if let Some(wrong) = nodes::missing(setting, spares).filter(|_| protocol.orders()) {
+        return Some(wrong);
+    }
+    match target {
         _ if !protocol.orders() => {
             let help = match protocol {
                 ProtocolName::Swim => format!("its faults are {CRASHES} and {SLOW_NODES}"),
@@ -150,19 +210,13 @@ fn at_point(setting: &Setting, point: &Point, spares: usize) -> Option<Wrong> {
             };
             Some((&KIND, Complaint::new(format!("a fault with {PROTOCOL} \"{protocol}\"")).help(help)))
         }
-        (Target::Id(id), _) if id as usize >= replicas + spares => {
-            let complaint = Complaint::new(format!("{TARGET} {id} with {} {replicas}", &keys::REPLICAS));
-            Some((&TARGET, complaint.help(format!("ids are from 0 to {}", replicas + spares - 1))))
-        }
-        (Target::Id(id), _)
-            if setting.first().kind.needs_voter() && (point.voters()..replicas).contains(&(id as usize)) =>
-        {
+        Target::Id(id) if setting.first().kind.needs_voter() && (point.voters()..replicas).contains(&(id as usize)) => {
             let complaint = Complaint::new(format!("{TARGET} {id} of \"{kind}\" is an observer"));
             Some((&TARGET, complaint.help(format!("voters are from 0 to {}", point.voters() - 1))))
         }
-        (_, Some(name)) if protocol.is_leaderless() => {
-            let complaint = Complaint::new(format!("{}, which has no leader", of_protocol(&TARGET, name)));
-            Some((&TARGET, complaint.help(format!("set {TARGET} to \"any\" or a replica's id"))))
+        _ if setting.first().kind.needs_voter() && setting.targeted_voters() == Some(0) => {
+            let complaint = Complaint::new(format!("{TARGET} of \"{kind}\" has only observers"));
+            Some((&TARGET, complaint.help(format!("voters are from 0 to {}", point.voters() - 1))))
         }
         _ if protocol.is_floor() && loses => {
             let complaint =
@@ -176,11 +230,7 @@ fn at_point(setting: &Setting, point: &Point, spares: usize) -> Option<Wrong> {
                 ProtocolName::ALL.iter().filter(|each| each.hands_over()).map(ToString::to_string).collect();
             Some((&KIND, complaint.help(format!("leave it out, or use {}", able.join(" or ")))))
         }
-        (Target::Follower, _) if followers == 0 => {
-            let complaint = Complaint::new(format!("{TARGET} \"{}\" of a cluster without one", super::FOLLOWER));
-            Some((&TARGET, complaint.help(format!("set {} to at least 2 voters", &keys::REPLICAS))))
-        }
-        _ if kind == FaultName::Transfer && followers == 0 => {
+        _ if kind == FaultName::Transfer && point.voters() == 1 => {
             let complaint = Complaint::new(format!("{KIND} \"{kind}\" in a cluster of one"));
             Some((&KIND, complaint.help(format!("set {} to at least 2 voters", &keys::REPLICAS))))
         }
@@ -190,7 +240,8 @@ fn at_point(setting: &Setting, point: &Point, spares: usize) -> Option<Wrong> {
             Some((&KIND, complaint.help(format!("use threads, or \"kill\" without {FOR}"))))
         }
         _ if setting.first().returns() && !point.remembers() => {
-            let what = if kind == FaultName::Kill { format!("\"{kind}\" with {FOR}") } else { format!("\"{kind}\"") };
+            let what =
+                if kind == FaultName::Restart { format!("\"{kind}\"") } else { format!("\"{kind}\" with {FOR}") };
             let with = format!("{KIND} {what} and {PLACEMENT} \"{}\"", Placement::Processes);
             let complaint = Complaint::new(format!("{with}: it comes back blank without a log, and could vote twice"));
             Some((&KIND, complaint.help(format!("set {DURABILITY} to \"{}\"", Durability::Fsync))))
@@ -204,7 +255,7 @@ fn at_point(setting: &Setting, point: &Point, spares: usize) -> Option<Wrong> {
             };
             Some((&KIND, complaint.help(help)))
         }
-        _ => shards::of_replica(setting, point),
+        _ => network::at_point(setting).or_else(|| shards::of_replica(setting, point)),
     }
 }
 

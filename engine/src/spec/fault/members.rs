@@ -2,8 +2,9 @@
 
 use quorumbench_protocols::PeerSet;
 
-use super::{Fault, FaultKind, KIND, REPLICAS, Setting, Wrong};
+use super::setting::{KIND, REPLICAS, Setting, Wrong};
 use crate::spec::error::Complaint;
+use crate::spec::fault_kinds::{Fault, FaultKind, Nodes, Target};
 use crate::spec::keys;
 use crate::spec::names::{ProtocolName, ReadsMode};
 use crate::spec::point::Point;
@@ -20,7 +21,7 @@ pub(crate) fn fewest_voters(point: &Point, faults: &[Fault]) -> usize {
 }
 
 /// Checks one of `all` faults against the voters that the earlier ones leave.
-pub(super) fn at_point(setting: &Setting, all: &[Fault], point: &Point) -> Option<Wrong> {
+pub(super) fn at_point(setting: &Setting<'_>, all: &[Fault], point: &Point) -> Option<Wrong> {
     if !setting.first().kind.needs_voter() {
         return None;
     }
@@ -28,9 +29,11 @@ pub(super) fn at_point(setting: &Setting, all: &[Fault], point: &Point) -> Optio
     unable(setting, all, point).or_else(|| own.find_map(|(fault, voters)| too_many(fault.kind, voters)))
 }
 
-fn unable(setting: &Setting, all: &[Fault], point: &Point) -> Option<Wrong> {
+fn unable(setting: &Setting<'_>, all: &[Fault], point: &Point) -> Option<Wrong> {
     let cluster = &point.cluster;
     let (with, help) = match setting.first().kind {
+        // Clients stay in their region.
+        FaultKind::Split { .. } if matches!(setting.first().target, Target::Several(Nodes::Region(_))) => return None,
         FaultKind::Split { .. } if point.load.clients < 2 => (
             "a single client: each side needs one".to_owned(),
             format!("set {} to {}, one beside each replica", keys::CLIENTS, cluster.replicas.max(2)),

@@ -1,13 +1,14 @@
 //! Checks of faults that hit a client, or a cluster whose consensus groups are on different replicas.
 
-use super::{CLIENT, FOR, FaultKind, KIND, Setting, TARGET, Target, Wrong};
+use super::setting::{CLIENT, FOR, KIND, Setting, TARGET, TO, Wrong};
 use crate::spec::error::Complaint;
+use crate::spec::fault_kinds::{FaultKind, Target};
 use crate::spec::keys;
 use crate::spec::names::MachineName;
 use crate::spec::point::Point;
 
 /// Checks a fault of a client. None of the rules for replicas applies to it.
-pub(super) fn of_client(setting: &Setting, point: &Point) -> Option<Wrong> {
+pub(super) fn of_client(setting: &Setting<'_>, point: &Point) -> Option<Wrong> {
     let fault = setting.first();
     let (wrong, help) = if !point.has_transactions() {
         let help = format!("set {} to \"{}\"", &keys::MACHINE, MachineName::Bank);
@@ -24,11 +25,13 @@ pub(super) fn of_client(setting: &Setting, point: &Point) -> Option<Wrong> {
 }
 
 /// Refuses faults that need the same voters in all groups, or a follower that group 0 lacks.
-pub(super) fn of_replica(setting: &Setting, point: &Point) -> Option<Wrong> {
+pub(super) fn of_replica(setting: &Setting<'_>, point: &Point) -> Option<Wrong> {
     let fault = setting.first();
-    let (wrong, help) = if fault.kind.needs_voter() {
+    let (wrong, help) = if matches!(fault.kind, FaultKind::Reconfigure { .. }) {
         ("each group has voters of its own", "leave one of them out")
-    } else if point.copies() == 1 && (fault.target == Target::Follower || fault.kind == FaultKind::Transfer) {
+    } else if point.copies() == 1
+        && ([fault.target, setting.nodes(&TO)].contains(&Target::Follower) || fault.kind == FaultKind::Transfer)
+    {
         ("a group has no follower", "raise the copies to at least 2")
     } else {
         return None;

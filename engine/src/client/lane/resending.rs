@@ -1,0 +1,293 @@
+//! Batches that go unanswered: the search for the leader, sending again, and giving up.
+
+use quorumbench_protocols::{Nanos, NodeId, Payload, PeerSet, ReadMode, Recipients, Slot, Transmit};
+
+use super::Lane;
+use crate::client::flights::{Copies, Flight};
+use crate::client::{MAX_REDIRECTS, PROBE_PAUSE_NS, SEARCH_PAUSE_NS, Setback, Shared, Stage};
+use crate::load::probe::LeaderProbe;
+
+impl Lane {
+    /// Handles a replica that does not lead, or that leads and lacks this batch. Resends the batch at once if the leader is
+    /// known, otherwise after a pause and to the next replica.
+    pub(super) fn on_redirect(
+        &mut self,
+        now: Nanos,
+        from: NodeId,
+        sequence: u64,
+        leader: Option<NodeId>,
+        shared: &mut Shared,
+    ) {
+        let options = &shared.options;
+        let named = leader.filter(|&leader| (leader.0 as usize) < options.replicas);
+        // A redirected read that any replica may answer is no evidence against the presumed leader.
+        let is_read = self.flights.get_mut(sequence).is_some_and(|flight| flight.reads);
+        let is_stale = is_read && options.reads == Some(ReadMode::Stale);
+        let may_stay = options.anywhere && is_read;
+        // A replica too far behind for a stale read may not know the current leader either.
+        let is_about_leader = !is_stale && (named.is_some() || !may_stay);
+        let is_known = is_about_leader && self.route.on_redirect(now, from, named);
+        if is_about_leader && !is_known {
+            self.lose_leader(now, shared);
+        }
+        // A batch that waits to be sent again ignores what becomes of its other copies: each would be sent on, for ever if
+        // replicas redirect to each other.
+        let is_under_way = |flight: &&mut Flight| !flight.answered && !flight.refused;
+        let Some(flight) = self.flights.get_mut(sequence).filter(is_under_way) else { return };
+        if flight.refusals == 0 {
+            shared.note(Setback::Refused, flight);
+        }
+        flight.redirects = flight.redirects.saturating_add(1);
+        flight.refusals = flight.refusals.saturating_add(1);
+        if !(is_known || is_stale) || flight.redirects > MAX_REDIRECTS {
+            return self.postpone(now, sequence, shared);
+        }
+        let is_behind = is_stale && self.seen_at != from && !self.route.is_closed(self.seen_at);
+        self.transmit_again(sequence, is_behind.then_some(self.seen_at), shared);
+        if is_known && named == Some(from) {
+            self.on_leader(now, from, shared);
+        }
+    }
+
+    pub(super) fn postpone(&mut self, now: Nanos, sequence: u64, shared: &mut Shared) {
+        if let Some(flight) = self.flights.get_mut(sequence) {
+            flight.redirects = 0;
+            flight.refused = true;
+            flight.retry_at = now + SEARCH_PAUSE_NS;
+            self.retries.add(flight.retry_at, sequence);
+            shared.retry_by(flight.retry_at);
+        }
+    }
+
+    /// Handles a replica that has acted as the leader. A new one gets all batches that wait at other replicas.
+    #[inline]
+    pub(super) fn on_leader(&mut self, now: Nanos, leader: NodeId, shared: &mut Shared) {
+        if self.route.home.is_some() {
+            return self.on_proposer(now, leader);
+        }
+        self.route.trust(now, leader);
+        self.is_leaderless = false;
+        if self.leader.replace(leader).is_some_and(|before| before != leader) {
+            let anywhere = shared.options.anywhere;
+            self.resend_all(now, |flight| flight.to != leader && flight.needs_leader(anywhere), shared);
+        }
+    }
+
+    /// Handles an answer in a cluster without a leader. The client goes home as soon as that replica answers.
+    fn on_proposer(&mut self, now: Nanos, from: NodeId) {
+        if self.route.home == Some(from) {
+            self.route.trust(now, from);
+            self.away_since = None;
+        } else {
+            self.route.trusted_at = now;
+            self.away_since.get_or_insert(self.seen);
+        }
+    }
+
+    /// Handles a leader that lacks the batch which a probe asked about, or has answered it in vain.
+    pub(super) fn on_claim(&mut self, now: Nanos, from: NodeId, probe: LeaderProbe, shared: &mut Shared) {
+        if self.route.home.is_some() {
+            // The batches are in line at a home that makes progress. To leave it would start a duel.
+            self.home_slot = probe.least;
+            self.progress = Some((self.progress.map_or(0, |(last, _)| last), now));
+            return self.on_proposer(now, from);
+        }
+        let is_waiting = self.flights.get_mut(probe.sequence).is_some_and(|flight| !flight.answered && !flight.reads);
+        if self.leader != Some(from) || is_waiting && probe.sent > self.resent_at {
+            // A leader that is not new lacks the batch, so the entry has not passed it on.
+            if let Some(usual_wait_ns) = shared.usual_wait_ns.filter(|_| self.leader == Some(from)) {
+                self.route.leave_silent_entry(now, usual_wait_ns);
+            }
+            self.leader = Some(from);
+            self.on_leader(now, from, shared);
+            let anywhere = shared.options.anywhere;
+            self.resend_all(now, |flight| flight.needs_leader(anywhere), shared);
+        }
+    }
+
+    /// Leaves a replica whose connection has closed, and resends the batches that were lost with it.
+    pub(in crate::client) fn on_connection(&mut self, now: Nanos, peer: NodeId, up: bool, shared: &mut Shared) {
+        let was_target = self.route.target == peer;
+        if !self.route.on_connection(now, peer, up) {
+            return;
+        }
+        if was_target {
+            self.lose_leader(now, shared);
+        }
+        // Without probes, only the connection tells that the home is back.
+        if up && self.route.home == Some(peer) && shared.usual_wait_ns.is_none() {
+            self.route.go_home();
+        }
+        let open = self.route.open();
+        if !open.is_empty() {
+            self.resend_all(now, |flight| flight.to == peer || !open.contains(flight.to), shared);
+        }
+    }
+
+    /// Begins to probe at once.
+    fn lose_leader(&mut self, now: Nanos, shared: &mut Shared) {
+        if !std::mem::replace(&mut self.is_leaderless, true) {
+            shared.probe_by(now);
+        }
+    }
+
+    /// Asks all replicas who leads, if the leader is unknown or was silent for `usual_wait_ns`. Without a leader, asks
+    /// whether the home has caught up, or whether it still makes progress.
+    pub(in crate::client) fn probe(&mut self, now: Nanos, usual_wait_ns: u64, shared: &mut Shared) {
+        let (to, sequence, least) = if let Some(home) = self.route.home {
+            let waits = self.flights.unanswered().next().is_some_and(|(_, flight)| now >= flight.sent + PROBE_PAUSE_NS);
+            let next = Slot(self.seen.max(self.home_slot).0 + 1);
+            let Some(least) = self.away_since.or(waits.then_some(next)).filter(|_| !self.route.is_closed(home)) else {
+                return;
+            };
+            (PeerSet::EMPTY.with(home), self.flights.next_sequence(), least)
+        } else {
+            let anywhere = shared.options.anywhere;
+            let Some((sequence, flight)) = self.flights.unanswered().find(|(_, flight)| flight.needs_leader(anywhere))
+            else {
+                return;
+            };
+            let silent_since = self.progress.map_or(flight.sent, |(_, answered_at)| answered_at.max(flight.sent));
+            if !self.is_leaderless && now < silent_since + usual_wait_ns {
+                return;
+            }
+            (self.route.open(), sequence, Slot::ZERO)
+        };
+        let head =
+            LeaderProbe { sequence, sent: now, least }.head(LeaderProbe::QUESTION, shared.options.id, self.group);
+        shared.transmits.extend(to.iter().map(|to| Transmit { to: Recipients::One(to), head, body: Payload::EMPTY }));
+    }
+
+    /// Resends batches that were not answered in time. After a whole time-out without a sign of the leader, the next replica
+    /// is presumed to lead.
+    pub(in crate::client) fn resend(&mut self, now: Nanos, shared: &mut Shared) {
+        let pause = shared.patience_ns();
+        let timed_out = self.take_timed_out(now, pause);
+        // A refusal is an answer, and may have named another replica to try.
+        let anywhere = shared.options.anywhere;
+        let silent = |flight: &Flight| now >= flight.sent + pause && !flight.refused && flight.needs_leader(anywhere);
+        if now >= self.route.trusted_at + pause
+            && timed_out.iter().any(|&sequence| self.flights.get_mut(sequence).is_some_and(|flight| silent(flight)))
+        {
+            self.route.leave(now);
+        }
+        for sequence in timed_out {
+            let was_refused = self.flights.get_mut(sequence).is_some_and(|flight| flight.refused);
+            self.send_again(now, sequence, was_refused, shared);
+        }
+        shared.retry_by(self.retries.next_at());
+    }
+
+    /// Resends the unanswered batches that are `lost`, without waiting for their time-outs.
+    #[cold]
+    fn resend_all(&mut self, now: Nanos, lost: impl Fn(&Flight) -> bool, shared: &mut Shared) {
+        self.resent_at = now;
+        let lost = self.flights.unanswered().filter(|(_, flight)| lost(flight));
+        let lost: Vec<_> = lost.map(|(sequence, flight)| (sequence, flight.refused || flight.refusals > 0)).collect();
+        for (sequence, was_refused) in lost {
+            self.send_again(now, sequence, was_refused, shared);
+        }
+        shared.retry_by(self.retries.next_at());
+    }
+
+    /// Sends and counts another copy of a batch. Unless it `was_refused`, the last copy may have been executed.
+    fn send_again(&mut self, now: Nanos, sequence: u64, was_refused: bool, shared: &mut Shared) {
+        let Some(flight) = self.flights.get_mut(sequence) else { return };
+        flight.retry_at = now + shared.patience_ns();
+        flight.refused = false;
+        self.retries.add(flight.retry_at, sequence);
+        let before = flight.copies;
+        flight.copies = if was_refused && before != Copies::Unknown { Copies::More } else { Copies::Unknown };
+        if before == Copies::One {
+            shared.note(Setback::Resent, flight);
+        }
+        if let Stage::Loading { recorder, .. } = &mut shared.stage {
+            recorder.resent(now, (before == Copies::One).then_some(flight.commands));
+            if before != flight.copies && flight.copies == Copies::Unknown {
+                recorder.unknown(now, flight.commands);
+            }
+        }
+        self.transmit_again(sequence, None, shared);
+    }
+
+    /// Transmits a batch in flight to this replica, or to the usual one.
+    fn transmit_again(&mut self, sequence: u64, to: Option<NodeId>, shared: &mut Shared) {
+        let Some(flight) = self.flights.get_mut(sequence) else { return };
+        let is_for_leader = flight.needs_leader(shared.options.anywhere);
+        flight.to = to.unwrap_or_else(|| if is_for_leader { self.route.target } else { self.route.next_reader() });
+        let (to, body, reads) = (flight.to, flight.body.clone(), flight.reads);
+        self.transmit(to, body, reads, shared);
+    }
+
+    /// Gives up all batches in flight.
+    pub(in crate::client) fn give_up(&mut self, now: Nanos, shared: &mut Shared) {
+        while !self.flights.is_empty() {
+            self.give_up_oldest(now, shared);
+        }
+    }
+
+    /// The time at which the oldest command in flight has waited for `timeout_ns`.
+    pub(in crate::client) fn expires_at(&self, timeout_ns: u64) -> Nanos {
+        self.flights.oldest().map_or(Nanos::NEVER, |(_, intended)| intended + timeout_ns)
+    }
+
+    /// Gives up the batches whose first command has waited for `timeout_ns`. They may never have been sent again, so a
+    /// leader that was silent for that long is given up too.
+    pub(in crate::client) fn expire(&mut self, now: Nanos, timeout_ns: u64, shared: &mut Shared) {
+        while self.expires_at(timeout_ns) <= now {
+            self.route.leave_silent_entry(now, timeout_ns);
+            if now >= self.route.trusted_at + timeout_ns {
+                self.route.leave(now);
+            }
+            self.give_up_oldest(now, shared);
+        }
+    }
+
+    fn give_up_oldest(&mut self, now: Nanos, shared: &mut Shared) {
+        let Some((flight, _)) = self.flights.oldest() else { return };
+        debug_assert!(!flight.answered, "each turn forgets what is settled");
+        shared.in_flight -= flight.commands as usize;
+        if let Some(timers) = &mut self.waits {
+            timers[usize::from(flight.reads)].gave_up(now);
+        }
+        if let Stage::Loading { recorder, .. } = &mut shared.stage {
+            recorder.abandoned(now, flight.commands.into());
+            if flight.copies != Copies::Unknown {
+                recorder.unknown(now, flight.commands);
+            }
+            if shared.keeps_fates {
+                recorder.ended(now, shared.options.id, flight.sent, flight.commands, flight.ending());
+            }
+            self.flights.each_intended(self.flights.settled(), |intended, commands| {
+                recorder.gave_up(now, intended, flight.sent, commands);
+            });
+        }
+        self.flights.give_up_oldest();
+    }
+
+    /// Removes the batches that are due to be sent again, in order. While answers arrive, batches after the last answered
+    /// one are still queued at the leader, and get more time.
+    fn take_timed_out(&mut self, now: Nanos, pause: u64) -> Vec<u64> {
+        let mut timed_out = Vec::new();
+        while let Some((at, sequence)) = self.retries.take_due(now) {
+            let Some(flight) = self.flights.get_mut(sequence) else { continue };
+            if flight.answered || flight.retry_at != at {
+                continue;
+            }
+            let in_line = self.progress.filter(|&(last, _)| sequence > last && !flight.reads && !flight.refused);
+            match in_line.map(|(_, answered_at)| answered_at + pause) {
+                Some(later) if later > now => {
+                    flight.retry_at = later;
+                    self.retries.add(later, sequence);
+                }
+                _ => {
+                    // A second entry may have the same time.
+                    flight.retry_at = Nanos::NEVER;
+                    timed_out.push(sequence);
+                }
+            }
+        }
+        timed_out.sort_unstable();
+        timed_out
+    }
+}

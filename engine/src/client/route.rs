@@ -1,0 +1,154 @@
+//! A client's choice among the replicas of one consensus group.
+
+use quorumbench_protocols::{Nanos, NodeId, PeerSet};
+
+/// The replicas to which a client sends its batches.
+#[derive(Debug)]
+pub(super) struct Route {
+    /// The replicas that hold the group.
+    replicas: PeerSet,
+    /// Replicas whose connection has closed.
+    closed: PeerSet,
+    /// The presumed leader.
+    pub(super) target: NodeId,
+    /// The last time that `target` was named as the leader or answered.
+    pub(super) trusted_at: Nanos,
+    /// The last target that was silent, or knew no leader. Others may name it for a while yet.
+    left: Option<NodeId>,
+    /// The replica that receives the load while it answers, in a cluster without a leader.
+    pub(super) home: Option<NodeId>,
+    /// The replica that gets new batches for the log, if that is not the presumed leader.
+    entry: Option<Entry>,
+    /// The replica that last received a read which any replica may answer.
+    asked_last: NodeId,
+}
+
+/// The replica through which a client's commands enter the cluster. It changes only when it is silent or closed.
+#[derive(Clone, Copy, Debug)]
+struct Entry {
+    replica: NodeId,
+    /// The time of the first batch since the replica was last heard.
+    silent_since: Option<Nanos>,
+}
+
+impl Route {
+    pub(super) fn new(replicas: PeerSet, target: NodeId, asked_last: NodeId) -> Self {
+        Self {
+            replicas,
+            closed: PeerSet::EMPTY,
+            target,
+            trusted_at: Nanos::ZERO,
+            left: None,
+            home: None,
+            entry: None,
+            asked_last,
+        }
+    }
+
+    /// Talks only to these replicas, and first to `leader`.
+    pub(super) fn place(&mut self, replicas: PeerSet, leader: NodeId) {
+        (self.replicas, self.target) = (replicas, leader);
+    }
+
+    pub(super) fn enter_at(&mut self, replica: NodeId) {
+        self.entry = Some(Entry { replica, silent_since: None });
+    }
+
+    pub(super) fn go_home(&mut self) {
+        self.target = self.home.unwrap_or(self.target);
+    }
+
+    /// Returns the recipient of a new batch for the log. An entry that was silent for `patience_ns` is left.
+    #[inline]
+    pub(super) fn entry(&mut self, now: Nanos, patience_ns: u64) -> NodeId {
+        self.leave_silent_entry(now, patience_ns);
+        let Some(entry) = &mut self.entry else { return self.target };
+        entry.silent_since.get_or_insert(now);
+        entry.replica
+    }
+
+    /// Returns each replica in turn, for reads that any may answer.
+    pub(super) fn next_reader(&mut self) -> NodeId {
+        self.asked_last = self.next_replica(self.asked_last);
+        self.asked_last
+    }
+
+    /// Notes that a replica has answered, or has named a leader.
+    #[inline]
+    pub(super) fn on_answer(&mut self, from: NodeId) {
+        if let Some(entry) = self.entry.as_mut().filter(|entry| entry.replica == from) {
+            entry.silent_since = None;
+        }
+    }
+
+    /// Returns whether an answer from this replica may be one that it forwards.
+    #[inline]
+    pub(super) fn may_forward(&self, from: NodeId) -> bool {
+        self.entry.is_some() && from != self.target
+    }
+
+    /// Takes a replica for the leader.
+    #[inline]
+    pub(super) fn trust(&mut self, now: Nanos, leader: NodeId) {
+        (self.target, self.trusted_at, self.left) = (leader, now, None);
+    }
+
+    /// Handles a refusal by `from`, which names a leader or none. Returns whether that leader is now the target.
+    pub(super) fn on_redirect(&mut self, now: Nanos, from: NodeId, named: Option<NodeId>) -> bool {
+        let is_credible = |leader: &NodeId| *leader == from || !self.is_closed(*leader) && self.left != Some(*leader);
+        if let Some(leader) = named.filter(is_credible) {
+            (self.target, self.trusted_at) = (leader, now);
+            return true;
+        }
+        if from == self.target {
+            self.left = if named.is_none() { Some(from) } else { self.left };
+            (self.target, self.trusted_at) = (self.next_replica(from), now);
+        }
+        false
+    }
+
+    /// Presumes that the next replica leads.
+    pub(super) fn leave(&mut self, now: Nanos) {
+        self.left = Some(self.target);
+        (self.target, self.trusted_at) = (self.next_replica(self.target), now);
+    }
+
+    #[inline]
+    pub(super) fn leave_silent_entry(&mut self, now: Nanos, patience_ns: u64) {
+        if let Some(Entry { replica, silent_since: Some(since) }) = self.entry
+            && now >= since + patience_ns
+        {
+            self.enter_at(self.next_replica(replica));
+        }
+    }
+
+    /// Leaves replicas that are closed, if another is open. Returns whether the change is news for this group.
+    pub(super) fn on_connection(&mut self, now: Nanos, peer: NodeId, up: bool) -> bool {
+        if !self.replicas.contains(peer) || self.is_closed(peer) != up {
+            return false;
+        }
+        self.closed = if up { self.closed.without(peer) } else { self.closed.with(peer) };
+        if self.is_closed(self.target) {
+            self.leave(now);
+        }
+        if let Some(entry) = self.entry.filter(|entry| self.is_closed(entry.replica)) {
+            self.enter_at(self.next_replica(entry.replica));
+        }
+        true
+    }
+
+    pub(super) fn is_closed(&self, replica: NodeId) -> bool {
+        self.closed.contains(replica)
+    }
+
+    /// Returns the replicas whose connections are open.
+    pub(super) fn open(&self) -> PeerSet {
+        self.replicas.minus(self.closed)
+    }
+
+    /// Returns the open replica after `id`, in a circle; `id` if there is none.
+    fn next_replica(&self, id: NodeId) -> NodeId {
+        let open = self.open();
+        open.iter().find(|next| next.0 > id.0).or(open.iter().next()).unwrap_or(id)
+    }
+}

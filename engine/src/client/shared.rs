@@ -1,0 +1,87 @@
+//! The state that a client's sessions with all consensus groups share.
+
+use quorumbench_protocols::{Nanos, Payload, Transmit};
+
+use super::flights::Flight;
+use super::{ClientOptions, Pace, SEARCH_PAUSE_NS};
+use crate::measure::{Recorder, Window};
+
+/// The state that all consensus groups share.
+#[derive(Debug)]
+pub(super) struct Shared {
+    pub(super) options: ClientOptions,
+    /// Commands that fill a batch, by count or by bytes.
+    pub(super) full_batch: usize,
+    pub(super) stage: Stage,
+    pub(super) transmits: Vec<Transmit>,
+    /// Commands in flight, including due ones that are assigned to a group.
+    pub(super) in_flight: usize,
+    /// The earliest time at which a batch may have to be sent again.
+    pub(super) retry_at: Nanos,
+    /// Record the fate of each batch in the timeline.
+    pub(super) keeps_fates: bool,
+    /// The longest wait for an answer that needs no explanation; `None` if the client sends no probes.
+    pub(super) usual_wait_ns: Option<u64>,
+    /// The time at which to look for groups that need a probe.
+    pub(super) probe_at: Nanos,
+    /// Batches of transactions that met a setback since the last turn.
+    pub(super) setbacks: Vec<(Setback, Payload)>,
+}
+
+#[derive(Debug)]
+pub(super) enum Stage {
+    Searching,
+    Loading { pace: Pace, recorder: Box<Recorder>, window: Window, give_up_at: Nanos },
+}
+
+/// An event that delays a batch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Setback {
+    Refused,
+    Resent,
+}
+
+impl Shared {
+    pub(super) fn new(options: ClientOptions, full_batch: usize) -> Self {
+        Self {
+            options,
+            full_batch,
+            stage: Stage::Searching,
+            transmits: Vec::new(),
+            in_flight: 0,
+            retry_at: Nanos::NEVER,
+            keeps_fates: false,
+            usual_wait_ns: None,
+            probe_at: Nanos::NEVER,
+            setbacks: Vec::new(),
+        }
+    }
+
+    /// The time to wait for an answer. It is short during the search, when the cluster may still be starting.
+    pub(super) fn patience_ns(&self) -> u64 {
+        match self.stage {
+            Stage::Searching => SEARCH_PAUSE_NS,
+            Stage::Loading { .. } => self.options.resend.as_nanos() as u64,
+        }
+    }
+
+    /// Schedules a check for unanswered batches, at `at` or earlier.
+    pub(super) fn retry_by(&mut self, at: Nanos) {
+        self.retry_at = self.retry_at.min(at);
+    }
+
+    /// Schedules a look for groups that need a probe, at `at` or earlier. The search for the cluster needs none.
+    #[inline]
+    pub(super) fn probe_by(&mut self, at: Nanos) {
+        if at < self.probe_at && self.usual_wait_ns.is_some() && matches!(self.stage, Stage::Loading { .. }) {
+            self.probe_at = at;
+        }
+    }
+
+    /// Notes the setback of a batch whose commands are steps of transactions, so that it counts for their users.
+    pub(super) fn note(&mut self, setback: Setback, flight: &Flight) {
+        if flight.commands == 0 && matches!(self.stage, Stage::Loading { .. }) {
+            self.setbacks.push((setback, flight.body.clone()));
+        }
+    }
+}

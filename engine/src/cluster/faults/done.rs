@@ -1,0 +1,98 @@
+//! The record of a fault: whom it hit, when, and how far these replicas fell behind.
+
+use quorumbench_protocols::{Nanos, NodeId, PeerSet};
+
+use super::roster::Hit;
+use crate::cluster::orders::{NodeSet, Sides};
+use crate::replica::rollback::Rollback;
+use crate::spec::{Fault, Nodes, Point, Target};
+use crate::text::joined;
+
+/// Record of one fault.
+#[derive(Clone, Debug, Default)]
+pub(in crate::cluster) struct Done {
+    /// Nothing until the fault begins.
+    pub(super) hit: Hit,
+    /// Time of the order that started the fault.
+    pub(super) began: Option<Nanos>,
+    /// Time of the order that ended the fault.
+    pub(super) ended: Option<Nanos>,
+    /// The last slot delivered to any other replica when the fault ended.
+    pub(super) behind: Option<u64>,
+    /// Replicas that were told to catch up with that slot.
+    pub(super) catching_up: PeerSet,
+    /// The voters when the fault began.
+    pub(super) voters: PeerSet,
+    /// Most slots delivered to a replica when the fault began.
+    pub(super) delivered: u64,
+    /// The sides, if the fault is a split.
+    pub(super) sides: Option<Sides>,
+    /// The uncommitted commands of each replica when the split ended.
+    pub(super) rollbacks: Vec<(NodeId, Rollback)>,
+    /// Replicas that died after the fault ended, and so may have forgotten these counts.
+    pub(super) died_since: PeerSet,
+    /// Samples of the replica's lag and log from then on, until the next fault.
+    pub(super) samples: Vec<Sample>,
+}
+
+/// Lag and log size of the replica hit by a fault, compared with the others.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Sample {
+    pub(super) at: Nanos,
+    /// Most slots delivered to another replica.
+    pub(super) ahead: u64,
+    /// Slots delivered to another replica and not to this one.
+    pub(super) lag: u64,
+    /// Bytes of log that the replica kept in memory.
+    pub(super) kept_bytes: u64,
+    /// The most bytes that another replica kept.
+    pub(super) others_kept_bytes: u64,
+}
+
+/// Time between two samples.
+pub(super) const SAMPLE_NS: u64 = 5_000_000;
+
+impl Done {
+    /// Returns the time of the order that ended the fault, or else of the one that started it.
+    pub(super) fn last_step(&self) -> Option<Nanos> {
+        self.ended.or(self.began)
+    }
+
+    pub(super) fn is_in_progress(&self) -> bool {
+        self.began.is_some() && self.ended.is_none()
+    }
+
+    /// Names the links or the several replicas that a fault hit, as the subject of a sentence; empty for other faults.
+    pub(super) fn subject(&self, fault: &Fault, point: &Point) -> String {
+        match (self.hit.links, fault.target, &point.network.round_trips) {
+            (Some(links), ..) => {
+                let is_single = [links.from, links.to].iter().all(|end| end.replicas.len() == 1 && !end.clients);
+                let [from, to] = [links.from, links.to].map(|end| end_text(end, point));
+                let ends = match links.one_way {
+                    true => format!("from {from} to {to}"),
+                    false if from == to => format!("among {from}"),
+                    false => format!("between {from} and {to}"),
+                };
+                format!("{} link {ends}", if is_single { "the" } else { "each" })
+            }
+            (_, Target::Several(Nodes::Region(region)), Some(regions)) => format!("region {}", regions.names()[region]),
+            _ if self.hit.replicas.len() > 1 => format!("each of {}", replicas_text(self.hit.replicas)),
+            _ => String::new(),
+        }
+    }
+}
+
+fn end_text(end: NodeSet, point: &Point) -> String {
+    match (end.replicas.len(), end.clients) {
+        (0, _) => "the clients".into(),
+        (count, true) if count == point.cluster.replicas => "all nodes".into(),
+        (count, false) if count == point.cluster.replicas => "the replicas".into(),
+        (_, true) => format!("{} with the clients", replicas_text(end.replicas)),
+        (_, false) => replicas_text(end.replicas),
+    }
+}
+
+fn replicas_text(replicas: PeerSet) -> String {
+    let ids: Vec<String> = replicas.iter().map(|id| id.0.to_string()).collect();
+    format!("replica{} {}", if ids.len() > 1 { "s" } else { "" }, joined(&ids, "and"))
+}

@@ -1,0 +1,160 @@
+//! A replica or a client in virtual time.
+
+use std::io;
+
+use quorumbench_protocols::{Frame, Nanos, NodeId, Transmit};
+use quorumbench_transports::ConnectionChange;
+
+use crate::check::witness::ReplicaTrace;
+use crate::client::Client;
+use crate::cluster::build::{self, Incarnations};
+use crate::cluster::faults::ActiveFaults;
+use crate::cluster::meter::CounterSnapshot;
+use crate::cluster::replica::Replica;
+use crate::cluster::setup::{self, RecordOptions};
+use crate::replica::node::{NodeStats, Storage};
+use crate::spec::{Cost, Point};
+use crate::virtual_time::disk::{Disk, Written};
+
+/// A node with its disk and its faults.
+pub(super) struct Member {
+    pub(super) actor: Actor,
+    /// Disk of a replica; `None` where records are durable at once.
+    pub(super) disk: Option<Disk>,
+    /// End of the current turn.
+    pub(super) busy_until: Nanos,
+    /// Time of the next turn; [`Nanos::NEVER`] if none is scheduled.
+    pub(super) turn_at: Nanos,
+    /// Takes no turns and loses all frames.
+    pub(super) down: bool,
+    pub(super) faults: ActiveFaults,
+    pub(super) leads: bool,
+    pub(super) reading: CounterSnapshot,
+    /// Connections that have changed since the last turn.
+    pub(super) changes: Vec<ConnectionChange>,
+    seed: u64,
+    /// Number of deaths so far. Events that were planned before the last one are void.
+    pub(super) deaths: u32,
+    /// True if the replica has lost its power, so that its connections are still open.
+    pub(super) is_off: bool,
+    incarnations: Incarnations,
+    /// Counters and traces of earlier incarnations.
+    pub(super) past_stats: NodeStats,
+    pub(super) past_traces: Vec<ReplicaTrace>,
+}
+
+pub(super) enum Actor {
+    Replica(Box<dyn Replica>),
+    Client(Box<Client>),
+}
+
+impl Member {
+    pub(super) fn new(point: &Point, id: NodeId, seed: u64, record: RecordOptions) -> Self {
+        let actor = if (id.0 as usize) < point.cluster.replicas {
+            let mut replica = build::build(point, id, seed, storage(point.cost));
+            if record.trace {
+                replica.keep_trace();
+            }
+            if record.restarts {
+                build::keep_records(&mut *replica);
+            }
+            Actor::Replica(replica)
+        } else {
+            Actor::Client(Box::new(setup::client(point, id, seed, record)))
+        };
+        Self {
+            actor,
+            disk: disk(point.cost),
+            busy_until: Nanos::ZERO,
+            turn_at: Nanos::NEVER,
+            down: false,
+            faults: ActiveFaults::default(),
+            leads: false,
+            reading: CounterSnapshot::default(),
+            changes: Vec::new(),
+            seed,
+            deaths: 0,
+            is_off: false,
+            incarnations: Incarnations::default(),
+            past_stats: NodeStats::default(),
+            past_traces: Vec::new(),
+        }
+    }
+
+    /// Replaces a replica by its next incarnation, which has only the records that were durable.
+    pub(super) fn restart(&mut self, point: &Point, id: NodeId, record: RecordOptions) -> io::Result<()> {
+        self.down = false;
+        let Actor::Replica(last) = &mut self.actor else { return Ok(()) };
+        let next =
+            build::restart_from_memory(point, id, self.seed, storage(point.cost), &mut **last, &mut self.incarnations)?;
+        let Some(mut next) = next else { return Ok(()) };
+        if record.trace {
+            next.keep_trace();
+        }
+        self.past_stats = self.past_stats.plus(last.stats());
+        self.past_traces.extend(last.take_traces());
+        (self.actor, self.disk, self.leads) = (Actor::Replica(next), disk(point.cost), false);
+        Ok(())
+    }
+
+    pub(super) fn read(&self) -> CounterSnapshot {
+        let Actor::Replica(replica) = &self.actor else { return self.reading };
+        // A replica that is down leads no group, whatever its memory says.
+        let groups_led = if self.down { 0 } else { replica.groups_led() };
+        CounterSnapshot { stats: self.past_stats.plus(replica.stats()), groups_led, ..self.reading }
+    }
+}
+
+impl Actor {
+    pub(super) fn inbox(&mut self) -> &mut Vec<Frame> {
+        match self {
+            Self::Replica(replica) => replica.inbox(),
+            Self::Client(client) => &mut client.inbox,
+        }
+    }
+
+    pub(super) fn turn(&mut self, now: Nanos) -> Vec<Transmit> {
+        match self {
+            Self::Replica(replica) => {
+                replica.turn(now);
+                std::mem::take(replica.transmits())
+            }
+            Self::Client(client) => {
+                client.turn(now);
+                std::mem::take(client.transmits())
+            }
+        }
+    }
+
+    pub(super) fn connection(&mut self, now: Nanos, change: ConnectionChange) {
+        match self {
+            Self::Replica(replica) => replica.connection(now, change.peer, change.up),
+            Self::Client(client) => client.connection(now, change.peer, change.up),
+        }
+    }
+
+    /// Takes the size of the turn's records. A replica that is to restart has kept the records themselves.
+    pub(super) fn take_written(&mut self) -> Option<Written> {
+        let Self::Replica(replica) = self else { return None };
+        let written = Written::of(replica.records());
+        replica.records().clear();
+        written
+    }
+
+    pub(super) fn deadline(&self) -> Nanos {
+        match self {
+            Self::Replica(replica) => replica.deadline(),
+            Self::Client(client) => client.deadline(),
+        }
+    }
+}
+
+fn storage(cost: Cost) -> Storage {
+    if disk(cost).is_some() { Storage::Deferred } else { Storage::Immediate }
+}
+
+/// Creates a replica's disk; `None` where a sync takes no time, so that records are durable at once.
+fn disk(cost: Cost) -> Option<Disk> {
+    let takes_time = !cost.sync.is_zero() || cost.disk_bandwidth.is_some();
+    takes_time.then(|| Disk::with_group_commit(cost.sync, cost.disk_bandwidth))
+}

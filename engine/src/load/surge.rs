@@ -1,0 +1,33 @@
+//! Changes of an open loop's rate over time.
+
+use quorumbench_protocols::Nanos;
+
+use crate::spec::FaultKind;
+
+/// A time in which the rate is multiplied.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct Surge {
+    pub(crate) from: Nanos,
+    /// [`Nanos::NEVER`] while the end is unknown.
+    pub(crate) until: Nanos,
+    pub(crate) factor: f64,
+    /// Time in which the factor is reached, in a straight line.
+    pub(crate) ramp_ns: u64,
+}
+
+impl Surge {
+    /// Returns the surge that a fault begins at `from`, if it changes the load.
+    pub(crate) fn of(kind: FaultKind, from: Nanos) -> Option<Self> {
+        let FaultKind::Load { factor, ramp } = kind else { return None };
+        Some(Self { from, until: Nanos::NEVER, factor: factor.get(), ramp_ns: ramp.as_nanos() as u64 })
+    }
+
+    /// Returns the product of the factors that these surges have at a time.
+    pub(crate) fn factor_at(surges: &[Self], at: Nanos) -> f64 {
+        let factor = |surge: &Self| {
+            let risen = ((at.saturating_since(surge.from) + 1) as f64 / (surge.ramp_ns + 1) as f64).min(1.0);
+            1.0 + (surge.factor - 1.0) * risen
+        };
+        surges.iter().filter(|surge| (surge.from..surge.until).contains(&at)).map(factor).product()
+    }
+}

@@ -1,0 +1,29 @@
+//! A replica's side of the [search for a leader](crate::load::probe).
+
+use quorumbench_protocols::{NodeId, Payload, Protocol, Recipients};
+
+use super::Node;
+use crate::load::probe::LeaderProbe;
+use crate::replica::machine::Machine;
+
+impl<P: Protocol, M: Machine> Node<P, M> {
+    /// Answers the questions of clients. Call it only while this node leads.
+    #[cold]
+    pub(super) fn claim(&mut self) {
+        for (client, probe) in std::mem::take(&mut self.probes) {
+            if self.service.delivered >= probe.least && !self.is_working_on(client, probe.sequence) {
+                let head = LeaderProbe { least: self.service.delivered, ..probe }.head(
+                    LeaderProbe::CLAIM,
+                    self.id,
+                    self.group,
+                );
+                self.outbox.transmit(Recipients::One(client), head, Payload::EMPTY);
+            }
+        }
+    }
+
+    fn is_working_on(&self, client: NodeId, sequence: u64) -> bool {
+        let is_taken = self.service.admission.as_ref().is_some_and(|taken| taken.has_taken(client.0, sequence));
+        is_taken && self.service.sessions.is_new(client.0, sequence)
+    }
+}

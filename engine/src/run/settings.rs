@@ -1,0 +1,77 @@
+//! Warnings about a setting that decided a point's figures.
+
+use quorumbench_protocols::commit::Scheme;
+
+use crate::cluster::{EventKind, Outcome};
+use crate::results::PointResult;
+use crate::spec::{Point, Transactions, duration_text};
+use crate::text::thousands;
+
+/// The windows of slots that a leader has in flight to one follower at most.
+const FOLLOWER_WINDOWS: f64 = 8.0;
+
+pub(super) fn warnings(point: &Point, outcome: &Outcome, result: &PointResult) -> impl Iterator<Item = String> + use<> {
+    let has_distances = point.has_links() && point.cluster.protocol.has_leader() && !point.cluster.protocol.is_floor();
+    let window = has_distances.then(|| slow_recovery(point, outcome).or_else(|| far_follower(point, outcome)));
+    [short_recheck(point, result), window.flatten(), more_proposers(point, outcome, result)].into_iter().flatten()
+}
+
+/// Warns if transactions usually take longer than a client waits before it completes those of others.
+fn short_recheck(point: &Point, result: &PointResult) -> Option<String> {
+    let settled_ns = result.transactions.as_ref()?.settled_ns.p50;
+    let Transactions { recheck, rules, .. } = point.transactions;
+    let is_short =
+        rules.scheme != Scheme::None && result.faults.is_empty() && u128::from(settled_ns) > recheck.as_nanos();
+    is_short.then(|| {
+        format!(
+            "short_recheck: transactions.recheck is {}, and shorter than most transactions, so that other clients would \
+             take them for abandoned; raise it",
+            duration_text(recheck)
+        )
+    })
+}
+
+/// Warns if a leader that a fault brought about cannot commit twice the load with its window, and so is long at the backlog.
+fn slow_recovery(point: &Point, outcome: &Outcome) -> Option<String> {
+    let offered = outcome.offered_per_s(point).filter(|_| !outcome.faults.is_empty())?;
+    let elected = outcome.events.iter().filter(|event| event.kind == EventKind::Leader && event.at_ns >= 0);
+    let (round_trip, leader) =
+        elected.map(|event| (point.quorum_round_trip(event.node.0 as usize, 1), event.node.0)).max()?;
+    let commands = point.batch.window * point.batch.commands * usize::from(point.cluster.groups);
+    let most = commands as f64 / round_trip.as_secs_f64();
+    (most < 2.0 * offered).then(|| {
+        format!(
+            "window_limited: replica {leader}, once it leads, commits at most {} commands/s, which slows the recovery; raise \
+             batch.window",
+            thousands(most)
+        )
+    })
+}
+
+/// Warns if a replica is so far from the first leader that it gets fewer slots than are committed.
+fn far_follower(point: &Point, outcome: &Outcome) -> Option<String> {
+    let leader = point.first_leader(0).filter(|_| !point.is_sharded())?;
+    let followers = (0..point.cluster.replicas).filter(|&id| id != leader);
+    let (round_trip, follower) = followers.map(|id| (point.round_trip(leader, id, 1), id)).max()?;
+    let most = FOLLOWER_WINDOWS * point.batch.window as f64 / round_trip.as_secs_f64();
+    let committed = outcome.busiest.slots as f64 * 1e9 / outcome.window_ns as f64 / f64::from(point.cluster.groups);
+    (most < committed).then(|| {
+        format!(
+            "window_limited: replica {follower} gets at most {} of {} slots a second, and falls behind; raise batch.window",
+            thousands(most),
+            thousands(committed)
+        )
+    })
+}
+
+/// Warns if resent batches made replicas compete that were not meant to propose.
+fn more_proposers(point: &Point, outcome: &Outcome, result: &PointResult) -> Option<String> {
+    let proposers = outcome.totals.iter().filter(|stats| stats.rounds > 0).count();
+    let meant = point.cluster.proposers * usize::from(point.cluster.groups);
+    (proposers > meant && result.resent > 0 && result.cost.rounds_per_slot? > 1.2).then(|| {
+        format!(
+            "more_proposers: {proposers} replicas proposed, because clients moved on after load.resend; raise it if no fault \
+             made them"
+        )
+    })
+}

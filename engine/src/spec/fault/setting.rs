@@ -1,0 +1,134 @@
+//! The keys of a fault, and the typed faults that their values stand for.
+
+use std::time::Duration;
+
+use crate::spec::error::Complaint;
+use crate::spec::fault_kinds::{Fault, FaultKind, FaultName, Nodes, Ratio, Target};
+use crate::spec::key::{self, DAY, Key, MINUTE};
+use crate::spec::keys;
+use crate::spec::point::Point;
+use crate::spec::tables::{List, Row, keys_of_list};
+use crate::spec::value::{Kind, Value};
+
+/// A `[[faults]]` table at one point, with one value for each key.
+pub(super) struct Setting<'a> {
+    pub(super) row: &'a Row,
+    pub(super) point: &'a Point,
+}
+
+impl Setting<'_> {
+    /// Lists the fault once for each time that it occurs.
+    pub(super) fn faults(&self) -> impl Iterator<Item = Fault> + use<> {
+        let fault = self.first();
+        let (every, times) = self.repeats();
+        (0..times).map(move |nth| Fault { at: fault.at + every * nth, ..fault })
+    }
+
+    pub(super) fn value(&self, key: &Key) -> Option<&Value> {
+        self.row.value(key)
+    }
+
+    pub(super) fn name(&self) -> FaultName {
+        self.value(&KIND).expect("it was checked").get()
+    }
+
+    pub(super) fn first(&self) -> Fault {
+        let target = match self.name() {
+            FaultName::Cut | FaultName::Loss => self.nodes(&FROM),
+            FaultName::Load => Target::Several(Nodes::Clients),
+            _ => self.nodes(&TARGET),
+        };
+        Fault { at: self.row.get(&AT).expect("it was checked"), kind: self.kind(), target, lasts: self.row.get(&FOR) }
+    }
+
+    fn kind(&self) -> FaultKind {
+        let extra = self.row.get(&EXTRA).unwrap_or_default();
+        let replicas = self.targeted_voters().or(self.row.get(&REPLICAS));
+        let count = replicas.unwrap_or(1);
+        let joint = self.row.get(&JOINT).unwrap_or_default();
+        let (to, one_way) = (self.nodes(&TO), self.row.get(&ONE_WAY).unwrap_or_default());
+        match self.name() {
+            FaultName::Kill => FaultKind::Kill,
+            FaultName::Restart => FaultKind::Restart,
+            FaultName::Pause => FaultKind::Pause,
+            FaultName::Partition => FaultKind::Partition,
+            FaultName::SlowDisk => FaultKind::SlowDisk { extra },
+            FaultName::SlowLink => FaultKind::SlowLink { extra },
+            FaultName::Slow => FaultKind::Slow { factor: self.factor() as u32 },
+            FaultName::Transfer => FaultKind::Transfer,
+            FaultName::Split => FaultKind::Split { replicas },
+            FaultName::Add => FaultKind::Reconfigure { add: count, remove: 0, joint },
+            FaultName::Remove => FaultKind::Reconfigure { add: 0, remove: count, joint },
+            FaultName::Replace => FaultKind::Reconfigure { add: count, remove: count, joint },
+            FaultName::PowerOff => FaultKind::PowerOff,
+            FaultName::Cut => FaultKind::Cut { to, one_way },
+            FaultName::Loss => {
+                FaultKind::Loss { to, one_way, share: Ratio::new(self.row.get(&LOSS).unwrap_or_default()) }
+            }
+            FaultName::Load => {
+                FaultKind::Load { factor: Ratio::new(self.factor()), ramp: self.row.get(&RAMP).unwrap_or_default() }
+            }
+        }
+    }
+
+    pub(super) fn factor(&self) -> f64 {
+        self.row.get(&FACTOR).unwrap_or(1.0)
+    }
+
+    /// Returns the interval between occurrences, and their number.
+    pub(super) fn repeats(&self) -> (Duration, u32) {
+        let every = self.value(&EVERY).map(Value::duration).unwrap_or_default();
+        (every, self.row.get(&TIMES).unwrap_or(1))
+    }
+}
+
+/// The key to point at, and the complaint about it.
+pub(super) type Wrong = (&'static Key, Complaint);
+
+pub(in crate::spec) static LIST: List =
+    List { name: "faults", one: "a fault", keys: KEYS, required: &[&AT, &KIND], assumed: &[] };
+
+pub(super) const LEADER: &str = "leader";
+pub(super) const FOLLOWER: &str = "follower";
+pub(super) const CLIENT: &str = "client";
+pub(super) const CLIENTS: &str = "clients";
+pub(super) const EVERY_REPLICA: &str = "replicas";
+pub(super) const ANY: &str = "any";
+const END: Kind = Kind::Target(&[LEADER, FOLLOWER, EVERY_REPLICA, CLIENTS, ANY]);
+
+const MILLISECOND: Duration = Duration::from_millis(1);
+
+keys_of_list! { "faults":
+    CASE = key("case", Kind::Label { max: 32 }, "chained",
+        "the name of a case, to which the fault is confined; the cases make an axis");
+    AT = axis("at", key::duration(Duration::ZERO, DAY), "5s",
+        "the time, from the start of the measured window");
+    KIND = axis("kind", Kind::Choice(FaultName::CHOICES), "kill",
+        "the kind of fault");
+    TARGET = axis("target", Kind::Target(&[LEADER, FOLLOWER, ANY, CLIENT]), LEADER,
+        "the replicas, or the first client");
+    FROM = axis("from", END, ANY,
+        "one end of the links");
+    TO = axis("to", END, ANY,
+        "the other end of the links");
+    ONE_WAY = axis("one_way", Kind::Switch, "true",
+        "spare the direction from `to` back to `from`");
+    FOR = axis("for", key::duration(MILLISECOND, DAY), "3s",
+        "the duration, after which the fault is undone");
+    EXTRA = axis("extra", key::duration(Duration::from_micros(1), MINUTE), "10ms",
+        "additional delay of a disk or a link");
+    FACTOR = axis("factor", Kind::Number { min: 0.001, max: 1000.0 }, "10",
+        "the factor by which a node gets slower, or the rate of commands changes");
+    RAMP = axis("ramp", key::duration(Duration::ZERO, DAY), "2s",
+        "the time in which the load reaches its new rate");
+    LOSS = axis("loss", keys::LOSS.kind, "0.05",
+        "the share of packets that links lose");
+    REPLICAS = axis("replicas", key::count(1, 62), "2",
+        "replicas on the target's side of a split (the largest minority), or added, removed or replaced (one)");
+    JOINT = axis("joint", Kind::Switch, "true",
+        "change all voters at once, by joint consensus, instead of one at a time");
+    EVERY = axis("every", key::duration(MILLISECOND, DAY), "5s",
+        "the interval between repetitions, from start to start");
+    TIMES = axis("times", key::count(2, 1000), "3",
+        "the number of repetitions");
+}
