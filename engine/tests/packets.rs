@@ -19,6 +19,7 @@ use serde_json::Value as Json;
 use support::alive::{children, is_alive, wait_until};
 use support::checked::checked;
 use support::desk::{Desk, ENDLESS, end, fails, signal, whole};
+use support::story::Story;
 use support::{manifest, measure, packets_work, packets_work_by, uring_works};
 
 /// Runs and traces three replicas and three clients over links.
@@ -57,6 +58,26 @@ fn every_transport_over_links_that_lose() {
             assert!(fastest >= 4_000_000, "{set:?}: {fastest}");
         }
     }
+}
+
+#[test]
+#[ignore = "long"]
+fn a_fault_makes_links_lose_packets() {
+    if !packets_work() {
+        return;
+    }
+    let config = "name = 'x'
+        cluster = { transport = 'tokio-tcp', election_timeout = '10m' }
+        network = { emulation = 'packets', delay = '1ms' }
+        load = { arrival = 'closed', outstanding = 16 }
+        batch = { commands = 1 }
+        run = { warmup = '50ms', duration = '2m', until_answered = 2000 }
+        faults = [{ at = '10ms', kind = 'loss', from = 0, to = 1, one_way = true, loss = 0.1, for = '10ms' }]";
+    let ran = Story::of_text(config, &[]);
+    let packets = ran.points[0].link.as_ref().and_then(|link| link.packets.as_ref()).expect("there were links");
+    let lossy: Vec<_> =
+        packets.links.iter().filter(|link| link.counts.lost > 0).map(|link| (link.from, link.to)).collect();
+    assert_eq!(lossy, [(0, 1)]);
 }
 
 #[test]

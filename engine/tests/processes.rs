@@ -439,3 +439,20 @@ fn node_is_not_for_the_command_line() {
     fails(&said, 2, &["`node` is not for the command line"]);
     assert!(!desk.run(&["--help"]).out.contains("node "), "nor in its help");
 }
+
+#[test]
+#[ignore = "long"]
+fn a_power_off_a_cut_and_a_burst_are_done_to_processes() {
+    let faults = "[storage]\ndurability = 'fsync'\nsegment = '4MiB'
+        [[faults]]\nat = '10ms'\nfor = '10ms'\nkind = 'power-off'\ntarget = 'follower'
+        [[faults]]\nat = '30ms'\nfor = '10ms'\nkind = 'load'\nfactor = 2
+        [[faults]]\nat = '50ms'\nfor = '10ms'\nkind = 'cut'\nfrom = 'leader'\nto = 'follower'\none_way = true";
+    let desk = Desk::new(&format!("{CONFIG}{faults}"));
+    let said = desk.run(&[&["run", "x.toml", "--json", "--check"], hosts()].concat());
+    assert_eq!(said.code, Some(0), "{said:?}");
+    let point = &whole(&said.out)["points"][0];
+    let kinds = point["events"].as_array().expect("events").iter().filter_map(|event| event["kind"].as_str());
+    let steps: Vec<_> = kinds.filter(|kind| !["leader", "caught-up"].contains(kind)).collect();
+    assert_eq!(steps, ["killed", "restarted", "load-changed", "load-changed", "cut", "mended"], "{point}");
+    assert!(point["faults"][2]["lag_slots"].as_u64() > Some(0) && point["errors"] == 0, "{}", point["faults"]);
+}

@@ -7,6 +7,7 @@ use bytes::BytesMut;
 use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, PeerSet, ReadMode, Recipients, Slot, Transmit};
 
 use super::flights::{Flight, Flights};
+use super::liveness::Liveness;
 use super::retries::Retries;
 use super::route::Route;
 use super::spacing::{Spacing, WindowShare};
@@ -14,7 +15,7 @@ use super::{ClientOptions, PROBE_PAUSE_NS, Shared, Stage};
 use crate::check::witness::{Asked, ClientTrace, Served, digest};
 use crate::load::CommandStream;
 use crate::load::batch::{BatchHead, Writer};
-use crate::load::probe::LeaderProbe;
+use crate::load::probe::{LeaderProbe, PING};
 use crate::load::request::{Request, WindowLoad};
 use crate::measure::{Recorder, Stream, Wait, WaitTimer};
 
@@ -26,6 +27,7 @@ pub(super) struct Lane {
     group: u16,
     commands: CommandStream,
     pub(super) route: Route,
+    liveness: Liveness,
     /// The last replica that answered as the leader, or claimed to be it.
     leader: Option<NodeId>,
     /// Set from a sign that the leader is gone until a replica acts as one.
@@ -93,6 +95,7 @@ impl Lane {
             group,
             commands: commands.of_group(group, options.groups),
             route: Route::new(PeerSet::first(options.replicas), first, NodeId(options.id.0 % options.replicas as u32)),
+            liveness: Liveness::default(),
             leader: None,
             is_leaderless: false,
             resent_at: Nanos::ZERO,
@@ -327,6 +330,7 @@ impl Lane {
             }
             Some(Request::Busy { sequence }) => self.postpone(now, sequence, shared),
             Some(Request::Submit | Request::Read { .. }) => {}
+            None if frame.head.kind == PING => self.on_echo(now, frame.head.from, shared),
             None => {
                 if let Some(probe) = LeaderProbe::read(LeaderProbe::CLAIM, &frame.head) {
                     self.on_claim(now, frame.head.from, probe, shared);

@@ -24,6 +24,7 @@ use crate::spec::FaultKind;
 
 mod flights;
 mod lane;
+mod liveness;
 mod retries;
 mod route;
 mod shared;

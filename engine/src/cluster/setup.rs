@@ -120,11 +120,11 @@ pub(super) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions
     if record.timeline {
         client.keep_timeline();
     }
-    if point.cluster.protocol.merges() {
-        return client.at_home_at(NodeId(id.0 % point.cluster.replicas as u32));
-    }
     if !point.cluster.protocol.is_floor() {
         client.probe_after(4 * point.longest_way());
+    }
+    if point.cluster.protocol.merges() {
+        return client.at_home_at(NodeId(id.0 % point.cluster.replicas as u32));
     }
     if point.cluster.entry != EntryName::Leader {
         // Counts down from the last member, because the first one leads by default.

@@ -5,6 +5,9 @@
 
 use quorumbench_protocols::{Head, Nanos, NodeId, Slot};
 
+/// Kind of a frame from a client that any replica echoes at once.
+pub(crate) const PING: u8 = LeaderProbe::CLAIM + 1;
+
 /// A client's question, which the claim repeats.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct LeaderProbe {

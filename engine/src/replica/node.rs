@@ -409,11 +409,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             _ => None,
         };
         let Some(head) = batch else {
-            match LeaderProbe::read(LeaderProbe::QUESTION, frame) {
-                Some(probe) => drop(self.probes.insert(frame.from, probe)),
-                None => self.stats.malformed += 1,
-            }
-            return;
+            return self.on_probe(frame);
         };
         // Leaderless protocols keep no order between batches: each replica proposes those it receives.
         let head = if P::LEADERLESS { BatchHead { after: 0, ..head } } else { head };

@@ -9,6 +9,7 @@ use quorumbench_protocols::{
 
 use crate::load::KvCommand;
 use crate::load::batch::{BatchHead, Commands, Writer};
+use crate::load::probe::{LeaderProbe, PING};
 use crate::load::request::Request;
 use crate::replica::machine::{Registers, SplitWrites};
 use crate::replica::node::NodeStats;
@@ -116,8 +117,15 @@ impl Store {
         self.registers.as_ref().and_then(|registers| registers.split.as_ref()).map_or(0, |split| split.dropped)
     }
 
-    /// Answers a client's batch; `None` if it is malformed.
+    /// Answers a client's batch, ping or probe; `None` if it is malformed.
     fn on_request(&mut self, now: Nanos, frame: &Frame) -> Option<()> {
+        if let kind @ (PING | LeaderProbe::QUESTION) = frame.head.kind {
+            // A replica that answers alone has nothing to wait for.
+            let kind = if kind == PING { PING } else { LeaderProbe::CLAIM };
+            let head = Head { kind, from: self.id, ..frame.head };
+            self.outbox.transmit(Recipients::One(frame.head.from), head, Payload::EMPTY);
+            return Some(());
+        }
         let head = BatchHead::read(&frame.body).filter(|head| head.client == frame.head.from.0)?;
         let sequence = head.sequence;
         // Slots mean nothing to another replica, so clients are told none.

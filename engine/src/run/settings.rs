@@ -2,7 +2,8 @@
 
 use quorumbench_protocols::commit::Scheme;
 
-use crate::cluster::{EventKind, Outcome};
+use crate::cluster::{Event, EventKind, Outcome};
+use crate::measure::Outage;
 use crate::results::PointResult;
 use crate::spec::{Point, Transactions, duration_text};
 use crate::text::thousands;
@@ -13,7 +14,8 @@ const FOLLOWER_WINDOWS: f64 = 8.0;
 pub(super) fn warnings(point: &Point, outcome: &Outcome, result: &PointResult) -> impl Iterator<Item = String> + use<> {
     let has_distances = point.has_links() && point.cluster.protocol.has_leader() && !point.cluster.protocol.is_floor();
     let window = has_distances.then(|| slow_recovery(point, outcome).or_else(|| far_follower(point, outcome)));
-    [short_recheck(point, result), window.flatten(), more_proposers(point, outcome, result)].into_iter().flatten()
+    let proposers = more_proposers(point, outcome, result);
+    [short_recheck(point, result), window.flatten(), proposers, resend_limited(point, outcome)].into_iter().flatten()
 }
 
 /// Warns if transactions usually take longer than a client waits before it completes those of others.
@@ -60,6 +62,25 @@ fn far_follower(point: &Point, outcome: &Outcome) -> Option<String> {
             "window_limited: replica {follower} gets at most {} of {} slots a second, and falls behind; raise batch.window",
             thousands(most),
             thousands(committed)
+        )
+    })
+}
+
+/// Warns if an outage ended with the clients' time-out, and not with an election or the end of a fault.
+fn resend_limited(point: &Point, outcome: &Outcome) -> Option<String> {
+    let resend_ns = point.load.resend.as_nanos() as u64;
+    let trip_ns = resend_ns / 20 + 4 * point.longest_way().as_nanos() as u64;
+    let is_timed = |outage: &Outage| {
+        let end = (outage.at_ns + outage.length_ns).cast_signed();
+        let is_cause = |event: &Event| (end - 2 * trip_ns.cast_signed()..=end).contains(&event.at_ns);
+        let is_timeout = (1..=2).any(|count| outage.length_ns.abs_diff(count * resend_ns) <= trip_ns);
+        is_timeout && !outage.lasted && 4 * trip_ns < resend_ns && !outcome.events.iter().any(is_cause)
+    };
+    let effects = &outcome.recording.timeline.as_ref()?.effects;
+    effects.iter().filter_map(|effect| effect.outage.as_ref()).any(is_timed).then(|| {
+        format!(
+            "resend_limited: service came back when clients sent again, after load.resend ({}); lower it to see the protocol's time",
+            duration_text(point.load.resend)
         )
     })
 }

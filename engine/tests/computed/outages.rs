@@ -48,6 +48,22 @@ fn waiting_commands_are_answered_within_a_few_round_trips_of_a_new_leader() {
 }
 
 #[test]
+fn clients_leave_a_silent_reader_or_proposer_long_before_they_would_resend() {
+    let reads = ["protocol=zab", "leader=2", "machine=kv", "load.reads=0.5", "mode=[index,stale]"];
+    for set in [&reads[..], &["protocol=paxos"]] {
+        for point in through("{ at = '1s', kind = ['pause', 'partition'], target = 0, for = '1500ms' }", set).points {
+            assert!(point.errors == 0 && point.response_ns.max < 250 * MS, "{:?}: {:?}", point.axes, point.response_ns);
+        }
+    }
+}
+
+#[test]
+fn the_answer_names_the_resend_that_ended_an_outage() {
+    let ran = through("{ at = '1s', kind = 'cut', from = 0, to = 'replicas' }", &["protocol=paxos"]);
+    ran.says("Service came back when clients sent again, after load.resend (1s)");
+}
+
+#[test]
 fn clients_do_not_circle_among_removed_members() {
     let set = [&ETCD[..], &["entry=[leader,redirect]", "rate=1000"]].concat();
     for point in through("{ at = '1s', kind = 'replace', replicas = 2, joint = [false, true] }", &set).points {

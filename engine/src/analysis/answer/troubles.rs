@@ -67,6 +67,7 @@ const TROUBLES: &[Trouble] = &[
     spoiler(Source::Commands(faults::no_majority), "lost the majority", Spoils::UnlessShared),
     told(Source::Commands(faults::outage)),
     told(Source::Commands(faults::cut_off)),
+    told(Source::Warning("resend_limited", "")),
     spoiler(Source::Line(no_result), "without a valid result", Spoils::All),
     harm("lost", None, "lost writes"),
     harm("split", None, "broke transactions"),

@@ -1,11 +1,14 @@
 //! Batches that go unanswered: the search for the leader, sending again, and giving up.
 
-use quorumbench_protocols::{Nanos, NodeId, Payload, PeerSet, ReadMode, Recipients, Slot, Transmit};
+use quorumbench_protocols::{Head, Nanos, NodeId, Payload, PeerSet, ReadMode, Recipients, Slot, Transmit};
 
 use super::Lane;
 use crate::client::flights::{Copies, Flight};
 use crate::client::{MAX_REDIRECTS, PROBE_PAUSE_NS, SEARCH_PAUSE_NS, Setback, Shared, Stage};
-use crate::load::probe::LeaderProbe;
+use crate::load::probe::{LeaderProbe, PING};
+
+/// The most rounds of pings in the time after which a batch is sent again.
+const PINGS_PER_RESEND: u64 = 10;
 
 impl Lane {
     /// Handles a replica that does not lead, or that leads and lacks this batch. Resends the batch at once if the leader is
@@ -107,16 +110,23 @@ impl Lane {
 
     /// Leaves a replica whose connection has closed, and resends the batches that were lost with it.
     pub(in crate::client) fn on_connection(&mut self, now: Nanos, peer: NodeId, up: bool, shared: &mut Shared) {
+        self.liveness.forget(peer);
+        self.set_open(now, peer, up, shared);
+    }
+
+    pub(super) fn on_echo(&mut self, now: Nanos, from: NodeId, shared: &mut Shared) {
+        if self.liveness.on_echo(from) {
+            self.set_open(now, from, true, shared);
+        }
+    }
+
+    fn set_open(&mut self, now: Nanos, peer: NodeId, up: bool, shared: &mut Shared) {
         let was_target = self.route.target == peer;
         if !self.route.on_connection(now, peer, up) {
             return;
         }
         if was_target {
             self.lose_leader(now, shared);
-        }
-        // Without probes, only the connection tells that the home is back.
-        if up && self.route.home == Some(peer) && shared.usual_wait_ns.is_none() {
-            self.route.go_home();
         }
         let open = self.route.open();
         if !open.is_empty() {
@@ -134,6 +144,9 @@ impl Lane {
     /// Asks all replicas who leads, if the leader is unknown or was silent for `usual_wait_ns`. Without a leader, asks
     /// whether the home has caught up, or whether it still makes progress.
     pub(in crate::client) fn probe(&mut self, now: Nanos, usual_wait_ns: u64, shared: &mut Shared) {
+        if shared.options.anywhere || self.route.home.is_some() {
+            self.ping(now, usual_wait_ns, shared);
+        }
         let (to, sequence, least) = if let Some(home) = self.route.home {
             let waits = self.flights.unanswered().next().is_some_and(|(_, flight)| now >= flight.sent + PROBE_PAUSE_NS);
             let next = Slot(self.seen.max(self.home_slot).0 + 1);
@@ -155,6 +168,19 @@ impl Lane {
         };
         let head =
             LeaderProbe { sequence, sent: now, least }.head(LeaderProbe::QUESTION, shared.options.id, self.group);
+        shared.transmits.extend(to.iter().map(|to| Transmit { to: Recipients::One(to), head, body: Payload::EMPTY }));
+    }
+
+    /// Pings all replicas while a batch that needs no leader is overdue, and leaves those that stay silent.
+    fn ping(&mut self, now: Nanos, usual_wait_ns: u64, shared: &mut Shared) {
+        let Some(lost) = self.liveness.end_round(now) else { return };
+        lost.iter().for_each(|replica| self.set_open(now, replica, false, shared));
+        let has_home = self.route.home.is_some();
+        let oldest = self.flights.unanswered().find(|(_, flight)| has_home || flight.reads);
+        let is_overdue = oldest.is_some_and(|(_, flight)| now >= flight.sent + usual_wait_ns);
+        let suspects = if is_overdue { self.route.open() } else { PeerSet::EMPTY };
+        let to = self.liveness.begin_round(suspects, now + usual_wait_ns.max(shared.patience_ns() / PINGS_PER_RESEND));
+        let head = Head { kind: PING, from: shared.options.id, group: self.group, ..Head::default() };
         shared.transmits.extend(to.iter().map(|to| Transmit { to: Recipients::One(to), head, body: Payload::EMPTY }));
     }
 

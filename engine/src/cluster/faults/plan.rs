@@ -400,7 +400,7 @@ impl FaultPlan {
         Some(ReplicaStatus { delivered: now.delivered.max(self.had[id.0 as usize]), ..now })
     }
 
-    /// Takes a sample of the replica hit by the last fault.
+    /// Takes a sample of the slowest replica that the last fault hit.
     fn sample(&mut self, now: Nanos, cluster: &dyn FaultTarget) {
         if now < self.sampled_at + SAMPLE_NS {
             return;
@@ -414,14 +414,15 @@ impl FaultPlan {
         }
         let begun = (0..self.done.len()).filter(|&index| self.done[index].began.is_some());
         let Some(last) = begun.max_by_key(|&index| self.done[index].began) else { return };
-        let node = match self.faults[last].kind {
+        let Done { hit, catching_up, .. } = self.done[last];
+        let watched = match self.faults[last].kind {
             // A replica that leaves has nothing to catch up with.
-            FaultKind::Reconfigure { .. } => self.done[last].catching_up.iter().next(),
-            _ => self.done[last].hit.node,
+            FaultKind::Reconfigure { .. } => catching_up,
+            _ if hit.links.is_some() => self.roster.members().minus(self.roster.down),
+            _ => hit.replicas,
         };
-        let Some(node) = node.filter(|&node| self.roster.all.contains(node) && !self.point.is_sharded()) else {
-            return;
-        };
+        let slowest = watched.iter().min_by_key(|&id| self.status(id, cluster).map(|status| status.delivered));
+        let Some(node) = slowest.filter(|_| !self.point.is_sharded()) else { return };
         let others: Vec<_> =
             self.roster.all.without(node).iter().filter_map(|other| self.status(other, cluster)).collect();
         if let Some(status) = self.status(node, cluster) {

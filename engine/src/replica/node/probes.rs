@@ -1,12 +1,24 @@
 //! A replica's side of the [search for a leader](crate::load::probe).
 
-use quorumbench_protocols::{NodeId, Payload, Protocol, Recipients};
+use quorumbench_protocols::{Head, NodeId, Payload, Protocol, Recipients};
 
 use super::Node;
-use crate::load::probe::LeaderProbe;
+use crate::load::probe::{LeaderProbe, PING};
 use crate::replica::machine::Machine;
 
 impl<P: Protocol, M: Machine> Node<P, M> {
+    /// Keeps a client's question, or echoes its ping. Any other frame is malformed.
+    #[cold]
+    pub(super) fn on_probe(&mut self, head: &Head) {
+        if let Some(probe) = LeaderProbe::read(LeaderProbe::QUESTION, head) {
+            self.probes.insert(head.from, probe);
+        } else if head.kind == PING {
+            self.outbox.transmit(Recipients::One(head.from), Head { from: self.id, ..*head }, Payload::EMPTY);
+        } else {
+            self.stats.malformed += 1;
+        }
+    }
+
     /// Answers the questions of clients. Call it only while this node leads.
     #[cold]
     pub(super) fn claim(&mut self) {
