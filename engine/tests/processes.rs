@@ -456,3 +456,12 @@ fn a_power_off_a_cut_and_a_burst_are_done_to_processes() {
     assert_eq!(steps, ["killed", "restarted", "load-changed", "load-changed", "cut", "mended"], "{point}");
     assert!(point["faults"][2]["lag_slots"].as_u64() > Some(0) && point["errors"] == 0, "{}", point["faults"]);
 }
+
+#[test]
+#[ignore = "long"]
+fn the_check_has_all_that_a_dead_majority_acknowledged() {
+    let desk = Desk::new(&format!("{CONFIG}[[faults]]\nat = '10ms'\nkind = 'power-off'\ntarget = [0, 1]"));
+    let set = set_arguments(&["resend=50ms", "load.timeout=100ms", "repetitions=3"]);
+    let said = desk.run(&[&["run", "x.toml", "--check"], &set[..], hosts()].concat());
+    assert_eq!(said.code, Some(0), "{said:?}");
+}

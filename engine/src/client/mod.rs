@@ -201,11 +201,11 @@ impl Client {
     /// Begins or ends a change of the load, or a pause or the death of a client with transactions. Returns whether the client
     /// stopped or went on.
     pub(crate) fn set_fault(&mut self, now: Nanos, kind: FaultKind, on: bool) -> bool {
-        if let (Some(surge), Stage::Loading { pace: Pace::Open(arrivals), .. }) =
-            (Surge::of(kind, now), &mut self.shared.stage)
-        {
-            arrivals.set_surge(surge, on);
-            self.keep_distance();
+        if let Some(surge) = Surge::of(kind, now) {
+            if let Stage::Loading { pace: Pace::Open(arrivals), .. } = &mut self.shared.stage {
+                arrivals.set_surge(surge, on);
+                self.keep_distance();
+            }
             return false;
         }
         let Some(manager) = &mut self.transactions else { return false };

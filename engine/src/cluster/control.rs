@@ -9,6 +9,7 @@ use quorumbench_protocols::{Nanos, NodeId};
 use quorumbench_transports::Clock;
 use serde::{Deserialize, Serialize};
 
+use crate::check::witness::ReplicaTrace;
 use crate::client::Client;
 use crate::measure::live::{Live, Slot};
 use crate::measure::{Answers, Past, Window};
@@ -45,6 +46,9 @@ pub(super) trait Conductor: std::fmt::Debug + Send + Sync {
 
     /// Takes finished intervals of a client.
     fn past(&self, past: Past);
+
+    /// Takes the next entries of a replica's traces.
+    fn traces(&self, traces: &[ReplicaTrace]);
 }
 
 /// A message from a node to the conductor during the run.
@@ -117,6 +121,11 @@ impl Control {
     /// Returns a new client's slot among the live counters.
     pub(super) fn slot(&self) -> Option<Arc<Slot>> {
         self.live.as_ref().map(|live| live.slot())
+    }
+
+    /// Sends the next entries of a replica's traces to a conductor in another process.
+    pub(super) fn send_traces(&self, traces: &[ReplicaTrace]) {
+        self.conductor.iter().for_each(|conductor| conductor.traces(traces));
     }
 
     pub(crate) fn clock(&self) -> Clock {

@@ -12,7 +12,6 @@ use super::control::Control;
 use super::endpoint::Shaped;
 use super::node_report::NodeReport;
 use super::setup::NodeSetup;
-use crate::check::witness::ReplicaTrace;
 use crate::replica::reconfiguration::{Reconfiguration, WantedVoters};
 use crate::replica::rollback::Rollback;
 use crate::spec::{FaultKind, Placement, Point};
@@ -96,26 +95,6 @@ impl ReplicaStatus {
             rolled_back: self.rollback.rolled_back + other.rollback.rolled_back,
         };
         Self { delivered: self.delivered + other.delivered, kept, rollback, reconfiguration: Reconfiguration::None }
-    }
-}
-
-/// Applied commands of one replica that have not been taken yet. Emptied all the time where the replica's process may be
-/// killed.
-#[derive(Debug, Default)]
-pub(super) struct TraceBuffer(Mutex<Vec<ReplicaTrace>>);
-
-impl TraceBuffer {
-    /// Appends the latest entries.
-    pub(super) fn write(&self, latest: impl IntoIterator<Item = ReplicaTrace>) {
-        let mut entries = self.0.lock();
-        let latest = latest.into_iter().filter(|latest| !latest.is_empty());
-        latest.for_each(|latest| ReplicaTrace::of_group(&mut entries, latest.group).extend(latest));
-    }
-
-    /// Passes all entries to `to`. The lock is held meanwhile, so that concurrent calls keep the order.
-    pub(super) fn hand_on<T>(&self, to: impl FnOnce(Vec<ReplicaTrace>) -> T) -> T {
-        let mut entries = self.0.lock();
-        to(std::mem::take(&mut *entries))
     }
 }
 
@@ -256,8 +235,8 @@ pub(super) struct Shared {
     pub(super) orders: Orders,
     /// Receives the replica's status each turn, if anybody reads it.
     pub(super) status: Option<Mutex<ReplicaStatus>>,
-    /// Receives the applied commands each turn, where the process may be killed and lose them.
-    pub(super) trace_buffer: Option<TraceBuffer>,
+    /// True if the replica sends its trace each turn, because its process may be killed.
+    pub(super) sends_trace: bool,
     /// Receives usage and statistics now and then, where the process may be killed and lose them.
     pub(super) stats_slot: Option<StatsSlot>,
     /// Number of nodes, clients included.
@@ -272,7 +251,7 @@ impl Shared {
         Arc::new(Self {
             orders: Orders::default(),
             status: setup.record.timeline.then(Mutex::default),
-            trace_buffer: (may_be_killed && setup.record.trace).then(TraceBuffer::default),
+            sends_trace: may_be_killed && setup.record.trace,
             stats_slot: may_be_killed.then(StatsSlot::default),
             nodes: point.nodes(),
             shaped: Shaped::of(point, setup, control.clock()),

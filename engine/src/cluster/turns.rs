@@ -86,6 +86,11 @@ impl RunningNode for RunningReplica {
         if let Some(log) = log {
             log.give(now, transport, &mut **replica)?;
         }
+        if shared.sends_trace {
+            // The trace leaves before the answers and acknowledgements that it accounts for.
+            shared.control.send_traces(&replica.take_traces());
+            replica.keep_trace();
+        }
         transport.send(replica.transmits())?;
         self.changes.clear();
         transport.connections(&mut self.changes);

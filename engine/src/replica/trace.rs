@@ -66,18 +66,6 @@ impl ReplicaTrace {
         &mut traces[index]
     }
 
-    /// Returns whether nothing was recorded.
-    pub(crate) fn is_empty(&self) -> bool {
-        self.applied.is_empty() && self.skipped.is_empty() && self.stored.is_empty()
-    }
-
-    /// Appends a later trace of the same replica.
-    pub(crate) fn extend(&mut self, next: Self) {
-        self.applied.extend(next.applied);
-        self.skipped.extend(next.skipped);
-        self.stored.extend(next.stored);
-    }
-
     /// Returns whether a snapshot covers this slot.
     pub(crate) fn skips(&self, slot: u64) -> bool {
         self.skipped.iter().any(|skipped| skipped.after < slot && slot <= skipped.upto)

@@ -40,7 +40,7 @@ pub(super) fn result(
         completed_per_s: tally.completed as f64 * 1e9 / outcome.window_ns as f64,
         commands: tally.intended,
         errors: tally.unanswered,
-        availability: availability(point, recording),
+        availability: availability(point, outcome),
         shed: 0,
         late: tally.late,
         resent: tally.resent,
@@ -79,16 +79,22 @@ pub(super) fn result(
 }
 
 /// Returns the share of commands that were answered in time. Blocked users of a closed loop send nothing, so there each command
-/// weighs as much as the time that it took.
-fn availability(point: &Point, Recording { tally, response, .. }: &Recording) -> Option<f64> {
+/// weighs as much as the time that it took, and the time of a client that is down is lost.
+fn availability(point: &Point, outcome: &Outcome) -> Option<f64> {
+    let Recording { tally, response, .. } = &outcome.recording;
     let timeout = point.load.timeout.filter(|_| tally.intended > 0)?;
     let failed = tally.unanswered as f64 / tally.intended as f64;
-    let weight = if point.load.arrival.is_open() || tally.is_void() {
-        1.0
-    } else {
-        timeout.as_nanos() as f64 / response.mean().max(1.0)
-    };
-    Some((1.0 - failed * weight).max(0.0))
+    if point.load.arrival.is_open() || tally.is_void() {
+        return Some(1.0 - failed);
+    }
+    let weight = timeout.as_nanos() as f64 / response.mean().max(1.0);
+    let window_ns = outcome.window_ns.cast_signed();
+    let of_clients =
+        outcome.faults.iter().filter(|fault| fault.node.is_some_and(|node| node.0 as usize >= point.cluster.replicas));
+    let down_ns =
+        of_clients.filter_map(|fault| Some(fault.until_ns.unwrap_or(window_ns).min(window_ns) - fault.at_ns?));
+    let down = down_ns.sum::<i64>() as f64 / window_ns as f64 / point.load.clients as f64;
+    Some((1.0 - failed * weight).max(0.0) * (1.0 - down).clamp(0.0, 1.0))
 }
 
 /// Formats a warning. One about a lost majority names the group, if each has voters of its own.

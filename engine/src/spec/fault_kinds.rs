@@ -223,7 +223,7 @@ impl FaultKind {
 
 impl FaultName {
     /// Returns whether the fault hits replicas or a client, and not links or the load.
-    pub(super) const fn takes_target(self) -> bool {
+    pub(crate) const fn takes_target(self) -> bool {
         !matches!(self, Self::Cut | Self::Loss | Self::Load)
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::grid::grid;
 use super::slo::Slo;
 use super::{Goal, Load, Plan, Settings, Trial};
-use crate::spec::{Arrival, ExperimentKind, Key, Kind, Point, Spec, SpecError, Value, duration_text};
+use crate::spec::{Arrival, ExperimentKind, FaultName, Key, Kind, Point, Spec, SpecError, Value, duration_text};
 
 /// A config with tuned keys.
 #[derive(Clone, Debug)]
@@ -104,7 +104,7 @@ impl Space {
         sets.extend([format!("run.seed={}", trial.seed), "run.repetitions=1".into()]);
         match trial.load {
             Load::Epidemics { trials } => sets.push(format!("{}={trials}", self.trials().0)),
-            Load::Closed => sets.push("load.arrival=closed".into()),
+            Load::Closed => sets.extend(self.steady_load().into_iter().chain(["load.arrival=closed".into()])),
             Load::Open { rate } => {
                 let arrival = self.point().load.arrival;
                 let name = if arrival.is_open() { arrival } else { Arrival::Poisson { rate } }.name();
@@ -119,6 +119,14 @@ impl Space {
             sets.extend([format!("run.duration={}", length(trial.seconds)), format!("run.warmup={}", length(warmup))]);
         }
         self.with(sets.into_iter())
+    }
+
+    /// Returns the overrides that keep faults from changing the load, which a closed loop cannot do.
+    fn steady_load(&self) -> Vec<String> {
+        let resolved = self.spec.resolved();
+        let faults = resolved["faults"].as_array().into_iter().flatten().zip(1..);
+        let of_load = faults.filter(|(fault, _)| fault["kind"] == FaultName::Load.name());
+        of_load.map(|(_, number)| format!("faults.{number}.factor=1")).collect()
     }
 
     /// Returns the config with more overrides. Earlier overrides that only apply to the other kind of loop are left out.
@@ -303,5 +311,14 @@ mod tests {
         assert_eq!((open.run().warmup, open.run().duration), (Duration::from_millis(250), Duration::from_secs(1)));
         let closed = space.experiment(&trial(Load::Closed)).expect("an experiment");
         assert_eq!(closed.points()[0].load.arrival, Arrival::Closed { outstanding: 1024 });
+    }
+
+    #[test]
+    fn the_closed_loop_of_a_config_with_a_burst_has_none() {
+        let space =
+            space("tune = ['commands']\nfaults = [{ at = '1s', kind = 'load', factor = 3 }]", &[]).expect("it is");
+        let trial =
+            Trial { phase: Phase::Guessing, settings: Settings::default(), load: Load::Closed, seconds: 0.0, seed: 1 };
+        assert!(space.experiment(&trial).is_ok_and(|spec| !spec.points()[0].load.arrival.is_open()));
     }
 }

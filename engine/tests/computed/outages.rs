@@ -189,6 +189,14 @@ fn an_abort_after_a_timeout_passes_the_check() {
 }
 
 #[test]
+fn the_time_of_a_client_that_is_down_is_not_available() {
+    let set = [&SHARDS[..], &["arrival=closed", "outstanding=2", "delay=2ms", "load.timeout=100ms"]].concat();
+    for point in through("{ at = '1s', kind = ['kill', 'pause'], target = 'client', for = '1s' }", &set).points {
+        assert!(point.availability.is_some_and(|share| (0.6..0.67).contains(&share)), "{:?}", point.availability);
+    }
+}
+
+#[test]
 fn users_of_transactions_resend_and_give_up() {
     let ran = through("{ at = '1s', kind = 'kill', target = 0 }", &[&SHARDS[..], &["load.timeout=100ms"]].concat());
     let point = &ran.points[0];

@@ -71,6 +71,32 @@ fn a_burst_and_a_ramp_offer_their_areas() {
 }
 
 #[test]
+fn a_lull_is_no_outage_and_hides_none() {
+    let lull = "{ at = '500ms', kind = 'load', factor = 0.01 }";
+    let ran = through(lull, &[]);
+    assert!(gap_ms(&ran.points[0]) <= 2 && !ran.answer.contains("No service"), "{}", ran.said);
+    let ran = through(&format!("{lull}, {{ at = '1s', kind = 'kill', target = [1, 2] }}"), &[]);
+    assert!(ran.points[0].faults[1].gap_ns > Some(1700 * MS), "{}", ran.said);
+}
+
+#[test]
+fn a_fault_of_several_waits_for_one_that_is_to_restart() {
+    let first = "{ at = '500ms', kind = 'kill', target = 1, for = '500ms' }";
+    let ran = through(&format!("{first}, {{ at = '600ms', kind = 'kill', target = [0, 1, 2], for = '500ms' }}"), &[]);
+    let second = &ran.points[0].faults[1];
+    assert_eq!((second.at_ns, nodes_of(&ran.points[0], "killed").len()), (Some((1000 * MS).cast_signed()), 4));
+    assert!(second.catch_up_ns.is_some(), "{second:?}");
+}
+
+#[test]
+fn the_lag_of_a_cut_is_that_of_the_slowest_replica() {
+    for ends in ["from = 0, to = 1", "from = 1, to = 0", "from = 'replicas', to = 1"] {
+        let ran = through(&format!("{{ at = '1s', kind = 'cut', {ends}, for = '1s' }}"), &[]);
+        assert!(ran.points[0].faults[0].lag_slots >= Some(490), "{ends}: {:?}", ran.points[0].faults);
+    }
+}
+
+#[test]
 fn lists_in_a_fault_are_axes_and_set_makes_them() {
     let extras = |spec: &Spec| -> Vec<u128> {
         let faults = spec.points().into_iter().map(|point| point.faults()[1].kind);

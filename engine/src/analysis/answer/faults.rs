@@ -12,10 +12,9 @@ pub(super) fn no_majority(result: &PointResult, effects: &[Effect]) -> Option<Fo
     let (index, voters) = lacking.min_by_key(|&(index, _)| (result.faults[index].at_ns, std::cmp::Reverse(index)))?;
     let group = effects.get(index).and_then(|effect| effect.group).map(|group| format!(" in group {group}"));
     let (group, after) = (group.unwrap_or_default(), event(result, effects, index));
-    Some(Found {
-        size: None,
-        text: format!("no majority{group}: {} of {} voters were up after {after}", voters.up, voters.of),
-    })
+    let were = if result.faults[index].kind == FaultName::Cut.name() { "were connected" } else { "were up" };
+    let text = format!("no majority{group}: {} of {} voters {were} after {after}", voters.up, voters.of);
+    Some(Found { size: None, text })
 }
 
 pub(super) fn outage(result: &PointResult, effects: &[Effect]) -> Option<Found> {

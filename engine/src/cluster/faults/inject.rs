@@ -179,13 +179,9 @@ impl<'a> FaultInjector<'a> {
         if order == Order::Die { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     }
 
-    /// Publishes status, trace and caught-up slots after a turn that began at `began`, and sleeps if the replica is slowed
+    /// Publishes status and caught-up slots after a turn that began at `began`, and sleeps if the replica is slowed
     /// down.
     pub(crate) fn after_turn(&mut self, began: Nanos, replica: &mut dyn Replica) {
-        if let Some(trace_buffer) = &self.shared.trace_buffer {
-            trace_buffer.write(replica.take_traces());
-            replica.keep_trace();
-        }
         if let Some(published) = &self.shared.status {
             let status = replica.status();
             *published.lock() = status;

@@ -116,7 +116,11 @@ impl FaultPlan {
         while let Some(&(_, index)) = self.begins.last().filter(|(at, _)| *at <= now) {
             let leader = cluster.control().leader().map(|leader| NodeId(leader as u32));
             let hit = self.roster.hit(self.faults[index], leader, &self.point);
-            let Some(hit) = hit.filter(|&hit| !self.must_wait(hit, self.faults[index].kind)) else { break };
+            let Some(hit) =
+                hit.filter(|&hit| !self.must_wait(hit, self.faults[index].kind) && !self.awaits_restart(index))
+            else {
+                break;
+            };
             self.begins.pop();
             self.begin(now, index, hit, cluster)?;
         }
@@ -191,7 +195,10 @@ impl FaultPlan {
     fn end(&mut self, now: Nanos, index: usize, cluster: &mut dyn FaultTarget) -> Result<(), DriveError> {
         let (Fault { kind, target, .. }, hit) = (self.faults[index], self.done[index].hit);
         self.done[index].ended = Some(now);
-        let slot = self.delivered(self.roster.members().minus(hit.replicas), cluster);
+        let members = self.roster.members();
+        let slot = self
+            .delivered(members.minus(hit.replicas), cluster)
+            .or_else(|| self.delivered(members, cluster).filter(|_| members.len() > 1));
         match (kind, hit.node) {
             (FaultKind::Cut { .. } | FaultKind::Loss { .. } | FaultKind::Load { .. }, _) => {
                 self.switch(now, index, false, cluster);
@@ -392,6 +399,17 @@ impl FaultPlan {
             FaultKind::Cut { .. } | FaultKind::Loss { .. } | FaultKind::Load { .. } => false,
             _ => fault.lasts.is_some() && overlaps(done.hit),
         })
+    }
+
+    /// Returns whether a fault of several replicas names one that is down, and will restart.
+    fn awaits_restart(&self, index: usize) -> bool {
+        let Target::Several(nodes) = self.faults[index].target else { return false };
+        let is_of_replicas = self.faults[index].kind.name().takes_target();
+        let is_down = |&(_, other): &(Nanos, usize)| {
+            self.faults[other].kind.keeps_down()
+                && !both(self.done[other].hit.replicas, nodes.replicas(&self.point)).is_empty()
+        };
+        is_of_replicas && self.ends.iter().any(is_down)
     }
 
     /// Returns a replica's status, counting the slots delivered in earlier incarnations.

@@ -73,6 +73,8 @@ pub(in crate::cluster) fn of(
     let length = window.length_ns().cast_signed();
     let began = || times.iter().filter_map(|times| times.began);
     let voters = voters_up(point, events);
+    let has_lulls =
+        faults.iter().any(|(fault, _)| matches!(fault.kind, FaultKind::Load { factor, .. } if factor.get() < 1.0));
     let one = |(index, (fault, done)): (usize, &(Fault, Done))| {
         // Of faults at one instant, the last counts the commands.
         let shares_start = times[index + 1..].iter().any(|later| later.began == times[index].began);
@@ -87,7 +89,7 @@ pub(in crate::cluster) fn of(
                 end: next.unwrap_or(length).min(length).cast_unsigned(),
                 is_last: next.is_none(),
             };
-            report.gap_ns = Some(gap_ns(timeline, scope.at, scope.end));
+            report.gap_ns = Some(gap_ns(timeline, scope.at, scope.end, has_lulls));
             if !shares_start {
                 report.see_clients(scope, window, timeline);
             }
@@ -231,8 +233,9 @@ impl FaultReport {
         let from = if matches!(self.kind, FaultKind::Reconfigure { .. }) { scope.at } else { scope.undone };
         let reached = self.catch_up_ns.map_or(inside.len(), |ns| before(from + ns));
         let usual_ns = (point.cluster.heartbeat + 2 * point.longest_way()).as_nanos() as u64 + USUAL_LAG_NS;
-        if reached < inside.len() && !is_close(inside, reached, usual_ns) {
-            let close = (reached..inside.len()).find(|&index| is_close(inside, index, usual_ns));
+        let close = (reached..inside.len()).find(|&index| is_close(inside, index, usual_ns));
+        let far = &inside[reached..close.unwrap_or(inside.len())];
+        if far.first().zip(far.last()).is_some_and(|(first, last)| last.at >= first.at + USUAL_LAG_NS) {
             self.catch_up_ns = close.map(|index| inside[index].at.saturating_since(window.from + from));
         }
         if self.catch_up_ns.is_none() {
@@ -263,7 +266,8 @@ fn grows(lags: &[u64], slack: u64) -> Option<bool> {
 
 /// Returns the longest time between two successive completed commands, the second after `at` and the first before `end`. A
 /// gap that reaches beyond `end` counts up to there; the rest belongs to the next fault.
-fn gap_ns(timeline: &Timeline, at: u64, end: u64) -> u64 {
+/// If the load `has_lulls`, time in which no command is due is no gap.
+fn gap_ns(timeline: &Timeline, at: u64, end: u64, has_lulls: bool) -> u64 {
     let bins = timeline.bins();
     let begin_of = |bin: usize| bin as u64 * BIN_NS;
     let here = (at / BIN_NS) as usize;
@@ -272,14 +276,23 @@ fn gap_ns(timeline: &Timeline, at: u64, end: u64) -> u64 {
     });
     let mut last = 0;
     let mut longest = 0;
+    let mut waiting = 0_i64;
+    let mut counted = 0;
     for (index, first_ns, last_ns) in spans {
         if last >= end {
             return longest;
         }
         if index > here || first_ns > at {
-            longest = longest.max(first_ns.min(end) - last);
+            longest = longest.max(first_ns.min(end).saturating_sub(last));
         }
         last = last_ns;
+        if has_lulls {
+            waiting += (counted..=index).map(|bin| i64::from(timeline.due(bin))).sum::<i64>();
+            (waiting, counted) = ((waiting - i64::from(bins[index].completed)).max(0), index + 1);
+            if waiting == 0 {
+                last = (counted..bins.len()).find(|&bin| timeline.due(bin) > 0).map_or(end, begin_of);
+            }
+        }
     }
     longest.max(end.saturating_sub(last))
 }
@@ -375,13 +388,13 @@ mod tests {
     #[test]
     fn a_gap_runs_from_the_last_command_before_to_the_first_after() {
         let one = timeline(|ms| (300..340).contains(&ms));
-        let gap = |at: u64, end: u64| gap_ns(&one, at * BIN_NS + 500, end * BIN_NS) / BIN_NS;
+        let gap = |at: u64, end: u64| gap_ns(&one, at * BIN_NS + 500, end * BIN_NS, false) / BIN_NS;
         assert_eq!([gap(299, 1000), gap(320, 1000), gap(100, 1000)], [41, 41, 41]);
         assert_eq!([gap(340, 1000), gap(100, 290)], [1, 1], "it was over, or is the next fault's");
         assert_eq!(gap(100, 310), 10, "the rest of it is the next fault's");
         let open = timeline(|ms| ms >= 900);
-        assert_eq!(gap_ns(&open, 800 * BIN_NS, 1000 * BIN_NS), 101 * BIN_NS - 100);
-        assert_eq!(gap_ns(&timeline(|_| true), 0, 1000 * BIN_NS), 1000 * BIN_NS);
+        assert_eq!(gap_ns(&open, 800 * BIN_NS, 1000 * BIN_NS, false), 101 * BIN_NS - 100);
+        assert_eq!(gap_ns(&timeline(|_| true), 0, 1000 * BIN_NS, false), 1000 * BIN_NS);
     }
 
     #[test]

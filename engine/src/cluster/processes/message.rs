@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::check::witness::{Applied, Asked, Served, Skipped, Stored};
+use crate::check::witness::{Applied, Asked, ReplicaTrace, Served, Skipped, Stored};
 use crate::cluster::build::Incarnations;
 use crate::cluster::control::{Begun, Conductor, Notice};
 use crate::cluster::endpoint::EndpointConfig;
@@ -136,4 +136,16 @@ impl Conductor for Outlet {
     fn past(&self, past: Past) {
         let _ = self.send(&ToConductor::Past(Box::new(past)));
     }
+
+    fn traces(&self, traces: &[ReplicaTrace]) {
+        let _ = send_applied(self, traces);
+    }
+}
+
+pub(super) fn send_applied(outlet: &Outlet, traces: &[ReplicaTrace]) -> io::Result<()> {
+    traces.iter().try_for_each(|&ReplicaTrace { group, ref applied, ref skipped, ref stored, .. }| {
+        send_pieces(outlet, applied, |piece| ToConductor::Applied(group, piece))?;
+        send_pieces(outlet, skipped, |piece| ToConductor::Skipped(group, piece))?;
+        send_pieces(outlet, stored, |piece| ToConductor::Stored(group, piece))
+    })
 }

@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use quorumbench_transports::Clock;
 
-use super::message::{Assignment, Failure, ToConductor, ToNode, send_pieces};
-use crate::check::witness::{ClientTrace, ReplicaTrace};
+use super::message::{Assignment, Failure, ToConductor, ToNode, send_applied, send_pieces};
+use crate::check::witness::ClientTrace;
 use crate::cluster::build::ReplicaWithLog;
 use crate::cluster::control::Control;
 use crate::cluster::loops;
@@ -84,7 +84,6 @@ fn serve(assignment: Assignment<'_>, outlet: &Outlet, mut inlet: Inlet) -> Resul
         }
         loops::join(loops::spawn(name, setup.core, loops::client_body(&point, setup, endpoint, shared.clone())))?
     };
-    send_buffered(outlet, &shared)?;
     Ok(send_report(outlet, report)?)
 }
 
@@ -103,7 +102,7 @@ fn publish(
     thread::Builder::new().name("publisher".into()).spawn(body).map(drop)
 }
 
-/// Returns the function that sends the status, statistics and applied commands of a replica that may be killed at any
+/// Returns the function that sends the status and statistics of a replica that may be killed at any
 /// moment.
 fn status_of(shared: Arc<Shared>) -> impl FnMut(&Outlet) -> io::Result<()> {
     let mut sent = ReplicaStatus::default();
@@ -115,7 +114,7 @@ fn status_of(shared: Arc<Shared>) -> impl FnMut(&Outlet) -> io::Result<()> {
         if let Some(so_far) = shared.stats_slot.as_ref().and_then(StatsSlot::take) {
             outlet.send(&ToConductor::PartialStats(Box::new(so_far)))?;
         }
-        send_buffered(outlet, &shared)
+        Ok(())
     }
 }
 
@@ -142,18 +141,6 @@ const SHOW: Duration = Duration::from_millis(5);
 /// Ends the process: the run has ended or needs nothing more.
 fn leave() -> ! {
     process::exit(exit::FAILED.into())
-}
-
-fn send_applied(outlet: &Outlet, traces: &[ReplicaTrace]) -> io::Result<()> {
-    traces.iter().try_for_each(|&ReplicaTrace { group, ref applied, ref skipped, ref stored, .. }| {
-        send_pieces(outlet, applied, |piece| ToConductor::Applied(group, piece))?;
-        send_pieces(outlet, skipped, |piece| ToConductor::Skipped(group, piece))?;
-        send_pieces(outlet, stored, |piece| ToConductor::Stored(group, piece))
-    })
-}
-
-fn send_buffered(outlet: &Outlet, shared: &Shared) -> io::Result<()> {
-    shared.trace_buffer.iter().try_for_each(|buffer| buffer.hand_on(|traces| send_applied(outlet, &traces)))
 }
 
 /// Sends the long parts of a report in pieces, and then the rest.

@@ -42,10 +42,19 @@ pub(super) fn at_point(setting: &Setting<'_>) -> Option<Wrong> {
                 Mover::Tun
             ),
         ),
-        FaultName::Load if !point.load.arrival.is_open() => {
+        FaultName::Cut | FaultName::Loss if is_one_replica(setting) => {
+            ("within a region of one replica, which has no link".to_owned(), "name two ends".to_owned())
+        }
+        FaultName::Load if !point.load.arrival.is_open() && (setting.factor() - 1.0).abs() > 0.0 => {
             ("in a closed loop, which has no rate".to_owned(), format!("set {ARRIVAL} to \"poisson\" or \"constant\""))
         }
         _ => return None,
     };
     Some((&KIND, Complaint::new(format!("{KIND} \"{kind}\" {wrong}")).help(help)))
+}
+
+/// Returns whether both ends are the same region, with a single node in it.
+fn is_one_replica(setting: &Setting<'_>) -> bool {
+    let Target::Several(region @ Nodes::Region(_)) = setting.nodes(&FROM) else { return false };
+    setting.nodes(&TO) == Target::Several(region) && !region.has_clients() && region.replicas(setting.point).len() == 1
 }
