@@ -79,6 +79,13 @@ fn clients_of_one_proposer_return_to_it_after_a_split() {
 }
 
 #[test]
+fn a_lost_batch_is_sent_again_to_a_home_that_serves_others() {
+    let set = ["protocol=paxos", "clients=3", "arrival=closed", "outstanding=3", "client_delay=3ms", "resend=200ms"];
+    let ran = through("{ at = '500ms', kind = 'split', target = 1, for = '20ms' }", &set);
+    assert!((200 * MS..300 * MS).contains(&ran.points[0].response_ns.max), "{}", ran.said);
+}
+
+#[test]
 fn a_far_leader_works_off_the_backlog_with_the_default_window() {
     let set = [&ETCD[..], &["round_trips=a-b 80ms, a-c 140ms, b-c 200ms", "rate=1000", "warmup=1s", "duration=8s"]];
     let ran = through("{ at = '1s', kind = 'kill' }", &set.concat());

@@ -90,9 +90,8 @@ impl Lane {
     /// Handles a leader that lacks the batch which a probe asked about, or has answered it in vain.
     pub(super) fn on_claim(&mut self, now: Nanos, from: NodeId, probe: LeaderProbe, shared: &mut Shared) {
         if self.route.home.is_some() {
-            // The batches are in line at a home that makes progress. To leave it would start a duel.
+            // To leave a home that makes progress would start a duel. Batches that time out are sent to it again.
             self.home_slot = probe.least;
-            self.progress = Some((self.progress.map_or(0, |(last, _)| last), now));
             return self.on_proposer(now, from);
         }
         let is_waiting = self.flights.get_mut(probe.sequence).is_some_and(|flight| !flight.answered && !flight.reads);
