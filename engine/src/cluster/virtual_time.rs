@@ -1,10 +1,11 @@
 //! Measures a point in virtual time: the same replicas and clients as on real threads, driven by a queue of events. The
 //! network has the delays of `[network]`, and work costs what `[cost]` says.
 //!
-//! Each link keeps the order of frames, as a connection does, and sends lost packets again as TCP does. A node takes one turn at a time, with all frames that have
-//! arrived. The frames it sends leave when the turn's cost is over. Its records go to the disk at that time too, and the
-//! disk works in parallel with the network. Applying a command costs nothing, and a snapshot costs only its bytes on the
-//! disk. No code here reads a clock, so the same seed gives the same result on every machine.
+//! Each link keeps the order of frames, as a connection does, and sends lost packets again as TCP does. A node takes one
+//! turn at a time, with all frames that have arrived. The frames it sends leave when the turn's cost is over. Its records
+//! go to the disk at that time too, and the disk works in parallel with the network. Applying a command costs nothing, and
+//! a snapshot costs only its bytes on the disk. No code here reads a clock, so the same seed gives the same result on every
+//! machine.
 
 use quorumbench_protocols::{Frame, Head, Lsn, Nanos, NodeId, Prng, Transmit};
 use quorumbench_transports::ConnectionChange;

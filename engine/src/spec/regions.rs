@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 use super::units::{self, DURATIONS, duration_text};
 
 /// Regions and the round-trip times between them, written `virginia-ireland 68ms, virginia-tokyo 145ms, ireland-tokyo
-/// 205ms`, or with a space between names that have hyphens. Replicas are placed in the regions in turn; clients are in the first.
+/// 205ms`, or with a space between names that have hyphens. Replicas are placed in the regions in turn; clients are in the
+/// first.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Regions {
     /// In the order of first mention.

@@ -1,7 +1,8 @@
 //! TCP connections in virtual time, over links that lose and reorder packets.
 //!
 //! Every frame arrives, and in order. A lost packet costs a retransmission, holds up all frames behind it, and shrinks its
-//! sender's window. Each packet is acknowledged at once, over the link back. Headers take no bandwidth, and buffers have no limit.
+//! sender's window. Each packet is acknowledged at once, over the link back. Headers take no bandwidth, and buffers have no
+//! limit.
 
 use std::collections::{BTreeMap, VecDeque};
 

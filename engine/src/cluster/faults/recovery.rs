@@ -1,7 +1,8 @@
 //! The times after which throughput and p99 are back, and stay back.
 //!
-//! A *shortfall* adds up the answers that are missing, or late, beyond a tolerated share, and is paid off by better times. A
-//! figure is back from the last moment at which the shortfall grows beyond what chance explains, if the time after that is good.
+//! A *shortfall* adds up the answers that are missing, or late, beyond a tolerated share, and is paid off by better times.
+//! A figure is back from the last moment at which the shortfall grows beyond what chance explains, if the time after that
+//! is good.
 
 use std::ops::Range;
 

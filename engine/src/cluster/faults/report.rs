@@ -35,8 +35,9 @@ pub struct FaultReport {
     pub throughput_back_ns: Option<u64>,
     /// Time from the fault until p99 latency was back and stayed so; zero if it never rose.
     pub p99_back_ns: Option<u64>,
-    /// Time from the end of the fault until the replica was delivered all slots that another had by then, and was no
-    /// longer far behind. After a split or a cut, until all replicas were delivered those; for new members, from the start of the change.
+    /// Time from the end of the fault until the replica was delivered all slots that another had by then, and was no longer
+    /// far behind. After a split or a cut, until all replicas were delivered those; for new members, from the start of the
+    /// change.
     pub catch_up_ns: Option<u64>,
     /// Bytes that the replica received in that time, for whatever purpose.
     pub catch_up_bytes: Option<u64>,
