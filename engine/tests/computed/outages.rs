@@ -170,6 +170,16 @@ fn a_replica_catches_up_although_a_snapshot_takes_longer_than_the_next_one() {
 }
 
 #[test]
+fn a_replica_that_keeps_up_has_caught_up_with_its_event() {
+    let faults = "{ at = '1s', kind = ['kill', 'pause', 'partition'], target = 'follower', for = '500ms' }";
+    for point in through(faults, &[LEADERS]).points {
+        let event = point.events.iter().find(|event| event.kind == "caught-up").expect("it catches up");
+        let fault = &point.faults[0];
+        assert_eq!(fault.catch_up_ns, fault.until_ns.map(|ended| event.at_ns.abs_diff(ended)), "{:?}", point.axes);
+    }
+}
+
+#[test]
 fn a_removal_takes_one_round_trip() {
     let ran = through("{ at = '1s', kind = 'remove', target = 'follower' }", &["delay=[100us,300us]"]);
     for delay_us in [100, 300] {

@@ -236,7 +236,9 @@ impl FaultReport {
         let usual_ns = (point.cluster.heartbeat + 2 * point.longest_way()).as_nanos() as u64 + USUAL_LAG_NS;
         let close = (reached..inside.len()).find(|&index| is_close(inside, index, usual_ns));
         let far = &inside[reached..close.unwrap_or(inside.len())];
-        if far.first().zip(far.last()).is_some_and(|(first, last)| last.at >= first.at + USUAL_LAG_NS) {
+        let stays_far = far.first().zip(far.last()).is_some_and(|(first, last)| last.at >= first.at + USUAL_LAG_NS);
+        // A point that is paced by its answers goes on at that slot, and leaves the replica no time to get close.
+        if stays_far && point.until_answered.is_none() {
             self.catch_up_ns = close.map(|index| inside[index].at.saturating_since(window.from + from));
         }
         if self.catch_up_ns.is_none() {
