@@ -8,7 +8,7 @@ use crate::results::PointResult;
 use crate::spec::{Point, Transactions, duration_text};
 use crate::text::thousands;
 
-/// The windows of slots that a leader has in flight to one follower at most.
+/// The windows of slots that a leader has in flight to one follower at most: the protocols' private `MAX_WINDOWS_SENT`.
 const FOLLOWER_WINDOWS: f64 = 8.0;
 
 pub(super) fn warnings(point: &Point, outcome: &Outcome, result: &PointResult) -> impl Iterator<Item = String> + use<> {

@@ -1,7 +1,7 @@
 //! The sending end of a TCP connection: which packet leaves when, and which are taken for lost.
 //!
-//! It follows Linux: selective acknowledgements, RACK and tail loss probes (RFC 8985), a retransmission timer (RFC 6298) of at
-//! least 200 ms, and [`Cubic`].
+//! The model follows Linux: selective acknowledgements, RACK and tail loss probes (RFC 8985), a retransmission timer
+//! (RFC 6298) of at least 200 ms, and [`Cubic`].
 
 use std::collections::VecDeque;
 
@@ -9,7 +9,7 @@ use quorumbench_protocols::Nanos;
 
 use super::congestion::Cubic;
 
-/// One transmission of a segment.
+/// A transmission of a segment.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Packet {
     /// The place in the order of sending.

@@ -94,6 +94,21 @@ fn a_far_leader_works_off_the_backlog_with_the_default_window() {
 }
 
 #[test]
+fn a_window_that_keeps_a_far_replica_behind_is_named() {
+    let ran = through("", &["round_trips=a-b 1ms, a-c 200ms, b-c 200ms", "batch.commands=1", "batch.window=[2,32]"]);
+    assert_eq!(["2", "32"].map(|window| warns(ran.at("window", window), "window_limited")), [true, false]);
+}
+
+#[test]
+fn proposers_that_a_fault_adds_are_named() {
+    let set = ["protocol=paxos", "clients=3", "delay=3ms", "rate=1000"];
+    let cut = through("{ at = '200ms', kind = 'cut', from = 0, to = 'clients' }", &set);
+    let split =
+        through("{ at = '200ms', kind = 'split', target = 0, for = '100ms', every = '300ms', times = 8 }", &set);
+    assert_eq!([&cut, &split].map(|ran| warns(&ran.points[0], "more_proposers")), [false, true], "{}", split.said);
+}
+
+#[test]
 fn a_restarted_leader_is_a_follower() {
     for point in through("{ at = '1s', kind = 'restart' }", &[LEADERS, "cost.sync=1ms"]).points {
         assert!(point.faults[0].leader_ns.is_some(), "{:?}: {:?}", point.axes, point.faults);

@@ -20,7 +20,7 @@ use crate::spec::FaultKind;
 pub(crate) struct ActiveFaults {
     /// Takes no turns.
     pub(crate) paused: bool,
-    /// Has lost its power: it is paused until it is told to die.
+    /// Set after a power-off. The replica is paused until it is told to die.
     is_off: bool,
     /// Loses all frames, whatever the sides.
     isolated: bool,

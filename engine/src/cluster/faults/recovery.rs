@@ -25,9 +25,9 @@ pub(super) struct Aftermath<'a> {
 /// The commands that should be answered.
 #[derive(Clone, Copy)]
 pub(super) enum Demand<'a> {
-    /// Those that are due in an open loop. The function returns the rate that is offered in a time.
+    /// The commands that are due in an open loop. The function returns the rate that is offered in a time.
     Open(&'a dyn Fn(Range<u64>) -> f64),
-    /// As many as a closed loop had answered before the first fault.
+    /// The throughput of a closed loop before the first fault.
     Closed { per_s: f64, outstanding: usize },
 }
 

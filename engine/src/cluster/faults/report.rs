@@ -77,7 +77,7 @@ pub(in crate::cluster) fn of(
     let has_lulls =
         faults.iter().any(|(fault, _)| matches!(fault.kind, FaultKind::Load { factor, .. } if factor.get() < 1.0));
     let one = |(index, (fault, done)): (usize, &(Fault, Done))| {
-        // Of faults at one instant, the last counts the commands.
+        // The last of the faults at one instant counts the commands.
         let shares_start = times[index + 1..].iter().any(|later| later.began == times[index].began);
         let times = &times[index];
         let next = began().filter(|&other| times.began.is_some_and(|at| other > at)).min();
