@@ -9,7 +9,7 @@
 //!
 //! An agent ends with its connection, and takes along the processes, ports and files of its host.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::path::PathBuf;
@@ -17,28 +17,28 @@ use std::sync::Arc;
 use std::thread;
 
 use parking_lot::{Condvar, Mutex};
-use quorumbench_transports::socket;
-use serde_json::{Value as Json, json};
 
 use crate::host::disk::Disk;
 use crate::spec::{Placement, Point};
-use crate::text::json_text;
 
 mod agent;
 mod clock;
 mod connection;
+mod descriptions;
 mod echo;
 mod judge;
 mod list;
 mod logs;
 mod message;
 mod observer;
+mod places;
 mod point;
 mod reach;
 
 pub use agent::host;
 use connection::Connection;
 pub(crate) use connection::RemoteChild;
+use descriptions::description;
 use list::{HERE, HostEntry, HostRole, Subnet};
 pub use list::{HostList, HostListError};
 pub(crate) use list::{pass_to_children, passed_to_children};
@@ -140,14 +140,6 @@ impl Hosts {
         self.released.notify_one();
     }
 
-    /// Returns the index of the host for each node of `point`, replicas first.
-    ///
-    /// Each replica has a host of its own as far as there are enough. Clients have the hosts that are left, or share all of
-    /// them with the replicas if none is.
-    fn places(&self, point: &Point) -> Vec<usize> {
-        places(&self.all.iter().map(|host| host.role).collect::<Vec<_>>(), point.cluster.replicas, point.load.clients)
-    }
-
     /// Returns the folder for a point's logs on each host.
     pub(crate) fn folder(&self, point: &Point) -> PathBuf {
         self.list.folder.clone().or_else(|| point.storage.path.clone()).unwrap_or_else(|| FOLDER.into())
@@ -166,41 +158,9 @@ impl Hosts {
         Ok(disks.into_iter().max_by_key(|disk| disk.syncs.value_at_quantile(0.5)).expect("there is a replica"))
     }
 
-    /// Describes the hosts for the manifest, in their order.
-    pub(crate) fn descriptions(&self) -> Vec<Json> {
-        let describe = |host: &Host| {
-            let offset = host.connection.offset().ok();
-            json!({
-                "name": host.connection.name(),
-                "address": host.address.to_string(),
-                "host": description(host),
-                "clock_error_ns": offset.map(|offset| offset.bound_ns),
-            })
-        };
-        in_parallel(&self.all, describe)
-    }
-
-    /// Describes all hosts as one: a property in which they differ lists each value with the number of hosts that have it.
-    pub(crate) fn description(&self) -> Json {
-        let mut description = merged(&self.all.iter().map(description).collect::<Vec<_>>());
-        description["hosts"] = self.all.len().into();
-        description
-    }
-
-    /// Returns the congestion control of a point's TCP sockets.
-    pub(crate) fn tcp_congestion(&self, point: &Point) -> String {
-        let chosen = &point.transport_options.congestion;
-        if chosen == socket::AUTO { json_text(&self.description()["tcp_congestion"]) } else { chosen.clone() }
-    }
-
     /// Returns the value of `--hosts`.
     pub(crate) fn typed(&self) -> &str {
         &self.list.text
-    }
-
-    /// Returns the number of hosts that replicas may run on.
-    pub(crate) fn for_replicas(&self) -> usize {
-        self.all.iter().filter(|host| host.role != Some(HostRole::Clients)).count().max(1)
     }
 
     /// Removes the logs of agents that were killed: a new agent does so when it makes its own.
@@ -257,80 +217,10 @@ fn own_address(hello: &Hello, network: Option<Subnet>) -> Result<IpAddr, String>
     }
 }
 
-fn description(host: &Host) -> Json {
-    serde_json::from_str(&host.connection.hello.description).unwrap_or_default()
-}
-
-/// Merges the descriptions of several hosts.
-fn merged(all: &[Json]) -> Json {
-    match all {
-        [Json::Object(first), ..] => {
-            let of = |key: &String| all.iter().map(|each| each[key.as_str()].clone()).collect::<Vec<_>>();
-            Json::Object(first.keys().map(|key| (key.clone(), merged(&of(key)))).collect())
-        }
-        [first, rest @ ..] if rest.iter().all(|other| other == first) => first.clone(),
-        _ => {
-            let mut counts = BTreeMap::new();
-            all.iter().for_each(|value| *counts.entry(json_text(value)).or_insert(0) += 1);
-            let counted = counts.iter().map(|(value, count)| format!("{count} x {value}"));
-            Json::String(counted.collect::<Vec<_>>().join(", "))
-        }
-    }
-}
-
-impl HostList {
-    /// Says which host each node of a point runs on, without connecting.
-    pub(crate) fn placement_text(&self, point: &Point) -> String {
-        let roles: Vec<_> = self.hosts.iter().map(|host| host.role).collect();
-        let places = places(&roles, point.cluster.replicas, point.load.clients);
-        let names: Vec<&str> = places.iter().map(|&host| self.hosts[host].name.as_str()).collect();
-        let (replicas, clients) = names.split_at(point.cluster.replicas);
-        format!("replicas on {}; clients on {}", replicas.join(", "), clients.join(", "))
-    }
-}
-
-/// Returns the index of the host for each node, replicas first.
-fn places(roles: &[Option<HostRole>], replicas: usize, clients: usize) -> Vec<usize> {
-    let hosts = |fits: &dyn Fn(usize) -> bool| (0..roles.len()).filter(|&host| fits(host)).collect::<Vec<_>>();
-    let for_replicas = hosts(&|host| roles[host] != Some(HostRole::Clients));
-    let with_replica = &for_replicas[..replicas.min(for_replicas.len())];
-    let reserved = hosts(&|host| roles[host] == Some(HostRole::Clients));
-    let left = hosts(&|host| roles[host].is_none() && !with_replica.contains(&host));
-    let shared = hosts(&|host| roles[host].is_none());
-    let for_clients = [reserved, left, shared, for_replicas.clone()].into_iter().find(|hosts| !hosts.is_empty());
-    let for_clients = for_clients.expect("there is a host");
-    let in_turn = |hosts: &[usize], count| hosts.iter().copied().cycle().take(count).collect::<Vec<_>>();
-    [in_turn(&for_replicas, replicas), in_turn(&for_clients, clients)].concat()
-}
-
 /// Runs `work` on each item at the same time, and returns the results in order.
 fn in_parallel<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
     thread::scope(|scope| {
         let threads: Vec<_> = items.iter().map(|item| scope.spawn(|| work(item))).collect();
         threads.into_iter().map(|thread| thread.join().expect("it does not panic")).collect()
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn replicas_have_hosts_of_their_own_if_there_are_enough() {
-        let [clients, replicas] = [Some(HostRole::Clients), Some(HostRole::Replicas)];
-        assert_eq!(places(&[None; 4], 3, 2), [0, 1, 2, 3, 3]);
-        assert_eq!(places(&[None; 5], 3, 3), [0, 1, 2, 3, 4, 3], "clients take turns");
-        assert_eq!(places(&[None; 3], 3, 2), [0, 1, 2, 0, 1], "all share");
-        assert_eq!(places(&[None; 2], 3, 1), [0, 1, 0, 0]);
-        assert_eq!(places(&[clients, None, None], 3, 2), [1, 2, 1, 0, 0], "a reserved host has no replica");
-        assert_eq!(places(&[replicas, None, None], 1, 2), [0, 1, 2]);
-        assert_eq!(places(&[replicas, None], 2, 1), [0, 1, 1]);
-    }
-
-    #[test]
-    fn hosts_that_differ_list_their_values() {
-        let host = |cpu: &str, cores: u32| json!({ "cpu": cpu, "build": { "cores": cores } });
-        let merged = merged(&[host("A", 4), host("B", 4), host("A", 4)]);
-        assert_eq!(merged, json!({ "cpu": "2 x A, 1 x B", "build": { "cores": 4 } }));
-    }
 }
