@@ -97,3 +97,9 @@ fn a_placement_that_contradicts_the_option_is_refused() {
     let resumed = desk.run(&["run", "--resume", &run.display().to_string(), "--hosts", "here"]);
     fails(&resumed, 2, &["leave out --hosts"]);
 }
+
+#[test]
+fn the_link_test_for_quic_ends_without_a_panic() {
+    let said = here(&["run", "x.toml", "--set", "transport=quic"]);
+    assert!(said.code == Some(0) && !said.err.contains("panicked"), "{said:?}");
+}

@@ -13,6 +13,7 @@ use crate::figures::{Family, Figure, Unit};
 use crate::measure::live::{Gauge, Live};
 use crate::results::{ConvergenceResult, DetectionResult, EpidemicResult, PointResult};
 use crate::text::console::note;
+use crate::text::prefix;
 use crate::text::terminal::{line_width, width, wrap};
 
 mod forecast;
@@ -124,7 +125,7 @@ impl<'a> Progress<'a> {
     fn say_once(&mut self, what: &str) {
         if !self.said.iter().any(|said| is_same_cause(said, what)) {
             self.said.push(what.to_owned());
-            self.say(&format!("  {}: {what}", self.status.label));
+            self.say(&format!("  {}{what}", prefix(&self.status.label)));
         }
     }
 

@@ -239,7 +239,7 @@ impl Agent {
                 self.point.lock().echoes.push(echo);
                 encode(&address)
             }
-            Question::Try { to, datagrams } => encode(&echo::measure(to, datagrams)?),
+            Question::Try { to, datagrams, throughput } => encode(&echo::measure(to, datagrams, throughput)?),
             Question::Examine { logs, quick: true } => encode(&examine(&root, &logs)),
             Question::Examine { logs, .. } => encode(&[examine(&root, &logs), try_out(&root, &logs)].concat()),
             Question::Watched => {

@@ -1,6 +1,7 @@
 //! The conductor's end of the connection to an agent.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::io::{self, Read as _, Write as _};
 use std::net::Shutdown;
 use std::os::unix::net::UnixStream;
@@ -16,6 +17,7 @@ use rustix::process::Signal;
 use serde::de::DeserializeOwned;
 
 use super::clock::{Offset, Reading, now};
+use super::echo::repeat;
 use super::message::{FromAgent, Hello, Question, ToAgent};
 use super::reach::{self, NewAgent};
 use crate::process::channel::{Inlet, Outlet};
@@ -61,8 +63,6 @@ pub(super) const SILENCE: Duration = Duration::from_secs(10);
 const BEAT: Duration = Duration::from_secs(2);
 /// Number of questions whose answers only show that the agent is there.
 const HEARTBEAT: u32 = 0;
-/// Questions for the time of a host, of which the fastest answer counts.
-const TIMES: usize = 40;
 
 impl Connection {
     pub(super) fn new(name: String, agent: NewAgent) -> io::Result<Arc<Self>> {
@@ -79,8 +79,13 @@ impl Connection {
         &self.name
     }
 
-    /// Asks the agent, and waits for its answer.
+    /// Asks the agent, and waits for its answer. An error begins with the host's name.
     pub(super) fn ask<T: DeserializeOwned>(&self, question: Question) -> io::Result<T> {
+        self.ask_unnamed(question).map_err(|why| self.error(why))
+    }
+
+    /// Asks the agent, for a caller that names the host itself.
+    pub(super) fn ask_unnamed<T: DeserializeOwned>(&self, question: Question) -> io::Result<T> {
         self.ask_and_time(question).map(|(answer, _)| answer)
     }
 
@@ -88,7 +93,7 @@ impl Connection {
         let number = self.shared.next();
         let _ = self.outlet.send(&ToAgent::Ask { number, question });
         let (answer, at) = self.wait_for(|state| state.answers.remove(&number))?;
-        let answer = answer.map_err(|why| self.error(&why))?;
+        let answer = answer.map_err(io::Error::other)?;
         Ok((postcard::from_bytes(&answer).map_err(io::Error::other)?, at))
     }
 
@@ -98,7 +103,7 @@ impl Connection {
         loop {
             match (find(&mut state), &state.lost) {
                 (Some(found), _) => return Ok(found),
-                (None, Some((_, why))) => return Err(self.error(why)),
+                (None, Some((_, why))) => return Err(io::Error::other(why.clone())),
                 (None, None) => self.shared.changed.wait(&mut state),
             }
         }
@@ -118,7 +123,7 @@ impl Connection {
         }
     }
 
-    fn error(&self, why: &str) -> io::Error {
+    fn error(&self, why: impl Display) -> io::Error {
         io::Error::other(format!("{}: {why}", self.name))
     }
 
@@ -134,12 +139,11 @@ impl Connection {
 
     /// Estimates the offset of the host's clock.
     pub(super) fn offset(&self) -> io::Result<Offset> {
-        let readings = (0..TIMES).map(|_| {
+        let readings = repeat(|| {
             let sent = now();
             self.ask_and_time(Question::Time).map(|(theirs, received)| Reading { sent, theirs, received })
         });
-        let readings = readings.collect::<io::Result<Vec<_>>>()?;
-        Ok(Offset::estimate(readings).expect("there were questions"))
+        Ok(Offset::estimate(readings.map_err(|why| self.error(why))?).expect("there were questions"))
     }
 
     /// Starts a process for a node on the host. Returns it with a socket that behaves as the node's own.
@@ -148,7 +152,7 @@ impl Connection {
         let child = self.shared.next();
         let state = RelayedChild { socket: Arc::new(relayed.try_clone()?), ended: None };
         self.shared.lock().children.insert(child, state);
-        let process = self.ask(Question::Start { child })?;
+        let process = self.ask_unnamed(Question::Start { child })?;
         let outlet = self.outlet.clone();
         thread::Builder::new().name("relay".into()).spawn(move || relay(child, relayed, &outlet))?;
         Ok((RemoteChild { connection: Arc::clone(self), child, process }, ours))
@@ -237,7 +241,7 @@ impl Shared {
     }
 }
 
-/// A node's process on another host.
+/// A node's process on another host. Its errors leave out the host, which the node's name has.
 #[derive(Debug)]
 pub(crate) struct RemoteChild {
     connection: Arc<Connection>,

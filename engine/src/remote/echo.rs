@@ -6,7 +6,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use rustix::io::retry_on_intr;
-use rustix::net::{RecvFlags, Shutdown, recv, shutdown};
+use rustix::net::{RecvFlags, SendFlags, Shutdown, recv, recvfrom, sendto, shutdown};
 
 use super::message::Link;
 use crate::process::ports::explained;
@@ -24,7 +24,10 @@ const ECHO: u8 = b'e';
 const COUNT: u8 = b'c';
 /// Time limit for a connection, and for each message.
 const PATIENCE: Duration = Duration::from_secs(3);
-const ROUND_TRIPS: usize = 50;
+const MAX_ROUND_TRIPS: usize = 50;
+const MIN_ROUND_TRIPS: usize = 7;
+/// Time after which [`MIN_ROUND_TRIPS`] are enough: long round trips vary little.
+const ENOUGH: Duration = Duration::from_millis(100);
 /// Size of a message whose round trip is timed.
 const MESSAGE: usize = 64;
 /// Datagrams without an answer after which the link counts as blocked.
@@ -71,11 +74,11 @@ impl Drop for Echo {
     }
 }
 
-/// Sends datagrams back until the socket is shut down, which reads as an empty one.
+/// Sends datagrams back until the socket is shut down, which reads as one without a sender. The standard library panics at that.
 fn return_datagrams(socket: &UdpSocket) {
     let mut buffer = [0; MESSAGE];
-    while let Ok((count @ 1.., from)) = socket.recv_from(&mut buffer) {
-        let _ = socket.send_to(&buffer[..count], from);
+    while let Ok((count, _, Some(from))) = retry_on_intr(|| recvfrom(socket, &mut buffer, RecvFlags::empty())) {
+        let _ = sendto(socket, &buffer[..count], SendFlags::empty(), &from);
     }
 }
 
@@ -91,20 +94,26 @@ fn serve(mut stream: TcpStream) -> io::Result<()> {
     stream.write_all(&received.to_le_bytes())
 }
 
-/// Returns the median time of many round trips.
+/// Repeats a round trip many times, or a few times if it is long, and returns the results.
+pub(super) fn repeat<T>(mut round_trip: impl FnMut() -> io::Result<T>) -> io::Result<Vec<T>> {
+    let began = Instant::now();
+    let counts = (0..MAX_ROUND_TRIPS).take_while(|&done| done < MIN_ROUND_TRIPS || began.elapsed() < ENOUGH);
+    counts.map(|_| round_trip()).collect()
+}
+
+/// Returns the median time of several round trips.
 fn median_ns(mut round_trip: impl FnMut(&mut [u8]) -> io::Result<()>) -> io::Result<u64> {
-    let time = |_| {
+    let mut times = repeat(|| {
         let began = Instant::now();
         round_trip(&mut [7; MESSAGE])?;
         Ok(began.elapsed().as_nanos() as u64)
-    };
-    let mut times = (0..ROUND_TRIPS).map(time).collect::<io::Result<Vec<_>>>()?;
+    })?;
     times.sort_unstable();
-    Ok(times[ROUND_TRIPS / 2])
+    Ok(times[times.len() / 2])
 }
 
-/// Measures the link to an [`Echo`].
-pub(super) fn measure(to: SocketAddr, datagrams: bool) -> io::Result<Link> {
+/// Measures the link to an [`Echo`]: its round trip, and if asked the throughput of TCP.
+pub(super) fn measure(to: SocketAddr, datagrams: bool, throughput: bool) -> io::Result<Link> {
     if datagrams {
         return measure_datagrams(to);
     }
@@ -113,7 +122,10 @@ pub(super) fn measure(to: SocketAddr, datagrams: bool) -> io::Result<Link> {
         stream.write_all(message)?;
         stream.read_exact(message)
     })?;
+    Ok(Link { round_trip_ns, bytes_per_s: throughput.then(|| bytes_per_s(to)).transpose()? })
+}
 
+fn bytes_per_s(to: SocketAddr) -> io::Result<f64> {
     let mut stream = connect(to, COUNT)?;
     let (began, block) = (Instant::now(), vec![7; 64 << 10]);
     while began.elapsed() < SENDS_FOR {
@@ -122,8 +134,7 @@ pub(super) fn measure(to: SocketAddr, datagrams: bool) -> io::Result<Link> {
     shutdown(&stream, Shutdown::Write)?;
     let mut received = [0; 8];
     stream.read_exact(&mut received)?;
-    let bytes_per_s = u64::from_le_bytes(received) as f64 / began.elapsed().as_secs_f64();
-    Ok(Link { round_trip_ns, bytes_per_s: Some(bytes_per_s) })
+    Ok(u64::from_le_bytes(received) as f64 / began.elapsed().as_secs_f64())
 }
 
 fn measure_datagrams(to: SocketAddr) -> io::Result<Link> {
@@ -175,14 +186,40 @@ mod tests {
     fn a_link_has_a_round_trip() {
         for datagrams in [false, true] {
             let echo = Echo::listen(([127, 0, 0, 1], 0).into(), datagrams).expect("a port");
-            let link = measure(echo.address(), datagrams).expect("it is open");
+            let link = measure(echo.address(), datagrams, true).expect("it is open");
             assert!(link.round_trip_ns > 0, "{link:?}");
             assert_eq!(link.bytes_per_s.is_some_and(|bytes| bytes > 0.0), !datagrams, "{link:?}");
             let address = echo.address();
             drop(echo);
-            let is_closed = || measure(address, datagrams).expect_err("it is closed").kind();
+            let is_closed = || measure(address, datagrams, false).expect_err("it is closed").kind();
             // The thread that served datagrams may still be closing its socket.
             assert!((0..100).any(|_| is_closed() == io::ErrorKind::ConnectionRefused));
         }
+    }
+
+    #[test]
+    fn only_a_shutdown_ends_the_echo_of_datagrams() {
+        let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port");
+        let address = socket.local_addr().expect("it is bound");
+        let serving = socket.try_clone().expect("a copy");
+        let server = thread::spawn(move || return_datagrams(&serving));
+        let sender = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port");
+        sender.set_read_timeout(Some(Duration::from_secs(120))).expect("a time limit");
+        for datagram in [&b""[..], b"one"] {
+            sender.send_to(datagram, address).expect("sent");
+            let answer = retry_on_intr(|| recv(&sender, &mut [0; MESSAGE], RecvFlags::empty()));
+            assert_eq!(answer.expect("it comes back").0, datagram.len());
+        }
+        drop(Echo::Datagrams(socket));
+        server.join().expect("it ends without a panic");
+    }
+
+    #[test]
+    fn a_long_round_trip_is_repeated_only_a_few_times() {
+        let long = repeat(|| {
+            thread::sleep(ENOUGH / MIN_ROUND_TRIPS as u32 + Duration::from_millis(1));
+            Ok(())
+        });
+        assert_eq!(long.expect("none fails").len(), MIN_ROUND_TRIPS);
     }
 }

@@ -3,15 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
+use std::path::PathBuf;
 
 use serde_json::Value as Json;
 
 use super::message::{Link, Question};
 use super::{Host, Hosts, HostsError, description, in_parallel};
-use crate::host::doctor::Finding;
+use crate::host::doctor::{Finding, OTHER_FOLDER, Touches};
 use crate::spec::{Point, TransportName};
-use crate::text::{json_text, thousands, time_text};
+use crate::text::{joined, json_text, thousands, time_text};
 
 /// Error of a clock from which faults and `--check` are noticeably less exact.
 const LOOSE_NS: u64 = 5_000_000;
@@ -20,10 +21,28 @@ const FAR_NS: u64 = 2_000_000;
 /// Throughput of a network of one gigabit a second, with some room.
 const SLOW_BYTES_PER_S: f64 = 130e6;
 
+/// Findings on the clocks of hosts, and on the links between them.
+#[derive(Debug)]
+pub(crate) struct Judgement {
+    pub(crate) findings: Vec<Finding>,
+    /// Whether a link does not let TCP pass, so that a run cannot begin.
+    pub(crate) is_blocked: bool,
+}
+
 impl Hosts {
     /// Returns the findings of `doctor` on all hosts; those that several hosts share name all of them.
     pub(crate) fn examine(&self, point: &Point, quick: bool) -> Vec<Finding> {
-        self.findings(&Question::Examine { logs: self.folder(point), quick })
+        self.examine_with(self.folder(point), quick)
+    }
+
+    /// Returns the findings of `doctor` on all hosts, with this folder for logs.
+    pub(crate) fn examine_with(&self, logs: PathBuf, quick: bool) -> Vec<Finding> {
+        let mut findings = self.findings(&Question::Examine { logs, quick });
+        // The folder in a file of hosts takes the place of `storage.path`.
+        for finding in findings.iter_mut().filter(|_| self.list.folder.is_some()) {
+            finding.todo = finding.todo.replace(OTHER_FOLDER, "folder = \"DIR\" in the file of hosts");
+        }
+        findings
     }
 
     /// Returns findings about events on the hosts since the last call.
@@ -36,7 +55,7 @@ impl Hosts {
         let mut names = BTreeSet::new();
         let hosts: Vec<&Host> = self.all.iter().filter(|host| names.insert(host.connection.name())).collect();
         let of_host = in_parallel(&hosts, |host| {
-            let findings = host.connection.ask(question.clone());
+            let findings = host.connection.ask_unnamed(question.clone());
             findings
                 .unwrap_or_else(|why| vec![Finding::warn("hosts.examined", format!("it could not be examined: {why}"))])
         });
@@ -58,7 +77,7 @@ impl Hosts {
     }
 
     /// Judges the clocks of all hosts, and the links that `point` would use between them.
-    pub(crate) fn judge(&self, point: &Point) -> Vec<Finding> {
+    pub(crate) fn judge(&self, point: &Point) -> Judgement {
         let offsets = in_parallel(&self.all, |host| host.connection.offset());
         let names: Vec<&str> = self.all.iter().map(|host| host.connection.name()).collect();
         let clocks = names.iter().zip(offsets).map(|(name, offset)| match offset {
@@ -74,7 +93,9 @@ impl Hosts {
             ),
             Err(error) => Finding::warn("hosts.clock", error.to_string()),
         });
-        let links = match self.links(point) {
+        let links = self.measure_links(point, true);
+        let is_blocked = links.is_err();
+        let links = match links {
             Ok(links) => links.iter().map(|(hosts, link)| judge_link(hosts, link)).collect(),
             Err(HostsError(blocked)) => blocked
                 .into_iter()
@@ -82,7 +103,22 @@ impl Hosts {
                 .collect::<Vec<_>>(),
         };
         let descriptions: Vec<_> = self.all.iter().map(description).collect();
-        clocks.chain(links).chain(differences(&names, &descriptions)).collect()
+        let findings = clocks.chain(links).chain(self.judge_datagrams(point)).chain(differences(&names, &descriptions));
+        Judgement { findings: findings.collect(), is_blocked }
+    }
+
+    /// Judges whether the links of `point` let UDP pass.
+    fn judge_datagrams(&self, point: &Point) -> Vec<Finding> {
+        let mut point = point.clone();
+        point.cluster.transport = TransportName::Quic;
+        let blocked = |why| {
+            Finding::warn("hosts.udp", why).costs("a run with transport \"quic\" cannot begin").touching(Touches::Quic)
+        };
+        match self.links(&point) {
+            Ok(links) if links.is_empty() => Vec::new(),
+            Ok(_) => vec![Finding::ok("hosts.udp", "all links let UDP pass").touching(Touches::Quic)],
+            Err(HostsError(reasons)) => reasons.into_iter().map(blocked).collect(),
+        }
     }
 
     /// Describes the hosts of `point` in a line: which run replicas and clients, and what lies between them.
@@ -120,11 +156,15 @@ impl Hosts {
         Ok(line)
     }
 
-    /// Measures the link from each host to each other one that nodes of `point` use.
+    /// Measures the round trip from each host to each other one that nodes of `point` use.
     ///
     /// # Errors
     /// [`HostsError`] with each link that is blocked.
     pub(crate) fn links(&self, point: &Point) -> Result<Vec<(String, Link)>, HostsError> {
+        self.measure_links(point, false)
+    }
+
+    fn measure_links(&self, point: &Point, throughput: bool) -> Result<Vec<(String, Link)>, HostsError> {
         let places = self.places(point);
         let replicas = &places[..point.cluster.replicas];
         let datagrams = point.cluster.transport == TransportName::Quic;
@@ -136,18 +176,29 @@ impl Hosts {
                 Err(error) => failed.push(error.to_string()),
             }
         }
-        let dials = |from: usize, to: usize| from != to && places.contains(&from);
-        let pairs: Vec<_> = (0..self.all.len())
-            .flat_map(|from| echoes.iter().filter(move |(to, ..)| dials(from, *to)).map(move |echo| (from, echo)))
-            .collect();
+        let try_from = |&from: &usize| {
+            // Each host begins with the next one, so that not all ask the same at once.
+            let mut targets: Vec<_> = echoes.iter().filter(|(to, ..)| *to != from).collect();
+            targets.sort_by_key(|(to, ..)| (*to < from, *to));
+            let ask = |to| self.all[from].connection.ask_unnamed(Question::Try { to, datagrams, throughput });
+            targets.into_iter().map(|&(to, id, address)| (from, to, id, address, ask(address))).collect::<Vec<_>>()
+        };
+        let sources: Vec<usize> = (0..self.all.len()).filter(|host| places.contains(host)).collect();
+        // Links that are filled at the same time would share the hosts' network cards.
+        let tried = if throughput { sources.iter().map(try_from).collect() } else { in_parallel(&sources, try_from) };
+        let mut tried: Vec<_> = tried.into_iter().flatten().collect();
+        tried.sort_by_key(|&(from, _, id, ..)| (from, id));
         let mut links = Vec::new();
-        for (from, &(to, id, address)) in pairs {
+        for (from, to, id, address, link) in tried {
             let [source, target] = [from, to].map(|host| self.all[host].connection.name());
-            match self.all[from].connection.ask(Question::Try { to: address, datagrams }) {
+            match link {
                 Ok(link) => links.push((format!("{source} to {target}"), link)),
+                Err(_) if source != target && self.all[from].has(address.ip()) => {
+                    let why = self.one_address(address.ip());
+                    failed.extend((!failed.contains(&why)).then_some(why));
+                }
                 Err(error) => failed.push(format!(
-                    "{source} cannot reach replica {id} on {target} ({address}): {}; there, open {} ports {}",
-                    error.to_string().trim_start_matches(&format!("{source}: ")),
+                    "{source} cannot reach replica {id} on {target} ({address}): {error}; there, open {} ports {}",
                     if datagrams { "UDP" } else { "TCP" },
                     ports(point)
                 )),
@@ -156,9 +207,25 @@ impl Hosts {
         self.all.iter().for_each(|host| drop(host.connection.ask::<()>(Question::Release)));
         if failed.is_empty() { Ok(links) } else { Err(HostsError(failed)) }
     }
+
+    /// Explains that hosts cannot reach each other at an address that each has itself, as behind Vagrant's NAT.
+    fn one_address(&self, address: IpAddr) -> String {
+        let hosts = self.all.iter().filter(|host| host.address == address || host.has(address));
+        let names: Vec<&str> = hosts.map(|host| host.connection.name()).collect();
+        format!(
+            "{} have one address, {address}, at which each reaches only itself; in a file of hosts, set `network` to the \
+             network that connects them",
+            joined(&names, "and")
+        )
+    }
 }
 
 impl Host {
+    /// Returns whether packets to `address` stay on this host.
+    fn has(&self, address: IpAddr) -> bool {
+        address.is_loopback() || self.connection.hello.addresses.contains(&address)
+    }
+
     /// Makes the host listen on `port`, and returns the address for other hosts.
     fn echo(&self, port: u16, datagrams: bool) -> io::Result<SocketAddr> {
         let at = SocketAddr::new(self.listens_at, port);

@@ -77,8 +77,8 @@ pub(super) enum Question {
     CoreUse,
     /// Listens for TCP, or for datagrams, and sends back what arrives, until [`Question::Release`]: `SocketAddr`.
     Echo { at: SocketAddr, datagrams: bool },
-    /// Measures the link to an echo at this address: [`Link`].
-    Try { to: SocketAddr, datagrams: bool },
+    /// Measures the link to an echo at this address, and fills it for a moment if `throughput`: [`Link`].
+    Try { to: SocketAddr, datagrams: bool, throughput: bool },
     /// Findings of `doctor`, with slow checks unless `quick`: `Vec<Finding>`.
     Examine { logs: PathBuf, quick: bool },
     /// Findings about what happened since the last such question: `Vec<Finding>`.
@@ -90,6 +90,6 @@ pub(super) enum Question {
 pub(crate) struct Link {
     /// Median round trip of a small message.
     pub(super) round_trip_ns: u64,
-    /// Bytes per second of one TCP connection; `None` over UDP.
+    /// Bytes per second of one TCP connection; `None` over UDP, and unless it was asked for.
     pub(super) bytes_per_s: Option<f64>,
 }

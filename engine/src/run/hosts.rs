@@ -109,9 +109,15 @@ pub(crate) fn examine(arguments: &DoctorArgs) -> Result<u8, Failure> {
     ];
     let spec = Spec::parse("name = \"doctor\"", "doctor", &set)?;
     let point = &spec.points()[0];
-    let mut findings = hosts.examine(point, arguments.quick);
-    findings.extend(hosts.judge(point));
-    Ok(print(&arguments.shown(&findings, &hosts.description())))
+    let logs = arguments.path.clone().unwrap_or_else(|| hosts.folder(point));
+    let mut findings = hosts.examine_with(logs, arguments.quick);
+    let judgement = hosts.judge(point);
+    findings.extend(judgement.findings);
+    let code = print(&arguments.shown(&findings, &hosts.description()));
+    if judgement.is_blocked {
+        return Err(Failure::failed("a run over these hosts cannot begin: see the findings `hosts.link`"));
+    }
+    Ok(code)
 }
 
 /// Names the setting that keeps a point from running over several hosts.

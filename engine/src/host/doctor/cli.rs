@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde_json::{Value as Json, json};
@@ -19,9 +19,9 @@ pub const DOCTOR_SCHEMA: &str = "quorumbench.doctor/1";
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct DoctorArgs {
-    /// The folder for durable logs
-    #[arg(long, value_name = "DIR", default_value = ".")]
-    path: PathBuf,
+    /// The folder for durable logs [default: this folder; with --hosts, the one that a run uses there]
+    #[arg(long, value_name = "DIR")]
+    pub(crate) path: Option<PathBuf>,
     /// Only reads the machine's settings, in a few milliseconds; skips the tests of disk syncs, `io_uring` and cores
     #[arg(long)]
     pub(crate) quick: bool,
@@ -29,7 +29,7 @@ pub(crate) struct DoctorArgs {
     #[arg(long)]
     json: bool,
     /// Examines these hosts and the links between them, as `run --hosts` uses them
-    #[arg(long, value_name = "LIST", conflicts_with = "path")]
+    #[arg(long, value_name = "LIST")]
     pub(crate) hosts: Option<String>,
     /// With --hosts: the first port that replicas will listen on, `cluster.base_port`, to find out whether a firewall lets it
     /// pass
@@ -46,15 +46,16 @@ Examples:
 
 It changes nothing. A run also checks the machine: it prints the relevant findings, and stores all in its manifest.
 
-Exit codes: 0 checked (with or without problems), 1 a host cannot be used, 2 bad usage";
+Exit codes: 0 checked (with or without problems), 1 a host cannot be used or a link blocks TCP, 2 bad usage";
 
 impl DoctorArgs {
     /// Runs the checks and formats the findings as requested.
     pub(crate) fn examine(&self) -> String {
         let root = Root::default();
-        let mut findings = examine(&root, &self.path);
+        let path = self.path.as_deref().unwrap_or(Path::new("."));
+        let mut findings = examine(&root, path);
         if !self.quick {
-            findings.extend(try_out(&root, &self.path));
+            findings.extend(try_out(&root, path));
         }
         self.shown(&findings, &host::describe())
     }

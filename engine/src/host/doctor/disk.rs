@@ -20,6 +20,9 @@ pub(super) fn findings(root: &Root, folder: &Path) -> Vec<Finding> {
         .to_vec()
 }
 
+/// Advice on how to put logs elsewhere.
+pub(crate) const OTHER_FOLDER: &str = "--set storage.path=DIR (doctor: --path DIR)";
+
 /// Device number assumed in a test's file tree.
 const FIRST: &str = "8:0";
 
@@ -35,13 +38,13 @@ fn kind(name: Option<&str>) -> Finding {
         None => Finding::unknown(check, "the folder cannot be looked at"),
         Some(name @ ("tmpfs" | "ramfs")) => Finding::warn(check, format!("{name}, which is memory"))
             .costs("a sync does nothing there: results with durable logs would be a lie")
-            .todo("--set storage.path=DIR (doctor: --path DIR) on a disk"),
+            .todo(format!("{OTHER_FOLDER} on a disk")),
         Some(name @ ("nfs" | "fuse")) => Finding::note(check, name)
             .costs("a sync goes over a network, or through another process")
-            .todo("--set storage.path=DIR (doctor: --path DIR) on a local disk"),
+            .todo(format!("{OTHER_FOLDER} on a local disk")),
         Some(name @ "btrfs") => Finding::note(check, name)
             .costs("since Linux 6.15 storage.direct writes go through the page cache where files have checksums, and each syncs alone")
-            .todo("chattr +C DIR, while it is empty, and --set storage.path=DIR: new files in it have no checksums"),
+            .todo(format!("chattr +C DIR, while it is empty, and {OTHER_FOLDER}: new files in it have no checksums")),
         Some(name) => Finding::ok(check, name),
     }
 }
@@ -84,7 +87,7 @@ pub(super) fn sync(folder: &Path) -> Vec<Finding> {
         Err(error) => vec![
             Finding::warn("disk.sync", format!("{} cannot be written to: {error}", folder.display()))
                 .costs("there is no place for durable logs")
-                .todo("--path DIR")
+                .todo(OTHER_FOLDER)
                 .touching(Touches::SyncedLogs),
         ],
     }
@@ -119,7 +122,7 @@ fn speed(disk: &Disk) -> Finding {
     } else {
         return Finding::ok(check, what).touching(Touches::SyncedLogs);
     };
-    finding.todo("--set storage.path=DIR (doctor: --path DIR) on a disk that syncs").touching(Touches::SyncedLogs)
+    finding.todo(format!("{OTHER_FOLDER} on a disk that syncs")).touching(Touches::SyncedLogs)
 }
 
 #[cfg(test)]

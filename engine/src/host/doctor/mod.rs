@@ -26,6 +26,7 @@ mod watch;
 
 pub use cli::DOCTOR_SCHEMA;
 pub use deltas::{Counts, Deltas};
+pub(crate) use disk::OTHER_FOLDER;
 pub use finding::{Finding, Level, Touches};
 pub(crate) use watch::{Watch, doubts, findings_of};
 
