@@ -86,6 +86,12 @@ fn a_program_that_prints_no_point_is_told_what_is_wanted() {
         ("silent", "echo 100 ns", 1, "it printed no point"),
         ("wrong", r#"echo '{"window": 5}'"#, 1, "unknown field `window`"),
         ("broken", "exit 7", 1, "exit status: 7"),
+        (
+            "twice",
+            r#"for _ in 1 2; do echo '{"window_ns": 9, "response_ns": [5]}'; done"#,
+            1,
+            "two lines are of one point",
+        ),
     ];
     for (name, body, code, part) in cases {
         desk.script(name, body);
@@ -93,6 +99,85 @@ fn a_program_that_prints_no_point_is_told_what_is_wanted() {
     }
     fails(&desk.run(&["measure", "./nowhere"]), 1, &["nowhere", "No such file"]);
     fails(&desk.run(&["measure", "--name", "a/b", "./silent"]), 2, &["up to 64 letters"]);
+}
+
+/// Returns a command that prints a line with `answered` commands of `ns` each, and with `errors`.
+fn line(answered: usize, ns: u64, errors: u64) -> String {
+    format!(r#"echo '{{"window_ns": 1000000, "response_ns": {:?}, "errors": {errors}}}'"#, vec![ns; answered])
+}
+
+/// Measures `./new` in turn with `./old`. Returns what `measure` said, and the rows of a later `compare`.
+fn gate(desk: &Desk, out: &str, options: &[&str]) -> (Said, Vec<Json>) {
+    let said = desk.run(&[&["measure", "--quiet", "--out", out, "--base", "./old"], options, &["./new"]].concat());
+    let compared = desk.run(&["compare", &desk.only_run(out).display().to_string(), "--json", "--partial"]);
+    let compared: Json = serde_json::from_str(&compared.out).expect("JSON");
+    (said, compared["rows"].as_array().expect("rows").clone())
+}
+
+#[test]
+fn a_build_that_fails_more_is_worse_and_never_better() {
+    let desk = Desk::new("");
+    desk.script("old", &line(10, 5000, 0));
+    let in_the_last = |what: &str| format!("if [ $QUORUMBENCH_SEED = 7 ]; then {what}; else {}; fi", line(20, 50, 0));
+    let cases = [
+        ("mostly", line(20, 50, 90), 3),
+        ("wholly", line(0, 0, 90), 3),
+        ("once", in_the_last(&line(19, 50, 1)), 3),
+        ("silent", in_the_last(&line(0, 0, 0)), 3),
+        ("crashed", in_the_last("kill -KILL $$"), 1),
+    ];
+    for (name, body, code) in cases {
+        desk.script("new", &body);
+        let (said, rows) = gate(&desk, name, &["--repetitions", "8", "--metric", "p50"]);
+        assert_eq!(said.code, Some(code), "{name}: {said:?}");
+        assert!(rows.iter().any(|row| row["metric"] == "errors" && row["verdict"] == "worse"), "{name}: {rows:?}");
+        assert!(rows.iter().all(|row| row["verdict"] != "better"), "{name}: {rows:?}");
+    }
+    let stored = fs::read_to_string(desk.only_run("mostly").join("new/points.jsonl")).expect("results");
+    assert!(stored.lines().all(|line| line.contains(r#""commands":110,"#) && line.contains(r#""errors":90,"#)));
+}
+
+#[test]
+fn a_faster_build_may_fail_the_same_share_of_its_commands() {
+    let desk = Desk::new("");
+    desk.script("old", &line(9, 5000, 1));
+    desk.script("new", &line(18, 2500, 2));
+    let (said, rows) = gate(&desk, "out", &["--metric", "errors", "--metric", "p50"]);
+    let verdict =
+        |metric: &str| rows.iter().find(|row| row["metric"] == metric).and_then(|row| row["verdict"].as_str());
+    assert_eq!((said.code, verdict("errors"), verdict("p50")), (Some(0), Some("same"), Some("better")), "{said:?}");
+}
+
+#[test]
+fn a_program_that_answers_nothing_is_invalid_alone_or_beside_its_like() {
+    let desk = Desk::new("");
+    desk.script("old", &line(0, 0, 5));
+    desk.script("new", &line(0, 0, 5));
+    for said in [gate(&desk, "out", &["--repetitions", "1"]).0, desk.run(&["measure", "--repetitions", "1", "./new"])] {
+        assert!(said.code == Some(5) && said.err.contains("./new answered no command"), "{said:?}");
+    }
+}
+
+#[test]
+fn a_lost_point_passes_only_with_partial() {
+    let desk = Desk::new("");
+    let point = |n: u8| format!(r#"echo '{{"axes": {{"n": {n}}}, "window_ns": 9, "response_ns": [5]}}'"#);
+    desk.script("old", &format!("{}\n{}", point(1), point(2)));
+    desk.script("new", &point(1));
+    let (said, _) = gate(&desk, "whole", &["--repetitions", "2"]);
+    assert!(said.code == Some(2) && said.err.contains("--partial"), "{said:?}");
+    assert_eq!(gate(&desk, "part", &["--repetitions", "2", "--partial"]).0.code, Some(0));
+    desk.script("new", &format!("{}\n[ $QUORUMBENCH_SEED = 1 ] || {}", point(1), point(2)));
+    assert_eq!(gate(&desk, "once", &["--repetitions", "2"]).0.code, Some(3));
+}
+
+#[test]
+fn an_option_behind_the_program_gets_a_note() {
+    let desk = Desk::new("");
+    desk.script("bench", &line(1, 5, 0));
+    let notes = |arguments: &[&str]| desk.run(&[&["measure", "--quiet", "--repetitions", "1"], arguments].concat()).err;
+    assert!(notes(&["./bench", "--name=x"]).contains("--name is passed to ./bench"));
+    assert_eq!([notes(&["--", "./bench", "--name=x"]), notes(&["./bench", "--clients", "2"])], ["", ""]);
 }
 
 /// `run` stores the commit that this program was built from, unless the environment names another.

@@ -297,7 +297,7 @@ impl RunArgs {
                 _ => exit::FAILED,
             },
         })?;
-        let code = gate(sides, self.compared.clone(), self.threshold, self.fail_on);
+        let code = gate(sides, self.compared.clone(), self.threshold, self.fail_on, false);
         draw(&out);
         print(&format!("Other metrics: quorumbench compare {} --metric ...\n", out.display()));
         print(&places_text(&out));

@@ -83,8 +83,14 @@ pub(crate) const THRESHOLD: &str = "5%";
 
 /// Prints the comparison of two folders, and returns the exit code. If `metrics` is empty, the default ones are
 /// compared.
-pub(crate) fn gate([base, new]: [PathBuf; 2], metrics: Vec<Metric>, threshold: f64, fail_on: FailOn) -> u8 {
-    let (json, markdown, across_hosts, partial) = (false, false, false, false);
+pub(crate) fn gate(
+    [base, new]: [PathBuf; 2],
+    metrics: Vec<Metric>,
+    threshold: f64,
+    fail_on: FailOn,
+    partial: bool,
+) -> u8 {
+    let (json, markdown, across_hosts) = (false, false, false);
     let new = Some(new);
     let arguments = CompareArgs { base, new, metrics, threshold, json, markdown, across_hosts, partial, fail_on };
     arguments.execute().unwrap_or_else(Failure::report)

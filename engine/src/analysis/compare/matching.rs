@@ -15,7 +15,7 @@ use crate::text::time_text;
 /// Repetitions of a point in both runs.
 pub(super) struct Pair<'a> {
     pub(super) point: &'a Coordinates,
-    base: &'a [Json],
+    pub(super) base: &'a [Json],
     new: &'a [Json],
 }
 

@@ -30,6 +30,7 @@ use crate::results::{Coordinates, StoredRun, WORLD};
 
 pub mod cli;
 mod disturbance;
+mod failures;
 mod interleave;
 mod markdown;
 mod matching;
@@ -38,6 +39,7 @@ pub mod statistics;
 pub use crate::figures::{Figure as Metric, Unit};
 use disturbance::DRIFT;
 pub use disturbance::{Disturbance, DisturbanceKind};
+pub(crate) use failures::CRASHED;
 pub(crate) use interleave::{INTERLEAVED, wait};
 pub use interleave::{InterleaveError, Interleaving, SIDES, end_with_conductor, interleave};
 use matching::{Axes, Sample, apart, circumstances, design, disjoint, lost, only, other_leaders, pairs, voids};
@@ -47,7 +49,7 @@ pub use statistics::{Design, least_observations};
 /// Comparison of two runs, point by point.
 #[derive(Clone, Debug)]
 pub struct Comparison {
-    /// Metrics of each point that both runs have, in the order of the points.
+    /// Metrics of each point that both runs have, in the order of the points; then the failures of measured programs.
     pub rows: Vec<Row>,
     /// Relation between the repetitions of both runs.
     pub design: Design,
@@ -257,7 +259,9 @@ impl Comparison {
                 disturbances,
             }
         };
-        let rows: Vec<Row> = samples.iter().zip(judged).map(row).collect();
+        let mut rows: Vec<Row> = samples.iter().zip(judged).map(row).collect();
+        let failed = pairs.iter().filter_map(|pair| failures::row(pair, only(pair.point, &shown), new, design, terms));
+        notes.extend(failures::merge(failed.collect(), &mut rows));
         notes.extend(disturbed(&rows));
         Ok(Self { rows, design, notes })
     }

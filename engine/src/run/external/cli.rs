@@ -16,14 +16,14 @@ use crate::host;
 use crate::progress::turn_text;
 use crate::results::{Ending, StoredRun, stamped_folder};
 use crate::run::output::{answer_text, draw, places_text, tables_text};
-use crate::text::console::{Failure, note, print, stop_on_signals, typed};
+use crate::text::console::{Failure, exit, note, print, stop_on_signals, typed};
 use crate::text::terminal::width;
 
 /// Measures a program of your own, alone or in turn with an older build of it.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct MeasureArgs {
-    /// The program, and its arguments
+    /// The program, and its arguments. Options of quorumbench go before it
     #[arg(value_name = "PROGRAM", required = true, trailing_var_arg = true, allow_hyphen_values = true)]
     program: Vec<String>,
     /// An older build, measured in turn with the same arguments, and compared: exit code 3 if PROGRAM is worse
@@ -53,6 +53,9 @@ pub(crate) struct MeasureArgs {
     /// Mildest result that fails: `inconclusive` also fails, with exit code 6, if anything could not be decided
     #[arg(long, value_name = "RESULT", default_value = "worse", requires = "base")]
     fail_on: FailOn,
+    /// Compares what both programs print, even if PROGRAM lacks points or figures of the older one
+    #[arg(long, requires = "base")]
+    partial: bool,
     /// Shows no progress
     #[arg(long, short)]
     quiet: bool,
@@ -69,32 +72,64 @@ that took and the response time of each command, in nanoseconds. Other lines are
 ignored, unless they begin with {:
   {\"window_ns\": 1000000000, \"response_ns\": [211000, 187000, 1940000]}
 
+`errors` counts the commands that failed, which have no response time. A build
+is worse if a larger share of its commands fails:
+  {\"window_ns\": 1000000000, \"response_ns\": [211000], \"errors\": 2}
+
 With several points, `axes` names each one. A compressed HdrHistogram in base64
 may replace the list of times:
   {\"axes\": {\"clients\": 64}, \"window_ns\": 1000000000,
    \"response_histogram\": \"HISTFAAA...\"}
 
-QUORUMBENCH_SEED has the number of the repetition.";
+QUORUMBENCH_SEED has the number of the repetition.
+
+Exit codes: 0 done, 1 a program failed, 2 the programs do not compare, 3 PROGRAM
+is worse, 5 it answered nothing, 6 something is inconclusive (with --fail-on
+inconclusive)";
 
 impl MeasureArgs {
     pub(crate) fn execute(self) -> Result<u8, Failure> {
         let interrupted = stop_on_signals()?;
+        if let Some(option) = self.misplaced_option() {
+            let program = &self.program[0];
+            note(&format!(
+                "note: {option} is passed to {program}. If it is meant for quorumbench, put it before the program; if not, put \
+                 -- there"
+            ));
+        }
         let name = self.name.clone().unwrap_or_else(|| named_after(Path::new(&self.program[0])));
         let ending = if self.base.is_some() { "-interleaved" } else { "" };
         let out = stamped_folder(&self.out, &format!("{name}{ending}"), SystemTime::now())?;
-        self.measure(&name, &out, &interrupted)
+        let unanswered = self
+            .measure(&name, &out, &interrupted)
             .map_err(|error| Failure::failed(format!("{error}\nwhat was finished is in {}", out.display())))?;
         let code = match &self.base {
-            Some(_) => gate(SIDES.map(|side| out.join(side)), self.metrics, self.threshold, self.fail_on),
+            Some(_) => gate(SIDES.map(|side| out.join(side)), self.metrics, self.threshold, self.fail_on, self.partial),
             None => print(&text(&StoredRun::read(&out)?)?),
         };
         draw(&out);
         print(&places_text(&out));
+        if unanswered > 0 && [0, exit::INCONCLUSIVE].contains(&code) {
+            let message = format!("invalid: {} answered no command in {unanswered} of its results", self.program[0]);
+            return Err(Failure { code: exit::INVALID, message });
+        }
         Ok(code)
     }
 
-    /// Stores the run in `out`, or one run for each program in a subfolder of it.
-    fn measure(&self, name: &str, out: &Path, interrupted: &AtomicBool) -> Result<(), ExternalError> {
+    /// Returns the first of the program's arguments that is also an option of `measure`, unless `--` precedes the program.
+    fn misplaced_option(&self) -> Option<&str> {
+        if typed().iter().rev().nth(self.program.len()).is_some_and(|before| before == "--") {
+            return None;
+        }
+        let command = Self::augment_args(clap::Command::new("measure"));
+        let options: Vec<&str> = command.get_arguments().filter_map(clap::Arg::get_long).collect();
+        let mut names = self.program[1..].iter().filter_map(|argument| argument.split('=').next());
+        names.find(|name| name.strip_prefix("--").is_some_and(|long| options.contains(&long)))
+    }
+
+    /// Stores the run in `out`, or one run for each program in a subfolder of it. Returns the number of results in which the
+    /// new program answered nothing.
+    fn measure(&self, name: &str, out: &Path, interrupted: &AtomicBool) -> Result<usize, ExternalError> {
         let subject = |program: &Path, commit: Option<String>, folder: PathBuf| {
             let mut manifest = json!({"name": name, "commit": commit.unwrap_or_default(), "command_line": typed()});
             if self.base.is_some() {
@@ -128,7 +163,7 @@ impl MeasureArgs {
             Err(_) => Ending::Failed,
         };
         subjects.iter_mut().try_for_each(|subject| subject.end(ending))?;
-        measured
+        measured.map(|()| subjects[sides - 1].unanswered)
     }
 }
 

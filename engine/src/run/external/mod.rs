@@ -1,13 +1,15 @@
 //! Measures programs of other projects like builds of this one.
 //!
 //! The program puts load on any system, and prints a line for each measured point: a JSON object with `window_ns`,
-//! the length of the measurement, and `response_ns`, the response time of each command answered in it. `axes`
-//! distinguishes several points. The lines are stored as a run, for `compare`, `history`, `export` and `report`.
+//! the length of the measurement, and `response_ns`, the response time of each command answered in it. `errors` counts
+//! those that failed, and `axes` distinguishes several points. The lines are stored as a run, for `compare`, `history`,
+//! `export` and `report`.
 //!
 //! ```json
 //! {"axes": {"clients": 64}, "window_ns": 1000000000, "response_ns": [211000, 187000, 1940000]}
 //! ```
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -20,11 +22,11 @@ use hdrhistogram::Histogram;
 use serde::Deserialize;
 use serde_json::{Map, Value as Json, json};
 
-use crate::analysis::compare::wait;
+use crate::analysis::compare::{CRASHED, wait};
 use crate::host::fingerprint::{fingerprint_hash, fingerprint_of};
 use crate::host::{self, CoreTimes, Interference, Root};
 use crate::measure::histogram;
-use crate::results::{Ending, POINT_SCHEMA, Percentiles, decode_histogram, encode_histogram, write_manifest};
+use crate::results::{Ending, POINT_SCHEMA, Percentiles, decode_histogram, encode_histogram, named, write_manifest};
 
 pub(crate) mod cli;
 
@@ -42,14 +44,21 @@ struct Report {
     response_ns: Vec<f64>,
     /// Histogram of the response times instead: base64 of the V2-deflate form, which every `HdrHistogram` library writes.
     response_histogram: Option<String>,
+    /// Commands that failed, which have no response time. Some languages print a count as `90.0`.
+    #[serde(default)]
+    errors: f64,
 }
 
 impl Report {
-    /// Parses a line, or returns what is wrong with it.
+    /// Parses a line, or returns what is wrong with it. The load is a closed loop unless the axes say otherwise.
     fn parse(line: &str) -> Result<Self, String> {
-        let report: Self = serde_json::from_str(line).map_err(|error| error.to_string())?;
+        let mut report: Self = serde_json::from_str(line).map_err(|error| error.to_string())?;
+        report.axes.entry("arrival").or_insert("closed".into());
         if report.window_ns < 1.0 {
-            return Err(format!("window_ns is {}", report.window_ns));
+            return Err(format!("window_ns is {}; {IN_NANOSECONDS}", report.window_ns));
+        }
+        if report.errors.fract() != 0.0 || !(0.0..=MAX_ERRORS).contains(&report.errors) {
+            return Err(format!("errors is {:?}, which is no count of commands", report.errors));
         }
         if !report.response_ns.is_empty() && report.response_histogram.is_some() {
             return Err("response_ns and response_histogram are two ways to say the same: leave one out".into());
@@ -57,18 +66,28 @@ impl Report {
         if let Some(wrong) = report.response_ns.iter().find(|&&ns| !(ns.is_finite() && ns >= 0.0)) {
             return Err(format!("response_ns has {wrong}"));
         }
+        if 2 * report.response_ns.iter().filter(|&&ns| 0.0 < ns && ns < 1.0).count() > report.response_ns.len() {
+            return Err(format!("most of response_ns is below 1; {IN_NANOSECONDS}"));
+        }
         Ok(report)
     }
 
     fn responses(&self) -> Result<Histogram<u64>, String> {
-        if let Some(text) = &self.response_histogram {
-            return decode_histogram(text).ok_or_else(|| "response_histogram is no histogram".into());
-        }
-        let mut responses = histogram();
+        let mut responses = match &self.response_histogram {
+            Some(text) => decode_histogram(text).ok_or("response_histogram is no histogram")?,
+            None => histogram(),
+        };
         self.response_ns.iter().for_each(|&ns| responses.saturating_record(ns as u64));
+        if responses.len() as f64 > self.window_ns {
+            return Err(format!("window_ns is {} for {} commands; {IN_NANOSECONDS}", self.window_ns, responses.len()));
+        }
         Ok(responses)
     }
 }
+
+const IN_NANOSECONDS: &str = "times are in nanoseconds, so multiply seconds by 1e9";
+/// Largest count that a floating-point number holds exactly, rounded down.
+const MAX_ERRORS: f64 = 1e15;
 
 /// Reason for giving up on a program.
 #[derive(Debug, thiserror::Error)]
@@ -92,6 +111,8 @@ struct MeasuredProgram {
     folder: PathBuf,
     manifest: Json,
     lines: usize,
+    /// Lines in which no command was answered.
+    unanswered: usize,
 }
 
 impl MeasuredProgram {
@@ -107,7 +128,7 @@ impl MeasuredProgram {
         manifest["host"] = host;
         manifest["fingerprint"] = fingerprint_hash(&fingerprint_of(&manifest)).into();
         File::create_new(folder.join("points.jsonl"))?;
-        let mut subject = Self { program: program.to_owned(), folder, manifest, lines: 0 };
+        let mut subject = Self { program: program.to_owned(), folder, manifest, lines: 0, unanswered: 0 };
         subject.write_manifest("running")?;
         Ok(subject)
     }
@@ -135,6 +156,7 @@ impl MeasuredProgram {
             return Err(ExternalError::Interrupted);
         }
         if !status.success() {
+            self.manifest[CRASHED] = status.to_string().into();
             return Err(ExternalError::Failed(self.program.clone(), status));
         }
         let text = fs::read(&output).map_err(of_output)?;
@@ -151,10 +173,17 @@ impl MeasuredProgram {
             cpu_ns: (lines.len() == 1).then_some(cpu_ns),
         };
         let mut points = String::new();
+        let mut printed = BTreeSet::new();
         for line in lines {
             let report = Report::parse(line).map_err(&wrong)?;
             let responses = report.responses().map_err(&wrong)?;
-            let _ = writeln!(points, "{}", self.point(report, &responses, repetition, &surroundings));
+            if !printed.insert(Vec::from_iter(named(&report.axes))) {
+                return Err(wrong(
+                    r#"two lines are of one point; tell them apart, as by "axes": {"clients": 64}"#.into(),
+                ));
+            }
+            let _ = writeln!(points, "{}", self.point(&report, &responses, repetition, &surroundings));
+            self.unanswered += usize::from(responses.is_empty());
             self.lines += 1;
         }
         let path = self.folder.join("points.jsonl");
@@ -163,9 +192,12 @@ impl MeasuredProgram {
         stored.map_err(|error| ExternalError::File(path, error))
     }
 
-    /// Returns a line of `points.jsonl`. The load is a closed loop unless the program's axes say otherwise.
-    fn point(&self, mut report: Report, responses: &Histogram<u64>, repetition: usize, around: &Surroundings) -> Json {
-        report.axes.entry("arrival").or_insert("closed".into());
+    /// Returns a line of `points.jsonl`.
+    fn point(&self, report: &Report, responses: &Histogram<u64>, repetition: usize, around: &Surroundings) -> Json {
+        let errors = report.errors as u64;
+        let commands = responses.len() + errors;
+        let failed =
+            (errors > 0).then(|| format!("unanswered: {errors} of {commands} commands failed, and have no time"));
         let none = Percentiles::default();
         let empty = encode_histogram(&histogram());
         let per_command = |ns: u64| (!responses.is_empty()).then(|| ns as f64 / responses.len() as f64);
@@ -178,8 +210,8 @@ impl MeasuredProgram {
             "axes": report.axes,
             "offered_per_s": null,
             "completed_per_s": responses.len() as f64 / (report.window_ns / 1e9),
-            "commands": responses.len(),
-            "errors": 0,
+            "commands": commands,
+            "errors": errors,
             "shed": 0,
             "late": 0,
             "resent": 0,
@@ -198,7 +230,7 @@ impl MeasuredProgram {
             },
             "interference": around.interference,
             "floor": null,
-            "warnings": [],
+            "warnings": failed.as_slice(),
             "events": [],
             "core_round_trip_ns": around.round_trips,
             "histograms": {"response": encode_histogram(responses), "service": empty, "send_lag": empty},
@@ -251,6 +283,11 @@ mod tests {
             (r#"{"window_ns": 1, "response_ns": [-1]}"#, "-1"),
             (r#"{"window_ns": 1, "response_ns": [1], "response_histogram": "x"}"#, "leave one out"),
             (r#"{"window_ns": 1, "response_histogram": "x"}"#, "no histogram"),
+            (r#"{"window_ns": 1, "errors": -1}"#, "errors is -1"),
+            (r#"{"window_ns": 1, "errors": 0.5}"#, "no count of commands"),
+            (r#"{"window_ns": 0.9, "response_ns": [0.4, 0.5]}"#, "multiply seconds"),
+            (r#"{"window_ns": 1e9, "response_ns": [0.4, 0.5, 1.2]}"#, "multiply seconds"),
+            (r#"{"window_ns": 2, "response_ns": [1000, 1000, 1000]}"#, "multiply seconds"),
         ];
         for (line, part) in wrong {
             let said = Report::parse(line).and_then(|report| report.responses()).expect_err(line);
