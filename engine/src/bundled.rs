@@ -2,12 +2,12 @@
 
 use std::borrow::Cow;
 use std::fmt::Write as _;
-use std::fs;
 use std::path::Path;
 
 use crate::spec::{
     ArrivalName, Emulation, MachineName, ProtocolName, Spec, SpecError, TRANSPORTS, nearest, question, read_text,
 };
+use crate::text::files::is_absent;
 
 /// A config from `bench-configs/`, included at build time.
 #[derive(Clone, Copy, Debug)]
@@ -42,7 +42,7 @@ pub fn read(path: &Path) -> Result<Cow<'static, str>, SpecError> {
         return Ok(config.text.into());
     }
     read_text(path).map(Cow::Owned).map_err(|mut error| {
-        if !path.exists() {
+        if is_absent(path) {
             error.message = "there is no such file, and no bundled config of this name".into();
             error.help = Some(suggestion(path));
         }
@@ -73,8 +73,10 @@ pub(crate) fn text(name: &Path) -> Result<&'static str, String> {
 /// Returns the bundled config to use instead of a file that does not exist.
 fn substitute(path: &Path) -> Option<&'static BundledConfig> {
     // Pipes count as files: a shell's `<(...)` is one.
-    let is_file = fs::metadata(path).is_ok_and(|file| !file.is_dir());
-    if is_file { None } else { BundledConfig::named(path) }
+    let is_file = path.exists() && !path.is_dir();
+    // A folder that may not be looked into may have the file. A mere name works from anywhere.
+    let is_hidden = !path.exists() && !is_absent(path) && path.components().count() > 1;
+    if is_file || is_hidden { None } else { BundledConfig::named(path) }
 }
 
 /// Returns a note if a bundled config replaces `path`, and `path` looks like a file of the user's own.

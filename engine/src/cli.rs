@@ -1,7 +1,8 @@
 //! The command line: its arguments, and the function behind each subcommand.
 
+use std::error::Error as _;
 use std::path::PathBuf;
-use std::process::ExitCode;
+use std::process::{self, ExitCode};
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
@@ -20,7 +21,7 @@ use crate::run::external::cli::MeasureArgs;
 use crate::run::hosts::examine;
 use crate::schema::SchemaArgs;
 use crate::sim::cli::SimArgs;
-use crate::text::console::{Failure, exit, fail, print};
+use crate::text::console::{Failure, exit, fail, note, print, shown, typed};
 use crate::text::terminal::{width, wrap};
 use crate::tune::cli::TuneArgs;
 
@@ -88,8 +89,8 @@ enum Command {
 impl Cli {
     /// Parses the command line. Prints help, fitted to the terminal, or an error, and exits if the arguments ask for it.
     pub fn read() -> Self {
-        let matches = laid_out(Self::command(), width()).get_matches();
-        Self::from_arg_matches(&matches).unwrap_or_else(|error| error.exit())
+        let matches = laid_out(Self::command(), width()).try_get_matches();
+        matches.and_then(|matches| Self::from_arg_matches(&matches)).unwrap_or_else(|error| refuse(&error))
     }
 
     /// Runs the subcommand, and returns its exit code.
@@ -114,6 +115,17 @@ impl Cli {
         };
         ended.unwrap_or_else(Failure::report).into()
     }
+}
+
+/// Prints help or an error of usage, and exits. The parser quotes arguments between its own colours, so an error has none if
+/// they need escaping or shortening.
+fn refuse(error: &clap::Error) -> ! {
+    let mut quoted = typed().into_iter().chain(error.source().map(ToString::to_string));
+    if !error.use_stderr() || quoted.all(|text| shown(&text) == text) {
+        error.exit()
+    }
+    note(&error.to_string());
+    process::exit(error.exit_code())
 }
 
 /// Prints a list of two columns, wrapped to the terminal. Returns the exit code.

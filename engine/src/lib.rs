@@ -4,7 +4,7 @@
 //!
 //! | folder | content |
 //! |---|---|
-//! | `text` | numbers and durations as text, and output to a terminal |
+//! | `text` | numbers and durations as text, limits of files, and output to a terminal |
 //! | `figures` | the table of figures: name, definition, unit and stored place of each |
 //! | [`spec`] | a config: keys, parsing, points |
 //! | [`load`] | what clients send, and when: arrivals, commands, requests, batches |

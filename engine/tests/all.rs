@@ -15,6 +15,7 @@ mod end_to_end;
 mod everybody;
 mod external;
 mod faults;
+mod files;
 #[cfg(feature = "thorough")]
 mod gossip_agreement;
 mod gossip_links;

@@ -8,7 +8,7 @@ use std::process::Command;
 use quorumbench_testing::skip;
 use rustix::thread::{CpuSet, sched_getaffinity};
 use serde_json::Value as Json;
-use support::desk::{Desk, PROGRAM, Said, fails};
+use support::desk::{Desk, PROGRAM, Said, end, fails};
 
 /// Writes a benchmark: a script that prints response times around `median_ns`, slightly different in each repetition.
 fn benchmark(desk: &Desk, name: &str, median_ns: u64) {
@@ -178,6 +178,17 @@ fn an_option_behind_the_program_gets_a_note() {
     let notes = |arguments: &[&str]| desk.run(&[&["measure", "--quiet", "--repetitions", "1"], arguments].concat()).err;
     assert!(notes(&["./bench", "--name=x"]).contains("--name is passed to ./bench"));
     assert_eq!([notes(&["--", "./bench", "--name=x"]), notes(&["./bench", "--clients", "2"])], ["", ""]);
+}
+
+#[test]
+fn a_server_that_is_left_running_does_not_hold_up_the_measurement() {
+    let desk = Desk::new("");
+    // The server keeps standard output open until the test removes its folder.
+    desk.script("bench", &format!("while [ -e bench ]; do sleep 0.1; done 2>/dev/null &\n{}", line(1, 5, 0)));
+    assert_eq!(
+        end(desk.command(&["measure", "--repetitions", "2", "./bench"]).spawn().expect("it starts")).code,
+        Some(0)
+    );
 }
 
 /// `run` stores the commit that this program was built from, unless the environment names another.

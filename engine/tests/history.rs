@@ -240,6 +240,20 @@ fn unreadable_runs_are_reported() {
     assert_eq!(history(at.path(), &["--significance", "2"]).status.code(), Some(2));
 }
 
+#[test]
+fn a_program_that_began_to_fail_is_not_called_better() {
+    let at = tempfile::tempdir().expect("a folder");
+    for night in 0..12 {
+        run_folder(at.path(), night, "A", &[if night < 7 { 100.0 } else { 10.0 }]);
+    }
+    edit_manifests(at.path(), 0..12, |manifest| manifest["program"] = "bench".into());
+    edit_points(at.path(), 0..12, |line| (line["commands"], line["errors"]) = (100.into(), 0.into()));
+    assert!(all_text(&history(at.path(), &[])).contains("better from 2026-11-08"));
+    edit_points(at.path(), 7..12, |line| line["errors"] = 90.into());
+    let text = all_text(&history(at.path(), &[]));
+    assert!(!text.contains("better from") && text.contains("more commands fail from 2026-11-08"), "{text}");
+}
+
 /// Two kinds of runners take turns; the kernel is patched every month, the experiment changes in May, a neighbour disturbs a
 /// night in thirty, and some runs are copied. One commit of September made everything a fifth slower.
 #[test]

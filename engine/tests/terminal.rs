@@ -134,6 +134,32 @@ fn a_terminal_gets_a_bar_with_figures() {
     assert!(terminal.is_cooked());
 }
 
+#[test]
+fn escape_codes_of_users_reach_no_terminal_and_exports_keep_them() {
+    const CODES: &str = "\u{1b}]0;title\u{7}\u{9b}2J";
+    let desk = Desk::new(&two_points());
+    desk.script("bench", r#"echo '{"window_ns": 9, "response_ns": [5]}'"#);
+    assert_eq!(desk.run(&["measure", "--repetitions", "1", "--commit", CODES, "./bench"]).code, Some(0));
+    let run = desk.only_run("results").display().to_string();
+    let export = ["export", &run, "--format", "csv", "--wide"];
+    assert!(desk.run(&export).out.contains(CODES));
+    let commands: [&[&str]; 7] = [
+        &export,
+        &[&export[..], &["--out", "/dev/stdout"]].concat(),
+        &["compare", &run, &run, "--json"],
+        &["measure", "--repetitions", "1", "--out", CODES, "./bench"],
+        &["run", &format!("missing{CODES}")],
+        &["run", &format!("--{CODES}")],
+        &["history", "--metric", CODES],
+    ];
+    for arguments in commands {
+        let terminal = Terminal::new();
+        assert!(code(terminal.run(&desk, arguments), &terminal).is_some());
+        terminal.shows("2J");
+        assert!(!terminal.text().contains(['\u{1b}', '\u{7}', '\u{9b}']), "{arguments:?}: {:?}", terminal.text());
+    }
+}
+
 #[cfg(feature = "tui")]
 const ENTER: &str = "\u{1b}[?1049h";
 #[cfg(feature = "tui")]

@@ -10,7 +10,7 @@ use crate::figures::{COMMANDS, FAMILIES, Family};
 use crate::measure::Effect;
 use crate::results::{Coordinates, PointResult, StoredRun, WORLD, code_of, voids, warnings_of};
 use crate::spec::{ProtocolName, Spec, duration_ns, fault_values, size_bytes};
-use crate::text::{json_text, thousands};
+use crate::text::{json_text, shortened, thousands};
 
 /// Axis that distinguishes several runs.
 pub(super) const RUN: &str = "run";
@@ -58,7 +58,7 @@ pub(super) struct Point {
 
 /// Error for a result line that does not match its schema.
 #[derive(Debug, thiserror::Error)]
-#[error("{run}: points.jsonl has a line that is not whole: {source}; was it edited?")]
+#[error("{run}: points.jsonl has a line that is not whole: {}; was it edited?", shortened(source))]
 pub struct BadLine {
     /// Name of the run.
     pub run: String,

@@ -22,7 +22,7 @@ use crate::measure::Window;
 use crate::process::channel::{Inlet, Outlet};
 use crate::process::child::{self, ChildError};
 use crate::spec::{Emulation, Point, Wait};
-use crate::text::console::exit;
+use crate::text::console::{exit, note};
 
 /// A message to the mover. They follow the devices, in this order.
 #[derive(Debug, Serialize, Deserialize)]
@@ -84,7 +84,7 @@ pub fn mover() -> Result<(), ChildError> {
     let report = serve(mover, point.cluster.wait, clock, &listen(inlet)?);
     report.and_then(|report| outlet.send(&report)).map_err(|error| {
         // The run cannot report this error, because it receives no message.
-        eprintln!("the mover of packets: {error}");
+        note(&format!("the mover of packets: {error}"));
         ChildError::Failed
     })
 }

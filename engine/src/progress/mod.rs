@@ -12,7 +12,7 @@ use crate::cluster::Phase;
 use crate::figures::{Family, Figure, Unit};
 use crate::measure::live::{Gauge, Live};
 use crate::results::{ConvergenceResult, DetectionResult, EpidemicResult, PointResult};
-use crate::text::console::note;
+use crate::text::console::{note, shown};
 use crate::text::prefix;
 use crate::text::terminal::{line_width, width, wrap};
 
@@ -132,7 +132,7 @@ impl<'a> Progress<'a> {
     /// Prints a line above the bar.
     fn say(&mut self, line: &str) {
         match &mut self.view {
-            View::Bar(bar) => bar.println(wrap(line, width(), "    ")),
+            View::Bar(bar) => bar.println(wrap(&shown(line), width(), "    ")),
             View::Lines => note(&wrap(line, line_width(false), "    ")),
             View::Quiet => {}
             #[cfg(feature = "tui")]
@@ -152,7 +152,7 @@ impl<'a> Progress<'a> {
         }
         match &mut self.view {
             View::Bar(bar) => {
-                bar.set_message(line(&self.status));
+                bar.set_message(shown(&line(&self.status)));
                 bar.tick();
             }
             View::Lines | View::Quiet => {}

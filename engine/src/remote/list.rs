@@ -1,13 +1,14 @@
 //! The hosts of a run, as `--hosts` names them: a list of names, or a file with more settings.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::OnceLock;
 
 use toml::de::{DeTable, DeValue};
+
+use crate::text::files::MAX_CONFIG;
 
 /// Hosts for a run, with the command that reaches them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -96,7 +97,7 @@ impl HostList {
 
     fn read(text: &str) -> Result<Self, String> {
         if Path::new(text).extension().is_some_and(|extension| extension.eq_ignore_ascii_case("toml")) {
-            let content = fs::read_to_string(text).map_err(|error| error.to_string())?;
+            let content = MAX_CONFIG.read_to_string(Path::new(text)).map_err(|error| error.to_string())?;
             Self::from_toml(content.trim_start_matches('\u{feff}'))
         } else if text == SLURM {
             Ok(Self::of(SRUN, slurm_hosts()?))

@@ -1,5 +1,7 @@
 //! The stored line of a point with commands: its result, and what only runs with faults have.
 
+use std::collections::BTreeSet;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -46,12 +48,13 @@ impl Steps {
     fn of(result: &PointResult, timeline: &Timeline) -> Self {
         let outages = timeline.effects.iter().flat_map(|effect| effect.outage.iter().chain(&effect.cut_off));
         let events = result.events.iter().filter_map(|event| u64::try_from(event.at_ns).ok());
-        let moments: Vec<u64> = events.chain(outages.map(|outage| outage.at_ns + outage.length_ns)).collect();
+        let moments: BTreeSet<u64> = events.chain(outages.map(|outage| outage.at_ns + outage.length_ns)).collect();
         let mut steps = Self::default();
         let mut from = 0;
         while from < result.window_ns {
             let middle = from - from % INTERVAL_NS + INTERVAL_NS / 2;
-            let is_near = moments.iter().any(|&moment| moment.abs_diff(middle) <= NEAR_NS + INTERVAL_NS / 2);
+            let reach = NEAR_NS + INTERVAL_NS / 2;
+            let is_near = moments.range(middle.saturating_sub(reach)..=middle + reach).next().is_some();
             let until = result.window_ns.min(from + if is_near { SLICE_NS } else { INTERVAL_NS });
             let bins = &timeline.bins()[(from / BIN_NS) as usize..until.div_ceil(BIN_NS) as usize];
             steps.until_ns.push(until);

@@ -29,9 +29,9 @@ pub use point::{
     Cost, EventLine, FaultLine, Floor, Histograms, Leaders, Link, POINT_SCHEMA, Packets, PointResult, Polling, Storage,
 };
 pub use store::{Ending, RunDir, StoreError};
-pub(crate) use store::{replace, stamped_folder, write_manifest};
+pub(crate) use store::{replace, replace_record, stamped_folder, write_manifest};
 pub use stored::{Coordinates, ReadError, SIDES, StoredRun};
-pub(crate) use stored::{WORLD, default_of, named, read_lines, read_manifest, runs_in};
+pub(crate) use stored::{WORLD, default_of, may_be_run, named, read_lines, read_manifest, runs_in};
 pub use transactions::{PerUser, TransactionResult, TransactionTheory};
 
 /// The version of `run --json`.

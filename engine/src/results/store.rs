@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 use std::fs::{self, File, OpenOptions, TryLockError};
-use std::io::{self, Read, Seek, Write};
+use std::io::{self, IsTerminal as _, Seek, Write};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -16,6 +16,8 @@ use super::stored::{ReadError, read_lines, read_manifest};
 use super::{ConvergenceResult, DetectionResult, EpidemicResult, Percentiles, PointLine, PointResult, encode};
 use crate::measure::{INTERVAL_NS, Recording};
 use crate::spec::SpecError;
+use crate::text::files::MAX_RECORD;
+use crate::text::terminal::harmless;
 
 /// Folder of a run: `manifest.json`, `points.jsonl`, `intervals.csv`, `latency.hlog`.
 ///
@@ -99,32 +101,32 @@ impl RunDir {
     /// Reopens the folder of an unfinished run to resume it, and returns the lines of its finished points. Lines of a
     /// point that was being stored when the run ended are removed.
     pub(crate) fn reopen(path: &Path) -> Result<(Self, Vec<Json>), ResumeError> {
-        let (mut points, bytes) = Appended::reopen(path.join("points.jsonl"))?;
+        let mut points = Appended::reopen(path.join("points.jsonl"))?;
         if let Err(TryLockError::WouldBlock) = points.file.try_lock() {
             return Err(ResumeError::Busy(path.to_owned()));
         }
-        let (lines, len) = read_lines(&points.path, &bytes)?;
-        let (mut intervals, seconds) = Appended::reopen(path.join("intervals.csv"))?;
-        let (mut latency, histograms) = Appended::reopen(path.join("latency.hlog"))?;
-        points.cut_back(len as u64);
-        let (len, rows) = finished_intervals(&seconds, lines.len());
-        intervals.cut_back(len as u64);
-        let len = finished_histograms(&histograms, rows);
-        latency.cut_back(len as u64);
+        let stored = read_lines(&points.path)?;
+        let mut intervals = Appended::reopen(path.join("intervals.csv"))?;
+        let mut latency = Appended::reopen(path.join("latency.hlog"))?;
+        let (intervals_len, rows) = finished_intervals(&intervals, stored.lines.len())?;
+        let (latency_len, last_end) = finished_histograms(&latency, rows)?;
         let mut manifest = read_manifest(path)?;
+        points.cut_back(stored.len);
+        intervals.cut_back(intervals_len);
+        latency.cut_back(latency_len);
         let started = manifest["started"].as_str().and_then(|started| humantime::parse_rfc3339(started).ok());
         for outdated in ["error", "failed"] {
             manifest.as_object_mut().map(|manifest| manifest.remove(outdated));
         }
         let started = started.unwrap_or_else(SystemTime::now);
-        let before = started.elapsed().unwrap_or_default().max(last_end(&histograms[..len]));
+        let before = started.elapsed().unwrap_or_default().max(last_end);
         let (path, opened) = (path.to_owned(), Instant::now());
         let mut dir = Self { path, started, opened, before, manifest, points, intervals, latency };
-        if !bytes[..dir.points.len as usize].ends_with(b"\n") && !lines.is_empty() {
+        if stored.lacks_line_feed {
             dir.points.append(b"\n")?;
         }
         dir.write_heads()?;
-        Ok((dir, lines))
+        Ok((dir, stored.lines))
     }
 
     /// Writes the heads of `intervals.csv` and `latency.hlog` if they are empty.
@@ -176,7 +178,7 @@ impl RunDir {
         let appended = self.intervals.append(csv.as_bytes());
         let appended = appended
             .and_then(|()| self.latency.append(&hlog))
-            .and_then(|()| self.points.append(&line(&PointLine::of(result, recording))));
+            .and_then(|()| self.points.append_line(&PointLine::of(result, recording)));
         if appended.is_err() {
             self.intervals.cut_back(intervals);
             self.latency.cut_back(latency);
@@ -191,17 +193,17 @@ impl RunDir {
 
     /// Appends the results of a gossip point, which have no intervals or response times.
     pub fn append_epidemic(&mut self, result: &EpidemicResult) -> Result<(), StoreError> {
-        self.points.append(&line(result))
+        self.points.append_line(result)
     }
 
     /// Appends the results of a point whose replicas reconcile, which have no intervals or response times.
     pub fn append_convergence(&mut self, result: &ConvergenceResult) -> Result<(), StoreError> {
-        self.points.append(&line(result))
+        self.points.append_line(result)
     }
 
     /// Appends the results of a point of failure detection, which have no intervals or response times.
     pub fn append_detection(&mut self, result: &DetectionResult) -> Result<(), StoreError> {
-        self.points.append(&line(result))
+        self.points.append_line(result)
     }
 
     /// Records the number of finished points in the manifest. If this fails, the points that [`append`](Self::append)
@@ -228,7 +230,13 @@ impl RunDir {
 pub(crate) fn write_manifest(run: &Path, manifest: &mut Json, state: &str, finished: usize) -> io::Result<()> {
     manifest["state"] = state.into();
     manifest["finished_points"] = finished.into();
-    replace(&run.join("manifest.json"), format!("{manifest:#}\n").as_bytes())
+    replace_record(&run.join("manifest.json"), manifest)
+}
+
+/// Replaces a file of JSON, unless it would be too long to be read again.
+pub(crate) fn replace_record(path: &Path, document: &Json) -> io::Result<()> {
+    let text = format!("{document:#}\n").into_bytes();
+    MAX_RECORD.admit(&text).and_then(|()| replace(path, &text))
 }
 
 /// Reason why a run cannot be resumed.
@@ -253,41 +261,44 @@ pub enum ResumeError {
 
 /// Returns the length in bytes of the head and the first `points` points of `intervals.csv`, and the number of their
 /// intervals.
-fn finished_intervals(text: &[u8], points: usize) -> (usize, usize) {
-    let mut lines = whole_lines(text);
-    let Some(head) = lines.next() else { return (0, 0) };
+fn finished_intervals(file: &Appended, points: usize) -> Result<(u64, usize), ReadError> {
     let point = |line: &[u8]| std::str::from_utf8(line.split(|&byte| byte == b',').next()?).ok()?.parse::<usize>().ok();
-    let finished = lines.take_while(|line| point(line).is_some_and(|point| point < points));
-    finished.fold((head.len(), 0), |(len, rows), line| (len + line.len(), rows + 1))
+    let mut lines = file.whole_lines();
+    let Some(head) = lines.next() else { return Ok((0, 0)) };
+    let mut len = head?.len() as u64;
+    let mut rows = 0;
+    for line in lines {
+        let line = line?;
+        if point(&line).is_none_or(|point| point >= points) {
+            break;
+        }
+        len += line.len() as u64;
+        rows += 1;
+    }
+    Ok((len, rows))
 }
 
-/// Returns the length in bytes of the head and the first `intervals` intervals of `latency.hlog`; zero without any.
-fn finished_histograms(text: &[u8], intervals: usize) -> usize {
-    let lines = whole_lines(text).scan(0, |len, line| {
-        *len += line.len();
-        Some((*len, line))
-    });
-    let ends = lines.filter(|(_, line)| line.starts_with(b"Tag=")).map(|(end, _)| end);
-    ends.take(intervals).last().unwrap_or(0)
+/// Returns the length in bytes of the head and the first `intervals` intervals of `latency.hlog`, and the end of the last
+/// one; zeros without any.
+fn finished_histograms(file: &Appended, mut intervals: usize) -> Result<(u64, Duration), ReadError> {
+    let mut finished = (0, Duration::ZERO);
+    let mut len = 0;
+    for line in file.whole_lines() {
+        let line = line?;
+        len += line.len() as u64;
+        if intervals > 0 && line.starts_with(b"Tag=") {
+            intervals -= 1;
+            finished = (len, end_of(&line));
+        }
+    }
+    Ok(finished)
 }
 
-/// Returns the end of the last interval of a `latency.hlog`, from the start of the run; zero without any.
-fn last_end(text: &[u8]) -> Duration {
-    let line = whole_lines(text).filter(|line| line.starts_with(b"Tag=")).last().unwrap_or_default();
+/// Returns the end of an interval of `latency.hlog`, from the start of the run.
+fn end_of(line: &[u8]) -> Duration {
     let line = String::from_utf8_lossy(line);
     let seconds: f64 = line.split(',').skip(1).take(2).filter_map(|field| field.parse::<f64>().ok()).sum();
     Duration::try_from_secs_f64(seconds).unwrap_or_default()
-}
-
-/// Returns the lines that end with a line feed.
-fn whole_lines(text: &[u8]) -> impl Iterator<Item = &[u8]> {
-    text.split_inclusive(|&byte| byte == b'\n').filter(|line| line.ends_with(b"\n"))
-}
-
-fn line(result: &impl Serialize) -> Vec<u8> {
-    let mut line = serde_json::to_vec(result).expect("a result has no keys but strings");
-    line.push(b'\n');
-    line
 }
 
 /// Append-only file to which each piece is added completely or not at all.
@@ -306,14 +317,27 @@ impl Appended {
         }
     }
 
-    /// Opens an existing file and returns its content too.
-    fn reopen(path: PathBuf) -> Result<(Self, Vec<u8>), ReadError> {
-        let mut text = Vec::new();
-        let opened = OpenOptions::new().read(true).write(true).open(&path);
-        match opened.and_then(|mut file| file.read_to_end(&mut text).map(|_| file)) {
-            Ok(file) => Ok((Self { path, file, len: text.len() as u64 }, text)),
+    /// Opens an existing file, which must be [cut back](Self::cut_back) before anything is appended.
+    fn reopen(path: PathBuf) -> Result<Self, ReadError> {
+        match OpenOptions::new().read(true).write(true).open(&path) {
+            Ok(file) => Ok(Self { path, file, len: 0 }),
             Err(source) => Err(ReadError::File { path, source }),
         }
+    }
+
+    /// Reads the lines of a reopened file that end with a line feed.
+    fn whole_lines(&self) -> impl Iterator<Item = Result<Vec<u8>, ReadError>> {
+        let lines =
+            MAX_RECORD.lines(&self.file).filter(|line| line.as_ref().map_or(true, |line| line.ends_with(b"\n")));
+        lines.map(|line| line.map_err(|source| ReadError::File { path: self.path.clone(), source }))
+    }
+
+    /// Appends a result as a line of JSON, unless it is too long to be read again.
+    fn append_line(&mut self, result: &impl Serialize) -> Result<(), StoreError> {
+        let mut line = serde_json::to_vec(result).expect("a result has no keys but strings");
+        line.push(b'\n');
+        MAX_RECORD.admit(&line).map_err(|source| StoreError { path: self.path.clone(), source })?;
+        self.append(&line)
     }
 
     /// Appends `piece`, or leaves the file as it was.
@@ -344,7 +368,7 @@ impl Appended {
 /// Replaces the file at `path`, or the target of a link, by `text` atomically. Pipes and devices are written into instead.
 pub(crate) fn replace(path: &Path, text: &[u8]) -> io::Result<()> {
     match fs::metadata(path) {
-        Ok(there) if !there.is_file() => return OpenOptions::new().write(true).open(path)?.write_all(text),
+        Ok(there) if !there.is_file() => return write_into(path, text),
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
         _ => {}
     }
@@ -356,6 +380,15 @@ pub(crate) fn replace(path: &Path, text: &[u8]) -> io::Result<()> {
         return Err(error);
     }
     Ok(())
+}
+
+fn write_into(path: &Path, text: &[u8]) -> io::Result<()> {
+    let mut device = OpenOptions::new().write(true).open(path)?;
+    if device.is_terminal() {
+        device.write_all(harmless(&String::from_utf8_lossy(text)).as_bytes())
+    } else {
+        device.write_all(text)
+    }
 }
 
 /// Creates a temporary file next to `path`, with a name that no other writer uses.
@@ -423,11 +456,24 @@ mod tests {
         let first = dir.since_start(SystemTime::now());
         std::thread::sleep(Duration::from_millis(2));
         assert!(dir.since_start(SystemTime::now()) > first);
+        let last_end = |text: &str| {
+            let path = folder.path().join("latency.hlog");
+            fs::write(&path, text).expect("written");
+            finished_histograms(&Appended::reopen(path).expect("a file"), 2).expect("readable").1
+        };
         assert_eq!(
-            last_end(b"#[StartTime: 1\nTag=a,0.000,1.000,5.0,x\nTag=a,1.000,0.500,5.0,x\n"),
+            last_end("#[StartTime: 1\nTag=a,0.000,1.000,5.0,x\nTag=a,1.000,0.500,5.0,x\n"),
             Duration::from_millis(1500)
         );
-        assert_eq!(last_end(b""), Duration::ZERO);
+        assert_eq!(last_end(""), Duration::ZERO);
+    }
+
+    #[test]
+    fn a_line_that_could_not_be_read_is_not_stored() {
+        let folder = tempfile::tempdir().expect("a temporary folder");
+        let mut points = Appended::create(folder.path().join("points.jsonl")).expect("a file");
+        let error = points.append_line(&"x".repeat(64 << 20)).expect_err("it is too long");
+        assert!(error.to_string().contains("64 MiB") && points.len == 0, "{error}");
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Reads the stored results of a run.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
+use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -10,7 +10,8 @@ use serde_json::{Map, Value as Json};
 use super::{CONVERGENCE_SCHEMA, DETECTION_SCHEMA, EPIDEMIC_SCHEMA, POINT_SCHEMA};
 use crate::host::fingerprint::{KERNEL, differences, fingerprint_of};
 use crate::spec::Spec;
-use crate::text::json_text;
+use crate::text::files::{MAX_RECORD, is_absent};
+use crate::text::{json_text, shortened};
 
 /// Stored run: its manifest, and its result lines by point.
 #[derive(Clone, Debug)]
@@ -37,7 +38,7 @@ pub enum ReadError {
     #[error("cannot read {path}: {source}{}", if source.kind() == io::ErrorKind::NotFound { NO_RUN } else { "" })]
     File { path: PathBuf, source: io::Error },
     /// A file has invalid content. Lines count from 1.
-    #[error("{path}:{line}: {why}")]
+    #[error("{path}:{line}: {}", shortened(why))]
     Content { path: PathBuf, line: usize, why: String },
 }
 
@@ -54,9 +55,8 @@ impl StoredRun {
     pub fn read(path: &Path) -> Result<Self, ReadError> {
         let mut manifest = read_manifest(path)?;
         let points_path = path.join("points.jsonl");
-        let text = bytes(&points_path)?;
-        let (lines, whole) = read_lines(&points_path, &text)?;
-        if whole < text.len() {
+        let StoredLines { lines, is_cut, .. } = read_lines(&points_path)?;
+        if is_cut {
             let state = manifest.get("state").filter(|&state| state != "complete").cloned();
             manifest["state"] = state.unwrap_or_else(|| "cut short".into());
             manifest["error"] = "the last line of points.jsonl is cut, and left out".into();
@@ -207,10 +207,14 @@ fn commit_of(manifest: &Json) -> String {
 pub(crate) fn runs_in(paths: &[PathBuf]) -> Vec<PathBuf> {
     let runs = |path: &PathBuf| {
         let sides = SIDES.map(|side| path.join(side));
-        let is_run = |run: &Path| run.join("manifest.json").exists();
-        if !is_run(path) && sides.iter().all(|side| is_run(side)) { sides.to_vec() } else { vec![path.clone()] }
+        if !may_be_run(path) && sides.iter().all(|side| may_be_run(side)) { sides.to_vec() } else { vec![path.clone()] }
     };
     paths.iter().flat_map(runs).collect()
+}
+
+/// Returns true if a folder has a file of a run, or may not be looked into. Reading the run then names what is wrong.
+pub(crate) fn may_be_run(folder: &Path) -> bool {
+    ["manifest.json", "points.jsonl"].iter().any(|name| !is_absent(&folder.join(name)))
 }
 
 /// Names of two interleaved builds, and of their folders.
@@ -303,7 +307,8 @@ pub(crate) fn named(axes: &Map<String, Json>) -> impl Iterator<Item = (String, S
 /// Reads the manifest of the run in the folder `run`.
 pub(crate) fn read_manifest(run: &Path) -> Result<Json, ReadError> {
     let path = run.join("manifest.json");
-    let manifest = serde_json::from_slice(&bytes(&path)?).map(Json::Object);
+    let text = MAX_RECORD.read(&path).map_err(|source| ReadError::File { path: path.clone(), source })?;
+    let manifest = serde_json::from_slice(without_mark(&text)).map(Json::Object);
     manifest.map_err(|error| content(&path, error.line(), no_json(&error)))
 }
 
@@ -313,33 +318,50 @@ fn no_json(error: &serde_json::Error) -> String {
     format!("this is no JSON: {}", text.split(" at line ").next().unwrap_or(&text))
 }
 
-/// Returns the lines of a `points.jsonl` and their total length in bytes, without a last line that a crash has cut short.
-pub(crate) fn read_lines(path: &Path, text: &[u8]) -> Result<(Vec<Json>, usize), ReadError> {
-    let (mut lines, mut len) = (Vec::new(), 0);
-    for (index, line) in text.split_inclusive(|&byte| byte == b'\n').enumerate() {
-        match serde_json::from_slice(line.strip_prefix(BYTE_ORDER_MARK).unwrap_or(line)) {
+/// Content of a `points.jsonl`, without a last line that a crash has cut short.
+#[derive(Debug, Default)]
+pub(crate) struct StoredLines {
+    pub(crate) lines: Vec<Json>,
+    /// Length of the lines in bytes.
+    pub(super) len: u64,
+    /// True if a cut line follows them.
+    is_cut: bool,
+    /// True if the last line lacks only its line feed.
+    pub(super) lacks_line_feed: bool,
+}
+
+/// Reads a `points.jsonl`.
+pub(crate) fn read_lines(path: &Path) -> Result<StoredLines, ReadError> {
+    let unreadable = |source| ReadError::File { path: path.to_owned(), source };
+    let mut stored = StoredLines::default();
+    for (index, text) in MAX_RECORD.lines(File::open(path).map_err(unreadable)?).enumerate() {
+        let text = text.map_err(|error| match error.kind() {
+            io::ErrorKind::FileTooLarge => content(path, index + 1, error.to_string()),
+            _ => unreadable(error),
+        })?;
+        let is_last = !text.ends_with(b"\n");
+        match serde_json::from_slice(without_mark(&text)) {
             Ok(mut line) => {
                 drop_figures_without_samples(&mut line);
-                lines.push(line);
+                stored.lines.push(line);
+                stored.len += text.len() as u64;
+                stored.lacks_line_feed = is_last;
             }
-            Err(_) if !line.ends_with(b"\n") => break,
+            Err(_) if is_last => stored.is_cut = true,
             Err(error) => return Err(content(path, index + 1, no_json(&error))),
         }
-        len += line.len();
+        // A run that is still measuring may append the rest of the line meanwhile.
+        if is_last {
+            break;
+        }
     }
-    Ok((lines, len))
+    Ok(stored)
 }
 
-/// Reads a file without the byte-order mark that some editors put at its beginning.
-fn bytes(path: &Path) -> Result<Vec<u8>, ReadError> {
-    let mut bytes = fs::read(path).map_err(|source| ReadError::File { path: path.to_owned(), source })?;
-    if bytes.starts_with(BYTE_ORDER_MARK) {
-        bytes.drain(..BYTE_ORDER_MARK.len());
-    }
-    Ok(bytes)
+/// Removes the byte-order mark that some editors put at the beginning of a file.
+fn without_mark(text: &[u8]) -> &[u8] {
+    text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text)
 }
-
-const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
 fn content(path: &Path, line: usize, why: String) -> ReadError {
     ReadError::Content { path: path.to_owned(), line, why }
@@ -347,6 +369,8 @@ fn content(path: &Path, line: usize, why: String) -> ReadError {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use serde_json::json;
 
     use super::*;

@@ -1,7 +1,7 @@
 //! Outcome of a run: its points, failed points, and the reason for an early end.
 
+use std::io;
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
@@ -58,10 +58,10 @@ impl Finished {
 
     /// Returns the lines of `points.jsonl`. If they cannot be read, the results stand in, which lack the effects of faults.
     pub(crate) fn lines(&self) -> Vec<Json> {
-        let path = self.dir.join("points.jsonl");
-        let stored = fs::read(&path).ok().and_then(|text| read_lines(&path, &text).ok());
-        if let Some((lines, _)) = stored.filter(|(lines, _)| lines.len() == self.count()) {
-            return lines;
+        if let Ok(stored) = read_lines(&self.dir.join("points.jsonl"))
+            && stored.lines.len() == self.count()
+        {
+            return stored.lines;
         }
         let mut lines: Vec<_> = self.points.iter().map(|point| json!(point)).collect();
         lines.extend(self.epidemics.iter().map(|epidemic| json!(epidemic)));

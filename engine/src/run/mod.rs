@@ -20,6 +20,7 @@ use crate::remote::{self, Hosts};
 use crate::results::{Ending, RunDir};
 use crate::spec::{Emulation, Mover, Placement, Point, ProtocolName, Run, Spec, question};
 use crate::text::json_text;
+use crate::text::shortened;
 
 pub(crate) mod cli;
 pub(crate) mod external;
@@ -246,7 +247,7 @@ fn manifest(experiment: &Experiment<'_>, planned: usize, points: &[Point], watch
         "name": experiment.spec.name(),
         "config": experiment.config.display().to_string(),
         "folder": std::env::current_dir().ok().map(|folder| folder.display().to_string()),
-        "question": bundled::read(experiment.config).ok().as_deref().and_then(question),
+        "question": bundled::read(experiment.config).ok().as_deref().and_then(question).map(|question| shortened(&question)),
         "command_line": experiment.command_line,
         "started": humantime::format_rfc3339_seconds(SystemTime::now()).to_string(),
         "commit": host::measured_commit(),

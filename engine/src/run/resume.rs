@@ -70,9 +70,7 @@ impl StoppedRun {
         if self.manifest["state"] != "complete" {
             return Ok(None);
         }
-        let path = self.dir.join("points.jsonl");
-        let text = fs::read(&path).map_err(|source| ReadError::File { path: path.clone(), source })?;
-        let restored = self.restore(read_lines(&path, &text)?.0)?;
+        let restored = self.restore(read_lines(&self.dir.join("points.jsonl"))?.lines)?;
         let doubts = doubts(&findings_of(&self.manifest), &self.spec.points());
         Ok(restored.plan.is_empty().then_some(Finished { doubts, ..restored.finished }))
     }

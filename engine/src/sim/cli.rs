@@ -21,7 +21,7 @@ use crate::check::History;
 use crate::host;
 use crate::spec::{Point, ProtocolName, ReadsMode};
 use crate::text::console::{exit, fail};
-use crate::text::terminal::{line_width, wrap};
+use crate::text::terminal::{harmless, line_width, wrap};
 use crate::text::thousands;
 
 /// Checks a protocol: runs the benchmarked code in virtual time under faults, and tests every property after every
@@ -315,7 +315,7 @@ fn write_history(file: File, history: &History) -> io::Result<()> {
 
 /// Writes to standard output. Errors are ignored, since the reader may close it at any time.
 fn say(text: &str) {
-    let _ = io::stdout().lock().write_all(text.as_bytes());
+    let _ = io::stdout().lock().write_all(harmless(text).as_bytes());
 }
 
 struct Progress {

@@ -99,6 +99,7 @@ use std::path::Path;
 use serde_json::{Map, Value as Json};
 
 use crate::figures::Needs;
+use crate::text::files::MAX_CONFIG;
 use error::{Complaint, Source};
 use keys::TABLE;
 use tables::{List, Row};
@@ -351,7 +352,7 @@ impl Spec {
 
 pub(crate) fn read_text(path: &Path) -> Result<String, SpecError> {
     let file = path.display().to_string();
-    let bytes = std::fs::read(path).map_err(|why| SpecError::unreadable(file.clone(), &why))?;
+    let bytes = MAX_CONFIG.read(path).map_err(|why| SpecError::unreadable(file.clone(), &why))?;
     String::from_utf8(bytes).map_err(|bad| {
         let place = bad.utf8_error().valid_up_to();
         let text = String::from_utf8_lossy(bad.as_bytes());

@@ -1,4 +1,6 @@
 //! Console functions of all subcommands: output, errors, signals and exit codes.
+//!
+//! Any text may hold names, paths or values of users, so all output is made [`harmless`] here.
 
 use std::fmt::Display;
 use std::io::{self, IsTerminal, Write as _};
@@ -6,7 +8,8 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use super::terminal::{width, wrap};
+use super::terminal::{harmless, width, wrap};
+use super::without_middle;
 
 /// Exit codes for failures. Users' scripts depend on them.
 pub(crate) mod exit {
@@ -54,6 +57,15 @@ pub(crate) fn typed() -> Vec<String> {
 
 /// Writes `text` to standard output, and returns the exit code. A reader that closes the pipe early is no failure.
 pub(crate) fn print(text: &str) -> u8 {
+    write_out(&harmless(text))
+}
+
+/// Like [`print`], but a file or a pipe gets the text unchanged.
+pub(crate) fn print_data(text: &str) -> u8 {
+    if io::stdout().is_terminal() { print(text) } else { write_out(text) }
+}
+
+fn write_out(text: &str) -> u8 {
     let mut out = io::stdout().lock();
     match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
@@ -103,6 +115,14 @@ pub(crate) fn say(message: &dyn Display) {
 pub(crate) fn note(line: &str) {
     let is_terminal = io::stderr().is_terminal();
     let wrapped = |line: &str| if is_terminal { wrap(line, width(), "  ") } else { line.to_owned() };
-    let text = line.lines().map(wrapped).collect::<Vec<_>>().join("\n");
+    let text = line.lines().map(|line| wrapped(&shown(line))).collect::<Vec<_>>().join("\n");
     let _ = writeln!(io::stderr(), "{text}");
 }
+
+/// Returns a line of a note as it is shown: harmless, and of bounded length.
+pub(crate) fn shown(line: &str) -> String {
+    harmless(&without_middle(line, MAX_NOTE))
+}
+
+/// Most characters in a line of a note.
+const MAX_NOTE: usize = 2000;

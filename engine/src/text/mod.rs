@@ -1,6 +1,7 @@
 //! Readable numbers and durations, and their output to a terminal.
 
 pub(crate) mod console;
+pub(crate) mod files;
 pub(crate) mod terminal;
 
 use serde_json::Value as Json;
@@ -117,6 +118,24 @@ pub(crate) fn prefix(label: &str) -> String {
     if label.is_empty() { String::new() } else { format!("{label}: ") }
 }
 
+/// Shortens a reason that may quote a value of any length.
+pub(crate) fn shortened(why: &impl ToString) -> String {
+    without_middle(&why.to_string(), MAX_REASON)
+}
+
+/// Most characters of a reason that a message repeats.
+const MAX_REASON: usize = 400;
+
+/// Replaces the middle of a text by dots, if it has more than `most` characters.
+fn without_middle(text: &str, most: usize) -> String {
+    let head = text.char_indices().nth(most / 2).map(|(at, _)| at);
+    let tail = text.char_indices().nth_back(most / 2 - 1).map(|(at, _)| at);
+    match head.zip(tail) {
+        Some((head, tail)) if head < tail => format!("{} ... {}", &text[..head], &text[tail..]),
+        _ => text.to_owned(),
+    }
+}
+
 /// Formats a JSON value, with strings unquoted.
 pub(crate) fn json_text(value: &Json) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
@@ -147,6 +166,11 @@ mod tests {
         assert_eq!(times, ["0 ns", "72 ns", "999 ns", "1.00 us", "1.23 us", "45.7 us", "999 us", "1.00 ms", "2.50 s"]);
         assert_eq!([0.0, 999.0, 1000.0, 12_345_678.4].map(thousands).to_vec(), ["0", "999", "1,000", "12,345,678"]);
         assert_eq!([0.25, 0.999, 1.5, 3.0, 9.96].map(thousands).to_vec(), ["0.25", "1", "1.5", "3", "10"]);
+    }
+
+    #[test]
+    fn only_a_long_text_loses_its_middle() {
+        assert_eq!(["", "ab", "abcé", "äbcdé"].map(|text| without_middle(text, 4)), ["", "ab", "abcé", "äb ... dé"]);
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! Text that fits a terminal: its width, lines wrapped between words, and tables that drop their least important columns.
 
 use std::env;
+use std::fmt::Write as _;
 
 use comfy_table::{Cell, CellAlignment, ContentArrangement, LineStyle, Table, TableStyle};
 
@@ -177,6 +178,22 @@ pub(crate) fn visible(text: &str) -> String {
     text.chars().map(|c| if c.is_control() { c.escape_default().to_string() } else { c.to_string() }).collect()
 }
 
+/// Escapes the control characters that a terminal would obey, and keeps tabs and line ends. Those that a JSON string may hold
+/// are escaped as JSON does, so that a document keeps its meaning.
+pub(crate) fn harmless(text: &str) -> String {
+    let mut harmless = String::with_capacity(text.len());
+    for (at, c) in text.char_indices() {
+        match c {
+            '\n' | '\t' => harmless.push(c),
+            '\r' if text[at..].starts_with("\r\n") => harmless.push(c),
+            '\0'..' ' => harmless.extend(c.escape_default()),
+            _ if c.is_control() => _ = write!(harmless, "\\u{:04x}", u32::from(c)),
+            _ => harmless.push(c),
+        }
+    }
+    harmless
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -217,6 +234,15 @@ mod tests {
             let table = table(columns.clone(), width);
             assert!(table.lines().all(|line| line.chars().count() <= width), "{table}");
         }
+    }
+
+    #[test]
+    fn harmless_text_keeps_its_layout_and_json_its_meaning() {
+        assert_eq!(harmless("a\tb\r\n\u{1b}[2J\rc\u{7}\n"), "a\tb\r\n\\u{1b}[2J\\rc\\u{7}\n");
+        let value = serde_json::json!("\u{1b}\u{7f}\\\u{9b}2J");
+        let shown = harmless(&value.to_string());
+        assert!(!shown.contains(char::is_control), "{shown:?}");
+        assert_eq!(serde_json::from_str(&shown).ok(), Some(value));
     }
 
     #[test]

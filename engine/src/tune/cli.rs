@@ -1,6 +1,6 @@
 //! The command `quorumbench tune`.
 
-use std::fs::{self, File, TryLockError};
+use std::fs::{File, TryLockError};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
@@ -24,6 +24,8 @@ use crate::run::hosts::HostsArgs;
 use crate::run::{RunError, described, notes};
 use crate::spec::Point;
 use crate::text::console::{Failure, exit, note, print, say, stop_on_signals, typed};
+use crate::text::files::MAX_RECORD;
+use crate::text::shortened;
 
 mod text;
 
@@ -277,8 +279,7 @@ impl Folder {
             self.document.as_object_mut().map(|document| document.remove("error"));
         }
         let path = self.path.join("tune.json");
-        results::replace(&path, format!("{:#}\n", self.document).as_bytes())
-            .map_err(|source| StoreError { path, source })
+        results::replace_record(&path, &self.document).map_err(|source| StoreError { path, source })
     }
 }
 
@@ -286,9 +287,10 @@ impl Folder {
 fn resumed(dir: &Path) -> Result<(Request, Json), Failure> {
     let path = dir.join("tune.json");
     let wrong = |why: String| {
+        let why = shortened(&why);
         Failure::usage(format!("{}: {why}; give --resume the folder that `quorumbench tune` made", path.display()))
     };
-    let text = fs::read_to_string(&path).map_err(|error| wrong(format!("cannot read it: {error}")))?;
+    let text = MAX_RECORD.read_to_string(&path).map_err(|error| wrong(format!("cannot read it: {error}")))?;
     let document: Json = serde_json::from_str(&text).map_err(|error| wrong(format!("this is no JSON: {error}")))?;
     if document["schema"] != TUNE_SCHEMA {
         return Err(wrong(format!("schema {}, and this program knows {TUNE_SCHEMA}", document["schema"])));

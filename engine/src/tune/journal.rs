@@ -1,6 +1,6 @@
 //! Journal of the runs of a search, from which an interrupted search resumes.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{File, OpenOptions};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::slo::Verdict;
 use super::{Bench, Observation, Slo, Trial};
+use crate::text::files::MAX_RECORD;
 
 /// A line of `steps.jsonl`: one run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -79,19 +80,20 @@ impl<'a, B: Bench> Journal<'a, B> {
     /// Fails if the file cannot be read or written, or is not a journal.
     pub fn open(path: &Path, slo: &'a Slo, bench: B) -> Result<Self, JournalError<B::Error>> {
         let failed = |source| JournalError::File { path: path.to_owned(), source };
-        let text = match fs::read_to_string(path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
-            text => text.map_err(failed)?,
-        };
-        // An unfinished last line is dropped, because its result was never used.
-        let whole = text.rfind('\n').map_or(0, |end| end + 1);
+        let file = OpenOptions::new().create(true).read(true).append(true).open(path).map_err(failed)?;
         let mut steps = Vec::new();
-        for (index, line) in text[..whole].lines().enumerate() {
-            let step: Option<Step> = serde_json::from_str(line).ok().filter(|step: &Step| step.step == index);
+        let mut whole = 0;
+        for (index, line) in MAX_RECORD.lines(&file).enumerate() {
+            let line = line.map_err(failed)?;
+            // An unfinished last line is dropped, because its result was never used.
+            if !line.ends_with(b"\n") {
+                break;
+            }
+            let step: Option<Step> = serde_json::from_slice(&line).ok().filter(|step: &Step| step.step == index);
             steps.push(step.ok_or_else(|| JournalError::Differs { path: path.to_owned(), line: index + 1 })?);
+            whole += line.len() as u64;
         }
-        let file = OpenOptions::new().create(true).append(true).open(path).map_err(failed)?;
-        file.set_len(whole as u64).map_err(failed)?;
+        file.set_len(whole).map_err(failed)?;
         Ok(Self { bench, slo, path: path.to_owned(), file, steps, next: 0 })
     }
 
@@ -108,6 +110,7 @@ impl<'a, B: Bench> Journal<'a, B> {
     fn keep(&mut self, step: &Step) -> io::Result<()> {
         let mut line = serde_json::to_vec(step)?;
         line.push(b'\n');
+        MAX_RECORD.admit(&line)?;
         self.file.write_all(&line)?;
         self.file.sync_data()
     }

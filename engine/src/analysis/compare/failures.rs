@@ -65,7 +65,7 @@ pub(super) fn merge(failed: Vec<Row>, rows: &mut Vec<Row>) -> Option<String> {
 }
 
 /// Returns the share of a repetition's commands that failed: all, if it answered none.
-fn failed_share(line: &Json) -> Option<f64> {
+pub(crate) fn failed_share(line: &Json) -> Option<f64> {
     if void(line).is_some() { Some(1.0) } else { Some(line["errors"].as_f64()? / line["commands"].as_f64()?.max(1.0)) }
 }
 

@@ -39,7 +39,7 @@ pub mod statistics;
 pub use crate::figures::{Figure as Metric, Unit};
 use disturbance::DRIFT;
 pub use disturbance::{Disturbance, DisturbanceKind};
-pub(crate) use failures::CRASHED;
+pub(crate) use failures::{CRASHED, failed_share};
 pub(crate) use interleave::{INTERLEAVED, wait};
 pub use interleave::{InterleaveError, Interleaving, SIDES, end_with_conductor, interleave};
 use matching::{Axes, Sample, apart, circumstances, design, disjoint, lost, only, other_leaders, pairs, voids};

@@ -12,7 +12,7 @@ use super::{Format, export_of, notes};
 use crate::analysis::compare::cli::metric;
 use crate::figures::Figure;
 use crate::results::{self, StoredRun, replace};
-use crate::text::console::{Failure, note, print};
+use crate::text::console::{Failure, note, print_data};
 
 /// Writes a run in the format of another tool.
 #[derive(Debug, Args)]
@@ -82,7 +82,7 @@ impl ExportArgs {
             }
             (_, []) => Err(Failure::usage("the run has nothing that this format is about")),
             (Some(path), documents) => self.write(path, documents).map(|()| 0),
-            (None, [only]) => Ok(print(&only.text)),
+            (None, [only]) => Ok(print_data(&only.text)),
             (None, many) => {
                 Err(Failure::usage(format!("that makes {} files: say --out DIR where they go", many.len())))
             }

@@ -14,11 +14,12 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value as Json;
 
-use crate::analysis::compare::Metric;
 use crate::analysis::compare::statistics::median;
+use crate::analysis::compare::{Metric, failed_share};
 use crate::analysis::estimate::Estimate;
 use crate::figures::void;
-use crate::results::{BUSY_MACHINE, Coordinates, StoredRun, voiding_codes};
+use crate::results::{BUSY_MACHINE, Coordinates, StoredRun, may_be_run, voiding_codes};
+use crate::text::files::is_absent;
 
 mod changes;
 pub mod cli;
@@ -131,11 +132,12 @@ impl History {
                 let quiet: Vec<&Json> = lines.iter().filter(|line| !is_disturbed(line)).collect();
                 let is_disturbed = quiet.is_empty();
                 let lines = if is_disturbed { lines.iter().collect() } else { quiet };
+                let failed = failed(run, &lines);
                 for (place, metric) in metrics.iter().enumerate() {
                     let values: Vec<f64> = lines.iter().filter_map(|line| metric.rank_value(line)).collect();
                     let value = Estimate::of(*metric, values).map_or(f64::INFINITY, |estimate| estimate.value);
                     if value.is_finite() {
-                        let figure = Figure { run, value, is_disturbed };
+                        let figure = Figure { run, value, is_disturbed, failed };
                         series.entry((run.name().to_owned(), shown.clone(), place)).or_default().push(figure);
                     }
                 }
@@ -156,7 +158,9 @@ impl History {
             let changes = change_points(&values, significance, SEED);
             updates.extend(changes.iter().filter_map(|&at| kernel_update(figures[at - 1].run, figures[at].run)));
             let values = figures.iter().map(Figure::stored).collect();
-            Series { name, point, metric: metrics[place], values, changes }
+            let mut series = Series { name, point, metric: metrics[place], values, changes };
+            updates.extend(drop_gains_by_failing(&mut series, &figures));
+            series
         };
         let series = series.into_iter().map(finish).collect();
         notes.extend(updates);
@@ -170,6 +174,8 @@ struct Figure<'a> {
     value: f64,
     /// True if others took much of the cores' time in all repetitions.
     is_disturbed: bool,
+    /// Share of the commands that failed.
+    failed: f64,
 }
 
 impl Figure<'_> {
@@ -184,6 +190,33 @@ const SEED: u64 = 1;
 fn is_disturbed(line: &Json) -> bool {
     voiding_codes(line).any(|code| code == BUSY_MACHINE)
 }
+
+/// Returns the share of commands that a measured program failed; 0 for other runs, which count the time of such commands.
+fn failed(run: &StoredRun, lines: &[&Json]) -> f64 {
+    let lines = lines.iter().filter(|_| run.manifest.get("program").is_some());
+    let shares: Vec<f64> = lines.filter_map(|line| failed_share(line)).collect();
+    shares.iter().sum::<f64>() / shares.len().max(1) as f64
+}
+
+/// Removes the changes for the better after which more commands failed, since failing is quick. Returns a note for each.
+fn drop_gains_by_failing(series: &mut Series, figures: &[Figure<'_>]) -> Vec<String> {
+    let failed: Vec<f64> = figures.iter().map(|figure| figure.failed).collect();
+    let stretches = changes::clusters(&series.changes, failed.len());
+    let levels: Vec<f64> = stretches.map(|(from, to)| median(&failed[from..to])).collect();
+    let mut notes = Vec::new();
+    for (shift, level) in series.shifts().into_iter().zip(levels.windows(2)) {
+        if shift.better && level[1] > level[0] * MORE_FAILED {
+            series.changes.retain(|&at| at != shift.at);
+            let Value { started, commit, .. } = &series.values[shift.at];
+            let run = if commit.is_empty() { started.clone() } else { format!("{started} commit {commit}") };
+            notes.push(format!("more commands fail from {run}: what looks better there is no change"));
+        }
+    }
+    notes
+}
+
+/// Factor by which the share of failed commands must rise to explain a gain.
+const MORE_FAILED: f64 = 1.05;
 
 /// Returns a note if a run had no valid results at some points.
 fn came_to_nothing(run: &StoredRun) -> Option<String> {
@@ -223,12 +256,18 @@ fn kernel_update(before: &StoredRun, after: &StoredRun) -> Option<String> {
 /// Reads all runs in a folder, sorted by start time. Copies of a run are skipped.
 fn runs(folder: &Path, notes: &mut Vec<String>) -> io::Result<Vec<StoredRun>> {
     let mut paths = runs_below(folder)?;
-    if paths.is_empty() {
+    if !paths.iter().any(|path| path.join("manifest.json").is_file()) {
         // Artifacts of several CI jobs have a folder each.
         for entry in fs::read_dir(folder)? {
-            paths.extend(runs_below(&entry?.path()).unwrap_or_default());
+            let job = entry?.path();
+            match runs_below(&job) {
+                Ok(runs) => paths.extend(runs),
+                Err(_) if !job.is_dir() || may_be_run(&job) => {}
+                Err(error) => notes.push(format!("passed over: cannot read {}: {error}", job.display())),
+            }
         }
     }
+    paths.sort();
     let mut all = Vec::new();
     for path in paths {
         match StoredRun::read(&path) {
@@ -254,13 +293,14 @@ fn runs(folder: &Path, notes: &mut Vec<String>) -> io::Result<Vec<StoredRun>> {
     Ok(runs)
 }
 
-/// Returns the folders of runs directly below a folder. An interleaved run is represented by its new build.
+/// Returns the folders of runs directly below a folder. An interleaved run is represented by its new build. Folders
+/// that may not be looked into, and links that lead nowhere, count as runs.
 fn runs_below(folder: &Path) -> io::Result<Vec<PathBuf>> {
     let mut runs = Vec::new();
     for entry in fs::read_dir(folder)? {
         let path = entry?.path();
         let new = path.join("new");
-        runs.extend([path, new].into_iter().find(|place| place.join("manifest.json").is_file()));
+        runs.extend([path, new].into_iter().find(|place| may_be_run(place) || place.is_symlink() && is_absent(place)));
     }
     Ok(runs)
 }

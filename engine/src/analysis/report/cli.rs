@@ -11,7 +11,7 @@ use serde_json::json;
 use super::Report;
 use crate::analysis::lists::listed;
 use crate::results::{self, StoredRun};
-use crate::text::console::{Failure, print};
+use crate::text::console::{Failure, note, print};
 
 /// The version of `report --json`.
 pub const REPORT_FILES_SCHEMA: &str = "quorumbench.report-files/1";
@@ -85,6 +85,7 @@ pub(crate) fn write(runs: &[PathBuf], page: &Path) -> Result<Report, Failure> {
         return Err(Failure::failed(format!("{runs}: there is no point yet, so there is nothing to draw")));
     }
     let report = Report::of(&stored)?;
+    report.notes.iter().for_each(|line| note(&format!("note: {line}")));
     report.write(page).map_err(failed(page))?;
     Ok(report)
 }

@@ -39,6 +39,8 @@ const FIGURES: [&str; 7] = ["answer", "crash", "latency", "percentiles", "timeli
 #[derive(Clone, Debug)]
 pub struct Report {
     document: Document,
+    /// What the report lacks, and why.
+    notes: Vec<String>,
 }
 
 impl Report {
@@ -53,7 +55,8 @@ impl Report {
         };
         let asked: Vec<_> = runs.iter().flat_map(|run| Question::in_resolved(&run.manifest["spec"]).figures).collect();
         let has_faults = commands.results().any(|result| !result.faults.is_empty());
-        let course = timeline::section(runs, commands, &asked);
+        let mut notes = Vec::new();
+        let course = timeline::section(runs, commands, &asked, &mut notes);
         let (course_of_fault, course) = if has_faults { (course, None) } else { (None, course) };
         let sections = [
             bars::section(runs, &groups),
@@ -76,7 +79,7 @@ impl Report {
             setup::host(runs),
             setup::doctor(runs),
         ];
-        Ok(Self { document: answer::document(runs, &groups, sections.into_iter().flatten().collect())? })
+        Ok(Self { document: answer::document(runs, &groups, sections.into_iter().flatten().collect())?, notes })
     }
 
     /// Returns the content of the report.

@@ -1,7 +1,9 @@
 //! Charts of throughput and latency over time, with elections and faults.
 
 use std::collections::BTreeMap;
-use std::fs;
+use std::fs::File;
+use std::io;
+use std::path::Path;
 
 use serde::Deserialize;
 use serde_json::Value as Json;
@@ -14,15 +16,28 @@ use crate::analysis::points::{Group, Point};
 use crate::figures;
 use crate::measure::INTERVAL_NS;
 use crate::results::{EventLine, PointResult, Steps, StoredRun};
+use crate::text::files::{MAX_RECORD, is_absent};
 
 /// Fewest intervals that make a chart.
 const FEWEST: usize = 3;
 /// Highest throughput that the axis makes room for, as a multiple of the usual one.
 const MAX_PEAK: f64 = 2.0;
 
-/// Returns the section, if any point lasted long enough.
-pub(super) fn section(runs: &[StoredRun], group: &Group, asked: &[figures::Figure]) -> Option<Section> {
-    let intervals: Vec<Intervals> = runs.iter().map(intervals).collect();
+/// Returns the section, if any point lasted long enough. `notes` gets a line for each run whose intervals cannot be read.
+pub(super) fn section(
+    runs: &[StoredRun],
+    group: &Group,
+    asked: &[figures::Figure],
+    notes: &mut Vec<String>,
+) -> Option<Section> {
+    let of_run = |run: &StoredRun| {
+        let path = run.path.join("intervals.csv");
+        intervals(&path).unwrap_or_else(|error| {
+            notes.push(format!("charts over time are left out: cannot read {}: {error}", path.display()));
+            Intervals::default()
+        })
+    };
+    let intervals: Vec<Intervals> = runs.iter().map(of_run).collect();
     let (together, facets) = group.facets(&[]);
     let mut figures = Vec::new();
     for (title, points) in facets {
@@ -123,11 +138,15 @@ type Intervals = BTreeMap<(String, usize), Vec<Interval>>;
 type Interval = (usize, f64, Option<f64>);
 
 /// Reads the intervals of a run; none if the file is missing or has an older format.
-fn intervals(run: &StoredRun) -> Intervals {
-    let text = fs::read_to_string(run.path.join("intervals.csv")).unwrap_or_default();
+fn intervals(path: &Path) -> io::Result<Intervals> {
     let mut intervals = Intervals::default();
-    for line in text.lines().skip(1) {
-        let fields: Vec<&str> = line.split(',').collect();
+    if is_absent(path) {
+        return Ok(intervals);
+    }
+    for line in MAX_RECORD.lines(File::open(path)?) {
+        let line = line?;
+        let line = String::from_utf8_lossy(&line);
+        let fields: Vec<&str> = line.trim_end().split(',').collect();
         // Labels may contain commas.
         let Some(after) = fields.len().checked_sub(8).filter(|&after| after >= 2) else { continue };
         let number = |at: usize| fields.get(at).and_then(|field| field.parse::<f64>().ok());
@@ -139,7 +158,7 @@ fn intervals(run: &StoredRun) -> Intervals {
         let label = fields[2..after].join(",");
         intervals.entry((label, repetition)).or_default().push((second, completed, p99));
     }
-    intervals
+    Ok(intervals)
 }
 
 fn seconds(intervals: &Intervals, run: &StoredRun, result: &PointResult) -> Vec<Step> {

@@ -10,7 +10,6 @@
 //! ```
 
 use std::collections::BTreeSet;
-use std::fmt::Write as _;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
@@ -22,13 +21,16 @@ use hdrhistogram::Histogram;
 use serde::Deserialize;
 use serde_json::{Map, Value as Json, json};
 
-use crate::analysis::compare::{CRASHED, wait};
+use crate::analysis::compare::CRASHED;
 use crate::host::fingerprint::{fingerprint_hash, fingerprint_of};
 use crate::host::{self, CoreTimes, Interference, Root};
 use crate::measure::histogram;
 use crate::results::{Ending, POINT_SCHEMA, Percentiles, decode_histogram, encode_histogram, named, write_manifest};
+use crate::text::files::{MAX_OUTPUT, MAX_RECORD};
+use crate::text::shortened;
 
 pub(crate) mod cli;
+mod output;
 
 /// Line that a program prints for a point.
 #[derive(Debug, Deserialize)]
@@ -144,11 +146,15 @@ impl MeasuredProgram {
         let of_output = |error| ExternalError::File(output.clone(), error);
         let mut command = Command::new(&self.program);
         command.args(arguments).env(SEED, repetition.to_string()).stdin(Stdio::null());
-        command.stdout(File::create(&output).map_err(of_output)?);
+        command.stdout(Stdio::piped());
+        let file = File::create(&output).map_err(of_output)?;
         let cores = host::core_ids();
         let (root, round_trip_before) = (Root::default(), host::core_round_trip_ns());
         let (times_before, cpu_before) = (CoreTimes::read(&root, &cores), children_cpu_ns());
-        let status = command.spawn().and_then(|mut child| wait(&mut child, interrupted));
+        let status = command.spawn().and_then(|child| output::wait_and_store(child, file, interrupted));
+        if status.is_err() {
+            let _ = fs::remove_file(&output);
+        }
         let status = status.map_err(|error| ExternalError::File(self.program.clone(), error))?;
         let cpu_ns = children_cpu_ns() - cpu_before;
         let interference = CoreTimes::read(&root, &cores).since(&times_before, cpu_ns);
@@ -159,9 +165,9 @@ impl MeasuredProgram {
             self.manifest[CRASHED] = status.to_string().into();
             return Err(ExternalError::Failed(self.program.clone(), status));
         }
-        let text = fs::read(&output).map_err(of_output)?;
+        let text = MAX_OUTPUT.read(&output).map_err(of_output)?;
         let text = String::from_utf8_lossy(&text);
-        let wrong = |why: String| ExternalError::Output(self.program.clone(), why);
+        let wrong = |why: String| ExternalError::Output(self.program.clone(), shortened(&why));
         let lines: Vec<&str> = text.lines().filter(|line| line.trim_start().starts_with('{')).collect();
         if lines.is_empty() {
             return Err(wrong("it printed no point".into()));
@@ -182,7 +188,9 @@ impl MeasuredProgram {
                     r#"two lines are of one point; tell them apart, as by "axes": {"clients": 64}"#.into(),
                 ));
             }
-            let _ = writeln!(points, "{}", self.point(&report, &responses, repetition, &surroundings));
+            let point = format!("{}\n", self.point(&report, &responses, repetition, &surroundings));
+            MAX_RECORD.check(point.len() as u64).map_err(|_| wrong("its axes are too long to be stored".into()))?;
+            points += &point;
             self.unanswered += usize::from(responses.is_empty());
             self.lines += 1;
         }

@@ -10,6 +10,7 @@ use serde_json::{Value as Json, json};
 
 use super::{INTERLEAVED, Interleaving};
 use crate::results::{Ending, write_manifest};
+use crate::text::files::MAX_RECORD;
 
 /// Merged run, which grows by a run of one point and repetition at a time.
 #[derive(Debug)]
@@ -40,7 +41,7 @@ impl Side {
         plan: &Interleaving<'_>,
         began: Duration,
     ) -> io::Result<()> {
-        let manifest: Json = serde_json::from_str(&fs::read_to_string(run.join("manifest.json"))?)?;
+        let manifest: Json = serde_json::from_str(&MAX_RECORD.read_to_string(&run.join("manifest.json"))?)?;
         if self.finished == 0 {
             fs::create_dir_all(&self.path)?;
             self.manifest = self.of_all(manifest, plan);
@@ -58,11 +59,12 @@ impl Side {
         let log = self.log(&optional(&run.join("latency.hlog"))?, began);
         self.append("latency.hlog", &log)?;
         let mut points = String::new();
-        for line in fs::read_to_string(run.join("points.jsonl"))?.lines() {
+        for line in MAX_RECORD.read_to_string(&run.join("points.jsonl"))?.lines() {
             let mut line: Json = serde_json::from_str(line)?;
             line["repetition"] = repetition.into();
             let _ = writeln!(points, "{line}");
         }
+        MAX_RECORD.admit(points.as_bytes())?;
         self.append("points.jsonl", &points)?;
         self.finished += points.lines().count();
         write_manifest(&self.path, &mut self.manifest, "running", self.finished)

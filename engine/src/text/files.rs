@@ -1,0 +1,99 @@
+//! Reads files within limits, so that a wrong one, such as a log or a device, is refused before it fills the memory.
+
+use std::fs::{self, File};
+use std::io::{self, BufRead as _, BufReader, ErrorKind, Read};
+use std::path::Path;
+
+/// Largest size of a text that is held in memory at once.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Limit {
+    mib: u64,
+    /// What the limit is of, for messages.
+    subject: &'static str,
+    remedy: &'static str,
+}
+
+/// Limit of a config, and of a file of hosts.
+pub(crate) const MAX_CONFIG: Limit = Limit { mib: 16, subject: "a config", remedy: "is this the right file?" };
+/// Limit of a manifest, of `tune.json`, and of each line in the other files of a run or a search. The timeline of a day full
+/// of faults fits.
+pub(crate) const MAX_RECORD: Limit =
+    Limit { mib: 64, subject: "a manifest or a line of results", remedy: "was the file overwritten?" };
+/// Limit of what a measured program prints in one repetition.
+pub(crate) const MAX_OUTPUT: Limit = Limit {
+    mib: 512,
+    subject: "a program's output",
+    remedy: "send logs to standard error, and print many times as response_histogram",
+};
+
+impl Limit {
+    /// Reads a whole file.
+    pub(crate) fn read(self, path: &Path) -> io::Result<Vec<u8>> {
+        let file = File::open(path)?;
+        // Pipes and devices have a length of zero.
+        let len = file.metadata()?.len();
+        self.check(len)?;
+        let mut bytes = Vec::with_capacity(len as usize);
+        file.take(self.bytes() + 1).read_to_end(&mut bytes)?;
+        self.check(bytes.len() as u64).map(|()| bytes)
+    }
+
+    /// Reads a whole file of UTF-8.
+    pub(crate) fn read_to_string(self, path: &Path) -> io::Result<String> {
+        let no_text = |_| io::Error::new(ErrorKind::InvalidData, "it is not valid UTF-8; save it in that encoding");
+        String::from_utf8(self.read(path)?).map_err(no_text)
+    }
+
+    /// Returns the lines of a file of any length, each within the limit and with its line feed, if it has one.
+    pub(crate) fn lines(self, file: impl Read) -> impl Iterator<Item = io::Result<Vec<u8>>> {
+        let mut reader = BufReader::new(file);
+        std::iter::from_fn(move || {
+            let mut line = Vec::new();
+            match (&mut reader).take(self.bytes() + 1).read_until(b'\n', &mut line) {
+                Ok(0) => None,
+                read => Some(read.and_then(|len| self.check(len as u64)).map(|()| line)),
+            }
+        })
+    }
+
+    /// Refuses to store a text that could not be read again.
+    pub(crate) fn admit(self, text: &[u8]) -> io::Result<()> {
+        Self { remedy: "measure a shorter time, or with fewer faults and settings", ..self }.check(text.len() as u64)
+    }
+
+    /// Fails with [`ErrorKind::FileTooLarge`] if `len` bytes exceed the limit.
+    pub(crate) fn check(self, len: u64) -> io::Result<()> {
+        if len <= self.bytes() {
+            return Ok(());
+        }
+        let Self { mib, subject, remedy } = self;
+        Err(io::Error::new(ErrorKind::FileTooLarge, format!("more than {mib} MiB, the limit for {subject}; {remedy}")))
+    }
+
+    const fn bytes(self) -> u64 {
+        self.mib << 20
+    }
+}
+
+/// Returns true if there is certainly nothing at `path`. [`Path::exists`] is also false for what may not be looked at.
+pub(crate) fn is_absent(path: &Path) -> bool {
+    fs::metadata(path).is_err_and(|error| matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_may_be_stored_can_be_read_and_no_byte_more() {
+        let limit = Limit { mib: 1, ..MAX_RECORD };
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        for (len, fits) in [(1 << 20, true), ((1 << 20) + 1, false)] {
+            let mut text = vec![b'x'; len];
+            text[len - 1] = b'\n';
+            fs::write(&file, &text).expect("written");
+            let lines: io::Result<Vec<_>> = limit.lines(&text.repeat(2)[..]).collect();
+            assert_eq!([limit.admit(&text).is_ok(), limit.read(file.path()).is_ok(), lines.is_ok()], [fits; 3]);
+        }
+    }
+}
