@@ -49,7 +49,7 @@ impl Disk {
     /// An I/O error if the folder cannot be written to, is full, or does not support `O_DIRECT`.
     pub fn probe(folder: &Path, direct: bool, logs: usize) -> io::Result<Self> {
         fs::create_dir_all(folder)?;
-        let path = |log| folder.join(format!("probe-{}-{log}", std::process::id()));
+        let path = |log| folder.join(format!("probe-{}-{log}", host::random_name()));
         let files = (0..logs).map(|log| Probed::create(path(log), direct)).collect::<io::Result<Vec<_>>>()?;
         let (mut syncs, mut idle) = (histogram(), histogram());
         // Both measurements alternate, because a disk's speed changes over time.

@@ -1,5 +1,6 @@
 //! Description of the machine that results are measured on.
 
+use std::hash::{BuildHasher as _, RandomState};
 use std::hint::spin_loop;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{LazyLock, OnceLock};
@@ -30,6 +31,11 @@ pub use root::Root;
 pub(crate) use root::{chosen, word};
 pub(crate) use tuning::DMA_LATENCY;
 pub use tuning::Tuning;
+
+/// Returns 16 random hexadecimal digits, to name a file in a folder that hosts may share: their process ids can be equal.
+pub(crate) fn random_name() -> String {
+    format!("{:016x}", RandomState::new().hash_one(()))
+}
 
 /// Describes the host for the manifest: processor, memory, kernel, tuning, and this program's build.
 pub fn describe() -> Json {

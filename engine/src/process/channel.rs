@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use rustix::net::sockopt::{Timeout, set_socket_timeout};
-use rustix::net::{Shutdown, shutdown};
+use rustix::net::{RecvFlags, Shutdown, recv, shutdown};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -76,15 +76,26 @@ impl Inlet {
         let length = u32::from_le_bytes(prefix) as usize;
         let unfit = |what: String| io::Error::new(io::ErrorKind::InvalidData, what);
         if length > MAX_BYTES {
-            return Err(unfit(format!("a message of {length} bytes")));
+            let text = self.text_from(prefix).map(|text| format!("the text {text:?} in place of a message"));
+            return Err(unfit(text.unwrap_or_else(|| format!("a message of {length} bytes"))));
         }
         self.buffer.resize(length, 0);
         self.stream.read_exact(&mut self.buffer)?;
         postcard::from_bytes(&self.buffer).map(Some).map_err(|error| unfit(error.to_string()))
     }
+
+    /// Returns the line of text that begins with `prefix`, as far as it has arrived; `None` if that is no text.
+    fn text_from(&self, prefix: [u8; PREFIX]) -> Option<String> {
+        let mut rest = [0; MAX_QUOTED_BYTES];
+        let count = recv(&self.stream, &mut rest, RecvFlags::DONTWAIT).map_or(0, |(count, _)| count);
+        let bytes = [&prefix, &rest[..count]].concat();
+        let text = bytes.utf8_chunks().next()?.valid().trim_start();
+        text.split(['\n', '\0']).next().filter(|line| !line.is_empty()).map(str::to_owned)
+    }
 }
 
 const PREFIX: usize = size_of::<u32>();
+const MAX_QUOTED_BYTES: usize = 200;
 
 #[cfg(test)]
 mod tests {
@@ -109,6 +120,14 @@ mod tests {
         sender.join().expect("it sends");
         drop(outlet);
         assert_eq!(inlet.receive::<String>().expect("the end"), None);
+    }
+
+    #[test]
+    fn text_in_place_of_a_message_is_quoted() {
+        let (outlet, mut inlet) = pair();
+        outlet.stream.lock().write_all(b"\nYou have \x1b[1mmail\nmore").expect("room in the socket");
+        let error = inlet.receive::<String>().expect_err("no message");
+        assert_eq!(error.to_string(), r#"the text "You have \u{1b}[1mmail" in place of a message"#);
     }
 
     #[test]

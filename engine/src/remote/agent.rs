@@ -19,10 +19,11 @@ use parking_lot::Mutex;
 use rustix::process::{Pid, Signal, kill_process};
 use serde::Serialize;
 
+use super::address;
 use super::clock::now;
 use super::connection::SILENCE;
 use super::echo::{self, Echo};
-use super::logs::Logs;
+use super::logs::{Logs, at_home};
 use super::message::{FromAgent, Hello, Question, ToAgent};
 use super::observer::Observer;
 use crate::host::disk::Disk;
@@ -183,6 +184,7 @@ impl Agent {
         let takes_long = matches!(
             question,
             Question::Disk { .. }
+                | Question::OwnName
                 | Question::Try { .. }
                 | Question::Examine { .. }
                 | Question::Watched
@@ -207,6 +209,7 @@ impl Agent {
         let root = Root::default();
         match question {
             Question::Time => encode(&now()),
+            Question::OwnName => encode(&address::look_up(&rustix::system::uname().nodename().to_string_lossy())),
             Question::Start { child } => encode(&self.start(child)?),
             Question::Reserve { wanted, datagrams } => {
                 let port = ports::reserve(wanted, datagrams)?;
@@ -240,8 +243,14 @@ impl Agent {
                 encode(&address)
             }
             Question::Try { to, datagrams, throughput } => encode(&echo::measure(to, datagrams, throughput)?),
-            Question::Examine { logs, quick: true } => encode(&examine(&root, &logs)),
-            Question::Examine { logs, .. } => encode(&[examine(&root, &logs), try_out(&root, &logs)].concat()),
+            Question::Examine { logs, quick } => {
+                let logs = at_home(&logs);
+                let mut findings = examine(&root, &logs);
+                if !quick {
+                    findings.extend(try_out(&root, &logs));
+                }
+                encode(&findings)
+            }
             Question::Watched => {
                 let mut counts = self.counts.lock();
                 let before = mem::replace(&mut *counts, Counts::read(&root));

@@ -19,6 +19,7 @@ use serde::de::DeserializeOwned;
 use super::clock::{Offset, Reading, now};
 use super::echo::repeat;
 use super::message::{FromAgent, Hello, Question, ToAgent};
+use super::obstacle::stream_remedy;
 use super::reach::{self, NewAgent};
 use crate::process::channel::{Inlet, Outlet};
 
@@ -206,7 +207,7 @@ impl Shared {
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
                     break (io::ErrorKind::TimedOut, format!("no answer for {} s", SILENCE.as_secs()));
                 }
-                Err(error) => break (error.kind(), format!("the connection broke: {error}")),
+                Err(error) => break (error.kind(), format!("the connection broke: {error}{}", stream_remedy(&error))),
             }
         };
         let mut state = self.lock();

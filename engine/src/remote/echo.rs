@@ -1,13 +1,14 @@
 //! Measures the link between two hosts: one listens and sends back what arrives, the other connects to it.
 
 use std::io::{self, BufReader, Read, Write};
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, TcpStream, UdpSocket};
+use std::net::{SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use rustix::io::retry_on_intr;
 use rustix::net::{RecvFlags, SendFlags, Shutdown, recv, recvfrom, sendto, shutdown};
 
+use super::address::any;
 use super::message::Link;
 use crate::process::ports::explained;
 
@@ -138,8 +139,7 @@ fn bytes_per_s(to: SocketAddr) -> io::Result<f64> {
 }
 
 fn measure_datagrams(to: SocketAddr) -> io::Result<Link> {
-    let any: IpAddr = if to.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
-    let socket = UdpSocket::bind((any, 0))?;
+    let socket = UdpSocket::bind((any(to.ip()), 0))?;
     socket.connect(to)?;
     socket.set_read_timeout(Some(PATIENCE / DATAGRAMS))?;
     let send = |message: &mut [u8]| -> io::Result<_> {
@@ -180,6 +180,8 @@ fn connect(to: SocketAddr, kind: u8) -> io::Result<TcpStream> {
 
 #[cfg(test)]
 mod tests {
+    use std::net::Ipv4Addr;
+
     use super::*;
 
     #[test]

@@ -221,14 +221,9 @@ impl Hosts {
 }
 
 impl Host {
-    /// Returns whether packets to `address` stay on this host.
-    fn has(&self, address: IpAddr) -> bool {
-        address.is_loopback() || self.connection.hello.addresses.contains(&address)
-    }
-
     /// Makes the host listen on `port`, and returns the address for other hosts.
     fn echo(&self, port: u16, datagrams: bool) -> io::Result<SocketAddr> {
-        let at = SocketAddr::new(self.listens_at, port);
+        let at = SocketAddr::new(self.listens_at(), port);
         let bound: SocketAddr = self.connection.ask(Question::Echo { at, datagrams })?;
         Ok(SocketAddr::new(self.address, bound.port()))
     }

@@ -8,6 +8,7 @@ use std::sync::OnceLock;
 
 use toml::de::{DeTable, DeValue};
 
+use super::names::{self, MAX_HOSTS};
 use crate::text::files::MAX_CONFIG;
 
 /// Hosts for a run, with the command that reaches them.
@@ -28,12 +29,14 @@ pub struct HostList {
 }
 
 /// Host in a list.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct HostEntry {
     pub(super) name: String,
     pub(super) role: Option<HostRole>,
     /// Address that other hosts use, if the host itself does not have it.
     pub(super) address: Option<IpAddr>,
+    /// Its name or address on the network according to Slurm, which may differ from `name`.
+    pub(super) known_as: Option<String>,
 }
 
 /// Kind of nodes that a host is reserved for.
@@ -63,8 +66,6 @@ const SLURM: &str = "slurm";
 const SSH: &str = "ssh -T -o BatchMode=yes -o ControlPath=none -o ConnectTimeout=10 {host} sh";
 /// Command that opens a shell within a Slurm job. `--overlap` leaves the job's cores to the run itself.
 const SRUN: &str = "srun --unbuffered --overlap --input=0 -N1 -n1 -w {host} sh";
-/// Most hosts, as many as a run can have nodes.
-const MAX_HOSTS: usize = 64;
 
 /// List for programs that this one starts, which connect to its hosts themselves. It is not in
 /// [`Interleaving`](crate::analysis::compare::Interleaving), whose fields other programs fill in.
@@ -81,12 +82,7 @@ pub(crate) fn passed_to_children() -> Option<&'static str> {
 }
 
 impl HostList {
-    /// Returns whether a host gets a copy of this program.
-    pub(super) fn needs_copy(&self) -> bool {
-        self.program.is_none() && self.hosts.iter().any(|host| host.name != HERE)
-    }
-
-    /// Reads the value of `--hosts`: names separated by commas, `slurm`, or the path of a TOML file.
+    /// Reads the value of `--hosts`: names separated by commas, with ranges such as `n[1-4]`; `slurm`; or the path of a TOML file.
     ///
     /// # Errors
     /// [`HostListError`], which names the cause.
@@ -99,19 +95,23 @@ impl HostList {
         if Path::new(text).extension().is_some_and(|extension| extension.eq_ignore_ascii_case("toml")) {
             let content = MAX_CONFIG.read_to_string(Path::new(text)).map_err(|error| error.to_string())?;
             Self::from_toml(content.trim_start_matches('\u{feff}'))
-        } else if text == SLURM {
-            Ok(Self::of(SRUN, slurm_hosts()?))
         } else if text.contains(['.', '/']) && Path::new(text).is_file() {
             Err("the name of a file of hosts ends in .toml".into())
         } else {
-            // Brackets around an IPv6 address are for ports, which ssh does not take here.
-            let name = |name: &str| name.trim().trim_matches(['[', ']']).to_owned();
-            Ok(Self::of(SSH, text.split(',').map(name).collect()))
+            Self::named(text)
         }
     }
 
-    fn of(reach: &str, names: Vec<String>) -> Self {
-        let hosts = names.into_iter().map(|name| HostEntry { name, role: None, address: None }).collect();
+    /// Returns the hosts that `text` names, with the command that reaches them by default.
+    fn named(text: &str) -> Result<Self, String> {
+        if text == SLURM {
+            return Ok(Self::of(SRUN, slurm_hosts()?));
+        }
+        let entry = |name: &String| HostEntry { name: names::for_ssh(name), ..HostEntry::default() };
+        Ok(Self::of(SSH, names::expand(text)?.iter().map(entry).collect()))
+    }
+
+    fn of(reach: &str, hosts: Vec<HostEntry>) -> Self {
         Self { text: String::new(), reach: reach.into(), network: None, folder: None, program: None, hosts }
     }
 
@@ -120,13 +120,18 @@ impl HostList {
             return Err("there is no host in it".into());
         }
         if self.hosts.len() > MAX_HOSTS {
-            return Err(format!("{} hosts, and a run has at most {MAX_HOSTS} nodes", self.hosts.len()));
+            return Err(names::too_many());
         }
         let mut names = BTreeSet::new();
         for HostEntry { name, .. } in &self.hosts {
             let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.:@[]%/".contains(c);
             if name.is_empty() || name.starts_with('-') || !name.chars().all(is_plain) {
                 return Err(format!("{name:?} is not the name of a host"));
+            }
+            if name.contains(['[', ']']) && !name.contains(':') {
+                return Err(format!(
+                    "{name:?} is not the name of a host; a range has numbers in brackets, such as n[1-4]"
+                ));
             }
             if name != HERE && !names.insert(name) {
                 return Err(format!("{name} is listed twice"));
@@ -147,32 +152,42 @@ impl HostList {
             format!("line {}: {}", line(at), error.message())
         })?;
         let mut list = Self::of(SSH, Vec::new());
+        let mut reach = None;
         for (key, value) in table.get_ref() {
             let place = line(key.span().start);
             let wrong = |why: String| format!("line {place}: {}: {why}", key.get_ref());
             match key.get_ref().as_ref() {
-                "reach" => list.reach = string(value.get_ref()).map_err(wrong)?,
+                "reach" => reach = Some(string(value.get_ref()).map_err(wrong)?),
                 "network" => {
                     list.network = Some(Subnet::parse(&string(value.get_ref()).map_err(wrong)?).map_err(wrong)?);
                 }
-                "folder" => list.folder = Some(string(value.get_ref()).map_err(wrong)?.into()),
+                "folder" => list.folder = Some(string(value.get_ref()).and_then(folder).map_err(wrong)?),
                 "program" => {
                     list.program = Some(string(value.get_ref()).map_err(wrong)?).filter(|program| program != COPY);
                 }
-                "hosts" => {
-                    let DeValue::Array(entries) = value.get_ref() else {
-                        return Err(wrong("each host is a table, [[hosts]]".into()));
-                    };
-                    list.hosts = entries
-                        .iter()
-                        .map(|entry| {
-                            let place = line(entry.span().start);
-                            HostEntry::from_toml(entry.get_ref()).map_err(|why| format!("line {place}: {why}"))
-                        })
-                        .collect::<Result<_, _>>()?;
-                }
+                "hosts" => match value.get_ref() {
+                    DeValue::String(text) => {
+                        Self { reach: list.reach, hosts: list.hosts, .. } = Self::named(text).map_err(wrong)?
+                    }
+                    DeValue::Array(entries) => {
+                        // `check` refuses the list, so that further ranges need not be expanded.
+                        for entry in entries.iter().take(MAX_HOSTS + 1) {
+                            let wrong = |why| format!("line {}: {why}", line(entry.span().start));
+                            list.hosts.extend(HostEntry::from_toml(entry.get_ref()).map_err(wrong)?);
+                        }
+                    }
+                    _ => {
+                        return Err(wrong(
+                            "each host is a table, [[hosts]]; or it is a text such as \"n[1-4]\" or \"slurm\"".into(),
+                        ));
+                    }
+                },
                 _ => return Err(wrong("unknown key; there are reach, network, folder, program and [[hosts]]".into())),
             }
+        }
+        list.reach = reach.unwrap_or(list.reach);
+        if list.reach == SSH {
+            list.hosts.iter_mut().for_each(|host| host.name = names::for_ssh(&host.name));
         }
         let names_host = list.reach.contains(PLACEHOLDER) || list.hosts.iter().all(|host| host.name == HERE);
         if names_host {
@@ -192,10 +207,20 @@ fn string(value: &DeValue<'_>) -> Result<String, String> {
     value.as_str().map(str::to_owned).ok_or_else(|| "it must be a text in quotes".into())
 }
 
+/// Refuses a folder in the home of another user, which only a shell could find.
+fn folder(text: String) -> Result<PathBuf, String> {
+    let path = PathBuf::from(&text);
+    if text.starts_with('~') && !path.starts_with("~") {
+        return Err(format!("{text:?} begins with ~, which stands for a home only in ~/; give the whole path"));
+    }
+    Ok(path)
+}
+
 impl HostEntry {
-    fn from_toml(value: &DeValue<'_>) -> Result<Self, String> {
+    /// Reads a table, which is several hosts if its name has a range.
+    fn from_toml(value: &DeValue<'_>) -> Result<Vec<Self>, String> {
         let DeValue::Table(table) = value else { return Err("a host is a table with a name".into()) };
-        let mut host = Self { name: String::new(), role: None, address: None };
+        let mut host = Self::default();
         for (key, value) in table {
             let wrong = |why: String| format!("{}: {why}", key.get_ref());
             let text = string(value.get_ref()).map_err(wrong)?;
@@ -214,7 +239,14 @@ impl HostEntry {
                 _ => return Err(wrong("unknown key; a host has name, for and address".into())),
             }
         }
-        if host.name.is_empty() { Err("a host has no name".into()) } else { Ok(host) }
+        if host.name.is_empty() {
+            return Err("a host has no name".into());
+        }
+        let names = names::expand(&host.name)?;
+        if names.len() > 1 && host.address.is_some() {
+            return Err(format!("address: {:?} is several hosts, and each needs its own", host.name));
+        }
+        Ok(names.into_iter().map(|name| Self { name, ..host.clone() }).collect())
     }
 }
 
@@ -241,16 +273,30 @@ impl Subnet {
 }
 
 /// Returns the hosts of the Slurm job that this program runs in.
-fn slurm_hosts() -> Result<Vec<String>, String> {
-    let said = Command::new("scontrol").args(["show", "hostnames"]).stdin(Stdio::null()).output();
-    let said = said.map_err(|error| format!("cannot ask `scontrol show hostnames`: {error}"))?;
-    let names: Vec<_> = String::from_utf8_lossy(&said.stdout).split_whitespace().map(str::to_owned).collect();
+fn slurm_hosts() -> Result<Vec<HostEntry>, String> {
+    let names = scontrol(&["show", "hostnames"])?;
+    let names: Vec<&str> = names.split_whitespace().collect();
     if names.is_empty() {
         return Err(
             "`scontrol show hostnames` names none; run this within a job, `salloc -N4 quorumbench run ...`".into()
         );
     }
-    Ok(names)
+    let nodes = scontrol(&["--oneliner", "show", "node", &names.join(",")])?;
+    let entry =
+        |&name: &&str| HostEntry { name: name.into(), known_as: node_address(&nodes, name), ..HostEntry::default() };
+    Ok(names.iter().map(entry).collect())
+}
+
+fn scontrol(arguments: &[&str]) -> Result<String, String> {
+    let output = Command::new("scontrol").args(arguments).stdin(Stdio::null()).output();
+    let output = output.map_err(|error| format!("cannot ask `scontrol {}`: {error}", arguments.join(" ")))?;
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+/// Returns the `NodeAddr` of a node, from lines of `scontrol show node`. Sites may hide these.
+fn node_address(nodes: &str, name: &str) -> Option<String> {
+    let line = nodes.lines().find(|line| line.starts_with(&format!("NodeName={name} ")))?;
+    line.split(' ').find_map(|field| field.strip_prefix("NodeAddr=")).map(str::to_owned)
 }
 
 #[cfg(test)]
@@ -277,6 +323,9 @@ mod tests {
             ("a b", "is not the name"),
             ("$(x)", "is not the name"),
             ("n1,n2,n1", "n1 is listed twice"),
+            ("n[1-2],n2", "n2 is listed twice"),
+            ("n[a-d]", "a range has numbers in brackets"),
+            ("n[1-4", "a range has numbers in brackets"),
             ("missing.toml", "missing.toml: No such file"),
         ] {
             let error = HostList::parse(text).expect_err(text).to_string();
@@ -297,6 +346,29 @@ mod tests {
     }
 
     #[test]
+    fn ranges_and_addresses_in_brackets_serve_in_a_list_and_in_a_file() {
+        let lists = [
+            HostList::parse("n[1-2],root@[fd77::1]").map_err(|error| error.to_string()),
+            HostList::parse("[n1,n2,root@fd77::1]").map_err(|error| error.to_string()),
+            HostList::from_toml("hosts = 'n[1-2],root@[fd77::1]'"),
+            HostList::from_toml("hosts = [{name = 'n[1-2]'}, {name = 'root@[fd77::1]'}]"),
+        ];
+        for list in lists {
+            assert_eq!(names(&list.expect("three hosts")), ["n1", "n2", "root@fd77::1"]);
+        }
+    }
+
+    #[test]
+    fn a_node_of_slurm_has_the_address_on_its_line() {
+        let nodes =
+            "NodeName=n10 Arch=x86_64 NodeAddr=ib10 NodeHostName=a\nNodeName=n1 NodeAddr=10.0.0.1 NodeHostName=b";
+        assert_eq!(
+            ["n1", "n10", "n2"].map(|name| node_address(nodes, name)),
+            [Some("10.0.0.1".into()), Some("ib10".into()), None]
+        );
+    }
+
+    #[test]
     fn errors_in_a_file_name_the_line() {
         for (text, expected) in [
             ("reach = 'ssh'\n[[hosts]]\nname = 'n1'", "reach: {host} is missing"),
@@ -306,6 +378,9 @@ mod tests {
             ("network = '10.1.0.0/33'", "is not a network"),
             ("[[hosts]]\nname = 'n1'\nfor = 'all'", "\"all\" is neither"),
             ("hosts = ['n1']", "a host is a table"),
+            ("hosts = 'n[4-1]'", "line 1: hosts: \"4-1\" is not a number"),
+            ("hosts = [{name = 'n[1-2]', address = '192.0.2.1'}]", "each needs its own"),
+            ("folder = '~anna/logs'", "give the whole path"),
             ("[[hosts]\n", "line 1"),
         ] {
             let error = HostList::from_toml(text).expect_err(text);

@@ -61,6 +61,8 @@ pub(super) struct Hello {
 pub(super) enum Question {
     /// The time on the host's monotonic clock: `Nanos`.
     Time,
+    /// The addresses that the host finds for its own name: `Vec<IpAddr>`.
+    OwnName,
     /// Starts a child process of this number that will run a node: its id, a `u32`.
     Start { child: u32 },
     /// Reserves a port until [`Question::Release`], any for port 0: `SocketAddr`.

@@ -11,7 +11,8 @@
 
 use std::collections::BTreeSet;
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::iter;
+use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread;
@@ -21,6 +22,7 @@ use parking_lot::{Condvar, Mutex};
 use crate::host::disk::Disk;
 use crate::spec::{Placement, Point};
 
+mod address;
 mod agent;
 mod clock;
 mod connection;
@@ -30,21 +32,24 @@ mod judge;
 mod list;
 mod logs;
 mod message;
+mod names;
 mod observer;
+mod obstacle;
 mod places;
 mod point;
 mod reach;
+mod shell;
 
 pub use agent::host;
 use connection::Connection;
 pub(crate) use connection::RemoteChild;
 use descriptions::description;
-use list::{HERE, HostEntry, HostRole, Subnet};
+use list::{HERE, HostEntry, HostRole};
 pub use list::{HostList, HostListError};
 pub(crate) use list::{pass_to_children, passed_to_children};
-use message::{Hello, Question};
+use message::Question;
 pub(crate) use point::{HostsReport, PointHosts};
-use reach::Program;
+use shell::Program;
 
 /// The hosts of a run, with a connection to the agent on each.
 #[derive(Debug)]
@@ -64,8 +69,6 @@ struct Host {
     role: Option<HostRole>,
     /// Address that other hosts use.
     address: IpAddr,
-    /// Address on which its replicas listen: the same, unless the host does not have that itself.
-    listens_at: IpAddr,
 }
 
 /// Hosts that cannot be used, each with the reason.
@@ -92,7 +95,12 @@ impl Drop for Connected {
 /// # Errors
 /// [`HostsError`] with each host that cannot be reached or used.
 pub fn connect(list: &HostList) -> Result<Connected, HostsError> {
-    let hosts = Hosts::connect(list)?;
+    connect_and_tell(list, true)
+}
+
+/// Connects as [`connect`] does, and tells of each copy of the program unless `quiet`.
+pub(crate) fn connect_and_tell(list: &HostList, quiet: bool) -> Result<Connected, HostsError> {
+    let hosts = Hosts::connect(list, quiet)?;
     *CONNECTED.lock() = Some(Arc::new(hosts));
     Ok(Connected(()))
 }
@@ -111,9 +119,9 @@ pub(crate) fn of(point: &Point) -> Option<Arc<Hosts>> {
 const FOLDER: &str = "/var/tmp";
 
 impl Hosts {
-    /// Connects to all hosts of a list at the same time.
-    pub(crate) fn connect(list: &HostList) -> Result<Self, HostsError> {
-        let program = list.needs_copy().then(Program::read).transpose();
+    /// Connects to the hosts of a list, several at a time.
+    fn connect(list: &HostList, quiet: bool) -> Result<Self, HostsError> {
+        let program = reach::program(list, quiet);
         let program = program.map_err(|error| HostsError(vec![format!("cannot read this program: {error}")]))?;
         let hosts = in_parallel(&list.hosts, |entry| {
             let host = Host::connect(list, entry, program.as_ref());
@@ -122,7 +130,12 @@ impl Hosts {
         if hosts.iter().any(Result::is_err) {
             return Err(HostsError(hosts.into_iter().filter_map(Result::err).collect()));
         }
-        let all = hosts.into_iter().flatten().collect();
+        let mut all: Vec<Host> = hosts.into_iter().flatten().collect();
+        // Other hosts reach this machine at the address from which it reaches them.
+        let own = all.iter().filter(|host| !host.address.is_loopback()).find_map(|host| address::towards(host.address));
+        for host in all.iter_mut().filter(|host| host.connection.name() == HERE && host.address.is_loopback()) {
+            host.address = own.unwrap_or(host.address);
+        }
         Ok(Self { all, list: list.clone(), logged: Mutex::default(), in_use: false.into(), released: Condvar::new() })
     }
 
@@ -170,7 +183,7 @@ impl Hosts {
         if logged.is_empty() || died.is_empty() {
             return;
         }
-        let Ok(program) = self.list.needs_copy().then(Program::read).transpose() else { return };
+        let Ok(program) = reach::program(&self.list, true) else { return };
         in_parallel(&died, |host| {
             let name = host.connection.name();
             let connection = Connection::new(name.to_owned(), reach::start(&self.list, name, program.as_ref())?)?;
@@ -190,30 +203,28 @@ impl Drop for Hosts {
 impl Host {
     fn connect(list: &HostList, entry: &HostEntry, program: Option<&Program>) -> Result<Self, String> {
         let agent = reach::start(list, &entry.name, program).map_err(|error| error.to_string())?;
-        let own = match list.network {
-            None if entry.name == HERE => Ok(Ipv4Addr::LOCALHOST.into()),
-            network => own_address(&agent.hello, network),
-        };
-        let address = entry.address.map_or(own, Ok)?;
-        let has_it = address.is_loopback() || agent.hello.addresses.contains(&address);
-        let any = if address.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
-        let listens_at = if has_it { address } else { any };
         let connection = Connection::new(entry.name.clone(), agent).map_err(|error| error.to_string())?;
-        Ok(Self { connection, role: entry.role, address, listens_at })
+        let address = match (entry.address, list.network) {
+            (Some(address), _) => address,
+            (None, None) if entry.name == HERE => Ipv4Addr::LOCALHOST.into(),
+            (None, network) => {
+                // A container's name is known only to itself, and many machines give their own name a loopback address.
+                let known_here = iter::once_with(|| address::look_up(entry.known_as.as_ref().unwrap_or(&entry.name)));
+                let known_there = iter::once_with(|| connection.ask(Question::OwnName).unwrap_or_default());
+                address::choose(&connection.hello, network, known_here.chain(known_there).flatten())?
+            }
+        };
+        Ok(Self { connection, role: entry.role, address })
     }
-}
 
-/// Returns the address on which other hosts reach a host: in `network` if that is given, or else where ssh reached it.
-fn own_address(hello: &Hello, network: Option<Subnet>) -> Result<IpAddr, String> {
-    let all = || hello.addresses.iter().map(IpAddr::to_string).collect::<Vec<_>>().join(", ");
-    if let Some(network) = network {
-        let found = hello.addresses.iter().copied().find(|&address| network.contains(address));
-        return found.ok_or_else(|| format!("none of its addresses is in `network`: it has {}", all()));
+    /// Returns whether packets to `address` stay on this host.
+    fn has(&self, address: IpAddr) -> bool {
+        address.is_loopback() || self.connection.hello.addresses.contains(&address)
     }
-    match (hello.reached_at, &hello.addresses[..]) {
-        (Some(address), _) | (None, &[address]) => Ok(address),
-        (None, []) => Err("it has no address that other hosts could use".into()),
-        _ => Err(format!("it has several addresses ({}); say which with `network` in a file of hosts", all())),
+
+    /// Returns the address on which its replicas listen: the one that others use, unless the host does not have that itself.
+    fn listens_at(&self) -> IpAddr {
+        if self.has(self.address) { self.address } else { address::any(self.address) }
     }
 }
 

@@ -80,7 +80,7 @@ impl PointHosts {
         let (mut listen, mut dial) = (Vec::new(), Vec::new());
         for id in 0..point.cluster.replicas {
             let host = self.host(id);
-            let wanted = SocketAddr::new(host.listens_at, point.port(id));
+            let wanted = SocketAddr::new(host.listens_at(), point.port(id));
             let datagrams = point.cluster.transport == TransportName::Quic;
             let reserved: SocketAddr = host.connection.ask(Question::Reserve { wanted, datagrams })?;
             listen.push(reserved);

@@ -1,8 +1,6 @@
-//! Reaches a host: opens a shell there, copies this program to it unless it is there already, and starts the agent.
+//! Reaches a host: runs the command that opens a shell there, and greets the agent that the shell starts.
 
-use std::fmt::Write as _;
-use std::fs;
-use std::io::{self, BufRead as _, BufReader, Read, Write as _};
+use std::io::{self, BufRead as _, BufReader};
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt as _;
@@ -12,14 +10,15 @@ use std::sync::mpsc::{self, Receiver};
 use std::thread;
 use std::time::Duration;
 
-use parking_lot::Mutex;
+use parking_lot::{Condvar, Mutex};
 use rustix::process::{Pid, Signal, kill_process_group};
-use sha2::{Digest, Sha256};
 
 use super::agent::SUBCOMMAND;
 use super::connection::SILENCE;
 use super::list::{HERE, HostList, PLACEHOLDER};
 use super::message::{FromAgent, Hello};
+use super::obstacle::{Obstacle, printable};
+use super::shell::{PATIENCE, Program, Shell};
 use crate::host;
 use crate::process::channel::Inlet;
 use crate::process::child;
@@ -34,55 +33,52 @@ pub(super) struct NewAgent {
     pub(super) hello: Hello,
 }
 
-/// This program, to be copied to other hosts.
-#[derive(Debug)]
-pub(super) struct Program {
-    bytes: Vec<u8>,
-    /// SHA-256 of the bytes in hexadecimal: names its folder on other hosts, so that each build is copied once.
-    digest: String,
-}
-
-impl Program {
-    pub(super) fn read() -> io::Result<Self> {
-        let bytes = fs::read(child::program()?)?;
-        let digest = Sha256::digest(&bytes).iter().fold(String::new(), |mut digits, byte| {
-            let _ = write!(digits, "{byte:02x}");
-            digits
-        });
-        Ok(Self { bytes, digest })
-    }
-
-    /// Returns the commands that start the agent, after copying the program if it is missing. The braces make the shell read
-    /// all of it before the first command runs, so that the rest of its input is for `head` and the agent.
-    fn script(&self) -> String {
-        let Self { bytes, digest } = self;
-        format!(
-            "{{ d=${{XDG_CACHE_HOME:-$HOME/.cache}}/quorumbench/{digest}; f=$d/quorumbench\n\
-             if [ -x \"$f\" ]; then echo \"{MARK}have\"; else\n\
-             mkdir -p \"$d\" || {{ echo \"{MARK}{FAILED}\"; exit 9; }}; echo \"{MARK}need $(uname -sm)\"\n\
-             if head -c {size} >\"$f.$$\" && [ \"$(wc -c <\"$f.$$\")\" -eq {size} ] && chmod 700 \"$f.$$\" && mv \"$f.$$\" \"$f\"\n\
-             then echo \"{MARK}got\"; else rm -f \"$f.$$\"; echo \"{MARK}{FAILED}\"; exit 9; fi; fi\n\
-             exec \"$f\" {SUBCOMMAND}; }}\n",
-            size = bytes.len()
-        )
+/// Returns the program for the hosts of `list`; `None` if all are this machine. A copy is announced unless `quiet`.
+pub(super) fn program(list: &HostList, quiet: bool) -> io::Result<Option<Program>> {
+    match &list.program {
+        Some(path) => Ok(Some(Program::Installed(path.clone()))),
+        None => list.hosts.iter().any(|host| host.name != HERE).then(|| Program::read(quiet)).transpose(),
     }
 }
 
-/// Beginning of the script's own lines. Start-up files of the shell may print others.
-const MARK: &str = "QB ";
-const NO_COPY: &str = "cannot copy this program to ~/.cache/quorumbench there; make room, or put it elsewhere and name its path \
-                       in a file of hosts, as `program`";
-/// The script's word for a copy that did not succeed.
-const FAILED: &str = "failed";
-const NO_SHELL: &str = "no shell answers there";
-/// Time limit for a host to answer, beside that of the command that reaches it.
-const PATIENCE: Duration = Duration::from_secs(30);
-/// Time limit for a copy of the program to arrive.
-const COPY_PATIENCE: Duration = Duration::from_secs(300);
-
-/// Starts an agent on host `name` of `list`. `program` is this program, if it is to be copied.
+/// Starts an agent on host `name` of `list`.
 pub(super) fn start(list: &HostList, name: &str, program: Option<&Program>) -> io::Result<NewAgent> {
+    let program = program.filter(|_| name != HERE);
+    let login = Login::wait();
+    let (stream, mut process) = spawn(list, name)?;
+    let errors = ErrorOutput::collect(process.stderr.take().expect("it was asked for"), name);
+    let mut shell = Shell::new(&stream, Pid::from_child(&process));
+    let started = program.map_or(Ok(()), |program| {
+        let needs_copy = shell.log_in(program)?;
+        drop(login);
+        check_version(&shell.start(program, name, needs_copy)?)
+    });
+    match started.and_then(|()| greet(&stream)) {
+        Ok((inlet, hello)) => {
+            errors.pass_on();
+            Ok(NewAgent { process, stream, inlet, hello })
+        }
+        Err(obstacle) => {
+            let mut printed = shell.printed;
+            drop(stream);
+            // Errors travel apart from the output, and may still be on their way.
+            printed.extend(errors.wait());
+            end(&mut process);
+            Err(io::Error::other(obstacle.explain(list, &printed, program.map_or(&[], Program::bytes))))
+        }
+    }
+}
+
+/// Kills the command that reached a host, with the processes that it started.
+pub(super) fn end(process: &mut Child) {
+    let _ = kill_process_group(Pid::from_child(process), Signal::KILL);
+    let _ = process.wait();
+}
+
+/// Starts the command that reaches a host, and returns the socket that is its input and output.
+fn spawn(list: &HostList, name: &str) -> io::Result<(UnixStream, Child)> {
     let (ours, theirs) = UnixStream::pair()?;
+    ours.set_write_timeout(Some(SILENCE))?;
     let mut command = if name == HERE {
         let mut command = Command::new(child::program()?);
         command.arg0(env!("CARGO_PKG_NAME")).arg(SUBCOMMAND);
@@ -94,113 +90,47 @@ pub(super) fn start(list: &HostList, name: &str, program: Option<&Program>) -> i
     };
     let output = OwnedFd::from(theirs.try_clone()?);
     // Ctrl-C must not end the command before the run has ended in order.
-    let spawned = command.stdin(OwnedFd::from(theirs)).stdout(output).stderr(Stdio::piped()).process_group(0).spawn();
-    let mut process = spawned?;
-    drop(command);
-    let output = ErrorOutput::collect(process.stderr.take().expect("it was asked for"), name);
-    let greeted = greet(&ours, list, name, program);
-    match greeted {
-        Ok((inlet, hello)) => {
-            output.pass_on();
-            ours.set_read_timeout(Some(SILENCE))?;
-            Ok(NewAgent { process, stream: ours, inlet, hello })
-        }
-        Err(error) => {
-            drop(ours);
-            end(&mut process);
-            let said = output.last_lines();
-            let why = if said.is_empty() { error.to_string() } else { format!("{error}: {said}") };
-            Err(io::Error::new(error.kind(), why))
-        }
-    }
+    let process =
+        command.stdin(OwnedFd::from(theirs)).stdout(output).stderr(Stdio::piped()).process_group(0).spawn()?;
+    Ok((ours, process))
 }
 
-/// Kills the command that reached a host, with the processes that it started.
-pub(super) fn end(process: &mut Child) {
-    let _ = kill_process_group(Pid::from_child(process), Signal::KILL);
-    let _ = process.wait();
-}
-
-/// Starts the agent in the shell at the other end of `stream`, and reads its first message.
-fn greet(
-    mut stream: &UnixStream,
-    list: &HostList,
-    name: &str,
-    program: Option<&Program>,
-) -> io::Result<(Inlet, Hello)> {
+/// Reads the agent's first message.
+fn greet(stream: &UnixStream) -> Result<(Inlet, Hello), Obstacle> {
     stream.set_read_timeout(Some(PATIENCE))?;
-    stream.set_write_timeout(Some(SILENCE))?;
-    let late = |error: io::Error| match error.kind() {
-        io::ErrorKind::WouldBlock => io::Error::new(io::ErrorKind::TimedOut, "no answer"),
-        io::ErrorKind::ConnectionReset | io::ErrorKind::BrokenPipe => io::Error::new(error.kind(), NO_SHELL),
-        _ => error,
-    };
-    if name != HERE {
-        match program {
-            None => {
-                let path = list.program.as_deref().unwrap_or(env!("CARGO_PKG_NAME"));
-                let (home, path) = path.strip_prefix("~/").map_or(("", path), |path| ("\"$HOME\"/", path));
-                let path = path.replace('\'', r"'\''");
-                let script = format!("echo '{MARK}have'; exec {home}'{path}' {SUBCOMMAND}\n");
-                stream.write_all(script.as_bytes()).map_err(late)?;
-                marked_line(stream).map_err(late)?;
-            }
-            Some(program) => {
-                stream.write_all(program.script().as_bytes()).map_err(late)?;
-                if let Some(machine) = marked_line(stream).map_err(late)?.strip_prefix("need ") {
-                    check_machine(machine)?;
-                    stream.set_read_timeout(Some(COPY_PATIENCE))?;
-                    // If the shell gave up, it says so.
-                    let _ = stream.write_all(&program.bytes);
-                    marked_line(stream).map_err(late)?;
-                }
-            }
-        }
-    }
     let mut inlet = Inlet::new(stream.try_clone()?);
-    match inlet.receive().map_err(late)? {
-        Some(FromAgent::Hello(hello)) if hello.version == host::version() => Ok((inlet, *hello)),
-        Some(FromAgent::Hello(hello)) => Err(io::Error::other(format!(
-            "its program is quorumbench {}, and this is {}; leave out `program` to copy this one there",
-            hello.version,
-            host::version()
-        ))),
-        _ => Err(io::Error::other("the program ended before it answered")),
+    let Some(FromAgent::Hello(hello)) = inlet.receive()? else { return Err(Obstacle::Ended) };
+    check_version(&hello.version)?;
+    stream.set_read_timeout(Some(SILENCE))?;
+    Ok((inlet, *hello))
+}
+
+fn check_version(theirs: &str) -> Result<(), Obstacle> {
+    if theirs == host::version() { Ok(()) } else { Err(Obstacle::OtherVersion(theirs.into())) }
+}
+
+/// The right to log in to a host, until it is dropped.
+struct Login;
+
+/// Most logins at a time. A jump host sees all of them, and by default drops some beyond ten (`MaxStartups`, `sshd_config(5)`).
+const MAX_LOGINS: usize = 8;
+static LOGINS: Mutex<usize> = Mutex::new(0);
+static LOGGED_IN: Condvar = Condvar::new();
+
+impl Login {
+    fn wait() -> Self {
+        let mut logins = LOGINS.lock();
+        LOGGED_IN.wait_while(&mut logins, |logins| *logins == MAX_LOGINS);
+        *logins += 1;
+        Self
     }
 }
 
-/// Reads lines until one of the script's own, and returns its text. Reads no byte beyond it.
-fn marked_line(mut stream: &UnixStream) -> io::Result<String> {
-    loop {
-        let (mut line, mut byte) = (Vec::new(), [0]);
-        while byte != *b"\n" {
-            stream.read_exact(&mut byte).map_err(|error| match error.kind() {
-                io::ErrorKind::UnexpectedEof => io::Error::other(NO_SHELL),
-                _ => error,
-            })?;
-            line.push(byte[0]);
-        }
-        // A shell with a prompt may print it before the mark.
-        match String::from_utf8_lossy(&line).trim_end().split_once(MARK) {
-            Some((_, FAILED)) => return Err(io::Error::other(NO_COPY)),
-            Some((_, text)) => return Ok(text.to_owned()),
-            None => {}
-        }
+impl Drop for Login {
+    fn drop(&mut self) {
+        *LOGINS.lock() -= 1;
+        LOGGED_IN.notify_one();
     }
-}
-
-/// Checks that a host runs programs of this machine's kind.
-fn check_machine(theirs: &str) -> io::Result<()> {
-    let system = rustix::system::uname();
-    let ours = format!("{} {}", system.sysname().to_string_lossy(), system.machine().to_string_lossy());
-    if theirs == ours {
-        return Ok(());
-    }
-    let why = format!(
-        "it is {theirs}, and this program is built for {ours}; put a build of the same commit there, and name its path in \
-         the file of hosts: program = \"/path/to/quorumbench\""
-    );
-    Err(io::Error::new(io::ErrorKind::Unsupported, why))
 }
 
 /// Output to standard error of the command that reaches a host, and of all that runs there.
@@ -209,9 +139,6 @@ struct ErrorOutput {
     over: Receiver<()>,
     name: String,
 }
-
-/// Last lines of output that an error quotes.
-const QUOTED: usize = 5;
 
 impl ErrorOutput {
     fn collect(stderr: ChildStderr, name: &str) -> Self {
@@ -237,69 +164,9 @@ impl ErrorOutput {
         lines.iter().for_each(|line| note(&format!("{}: {line}", self.name)));
     }
 
-    /// Returns the last lines, once the command has ended.
-    fn last_lines(self) -> String {
+    /// Waits a moment for the end of the output, and returns its lines.
+    fn wait(self) -> Vec<String> {
         let _ = self.over.recv_timeout(Duration::from_secs(1));
-        let lines = self.lines.lock().take().unwrap_or_default();
-        lines[lines.len().saturating_sub(QUOTED)..].join("; ")
-    }
-}
-
-fn printable(line: &str) -> String {
-    line.trim_end().chars().filter(|c| !c.is_control()).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// A program that greets as an agent does, without the rest of one.
-    fn script_only(text: &str) -> Program {
-        Program { bytes: text.as_bytes().to_vec(), digest: "d1".into() }
-    }
-
-    /// Runs the script in a shell with an empty cache folder, and returns the output after the marked lines.
-    fn run_twice(shell: &str) -> [String; 2] {
-        let cache = tempfile::tempdir().expect("a folder");
-        let program = script_only("#!/bin/sh\necho started $1; cat\n");
-        [0, 1].map(|time| {
-            let (mut ours, theirs) = UnixStream::pair().expect("a pair");
-            let output = OwnedFd::from(theirs.try_clone().expect("a copy"));
-            let mut process = Command::new("sh")
-                .args(["-c", shell])
-                .env("XDG_CACHE_HOME", cache.path())
-                .stdin(OwnedFd::from(theirs))
-                .stdout(output)
-                .spawn()
-                .expect("a shell");
-            ours.write_all(program.script().as_bytes()).expect("sent");
-            let first = marked_line(&ours).expect("a line");
-            assert_eq!(first.starts_with("need"), time == 0, "{first}");
-            if time == 0 {
-                check_machine(first.strip_prefix("need ").expect("a machine")).expect("it is this machine");
-                ours.write_all(&program.bytes).expect("sent");
-                assert_eq!(marked_line(&ours).expect("a line"), "got");
-            }
-            ours.write_all(b"for the agent").expect("sent");
-            ours.shutdown(std::net::Shutdown::Write).expect("no more");
-            let mut rest = String::new();
-            ours.read_to_string(&mut rest).expect("the rest");
-            process.wait().expect("it ended");
-            rest
-        })
-    }
-
-    #[test]
-    fn a_program_is_copied_once_and_gets_the_rest_of_the_input() {
-        let expected = format!("started {SUBCOMMAND}\nfor the agent");
-        for shell in ["sh", "echo 'Welcome!'; exec sh"] {
-            assert_eq!(run_twice(shell), [expected.clone(), expected.clone()], "{shell}");
-        }
-    }
-
-    #[test]
-    fn another_kind_of_machine_is_named_with_the_remedy() {
-        let error = check_machine("Linux riscv32").expect_err("no such machine").to_string();
-        assert!(error.contains("it is Linux riscv32") && error.contains("program = "), "{error}");
+        self.lines.lock().replace(Vec::new()).unwrap_or_default()
     }
 }

@@ -10,10 +10,12 @@ use crate::remote::{self, Connected, HostList};
 use crate::spec::{Placement, Point, Spec, TransportName};
 use crate::text::console::{Failure, note, print};
 
+const TESTING_LINKS: &str = "testing the links between the hosts";
+
 /// Option `--hosts`.
 #[derive(Debug, Args)]
 pub(crate) struct HostsArgs {
-    /// Runs replicas and clients on these hosts: names for ssh, separated by commas; `slurm` for those of a job; or a TOML file
+    /// Runs replicas and clients on these hosts: names for ssh, such as `a,b,n[1-4]`; `slurm` for those of a job; or a TOML file
     /// with more settings. `here` is this machine
     #[arg(long, value_name = "LIST", value_parser = HostList::parse)]
     hosts: Option<HostList>,
@@ -70,8 +72,11 @@ impl HostsArgs {
     /// `quiet`. The connection lasts until the returned value is dropped.
     pub(crate) fn connect(&self, specs: &[Spec], quiet: bool) -> Result<Option<Connected>, Failure> {
         let Some(list) = &self.hosts else { return Ok(None) };
-        let connected = remote::connect(list)?;
+        let connected = remote::connect_and_tell(list, quiet)?;
         let all = remote::connected().expect("they are connected");
+        if !quiet {
+            note(TESTING_LINKS);
+        }
         let mut lines = Vec::new();
         for point in needing_most(specs) {
             lines.push(all.overview(&point)?);
@@ -99,7 +104,7 @@ pub(crate) fn examine(arguments: &DoctorArgs) -> Result<u8, Failure> {
     let Some(list) = &arguments.hosts else { return Ok(print(&arguments.examine())) };
     let list = HostList::parse(list)?;
     cluster::set_program("/proc/self/exe");
-    let _connected = remote::connect(&list)?;
+    let _connected = remote::connect_and_tell(&list, false)?;
     let hosts = remote::connected().expect("they are connected");
     let set = [
         "cluster.placement=hosts".to_owned(),
@@ -111,6 +116,7 @@ pub(crate) fn examine(arguments: &DoctorArgs) -> Result<u8, Failure> {
     let point = &spec.points()[0];
     let logs = arguments.path.clone().unwrap_or_else(|| hosts.folder(point));
     let mut findings = hosts.examine_with(logs, arguments.quick);
+    note(TESTING_LINKS);
     let judgement = hosts.judge(point);
     findings.extend(judgement.findings);
     let code = print(&arguments.shown(&findings, &hosts.description()));

@@ -133,6 +133,7 @@ fn nothing_stays_on_a_host_however_a_run_ends() {
         let Some(said) = lab(&format!("begin\n{how}\nended\n{count}\n{resume}\n{count}")) else { return };
         assert!(said.out.contains(&format!("exit code {code}\nclean\n")), "{how}: {said:?}");
         assert!(said.out.contains(what), "{how}: {said:?}");
+        assert!(["  : ", "n2: n2", "n3: n3"].iter().all(|flaw| !said.out.contains(flaw)), "{how}: {said:?}");
         let counts: Vec<_> = said.out.lines().filter(|line| line.contains("finished_points")).collect();
         assert_eq!(counts, ["  \"finished_points\": 1,", "  \"finished_points\": 2,"], "{how}: {said:?}");
         let hint = "quorumbench run --resume results/";
@@ -171,6 +172,99 @@ fn doctor_judges_hosts_clocks_and_links() {
     assert!(of("memory.swap")[0].starts_with("all hosts: "), "{findings:?}");
 }
 
+#[test]
+#[ignore = "long"]
+fn doctor_fails_where_tcp_is_blocked_and_warns_of_udp() {
+    let script = "
+        on n2 nft add table inet filter
+        on n2 nft add chain inet filter input '{ type filter hook input priority 0; }'
+        for kind in udp tcp; do
+            on n2 nft add rule inet filter input $kind dport 7101 reject
+            quorumbench doctor --hosts n1,n2 --quick --json --port 7100 --path /proc >found && code=0 || code=$?
+            echo $code $(grep -o 'open [A-Z]* ports' found) $(grep -c tmpfs found)
+        done";
+    let Some(said) = lab(script) else { return };
+    assert_eq!(said.out, "0 open UDP ports 0\n1 open TCP ports open UDP ports 0\n", "{said:?}");
+}
+
+#[test]
+#[ignore = "long"]
+fn this_machine_can_be_one_of_the_hosts() {
+    let Some(said) = lab("quorumbench run x.toml --hosts 'here,n[1-2]' >&2; cat results/*/manifest.json") else {
+        return;
+    };
+    assert_eq!(addresses(&said), ["10.77.0.100", "10.77.0.1", "10.77.0.2"]);
+    assert!(said.err.contains("n1: copying this program") && said.err.contains("testing the links"), "{said:?}");
+}
+
+/// Returns the addresses of the hosts in the manifest that a script printed.
+fn addresses(said: &Said) -> Vec<Json> {
+    let manifest: Json = serde_json::from_str(&said.out).unwrap_or_else(|error| panic!("{error}: {said:?}"));
+    manifest["hosts"].as_array().expect("hosts").iter().map(|host| host["address"].clone()).collect()
+}
+
+/// Gives each host a second address, the same on all, as Docker and Vagrant do.
+const SECOND_ADDRESS: &str = "for n in 1 2 3 4; do on n$n ip addr add 10.0.2.15/32 dev eth0; done";
+
+#[test]
+#[ignore = "long"]
+fn hosts_that_are_reached_at_one_address_need_a_network() {
+    let script = r#"
+        echo 'hosts = "n[1-3]"' >lab.toml
+        echo "reach = 'on {host} env SSH_CONNECTION=\"10.0.2.2 1 10.0.2.15 22\" sh'" >>lab.toml
+        quorumbench run x.toml --hosts lab.toml --quiet"#;
+    let Some(said) = lab(&format!("{SECOND_ADDRESS}{script}")) else { return };
+    fails(&said, 1, &["n1, n2 and n3 have one address, 10.0.2.15", "set `network`"]);
+    assert!(!said.err.contains("firewall"), "{said:?}");
+}
+
+#[test]
+#[ignore = "long"]
+fn a_host_with_several_addresses_uses_that_of_its_name() {
+    // Only this machine knows the name of n1, and only n2 its own.
+    let script = r#"
+        grep n1 hosts >here && mount --bind here /etc/hosts && on n2 mount --bind $LAB/hosts /etc/hosts
+        printf 'hosts = "n[1-2]"\nreach = "on {host} sh"' >lab.toml
+        quorumbench run x.toml --hosts lab.toml --quiet >&2
+        cat results/*/manifest.json"#;
+    let Some(said) = lab(&format!("{SECOND_ADDRESS}{script}")) else { return };
+    assert_eq!(addresses(&said), ["10.77.0.1", "10.77.0.2"]);
+}
+
+#[test]
+#[ignore = "long"]
+fn hosts_with_equal_process_ids_share_their_storage() {
+    let script = r#"
+        cat >lab.toml <<END
+        hosts = "n[1-4]"
+        reach = "ssh -T {host} HOME=$LAB/home unshare --pid --fork --mount-proc sh"
+        folder = "~/logs"
+END
+        quorumbench run x.toml --hosts lab.toml --set durability=page-cache --set segment=256KiB --quiet >&2
+        ls -A home home/.cache/quorumbench/*/ | grep -v :"#;
+    let Some(said) = lab(script) else { return };
+    assert_eq!(said.out, ".cache\n\nquorumbench\n", "{said:?}");
+}
+
+#[test]
+#[ignore = "long"]
+fn a_home_that_runs_no_programs_is_named() {
+    let Some(said) = lab("on n1 mount -o remount,noexec ~; quorumbench run x.toml --hosts n1 --quiet") else { return };
+    fails(&said, 1, &["n1: the copy of this program may not run there", "`noexec`, set XDG_CACHE_HOME"]);
+}
+
+#[test]
+#[ignore = "long"]
+fn a_jump_host_that_asks_on_the_terminal_is_named() {
+    let script = "
+        sed -i '/10.77.0.1$/a ProxyJump n4' ~/.ssh/config
+        sed -i '/^10.77.0.4 /d' ~/.ssh/known_hosts
+        script -qec 'quorumbench run x.toml --hosts n1 --quiet 2>err' /dev/null >&2 || echo $?
+        cat err; await clean";
+    let Some(said) = lab(script) else { return };
+    assert!(said.code == Some(0) && said.out.starts_with("1\nerror: n1: the command that reaches it asks"), "{said:?}");
+}
+
 /// Sets up Slurm on the four hosts, and waits until they take jobs.
 const SLURM: &str = r"
 mkdir -p /run/munge slurm/state
@@ -205,7 +299,13 @@ fn a_slurm_job_has_the_hosts() {
     if !installed {
         return skip("slurm", "slurmd, slurmctld, munge or srun is missing");
     }
-    let script = format!("{SLURM}\nsalloc -N4 quorumbench run x.toml --hosts slurm --check --json; await clean");
+    let script = format!(
+        r#"{SLURM}{SECOND_ADDRESS}
+        salloc -N4 quorumbench run x.toml --hosts slurm --check --json
+        printf 'hosts = "slurm"\nnetwork = "10.77.0.0/16"' >job.toml
+        salloc -N4 quorumbench run x.toml --hosts job.toml >&2
+        await clean"#
+    );
     let Some(said) = lab(&script) else { return };
     assert_eq!(said.code, Some(0), "{said:?}");
     assert_eq!(whole(&said.out)["points"][0]["checked"], true, "{said:?}");
