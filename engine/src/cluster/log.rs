@@ -13,6 +13,7 @@ use quorumbench_transports::{Clock, Counters, Transport};
 
 use super::control::LOOK_NS;
 use super::replica::Replica;
+use crate::host;
 use crate::measure::Window;
 use crate::replica::wal::{Durability, Identity, Options, Recovered, Wal};
 use crate::spec::{self, Point};
@@ -86,7 +87,7 @@ impl LogPlace {
 /// Returns the folder of a run's logs.
 pub(super) fn folder(point: &Point, run: u64) -> PathBuf {
     let path = point.storage.path.as_deref().unwrap_or(Path::new("."));
-    path.join(format!("run-{run:016x}"))
+    host::at_home(path).join(format!("run-{run:016x}"))
 }
 
 /// Folder of a run's logs, removed when the run is over, however it ends.

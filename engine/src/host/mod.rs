@@ -1,7 +1,9 @@
 //! Description of the machine that results are measured on.
 
+use std::env;
 use std::hash::{BuildHasher as _, RandomState};
 use std::hint::spin_loop;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{LazyLock, OnceLock};
 use std::thread;
@@ -31,6 +33,14 @@ pub use root::Root;
 pub(crate) use root::{chosen, word};
 pub(crate) use tuning::DMA_LATENCY;
 pub use tuning::Tuning;
+
+/// Replaces `~` at the beginning of a path with the home on this host.
+pub(crate) fn at_home(path: &Path) -> PathBuf {
+    match (path.strip_prefix("~"), env::home_dir()) {
+        (Ok(below), Some(home)) => home.join(below),
+        _ => path.to_owned(),
+    }
+}
 
 /// Returns 16 random hexadecimal digits, to name a file in a folder that hosts may share: their process ids can be equal.
 pub(crate) fn random_name() -> String {

@@ -23,7 +23,7 @@ use super::address;
 use super::clock::now;
 use super::connection::SILENCE;
 use super::echo::{self, Echo};
-use super::logs::{Logs, at_home};
+use super::logs::Logs;
 use super::message::{FromAgent, Hello, Question, ToAgent};
 use super::observer::Observer;
 use crate::host::disk::Disk;
@@ -244,7 +244,7 @@ impl Agent {
             }
             Question::Try { to, datagrams, throughput } => encode(&echo::measure(to, datagrams, throughput)?),
             Question::Examine { logs, quick } => {
-                let logs = at_home(&logs);
+                let logs = host::at_home(&logs);
                 let mut findings = examine(&root, &logs);
                 if !quick {
                     findings.extend(try_out(&root, &logs));

@@ -161,13 +161,13 @@ impl HostList {
                 "network" => {
                     list.network = Some(Subnet::parse(&string(value.get_ref()).map_err(wrong)?).map_err(wrong)?);
                 }
-                "folder" => list.folder = Some(string(value.get_ref()).and_then(folder).map_err(wrong)?),
+                "folder" => list.folder = Some(string(value.get_ref()).and_then(|text| folder(&text)).map_err(wrong)?),
                 "program" => {
                     list.program = Some(string(value.get_ref()).map_err(wrong)?).filter(|program| program != COPY);
                 }
                 "hosts" => match value.get_ref() {
                     DeValue::String(text) => {
-                        Self { reach: list.reach, hosts: list.hosts, .. } = Self::named(text).map_err(wrong)?
+                        Self { reach: list.reach, hosts: list.hosts, .. } = Self::named(text).map_err(wrong)?;
                     }
                     DeValue::Array(entries) => {
                         // `check` refuses the list, so that further ranges need not be expanded.
@@ -208,8 +208,8 @@ fn string(value: &DeValue<'_>) -> Result<String, String> {
 }
 
 /// Refuses a folder in the home of another user, which only a shell could find.
-fn folder(text: String) -> Result<PathBuf, String> {
-    let path = PathBuf::from(&text);
+fn folder(text: &str) -> Result<PathBuf, String> {
+    let path = PathBuf::from(text);
     if text.starts_with('~') && !path.starts_with("~") {
         return Err(format!("{text:?} begins with ~, which stands for a home only in ~/; give the whole path"));
     }

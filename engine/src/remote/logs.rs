@@ -3,7 +3,6 @@
 //! Hosts may share the storage, and its locks may hold only on the host that takes them. So a folder's name says where it was
 //! made, and an agent removes only those of its own host.
 
-use std::env;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -12,7 +11,7 @@ use std::time::{Duration, SystemTime};
 use rustix::fs::{FlockOperation, flock};
 use rustix::time::{ClockId, clock_gettime};
 
-use crate::host::{self, Root};
+use crate::host::{self, Root, at_home};
 
 /// A locked folder. Dropping it removes it, and the folders above it that were made only for logs.
 #[derive(Debug)]
@@ -62,14 +61,6 @@ impl Drop for Logs {
                 return;
             }
         }
-    }
-}
-
-/// Replaces `~` at the beginning of a path with this host's home.
-pub(super) fn at_home(path: &Path) -> PathBuf {
-    match (path.strip_prefix("~"), env::home_dir()) {
-        (Ok(below), Some(home)) => home.join(below),
-        _ => path.to_owned(),
     }
 }
 

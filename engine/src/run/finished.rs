@@ -141,7 +141,10 @@ pub enum RunError {
         #[source]
         breach: Box<Violation>,
     },
-    #[error("cannot write logs to {folder}: {source}; set `storage.path` to a folder of yours, on a disk with room")]
+    #[error(
+        "cannot write logs to {folder}: {source}; set `storage.path` to a folder of yours, on a disk with room (or \
+         `folder`, if a file of hosts has that)"
+    )]
     Disk { folder: PathBuf, source: io::Error },
     #[error("{0}")]
     Store(#[from] StoreError),

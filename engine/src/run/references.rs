@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use super::finished::RunError;
+use crate::host::at_home;
 use crate::host::disk::Disk;
 use crate::remote;
 use crate::results::warnings::Warning;
@@ -51,7 +52,7 @@ impl References {
         if !self.disks.contains_key(&key) {
             let disk = match hosts {
                 Some(hosts) => hosts.disk(point),
-                None => Disk::probe(&folder, storage.direct, logs),
+                None => Disk::probe(&at_home(&folder), storage.direct, logs),
             };
             self.disks.insert(key.clone(), disk.map_err(|source| RunError::Disk { folder, source })?);
         }

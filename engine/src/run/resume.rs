@@ -86,7 +86,8 @@ impl StoppedRun {
         let _ = fs::remove_dir_all(self.dir.join("logs"));
         let mut points = self.spec.points();
         let folder = self.manifest["folder"].as_str().unwrap_or_default();
-        for path in points.iter_mut().filter_map(|point| point.storage.path.as_mut()) {
+        let paths = points.iter_mut().filter_map(|point| point.storage.path.as_mut());
+        for path in paths.filter(|path| !path.starts_with("~")) {
             *path = Path::new(folder).join(&path);
         }
         let mut watch = watch(&points, &self.dir);

@@ -5,6 +5,7 @@ use std::{env, fs};
 
 use super::CONFIG;
 use crate::support::desk::{Desk, PROGRAM, Said, fails};
+use crate::support::set_arguments;
 
 /// Returns a desk with `count` hosts in `lab.toml`, which has these `settings` too. The script `ssh` takes the place of ssh.
 fn desk(count: usize, settings: &str, ssh: &str) -> Desk {
@@ -68,6 +69,16 @@ fn a_folder_in_the_home_is_made_for_the_run_and_removed() {
     for folder in ["logs", "elsewhere"] {
         assert_eq!(fs::read_dir(desk.path(folder)).expect("a folder").count(), 0, "{folder}");
     }
+}
+
+#[test]
+fn a_path_in_the_home_means_the_same_without_hosts() {
+    let desk = Desk::new(CONFIG);
+    let set = set_arguments(&["durability=page-cache", "segment=256KiB", "storage.path=~/logs"]);
+    let mut command = desk.command(&[&["run", "x.toml"], &set[..]].concat());
+    let said = Said::from(command.env("HOME", desk.path("home")).output().expect("the program runs"));
+    assert_eq!(said.code, Some(0), "{said:?}");
+    assert!(desk.path("home/logs").exists() && !desk.path("~").exists());
 }
 
 #[test]

@@ -9,8 +9,8 @@ use super::cli;
 use super::cpu;
 use super::disk;
 use super::{Counts, Deltas, Finding, Level, examine};
-use crate::host::Root;
 use crate::host::disk::Disk;
+use crate::host::{Root, at_home};
 use crate::spec::Point;
 
 /// Observes the machine from the start of a run to its end.
@@ -30,7 +30,7 @@ impl Watch {
     pub(crate) fn begin(points: &[Point], folder: &Path) -> Self {
         let root = Root::default();
         let logs = points.iter().find_map(|point| point.storage.path.as_deref()).unwrap_or(folder);
-        Self { before: Some(Counts::read(&root)), ..Self::elsewhere(examine(&root, logs)) }
+        Self { before: Some(Counts::read(&root)), ..Self::elsewhere(examine(&root, &at_home(logs))) }
     }
 
     /// Begins with findings from other hosts, which count for themselves.
