@@ -10,6 +10,7 @@ use support::desk::{Desk, PROGRAM, Said, end, fails, pipe_with_room, signal, who
 use support::{edit_manifest, manifest};
 
 mod over_ssh;
+mod places;
 mod reaching;
 
 const CONFIG: &str = "name = 'hosts'

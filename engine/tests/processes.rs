@@ -140,6 +140,9 @@ fn a_result_looks_the_same_as_with_threads() {
     let [mut expected, mut found] = [BTreeSet::new(), BTreeSet::new()];
     names(&threads, "", &mut expected);
     names(&processes, "", &mut found);
+    if on_hosts() {
+        expected.extend([".hosts", ".hosts.replicas", ".hosts.clients", ".hosts.clock_error_ns"].map(String::from));
+    }
     assert_eq!(found, expected);
     assert!(threads["memory"]["replica_rss_bytes"].is_null(), "one process holds all: {threads}");
     let is_slow = processes["warnings"].to_string().contains("slow_floor: echo ");

@@ -102,6 +102,12 @@ pub trait Transport {
     /// Returns the counters since the transport was created.
     fn counters(&self) -> Counters;
 
+    /// Returns the size that datagrams have reached on the paths to all peers, in bytes; `None` for a transport without
+    /// datagrams, and before any peer has answered.
+    fn datagram_bytes(&self) -> Option<u16> {
+        None
+    }
+
     /// Appends the connections that have opened or closed since the last call, in order. Call it after
     /// [`recv`](Self::recv), which returns when a connection closes. Of a peer's changes, only the last two are kept.
     fn connections(&mut self, _changes: &mut Vec<ConnectionChange>) {}
@@ -173,6 +179,10 @@ impl<T: Transport + ?Sized> Transport for &mut T {
 
     fn written(&mut self, done: &mut Vec<FileWritten>) {
         (**self).written(done);
+    }
+
+    fn datagram_bytes(&self) -> Option<u16> {
+        (**self).datagram_bytes()
     }
 
     fn counters(&self) -> Counters {

@@ -47,6 +47,7 @@ pub(super) fn run_replica(
         Endpoint::Socket(..) => {
             let mut transport = endpoint.join()?;
             let ran = run(&mut *transport)?;
+            node.meter.datagram_bytes = transport.datagram_bytes();
             (None, transport.counters(), ran)
         }
     };
@@ -92,13 +93,16 @@ pub(super) fn client_body(
     let mut node = Box::new(RunningClient::new(point, setup, shared.clone()));
     move || {
         let clock = shared.control.clock();
-        let ((), shaping) = endpoint::over(shared.shaped.as_ref(), &mut *endpoint.join()?, |transport| {
+        let mut transport = endpoint.join()?;
+        let ((), shaping) = endpoint::over(shared.shaped.as_ref(), &mut *transport, |transport| {
             while !shared.control.stopped() {
                 transport.recv(node.deadline(clock.now()), node.inbox())?;
                 node.turn(clock.now(), transport)?;
             }
             Ok(())
         })?;
+        node.meter.datagram_bytes = transport.datagram_bytes();
+        drop(transport);
         node.meter.held(&shaping.lateness);
         Ok(node.report())
     }

@@ -26,6 +26,8 @@ pub(super) struct Meter {
     carried: CounterSnapshot,
     /// Durations that the node measured itself.
     pub(super) timings: Timings,
+    /// Size that the datagrams of the node's transport had reached at its end.
+    pub(super) datagram_bytes: Option<u16>,
 }
 
 /// A node's counters at one moment.
@@ -167,7 +169,11 @@ impl Meter {
         let before = self.before.unwrap_or_default();
         // A node that died in the window leads no group at its end.
         let after = self.after.unwrap_or(CounterSnapshot { groups_led: 0, ..self.latest.unwrap_or(before) });
-        NodeReport { total: self.carried.stats.plus(stats), ..after.since(&before) }
+        NodeReport {
+            total: self.carried.stats.plus(stats),
+            datagram_bytes: self.datagram_bytes,
+            ..after.since(&before)
+        }
     }
 }
 

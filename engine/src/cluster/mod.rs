@@ -17,7 +17,7 @@ use crate::host::{self, CoreTimes, Root};
 use crate::measure::Window;
 use crate::measure::live::Live;
 use crate::packets::Network;
-use crate::remote;
+use crate::remote::{self, HostsReport};
 use crate::spec::{Placement, Point, Run};
 
 pub use crate::spec::{Fault, FaultKind, Target};
@@ -122,10 +122,23 @@ pub fn measure_with(
     run: Run,
     seed: u64,
     faults: &[Fault],
-    Extras { traced, live }: Extras,
+    extras: Extras,
     interrupted: &AtomicBool,
     progress: &mut dyn FnMut(Phase),
 ) -> Result<(Outcome, Trace), DriveError> {
+    measure_placed(point, run, seed, faults, extras, interrupted, progress).map(|(outcome, trace, _)| (outcome, trace))
+}
+
+/// Measures like [`measure_with`], and also reports on the hosts if the point ran over several.
+pub(crate) fn measure_placed(
+    point: &Point,
+    run: Run,
+    seed: u64,
+    faults: &[Fault],
+    Extras { traced, live }: Extras,
+    interrupted: &AtomicBool,
+    progress: &mut dyn FnMut(Phase),
+) -> Result<(Outcome, Trace, Option<HostsReport>), DriveError> {
     let fates = faults.iter().any(|fault| matches!(fault.kind, FaultKind::Split { .. }));
     let restarts = faults.iter().any(|fault| fault.returns() && fault.target != Target::Client);
     let record = RecordOptions { trace: traced, timeline: !faults.is_empty(), fates, live: live.is_some(), restarts };
@@ -147,17 +160,17 @@ pub fn measure_with(
     let report = cluster.end()?;
     // This process may run on none of the hosts.
     let process_cpu_ns = if report.hosts.is_some() { 0 } else { own_cpu_ns } + report.elsewhere_cpu_ns;
-    let hosts = report.hosts;
+    let hosts = report.hosts.clone();
     let (outcome, trace) = report.outcome(point, plan, &control).ok_or(DriveError::Interrupted)?;
     if point.is_virtual() {
-        return Ok((outcome, trace));
+        return Ok((outcome, trace, None));
     }
     let mover_cpu_ns = outcome.packets.as_ref().and_then(|packets| packets.effort).map_or(0, |effort| effort.cpu_ns);
-    let (interference, cores) = match hosts {
+    let (interference, cores) = match &hosts {
         Some(hosts) => (hosts.interference, hosts.cores),
         None => (core_times[1].since(&core_times[0], process_cpu_ns + mover_cpu_ns), host::core_ids().len()),
     };
-    Ok((Outcome { process_cpu_ns, interference, cores, window_closed, ..outcome }, trace))
+    Ok((Outcome { process_cpu_ns, interference, cores, window_closed, ..outcome }, trace, hosts))
 }
 
 /// Returns the congestion control of a point's TCP sockets; `None` without TCP.

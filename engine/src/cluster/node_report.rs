@@ -63,6 +63,8 @@ pub(super) struct NodeReport {
     pub(super) groups_led: [u32; 2],
     /// Peak memory, if the node had a process of its own.
     pub(super) peak_rss_bytes: Option<u64>,
+    /// Size that datagrams had reached on all connections at the end, if the transport has any.
+    pub(super) datagram_bytes: Option<u16>,
     pub(super) timings: Option<Timings>,
     /// Writes that a replica of a store has, by the replica that accepted them.
     pub(super) writes: Vec<u64>,

@@ -137,7 +137,7 @@ impl ClusterReport {
             trace.clients.extend(node.asked);
         }
         if let Some(hosts) = self.hosts {
-            trace.allow_clock_errors(hosts.clock_error_ns);
+            trace.allow_clock_errors(hosts.client_clock_error_ns);
         }
         Some((outcome, trace))
     }
@@ -152,7 +152,8 @@ impl ClusterReport {
         events: &[Event],
     ) -> Vec<FaultReport> {
         let done = plan.into_done();
-        let faults = faults::reports(&done, point, window, timeline, events);
+        let clock_error_ns = self.hosts.as_ref().map_or(0, |hosts| hosts.clock_error_ns);
+        let faults = faults::reports(&done, point, window, timeline, events, clock_error_ns);
         let offer = Offer::of(point, &faults);
         let writes: Vec<&[u64]> = self.nodes[..point.cluster.replicas].iter().map(|node| &node.writes[..]).collect();
         let evidence = Evidence {

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::client::{Client, ClientOptions, Pace, TransactionManager};
 use crate::host;
 use crate::load::{Arrivals, CommandStream, Mix, Schedule};
-use crate::spec::{Arrival, EntryName, MachineName, Pin, Point, Transactions};
+use crate::spec::{Arrival, MachineName, Pin, Point, Transactions};
 
 /// Optional records that nodes keep.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -123,21 +123,18 @@ pub(super) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions
     if !point.cluster.protocol.is_floor() {
         client.probe_after(4 * point.longest_way());
     }
-    if point.cluster.protocol.merges() {
-        return client.at_home_at(NodeId(id.0 % point.cluster.replicas as u32));
+    let index = id.0 as usize - point.cluster.replicas;
+    let home = point.home_of(index).map(|home| NodeId(home as u32));
+    if let Some(home) = home.filter(|_| point.cluster.protocol.merges()) {
+        return client.at_home_at(home);
     }
-    if point.cluster.entry != EntryName::Leader {
-        // Counts down from the last member, because the first one leads by default.
-        let members = point.voters() + point.cluster.observers;
-        let entry = members - 1 - (id.0 as usize - point.cluster.replicas) % members;
+    if let Some(entry) = point.entry_of(index) {
         client = client.entering_at(NodeId(entry as u32));
     }
-    if !point.cluster.protocol.is_leaderless() {
-        return client.with_window(batch.window, load.clients);
+    match home {
+        None => client.with_window(batch.window, load.clients),
+        Some(home) => client.with_window(1, load.clients.div_ceil(point.cluster.proposers)).at_home_at(home),
     }
-    let client = client.with_window(1, load.clients.div_ceil(point.cluster.proposers));
-    let home = (id.0 as usize - point.cluster.replicas) % point.cluster.proposers;
-    client.at_home_at(NodeId(home as u32))
 }
 
 /// Returns client `index`'s share of the load. Rates are divided evenly, and constant arrivals of the clients take turns.

@@ -1,15 +1,20 @@
 //! Fingerprint of the host and the build: figures compare only between equal ones.
 
 use std::collections::BTreeMap;
+use std::num::NonZeroU8;
 
+use serde::Deserialize as _;
 use serde_json::{Value as Json, json};
 
-use crate::text::json_text;
+use crate::text::{json_text, time_text};
 
 /// Properties in a manifest that must be equal, as JSON pointers (RFC 6901). The host's name is not among them: cloud
 /// machines of one kind are alike, and a container has a new name each time.
-const FINGERPRINT: [&str; 20] = [
+const FINGERPRINT: [&str; 23] = [
     "/host/hosts",
+    "/host/roles",
+    "/host/processors",
+    "/host/round_trips_ns",
     "/host/cpu",
     "/host/cpu_family",
     "/host/cores",
@@ -37,6 +42,14 @@ pub(crate) const KERNEL: &str = "kernel";
 const MEMORY: &str = "memory_kib";
 /// Share of the memory by which equal machines may differ.
 const MEMORY_TOLERANCE: f64 = 0.05;
+/// Properties of several hosts that depend on the run: its roles for them, their processors in that order if they differ, and
+/// the round trips between them, by the hosts' numbers.
+const ROLES: &str = "roles";
+const PROCESSORS: &str = "processors";
+const ROUND_TRIPS: &str = "round_trips_ns";
+/// Share by which round trips of one network may differ, and the time that waking a thread may add to that.
+const ROUND_TRIP_TOLERANCE: f64 = 0.15;
+const ROUND_TRIP_NOISE_NS: f64 = 200e3;
 
 /// Reads a run's fingerprint from its manifest: properties by name, without unknown ones.
 pub(crate) fn fingerprint_of(manifest: &Json) -> BTreeMap<String, String> {
@@ -49,13 +62,27 @@ pub(crate) fn fingerprint_of(manifest: &Json) -> BTreeMap<String, String> {
         // Older versions that could not name a processor reported virtual machines as real ones.
         fingerprint.retain(|name, value| name != "virtual_machine" || value == "true");
     }
+    if had_clients_beside_the_leader(manifest) {
+        fingerprint.insert(ROLES.into(), "clients beside the first replica".into());
+    }
     fingerprint
 }
 
+/// Returns whether a run over hosts had none to spare, and is of a version that stored no roles: it put the first client on
+/// the host of the first replica.
+fn had_clients_beside_the_leader(manifest: &Json) -> bool {
+    let hosts = manifest["host"]["hosts"].as_u64().filter(|&hosts| hosts > 1 && manifest["host"][ROLES].is_null());
+    let replicas = &manifest["spec"]["cluster"]["replicas"];
+    let most = replicas.as_array().map_or(replicas.as_u64(), |all| all.iter().filter_map(Json::as_u64).max());
+    hosts.is_some() && most >= hosts
+}
+
 /// Returns a hash of twelve digits: 64-bit FNV-1a (draft-eastlake-fnv) of the properties' lines, truncated. It leaves
-/// out the memory, which changes with each boot.
+/// out the memory, which changes with each boot, and what depends on the run.
 pub(crate) fn fingerprint_hash(fingerprint: &BTreeMap<String, String>) -> String {
-    let lines = fingerprint.iter().filter(|(name, _)| *name != MEMORY).map(|(name, value)| format!("{name}={value}\n"));
+    let lasting =
+        fingerprint.iter().filter(|(name, _)| ![MEMORY, ROLES, PROCESSORS, ROUND_TRIPS].contains(&name.as_str()));
+    let lines = lasting.map(|(name, value)| format!("{name}={value}\n"));
     let bytes = lines.collect::<String>().into_bytes();
     let step = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x0000_0100_0000_01b3);
     format!("{:012x}", bytes.iter().fold(0xcbf2_9ce4_8422_2325, step) >> 16)
@@ -68,13 +95,53 @@ pub(crate) fn differences(
     other: &BTreeMap<String, String>,
 ) -> Vec<(String, [String; 2])> {
     let both = one.iter().filter_map(|(name, own)| Some((name, [own, other.get(name)?])));
-    let is_alike = |name: &str, own: &str, theirs: &str| match name {
-        MEMORY => is_near(own, theirs),
-        KERNEL => release(own) == release(theirs),
-        _ => own == theirs,
+    let difference = |(name, [own, theirs]): (&String, [&String; 2])| {
+        let is_alike = match name.as_str() {
+            ROUND_TRIPS => return other_round_trip(own, theirs),
+            MEMORY => are_alike(own, theirs, |memory| memory.parse::<u64>().ok(), is_near),
+            KERNEL => are_alike(own, theirs, release, |one, other| release(one) == release(other)),
+            _ => own == theirs,
+        };
+        (!is_alike).then(|| (name.clone(), [own.clone(), theirs.clone()]))
     };
-    let different = both.filter(|(name, [own, theirs])| !is_alike(name, own, theirs));
-    different.map(|(name, values)| (name.clone(), values.map(String::clone))).collect()
+    both.filter_map(difference).collect()
+}
+
+/// Compares the values of a property host by host, in the order of `rank`. A single value stands for all hosts.
+fn are_alike<'a, R: Ord>(
+    one: &'a str,
+    other: &'a str,
+    rank: fn(&'a str) -> R,
+    is_alike: fn(&str, &str) -> bool,
+) -> bool {
+    let [one, other] = [one, other].map(|text| {
+        let mut values = of_each_host(text).unwrap_or_else(|| vec![text]);
+        values.sort_by_key(|value| rank(value));
+        values
+    });
+    let pairs = one.iter().cycle().zip(other.iter().cycle());
+    pairs.take(one.len().max(other.len())).all(|(one, other)| is_alike(one, other))
+}
+
+/// Reads the values of hosts that differ, such as `2 x 16000000, 1 x 16000008`; `None` for a single value.
+fn of_each_host(text: &str) -> Option<Vec<&str>> {
+    let mut values = Vec::new();
+    for counted in text.split(", ") {
+        let (count, value) = counted.split_once(" x ")?;
+        values.extend(std::iter::repeat_n(value, count.parse::<NonZeroU8>().ok()?.get().into()));
+    }
+    Some(values)
+}
+
+/// Returns the round trip that differs most, among the links that both runs have tried, if it is beyond the tolerance.
+fn other_round_trip(one: &str, other: &str) -> Option<(String, [String; 2])> {
+    let [one, other] = [one, other].map(|text| serde_json::from_str::<BTreeMap<String, f64>>(text).unwrap_or_default());
+    let both = one.iter().filter_map(|(hosts, &own)| Some((hosts, [own, *other.get(hosts)?])));
+    let excess =
+        |[own, theirs]: [f64; 2]| (own - theirs).abs() - ROUND_TRIP_NOISE_NS - ROUND_TRIP_TOLERANCE * own.min(theirs);
+    let (hosts, times) = both.max_by(|(_, one), (_, other)| excess(*one).total_cmp(&excess(*other)))?;
+    let name = format!("round trip between hosts {}", hosts.replace('-', " and "));
+    (excess(times) > 0.0).then(|| (name, times.map(time_text)))
 }
 
 /// Returns a kernel's version without its patch level, and its flavour.
@@ -99,8 +166,17 @@ pub(crate) fn differences_to(manifest: &Json, host: &Json) -> Vec<String> {
         let build = |name: &&str| Some(((*name).to_owned(), json_text(manifest.pointer("/host/build")?.get(*name)?)));
         fingerprint_of(manifest).into_iter().chain(["commit", "version"].iter().filter_map(build)).collect()
     };
-    let found = differences(&identity(manifest), &identity(&json!({ "host": host })));
+    let mut found = differences(&identity(manifest), &identity(&json!({ "host": host })));
+    found.extend(other_order(&manifest["host"], host));
     found.iter().map(|(name, [then, now])| format!("{name}: {then}, and now {now}")).collect()
+}
+
+/// Returns both orders of the hosts if one of them has another place now. A host may be replaced by one that is alike, as in
+/// the next job of a scheduler.
+fn other_order(then: &Json, now: &Json) -> Option<(String, [String; 2])> {
+    let [then, now] = [then, now].map(|host| Vec::<String>::deserialize(&host["names"]).unwrap_or_default());
+    let has_moved = then.iter().zip(&now).any(|(before, name)| name != before && then.contains(name));
+    has_moved.then(|| ("order of hosts".to_owned(), [then.join(" "), now.join(" ")]))
 }
 
 #[cfg(test)]
@@ -126,6 +202,51 @@ mod tests {
         let old = fingerprint_of(&json!({"host": {"cpu": null, "virtual_machine": false}}));
         let new = fingerprint_of(&json!({"host": {"cpu": "CPU part 0xd0c", "virtual_machine": true}}));
         assert_eq!(differences(&old, &new), []);
+    }
+
+    fn differing(one: &Json, other: &Json) -> Vec<String> {
+        differences_to(&json!({ "host": one }), other)
+    }
+
+    #[test]
+    fn a_reboot_or_a_patch_makes_no_other_hosts() {
+        let hosts = |memory: &str, kernel: &str| json!({"memory_kib": memory, "kernel": kernel});
+        let before = hosts("2 x 16000000, 2 x 16000008", "3 x Linux 6.8.0-10-azure, 1 x Linux 6.8.0-9-azure");
+        for memory in ["2 x 16000056, 2 x 16000064", "1 x 15999992, 3 x 16000064", "16000056"] {
+            assert_eq!(differing(&before, &hosts(memory, "Linux 6.8.0-11-azure")), [""; 0], "{memory}");
+        }
+        let other = hosts("3 x 16000000, 1 x 8000000", "1 x Linux 6.11.0-1-azure, 3 x Linux 6.8.0-10-azure");
+        assert_eq!(differing(&before, &other).len(), 2);
+        let unequal = |memory| hosts(memory, "Linux 6.8.0");
+        assert_eq!(differing(&unequal("1 x 10000008, 1 x 20000000"), &unequal("1 x 20000000, 1 x 9999992")), [""; 0]);
+    }
+
+    #[test]
+    fn hosts_with_other_round_trips_are_other_machines() {
+        let apart = |ns: u64| json!({"round_trips_ns": {"1-2": 30_000, "1-3": ns}});
+        assert_eq!(differing(&apart(30_000), &apart(150_000)), [""; 0]);
+        assert_eq!(differing(&apart(22_000_000), &apart(23_500_000)), [""; 0]);
+        let found = differing(&apart(30_000), &apart(22_000_000));
+        assert_eq!(found, ["round trip between hosts 1 and 3: 30 us, and now 22 ms"]);
+        let hash = |ns| fingerprint_hash(&fingerprint_of(&json!({ "host": apart(ns) })));
+        assert_eq!(hash(30_000), hash(31_000));
+    }
+
+    #[test]
+    fn a_host_may_be_replaced_but_not_moved() {
+        let named = |names: [&str; 3]| json!({ "names": names });
+        assert_eq!(differing(&named(["a", "b", "c"]), &named(["a", "d", "c"])), [""; 0]);
+        let found = differing(&named(["a", "b", "c"]), &named(["c", "b", "a"]));
+        assert_eq!(found, ["order of hosts: a b c, and now c b a"]);
+    }
+
+    #[test]
+    fn older_runs_without_a_spare_host_had_other_roles() {
+        let old = json!({"host": {"hosts": 4}, "spec": {"cluster": {"replicas": [3, 5]}}});
+        let now = json!({"hosts": 4, "roles": "3 for replicas, 1 for clients"});
+        assert_eq!(differences_to(&old, &now).len(), 1);
+        let spare = json!({"host": {"hosts": 4}, "spec": {"cluster": {"replicas": 3}}});
+        assert_eq!(differences_to(&spare, &now), [""; 0]);
     }
 
     #[test]

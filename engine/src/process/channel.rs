@@ -1,7 +1,7 @@
 //! Messages between a run and its child processes, over a pair of sockets, and with agents on other hosts, over pipes.
 //!
 //! Each message is a length of four bytes followed by the postcard encoding. Long data is sent in pieces, which bounds the
-//! length and avoids a second copy of everything.
+//! length and avoids a second copy of everything. The length's highest bit marks a message that an agent may hold back.
 
 use std::fs::File;
 use std::io::{self, Read, Write};
@@ -29,10 +29,19 @@ impl Outlet {
     }
 
     pub(crate) fn send(&self, message: &impl Serialize) -> io::Result<()> {
+        self.send_marked(message, 0)
+    }
+
+    /// Sends a message that the run needs only after the point. Such messages keep their order among each other.
+    pub(crate) fn send_for_later(&self, message: &impl Serialize) -> io::Result<()> {
+        self.send_marked(message, LATER)
+    }
+
+    fn send_marked(&self, message: &impl Serialize, mark: u32) -> io::Result<()> {
         let mut bytes = postcard::to_extend(message, vec![0; PREFIX]).map_err(io::Error::other)?;
         let length = bytes.len() - PREFIX;
         assert!(length <= MAX_BYTES, "what is long goes in pieces");
-        bytes[..PREFIX].copy_from_slice(&(length as u32).to_le_bytes());
+        bytes[..PREFIX].copy_from_slice(&(length as u32 | mark).to_le_bytes());
         self.stream.lock().write_all(&bytes)
     }
 
@@ -66,36 +75,63 @@ impl Inlet {
 
     /// Waits for the next message. `None` once the other end is closed and everything has been received.
     pub(crate) fn receive<T: DeserializeOwned>(&mut self) -> io::Result<Option<T>> {
-        let mut prefix = [0; PREFIX];
-        // Unlike `read`, this goes on after a signal, which interrupts a socket that has a timeout.
-        match self.stream.read_exact(&mut prefix[..1]) {
-            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(None),
-            first => first?,
+        match read_message(&mut self.stream, &mut self.buffer) {
+            Ok(Some(_)) => {
+                postcard::from_bytes(&self.buffer[PREFIX..]).map(Some).map_err(|error| unfit(error.to_string()))
+            }
+            Err(error) if error.kind() == io::ErrorKind::InvalidData => Err(self
+                .text_from(&self.buffer)
+                .map_or(error, |text| unfit(format!("the text {text:?} in place of a message")))),
+            other => other.map(|_| None),
         }
-        self.stream.read_exact(&mut prefix[1..])?;
-        let length = u32::from_le_bytes(prefix) as usize;
-        let unfit = |what: String| io::Error::new(io::ErrorKind::InvalidData, what);
-        if length > MAX_BYTES {
-            let text = self.text_from(prefix).map(|text| format!("the text {text:?} in place of a message"));
-            return Err(unfit(text.unwrap_or_else(|| format!("a message of {length} bytes"))));
-        }
-        self.buffer.resize(length, 0);
-        self.stream.read_exact(&mut self.buffer)?;
-        postcard::from_bytes(&self.buffer).map(Some).map_err(|error| unfit(error.to_string()))
     }
 
     /// Returns the line of text that begins with `prefix`, as far as it has arrived; `None` if that is no text.
-    fn text_from(&self, prefix: [u8; PREFIX]) -> Option<String> {
+    fn text_from(&self, prefix: &[u8]) -> Option<String> {
         let mut rest = [0; MAX_QUOTED_BYTES];
         let count = recv(&self.stream, &mut rest, RecvFlags::DONTWAIT).map_or(0, |(count, _)| count);
-        let bytes = [&prefix, &rest[..count]].concat();
+        let bytes = [prefix, &rest[..count]].concat();
         let text = bytes.utf8_chunks().next()?.valid().trim_start();
         text.split(['\n', '\0']).next().filter(|line| !line.is_empty()).map(str::to_owned)
     }
 }
 
+/// The time at which the run needs a message.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Urgency {
+    Now,
+    /// After the point.
+    Later,
+}
+
+/// Reads the next message into `buffer`, with its length and without decoding it. `None` at the end of the stream.
+pub(crate) fn read_message(stream: &mut impl Read, buffer: &mut Vec<u8>) -> io::Result<Option<Urgency>> {
+    let mut prefix = [0; PREFIX];
+    // Unlike `read`, this goes on after a signal, which interrupts a socket that has a timeout.
+    match stream.read_exact(&mut prefix[..1]) {
+        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(None),
+        first => first?,
+    }
+    stream.read_exact(&mut prefix[1..])?;
+    buffer.clear();
+    buffer.extend_from_slice(&prefix);
+    let marked = u32::from_le_bytes(prefix);
+    let length = (marked & !LATER) as usize;
+    if length > MAX_BYTES {
+        return Err(unfit(format!("a message of {length} bytes")));
+    }
+    buffer.resize(PREFIX + length, 0);
+    stream.read_exact(&mut buffer[PREFIX..])?;
+    Ok(Some(if marked & LATER == 0 { Urgency::Now } else { Urgency::Later }))
+}
+
+fn unfit(what: String) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, what)
+}
+
 const PREFIX: usize = size_of::<u32>();
 const MAX_QUOTED_BYTES: usize = 200;
+const LATER: u32 = 1 << 31;
 
 #[cfg(test)]
 mod tests {

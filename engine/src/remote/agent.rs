@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::env;
-use std::io::{self, IsTerminal as _, Read as _, Write as _};
+use std::io::{self, IsTerminal as _, Write as _};
 use std::mem;
 use std::os::fd::AsFd as _;
 use std::os::unix::net::UnixStream;
@@ -16,6 +16,7 @@ use std::thread;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use quorumbench_transports::uring;
 use rustix::process::{Pid, Signal, kill_process};
 use serde::Serialize;
 
@@ -26,6 +27,8 @@ use super::echo::{self, Echo};
 use super::logs::Logs;
 use super::message::{FromAgent, Hello, Question, ToAgent};
 use super::observer::Observer;
+use super::relay::{Held, relay};
+use super::route::datagram_bytes;
 use crate::host::disk::Disk;
 use crate::host::doctor::{Counts, Deltas, examine, try_out};
 use crate::host::{self, Root};
@@ -100,6 +103,8 @@ struct PointState {
     ports: Vec<ReservedPort>,
     echoes: Vec<Echo>,
     observer: Option<Observer>,
+    /// Messages that wait for [`Question::Held`], by child.
+    held: BTreeMap<u32, Arc<Held>>,
     /// Removed last, when no process writes to it any more.
     logs: Option<Logs>,
 }
@@ -187,6 +192,8 @@ impl Agent {
                 | Question::OwnName
                 | Question::Try { .. }
                 | Question::Examine { .. }
+                | Question::Held { .. }
+                | Question::Rings { .. }
                 | Question::Watched
                 | Question::CoreUse
                 | Question::Release
@@ -211,6 +218,13 @@ impl Agent {
             Question::Time => encode(&now()),
             Question::OwnName => encode(&address::look_up(&rustix::system::uname().nodename().to_string_lossy())),
             Question::Start { child } => encode(&self.start(child)?),
+            Question::Held { of, child } => {
+                let held = self.point.lock().held.remove(&of).unwrap_or_default();
+                held.release(|bytes| self.pass_on(child, bytes))?;
+                encode(&self.outlet.send(&FromAgent::Ended { child, status: 0, peak_rss_bytes: 0 })?)
+            }
+            Question::Rings { connections } => encode(&uring::probe_rings(&connections)?),
+            Question::Datagram { to } => encode(&to.into_iter().filter_map(|to| datagram_bytes(to).ok()).min()),
             Question::Reserve { wanted, datagrams } => {
                 let port = ports::reserve(wanted, datagrams)?;
                 let address = port.address;
@@ -264,25 +278,25 @@ impl Agent {
         if self.leaves.load(Ordering::Relaxed) {
             return Err(io::Error::other("the agent is ending"));
         }
-        let (process, socket) = child::start(child::NODE)?;
+        let failed = |why| io::Error::other(format!("cannot start a process: {why}"));
+        let (process, socket) = child::start(child::NODE).map_err(failed)?;
         let id = process.id();
         let process = Arc::new(Mutex::new(process));
         let running =
             Running { process: Arc::clone(&process), socket: Arc::new(socket.try_clone()?), peak_rss_bytes: 0 };
         self.children.lock().insert(number, running);
-        let agent = Arc::clone(self);
-        thread::Builder::new().name("relay".into()).spawn(move || agent.relay(number, socket, &process))?;
+        let (agent, held) = (Arc::clone(self), Arc::clone(self.point.lock().held.entry(number).or_default()));
+        thread::Builder::new().name("relay".into()).spawn(move || agent.relay(number, &socket, &held, &process))?;
         Ok(id)
     }
 
+    fn pass_on(&self, child: u32, bytes: &[u8]) -> io::Result<()> {
+        self.outlet.send(&FromAgent::Bytes { child, bytes: bytes.into() })
+    }
+
     /// Passes on a child's messages until its end.
-    fn relay(&self, child: u32, mut socket: UnixStream, process: &Mutex<Child>) {
-        let mut buffer = vec![0; 64 << 10];
-        while let Ok(count @ 1..) = socket.read(&mut buffer) {
-            if self.outlet.send(&FromAgent::Bytes { child, bytes: buffer[..count].into() }).is_err() {
-                return;
-            }
-        }
+    fn relay(&self, child: u32, socket: &UnixStream, held: &Held, process: &Mutex<Child>) {
+        relay(socket, held, |bytes| self.pass_on(child, bytes));
         let status = loop {
             match process.lock().try_wait() {
                 Ok(None) => {}
@@ -302,7 +316,7 @@ impl Running {
     fn signal(&mut self, signal: i32) {
         let process = self.process.lock();
         if signal == Signal::KILL.as_raw() {
-            self.peak_rss_bytes = host::peak_rss_bytes_of(process.id());
+            self.peak_rss_bytes = self.peak_rss_bytes.max(host::peak_rss_bytes_of(process.id()));
         }
         if let Some(signal) = Signal::from_named_raw(signal) {
             let _ = kill_process(Pid::from_child(&process), signal);

@@ -3,6 +3,9 @@
 use quorumbench_protocols::Nanos;
 use quorumbench_transports::Clock;
 
+/// Error of a clock from which faults and `--check` are noticeably less exact.
+pub(crate) const LOOSE_NS: u64 = 5_000_000;
+
 /// Offset of another host's monotonic clock from this one's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Offset {
@@ -33,6 +36,11 @@ impl Offset {
     /// Returns the other host's time at `ours`.
     pub(super) fn theirs(self, ours: u64) -> u64 {
         ours.wrapping_add_signed(self.ns)
+    }
+
+    /// Returns this host's time at `theirs`.
+    pub(super) fn ours(self, theirs: u64) -> u64 {
+        theirs.wrapping_add_signed(self.ns.wrapping_neg())
     }
 
     /// Returns the largest error of times that were converted with this offset, until `later` was estimated. Clocks drift
@@ -76,6 +84,7 @@ mod tests {
         let reading = Reading { sent: Nanos(1_000_000), theirs: Nanos(5_000), received: Nanos(1_000_100) };
         let offset = Offset::estimate([reading]).expect("a sample");
         assert_eq!((offset.theirs(1_000_050), offset.bound_ns), (5_000, 50));
+        assert_eq!(offset.ours(5_000), 1_000_050);
     }
 
     #[test]

@@ -91,8 +91,22 @@ impl Connection {
     }
 
     fn ask_and_time<T: DeserializeOwned>(&self, question: Question) -> io::Result<(T, Nanos)> {
+        self.answer(self.ask_ahead(question))
+    }
+
+    /// Asks the agent without waiting. Returns the number for [`answer`](Self::answer).
+    pub(super) fn ask_ahead(&self, question: Question) -> u32 {
         let number = self.shared.next();
         let _ = self.outlet.send(&ToAgent::Ask { number, question });
+        number
+    }
+
+    pub(super) fn has_answered(&self, number: u32) -> bool {
+        self.shared.lock().answers.contains_key(&number)
+    }
+
+    /// Waits for the answer to a question, and returns it with the time of its arrival.
+    pub(super) fn answer<T: DeserializeOwned>(&self, number: u32) -> io::Result<(T, Nanos)> {
         let (answer, at) = self.wait_for(|state| state.answers.remove(&number))?;
         let answer = answer.map_err(io::Error::other)?;
         Ok((postcard::from_bytes(&answer).map_err(io::Error::other)?, at))
@@ -147,16 +161,28 @@ impl Connection {
         Ok(Offset::estimate(readings.map_err(|why| self.error(why))?).expect("there were questions"))
     }
 
-    /// Starts a process for a node on the host. Returns it with a socket that behaves as the node's own.
+    /// Starts a process for a node on the host, without waiting for the agent. Returns it with a socket that behaves as the
+    /// node's own, and closes if the process cannot start.
     pub(super) fn start(self: &Arc<Self>) -> io::Result<(RemoteChild, UnixStream)> {
-        let (ours, relayed) = UnixStream::pair()?;
-        let child = self.shared.next();
-        let state = RelayedChild { socket: Arc::new(relayed.try_clone()?), ended: None };
-        self.shared.lock().children.insert(child, state);
-        let process = self.ask_unnamed(Question::Start { child })?;
+        let (child, ours, relayed) = self.open(|child| Question::Start { child })?;
         let outlet = self.outlet.clone();
         thread::Builder::new().name("relay".into()).spawn(move || relay(child, relayed, &outlet))?;
-        Ok((RemoteChild { connection: Arc::clone(self), child, process }, ours))
+        Ok((RemoteChild { connection: Arc::clone(self), child, started: None }, ours))
+    }
+
+    /// Asks a question about a new child, under that child's number. Returns the number, the socket at which the child's bytes
+    /// arrive, and its other end.
+    fn open(&self, question: impl FnOnce(u32) -> Question) -> io::Result<(u32, UnixStream, UnixStream)> {
+        let (ours, relayed) = UnixStream::pair()?;
+        let child = self.shared.next();
+        let mut state = self.shared.lock();
+        if let Some((_, why)) = &state.lost {
+            return Err(io::Error::other(why.clone()));
+        }
+        state.children.insert(child, RelayedChild { socket: Arc::new(relayed.try_clone()?), ended: None });
+        drop(state);
+        let _ = self.outlet.send(&ToAgent::Ask { number: child, question: question(child) });
+        Ok((child, ours, relayed))
     }
 }
 
@@ -223,6 +249,9 @@ impl Shared {
         match message {
             FromAgent::Hello(_) | FromAgent::Answer { number: HEARTBEAT, .. } => {}
             FromAgent::Answer { number, answer } => {
+                if let Some(child) = self.lock().children.get(&number).filter(|_| answer.is_err()) {
+                    let _ = child.socket.shutdown(Shutdown::Both);
+                }
                 self.lock().answers.insert(number, (answer, arrived));
                 self.changed.notify_all();
             }
@@ -247,13 +276,19 @@ impl Shared {
 pub(crate) struct RemoteChild {
     connection: Arc<Connection>,
     child: u32,
-    process: u32,
+    /// The process id on its host, or the reason why it did not start; `None` until the agent's answer is taken.
+    started: Option<Result<u32, String>>,
 }
 
 impl RemoteChild {
-    /// Returns the process id on its host.
+    /// Returns the process id on its host, once the process has been waited for.
     pub(crate) fn id(&self) -> u32 {
-        self.process
+        self.started.clone().and_then(Result::ok).unwrap_or_default()
+    }
+
+    /// Returns the means to get the messages that the agent holds back.
+    pub(crate) fn held(&self) -> HeldMessages {
+        HeldMessages { connection: Arc::clone(&self.connection), of: self.child }
     }
 
     /// Sends a signal, unless the process has ended.
@@ -266,7 +301,9 @@ impl RemoteChild {
     }
 
     /// Waits for the end of the process. Returns its exit status and its peak memory in bytes.
-    pub(crate) fn wait(&self) -> io::Result<(ExitStatus, u64)> {
+    pub(crate) fn wait(&mut self) -> io::Result<(ExitStatus, u64)> {
+        let answer = || self.connection.answer(self.child).map(|(id, _)| id).map_err(|why| why.to_string());
+        self.started.get_or_insert_with(answer).clone().map_err(io::Error::other)?;
         self.connection.wait_for(|state| state.children.get(&self.child)?.ended)
     }
 }
@@ -275,5 +312,23 @@ impl Drop for RemoteChild {
     fn drop(&mut self) {
         self.signal(Signal::KILL);
         self.connection.shared.lock().children.remove(&self.child);
+    }
+}
+
+/// The messages of a node's process that its agent holds until the point is over.
+#[derive(Debug)]
+pub(crate) struct HeldMessages {
+    connection: Arc<Connection>,
+    of: u32,
+}
+
+impl HeldMessages {
+    /// Has the agent send the messages, which `read` reads to their end.
+    pub(crate) fn fetch(self, read: impl FnOnce(Inlet)) -> io::Result<()> {
+        let (child, socket, _) = self.connection.open(|child| Question::Held { of: self.of, child })?;
+        read(Inlet::new(socket));
+        let answer = self.connection.answer(child);
+        self.connection.shared.lock().children.remove(&child);
+        answer.map(|((), _)| ()).map_err(|why| self.connection.error(why))
     }
 }

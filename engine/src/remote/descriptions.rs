@@ -5,29 +5,64 @@ use std::collections::BTreeMap;
 use quorumbench_transports::socket;
 use serde_json::{Value as Json, json};
 
+use super::places::Roles;
 use super::{Host, Hosts, in_parallel};
 use crate::spec::Point;
 use crate::text::json_text;
 
+/// Names of the roles, as in a file of hosts.
+const REPLICAS: &str = "replicas";
+const CLIENTS: &str = "clients";
+
 impl Hosts {
     /// Describes the hosts for the manifest, in their order.
     pub(crate) fn descriptions(&self) -> Vec<Json> {
-        let describe = |host: &Host| {
-            let offset = host.connection.offset().ok();
+        let roles = self.roles.lock().clone();
+        let describe = |&index: &usize| {
+            let host = &self.all[index];
+            let roles = roles.iter().flat_map(|roles| [(REPLICAS, &roles.replicas), (CLIENTS, &roles.clients)]);
+            let roles: Vec<_> = roles.filter(|(_, hosts)| hosts.contains(&index)).map(|(role, _)| role).collect();
             json!({
                 "name": host.connection.name(),
                 "address": host.address.to_string(),
+                "for": roles,
                 "host": description(host),
-                "clock_error_ns": offset.map(|offset| offset.bound_ns),
+                "clock_error_ns": host.connection.offset().ok().map(|offset| offset.bound_ns),
             })
         };
-        in_parallel(&self.all, describe)
+        in_parallel(&(0..self.all.len()).collect::<Vec<_>>(), describe)
+    }
+
+    /// Gives the hosts the roles that a manifest of as many hosts has stored.
+    pub(crate) fn restore_roles(&self, manifest: &Json) {
+        let Some(stored) = manifest["hosts"].as_array().filter(|stored| stored.len() == self.all.len()) else { return };
+        let [replicas, clients] = [REPLICAS, CLIENTS].map(|role| {
+            let has_role = |host: &usize| stored[*host]["for"].as_array().is_some_and(|all| all.contains(&role.into()));
+            (0..stored.len()).filter(has_role).collect()
+        });
+        self.restore(Roles { replicas, clients });
     }
 
     /// Describes all hosts as one: a property in which they differ lists each value with the number of hosts that have it.
+    /// Once they have roles, it adds these, and what depends on the hosts' order, which is that of [`Roles::in_order`].
     pub(crate) fn description(&self) -> Json {
-        let mut description = merged(&self.all.iter().map(description).collect::<Vec<_>>());
+        let each: Vec<Json> = self.all.iter().map(description).collect();
+        let mut description = merged(&each);
         description["hosts"] = self.all.len().into();
+        let Some(roles) = self.roles.lock().clone() else { return description };
+        let order = roles.in_order();
+        description["roles"] = roles.text().into();
+        description["names"] = order.iter().map(|&host| self.all[host].connection.name()).collect();
+        let processor = |&host: &usize| format!("{} with {} cores", json_text(&each[host]["cpu"]), each[host]["cores"]);
+        let processors: Vec<String> = order.iter().map(processor).collect();
+        if processors.iter().any(|other| *other != processors[0]) {
+            description["processors"] = processors.join(", ").into();
+        }
+        let round_trip = |(hosts, &ns): (&[usize; 2], &u64)| {
+            let [one, other] = hosts.map(|host| order.iter().position(|&each| each == host).map(|at| at + 1));
+            Some((format!("{}-{}", one.min(other)?, one.max(other)?), ns.into()))
+        };
+        description["round_trips_ns"] = Json::Object(self.round_trips.lock().iter().filter_map(round_trip).collect());
         description
     }
 

@@ -102,15 +102,15 @@ pub(super) fn repeat<T>(mut round_trip: impl FnMut() -> io::Result<T>) -> io::Re
     counts.map(|_| round_trip()).collect()
 }
 
-/// Returns the median time of several round trips.
-fn median_ns(mut round_trip: impl FnMut(&mut [u8]) -> io::Result<()>) -> io::Result<u64> {
+/// Times several round trips.
+fn round_trips(mut round_trip: impl FnMut(&mut [u8]) -> io::Result<()>) -> io::Result<Link> {
     let mut times = repeat(|| {
         let began = Instant::now();
         round_trip(&mut [7; MESSAGE])?;
         Ok(began.elapsed().as_nanos() as u64)
     })?;
     times.sort_unstable();
-    Ok(times[times.len() / 2])
+    Ok(Link { round_trip_ns: times[times.len() / 2], shortest_ns: times[0], bytes_per_s: None })
 }
 
 /// Measures the link to an [`Echo`]: its round trip, and if asked the throughput of TCP.
@@ -119,11 +119,11 @@ pub(super) fn measure(to: SocketAddr, datagrams: bool, throughput: bool) -> io::
         return measure_datagrams(to);
     }
     let mut stream = connect(to, ECHO)?;
-    let round_trip_ns = median_ns(|message| {
+    let link = round_trips(|message| {
         stream.write_all(message)?;
         stream.read_exact(message)
     })?;
-    Ok(Link { round_trip_ns, bytes_per_s: throughput.then(|| bytes_per_s(to)).transpose()? })
+    Ok(Link { bytes_per_s: throughput.then(|| bytes_per_s(to)).transpose()?, ..link })
 }
 
 fn bytes_per_s(to: SocketAddr) -> io::Result<f64> {
@@ -146,13 +146,12 @@ fn measure_datagrams(to: SocketAddr) -> io::Result<Link> {
         socket.send(message)?;
         Ok(retry_on_intr(|| recv(&socket, &mut *message, RecvFlags::empty()))?)
     };
-    let round_trip_ns = median_ns(|message| {
+    round_trips(|message| {
         // A single datagram may be lost without a cause.
         let answered =
             (0..DATAGRAMS).map(|_| send(message)).find(|answer| !matches!(answer, Err(error) if is_late(error)));
         answered.unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into())).map_err(|error| unreachable(&error)).map(drop)
-    })?;
-    Ok(Link { round_trip_ns, bytes_per_s: None })
+    })
 }
 
 fn is_late(error: &io::Error) -> bool {

@@ -8,14 +8,14 @@ use std::path::PathBuf;
 
 use serde_json::Value as Json;
 
+use super::clock::LOOSE_NS;
+use super::descriptions::description;
 use super::message::{Link, Question};
-use super::{Host, Hosts, HostsError, description, in_parallel};
+use super::{Host, Hosts, HostsError, in_parallel};
 use crate::host::doctor::{Finding, OTHER_FOLDER, Touches};
 use crate::spec::{Point, TransportName};
 use crate::text::{joined, json_text, thousands, time_text};
 
-/// Error of a clock from which faults and `--check` are noticeably less exact.
-const LOOSE_NS: u64 = 5_000_000;
 /// Round trip from which hosts are hardly in one data centre.
 const FAR_NS: u64 = 2_000_000;
 /// Throughput of a network of one gigabit a second, with some room.
@@ -96,7 +96,7 @@ impl Hosts {
         let links = self.measure_links(point, true);
         let is_blocked = links.is_err();
         let links = match links {
-            Ok(links) => links.iter().map(|(hosts, link)| judge_link(hosts, link)).collect(),
+            Ok(links) => links.iter().map(|(hosts, link)| judge_link(hosts.map(|host| names[host]), link)).collect(),
             Err(HostsError(blocked)) => blocked
                 .into_iter()
                 .map(|why| Finding::warn("hosts.link", why).costs("a run over these hosts cannot begin"))
@@ -121,50 +121,16 @@ impl Hosts {
         }
     }
 
-    /// Describes the hosts of `point` in a line: which run replicas and clients, and what lies between them.
+    /// Measures the round trip from each host to each other one that nodes of `point` use. Hosts are given by their indices.
     ///
     /// # Errors
     /// [`HostsError`] with each link that is blocked.
-    pub(crate) fn overview(&self, point: &Point) -> Result<String, HostsError> {
-        let places = self.places(point);
-        let (replicas, clients) = places.split_at(point.cluster.replicas);
-        let names = |places: &[usize]| {
-            let hosts = (0..self.all.len()).filter(|host| places.contains(host));
-            hosts.map(|host| self.all[host].connection.name()).collect::<Vec<_>>().join(" ")
-        };
-        let mut line = if replicas.iter().any(|host| clients.contains(host)) {
-            format!("hosts: {}; replicas and clients share some, so they take each other's cores", names(&places))
-        } else {
-            format!("hosts: {} (replicas), {} (clients)", names(replicas), names(clients))
-        };
-        let with_replicas = (0..self.all.len()).filter(|host| replicas.contains(host)).count();
-        if with_replicas < replicas.len() {
-            let _ = write!(line, "; {} replicas share {with_replicas} of them", replicas.len());
-        }
-        let idle: Vec<usize> = (0..self.all.len()).filter(|host| !places.contains(host)).collect();
-        if !idle.is_empty() {
-            let _ = write!(line, "; {} not used", names(&idle));
-        }
-        let links = self.links(point)?;
-        let times = || links.iter().map(|(_, link)| link.round_trip_ns as f64);
-        if let (Some(least), Some(most)) = (times().reduce(f64::min), times().reduce(f64::max)) {
-            let _ = write!(line, "; round trips {} to {}", time_text(least), time_text(most));
-        }
-        let bounds = in_parallel(&self.all, |host| host.connection.offset().map_or(0, |offset| offset.bound_ns));
-        let bound = bounds.into_iter().max().unwrap_or_default();
-        let _ = write!(line, "; clocks known to within {}", time_text(bound as f64));
-        Ok(line)
-    }
-
-    /// Measures the round trip from each host to each other one that nodes of `point` use.
-    ///
-    /// # Errors
-    /// [`HostsError`] with each link that is blocked.
-    pub(crate) fn links(&self, point: &Point) -> Result<Vec<(String, Link)>, HostsError> {
+    pub(super) fn links(&self, point: &Point) -> Result<Vec<([usize; 2], Link)>, HostsError> {
+        self.check_families(point)?;
         self.measure_links(point, false)
     }
 
-    fn measure_links(&self, point: &Point, throughput: bool) -> Result<Vec<(String, Link)>, HostsError> {
+    fn measure_links(&self, point: &Point, throughput: bool) -> Result<Vec<([usize; 2], Link)>, HostsError> {
         let places = self.places(point);
         let replicas = &places[..point.cluster.replicas];
         let datagrams = point.cluster.transport == TransportName::Quic;
@@ -192,7 +158,7 @@ impl Hosts {
         for (from, to, id, address, link) in tried {
             let [source, target] = [from, to].map(|host| self.all[host].connection.name());
             match link {
-                Ok(link) => links.push((format!("{source} to {target}"), link)),
+                Ok(link) => links.push(([from, to], link)),
                 Err(_) if source != target && self.all[from].has(address.ip()) => {
                     let why = self.one_address(address.ip());
                     failed.extend((!failed.contains(&why)).then_some(why));
@@ -229,8 +195,8 @@ impl Host {
     }
 }
 
-fn judge_link(hosts: &str, link: &Link) -> Finding {
-    let mut what = format!("{hosts}: round trip {}", time_text(link.round_trip_ns as f64));
+fn judge_link([from, to]: [&str; 2], link: &Link) -> Finding {
+    let mut what = format!("{from} to {to}: round trip {}", time_text(link.round_trip_ns as f64));
     if let Some(bytes_per_s) = link.bytes_per_s {
         let _ = write!(what, ", {} MB/s over one connection", thousands(bytes_per_s / 1e6));
     }

@@ -65,6 +65,12 @@ pub(super) enum Question {
     OwnName,
     /// Starts a child process of this number that will run a node: its id, a `u32`.
     Start { child: u32 },
+    /// Sends the messages that were held of the child `of`, as the bytes of `child`, and ends that.
+    Held { of: u32, child: u32 },
+    /// Tries to have rings of `io_uring` for so many connections each.
+    Rings { connections: Vec<usize> },
+    /// The largest datagram that the routes to all these addresses take: `Option<usize>`.
+    Datagram { to: Vec<IpAddr> },
     /// Reserves a port until [`Question::Release`], any for port 0: `SocketAddr`.
     Reserve { wanted: SocketAddr, datagrams: bool },
     /// Creates a folder for logs below this one, until [`Question::Release`]: `PathBuf`.
@@ -92,6 +98,8 @@ pub(super) enum Question {
 pub(crate) struct Link {
     /// Median round trip of a small message.
     pub(super) round_trip_ns: u64,
+    /// The shortest one, which hardly depends on how busy the hosts are.
+    pub(super) shortest_ns: u64,
     /// Bytes per second of one TCP connection; `None` over UDP, and unless it was asked for.
     pub(super) bytes_per_s: Option<f64>,
 }

@@ -9,12 +9,12 @@
 //!
 //! An agent ends with its connection, and takes along the processes, ports and files of its host.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::iter;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::thread;
 
 use parking_lot::{Condvar, Mutex};
@@ -22,6 +22,7 @@ use parking_lot::{Condvar, Mutex};
 use crate::host::disk::Disk;
 use crate::spec::{Placement, Point};
 
+mod abilities;
 mod address;
 mod agent;
 mod clock;
@@ -35,20 +36,24 @@ mod message;
 mod names;
 mod observer;
 mod obstacle;
+mod overview;
 mod places;
 mod point;
 mod reach;
+mod relay;
+mod route;
 mod shell;
 
 pub use agent::host;
+pub(crate) use clock::LOOSE_NS;
 use connection::Connection;
-pub(crate) use connection::RemoteChild;
-use descriptions::description;
+pub(crate) use connection::{HeldMessages, RemoteChild};
 use list::{HERE, HostEntry, HostRole};
 pub use list::{HostList, HostListError};
 pub(crate) use list::{pass_to_children, passed_to_children};
 use message::Question;
-pub(crate) use point::{HostsReport, PointHosts};
+use places::Roles;
+pub(crate) use point::{HostsReport, PointHosts, Stamp};
 use shell::Program;
 
 /// The hosts of a run, with a connection to the agent on each.
@@ -56,6 +61,11 @@ use shell::Program;
 pub struct Hosts {
     all: Vec<Host>,
     list: HostList,
+    /// Roles of the hosts, once there are points to run.
+    roles: Mutex<Option<Roles>>,
+    /// Shortest round trip between two hosts, by their indices, of the links that were tried.
+    round_trips: Mutex<BTreeMap<[usize; 2], u64>>,
+    datagram_bytes: OnceLock<Option<usize>>,
     /// Folders in which agents had logs.
     logged: Mutex<BTreeSet<PathBuf>>,
     /// Set while a point runs: ports, logs and observed windows are those of one point.
@@ -136,7 +146,16 @@ impl Hosts {
         for host in all.iter_mut().filter(|host| host.connection.name() == HERE && host.address.is_loopback()) {
             host.address = own.unwrap_or(host.address);
         }
-        Ok(Self { all, list: list.clone(), logged: Mutex::default(), in_use: false.into(), released: Condvar::new() })
+        Ok(Self {
+            all,
+            list: list.clone(),
+            roles: Mutex::default(),
+            round_trips: Mutex::default(),
+            datagram_bytes: OnceLock::new(),
+            logged: Mutex::default(),
+            in_use: false.into(),
+            released: Condvar::new(),
+        })
     }
 
     /// Waits until no other point runs on these hosts.

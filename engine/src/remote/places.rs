@@ -1,16 +1,118 @@
 //! The host that each node of a point runs on.
+//!
+//! Points that are compared must not differ in the way from a client to its replica. So the hosts get their roles once, for
+//! all points of a run, and no first leader runs beside a client unless there is only one host.
+
+use std::fmt::Write as _;
 
 use super::Hosts;
 use super::list::{HostList, HostRole};
 use crate::spec::Point;
 
-impl Hosts {
+/// The hosts for replicas and for clients, by their indices. Where hosts are too few, one has both roles.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Roles {
+    pub(super) replicas: Vec<usize>,
+    pub(super) clients: Vec<usize>,
+}
+
+impl Roles {
+    /// Assigns the roles for these points, to hosts of which some may be `reserved` for one.
+    ///
+    /// The largest cluster has a host for each replica, and the clients have the rest. If none is left, they share the host of
+    /// the replica that they talk to in the fewest points.
+    fn of(reserved: &[Option<HostRole>], points: &[Point]) -> Self {
+        let hosts = |fits: &dyn Fn(Option<HostRole>) -> bool| -> Vec<usize> {
+            (0..reserved.len()).filter(|&host| fits(reserved[host])).collect()
+        };
+        let mut replicas = hosts(&|role| role != Some(HostRole::Clients));
+        let clients = hosts(&|role| role == Some(HostRole::Clients));
+        if !clients.is_empty() {
+            return Self { replicas, clients };
+        }
+        let free = hosts(&|role| role.is_none());
+        let needed = points.iter().map(|point| hosts_needed(point, replicas.len())).max().unwrap_or(1);
+        let clients = free[free.len().saturating_sub(replicas.len() - needed)..].to_vec();
+        if !clients.is_empty() {
+            replicas.retain(|host| !clients.contains(host));
+            return Self { replicas, clients };
+        }
+        let talked_to = |host: &usize| points.iter().filter(|point| point.is_contact(*host)).count();
+        let shared = free.into_iter().rev().min_by_key(talked_to);
+        Self { replicas, clients: vec![shared.expect("not all hosts are reserved for replicas")] }
+    }
+
     /// Returns the index of the host for each node of `point`, replicas first.
     ///
-    /// Each replica has a host of its own as far as there are enough. Clients have the hosts that are left, or share all of
-    /// them with the replicas if none is.
+    /// Replicas take their hosts in order, and clients take theirs in turn. A first leader that would run beside clients
+    /// changes places with another replica. Where replicas share hosts, the leader's is the last to get one more.
+    fn places(&self, point: &Point) -> Vec<usize> {
+        let leader = point.first_leader(0).unwrap_or_default();
+        let own = self.replicas[leader % self.replicas.len()];
+        let apart = self.replicas.iter().copied().rfind(|host| !self.clients.contains(host));
+        let of_leader = apart.filter(|_| self.clients.contains(&own)).unwrap_or(own);
+        let mut places = vec![of_leader];
+        for id in (0..point.cluster.replicas).filter(|&id| id != leader) {
+            let rank = |host: &usize| {
+                let taken = places.iter().filter(|&place| place == host).count();
+                (taken, self.replicas.get(id) != Some(host), *host == of_leader, self.clients.contains(host))
+            };
+            places.extend(self.replicas.iter().copied().min_by_key(rank));
+        }
+        places[..=leader].rotate_left(1);
+        places.extend(self.clients.iter().cycle().take(point.load.clients));
+        places
+    }
+
+    /// Returns all hosts with a role: those for replicas, and then those for clients alone.
+    pub(super) fn in_order(&self) -> Vec<usize> {
+        let for_clients = self.clients.iter().filter(|host| !self.replicas.contains(host));
+        self.replicas.iter().chain(for_clients).copied().collect()
+    }
+
+    /// Describes the roles without naming the hosts.
+    pub(super) fn text(&self) -> String {
+        let replicas = self.replicas.len();
+        match self.replicas.iter().position(|host| self.clients.contains(host)) {
+            Some(shared) => format!("{replicas} for replicas, with the clients on number {}", shared + 1),
+            None => format!("{replicas} for replicas, {} for clients", self.clients.len()),
+        }
+    }
+}
+
+/// Returns how many of so many hosts the replicas of a point take. Replicas that must share hosts anyway leave one to the
+/// clients, unless that would put all of them on one.
+fn hosts_needed(point: &Point, hosts: usize) -> usize {
+    let replicas = point.cluster.replicas;
+    if replicas <= hosts { replicas } else { (hosts - 1).max(2).min(hosts) }
+}
+
+impl Hosts {
+    /// Gives the hosts their roles for these points, and returns them. Earlier roles stay if they have room for the replicas.
+    pub(super) fn roles_for(&self, points: &[Point]) -> Roles {
+        let wanted = Roles::of(&self.list.reserved(), points);
+        let mut roles = self.roles.lock();
+        let kept = roles.take().filter(|roles| roles.replicas.len() >= wanted.replicas.len());
+        roles.insert(kept.unwrap_or(wanted)).clone()
+    }
+
+    /// Gives the hosts their roles for all points that will be compared with each other.
+    pub(crate) fn assign(&self, points: &[Point]) {
+        self.roles_for(points);
+    }
+
+    /// Gives the hosts the roles that an earlier part of the run had, unless the list reserves them for others.
+    pub(super) fn restore(&self, roles: Roles) {
+        let reserved = self.list.reserved();
+        let fit = |hosts: &[usize], other| !hosts.is_empty() && hosts.iter().all(|&host| reserved[host] != Some(other));
+        if fit(&roles.replicas, HostRole::Clients) && fit(&roles.clients, HostRole::Replicas) {
+            *self.roles.lock() = Some(roles);
+        }
+    }
+
+    /// Returns the index of the host for each node of `point`, replicas first.
     pub(super) fn places(&self, point: &Point) -> Vec<usize> {
-        places(&self.all.iter().map(|host| host.role).collect::<Vec<_>>(), point.cluster.replicas, point.load.clients)
+        self.roles_for(std::slice::from_ref(point)).places(point)
     }
 
     /// Returns the number of hosts that replicas may run on.
@@ -20,43 +122,108 @@ impl Hosts {
 }
 
 impl HostList {
-    /// Says which host each node of a point runs on, without connecting.
-    pub(crate) fn placement_text(&self, point: &Point) -> String {
-        let roles: Vec<_> = self.hosts.iter().map(|host| host.role).collect();
-        let places = places(&roles, point.cluster.replicas, point.load.clients);
-        let names: Vec<&str> = places.iter().map(|&host| self.hosts[host].name.as_str()).collect();
-        let (replicas, clients) = names.split_at(point.cluster.replicas);
-        format!("replicas on {}; clients on {}", replicas.join(", "), clients.join(", "))
+    fn reserved(&self) -> Vec<Option<HostRole>> {
+        self.hosts.iter().map(|host| host.role).collect()
     }
-}
 
-/// Returns the index of the host for each node, replicas first.
-fn places(roles: &[Option<HostRole>], replicas: usize, clients: usize) -> Vec<usize> {
-    let hosts = |fits: &dyn Fn(usize) -> bool| (0..roles.len()).filter(|&host| fits(host)).collect::<Vec<_>>();
-    let for_replicas = hosts(&|host| roles[host] != Some(HostRole::Clients));
-    let with_replica = &for_replicas[..replicas.min(for_replicas.len())];
-    let reserved = hosts(&|host| roles[host] == Some(HostRole::Clients));
-    let left = hosts(&|host| roles[host].is_none() && !with_replica.contains(&host));
-    let shared = hosts(&|host| roles[host].is_none());
-    let for_clients = [reserved, left, shared, for_replicas.clone()].into_iter().find(|hosts| !hosts.is_empty());
-    let for_clients = for_clients.expect("there is a host");
-    let in_turn = |hosts: &[usize], count| hosts.iter().copied().cycle().take(count).collect::<Vec<_>>();
-    [in_turn(&for_replicas, replicas), in_turn(&for_clients, clients)].concat()
+    /// Says for each of `points` which host each node runs on, without connecting. The roles are those for `all` points.
+    pub(crate) fn placement_texts(&self, points: &[Point], all: &[Point]) -> Vec<String> {
+        let roles = Roles::of(&self.reserved(), all);
+        let text = |point: &Point| {
+            let names: Vec<&str> = roles.places(point).iter().map(|&host| self.hosts[host].name.as_str()).collect();
+            let (replicas, clients) = names.split_at(point.cluster.replicas);
+            format!("replicas on {}; clients on {}", replicas.join(", "), clients.join(", "))
+        };
+        points.iter().map(text).collect()
+    }
+
+    /// Says which hosts run the replicas and the clients of any of these points, and which of them are shared.
+    pub(super) fn roles_text(&self, roles: &Roles, points: &[Point]) -> String {
+        let (mut replicas, mut clients, mut is_moved) = (Vec::new(), Vec::new(), false);
+        for point in points {
+            let mut places = roles.places(point);
+            let leader = point.first_leader(0).unwrap_or_default();
+            is_moved |= roles.replicas.get(leader).is_some_and(|&own| own != places[leader]);
+            clients.extend(places.split_off(point.cluster.replicas));
+            replicas.extend(places);
+        }
+        let names = |fits: &dyn Fn(&usize) -> bool| {
+            (0..self.hosts.len()).filter(fits).map(|host| self.hosts[host].name.as_str()).collect::<Vec<_>>().join(" ")
+        };
+        let [of_replicas, of_clients] = [&replicas, &clients].map(|hosts| names(&|host| hosts.contains(host)));
+        let mut text = format!("{of_replicas} (replicas), {of_clients} (clients)");
+        if clients.iter().any(|host| replicas.contains(host)) {
+            let _ = write!(text, "; no host is left for the clients, so they share one with a replica");
+        }
+        if is_moved {
+            let _ = write!(text, "; a leader that would run there changes places with another replica");
+        }
+        let most = points.iter().map(|point| point.cluster.replicas).max().unwrap_or_default();
+        if most > roles.replicas.len() {
+            let _ = write!(text, "; up to {most} replicas share {} of them", roles.replicas.len());
+        }
+        let idle = names(&|host| !replicas.contains(host) && !clients.contains(host));
+        if !idle.is_empty() {
+            let _ = write!(text, "; {idle} not used");
+        }
+        text
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::spec::Spec;
+
+    /// Returns the places of each point's nodes.
+    fn places(reserved: &[Option<HostRole>], set: &str) -> Vec<Vec<usize>> {
+        let set: Vec<String> = ["transport=tokio-tcp"].into_iter().chain(set.split(' ')).map(String::from).collect();
+        let points = Spec::parse("name = 'x'", "x.toml", &set).unwrap_or_else(|error| panic!("{error}")).points();
+        let roles = Roles::of(reserved, &points);
+        points.iter().map(|point| roles.places(point)).collect()
+    }
 
     #[test]
     fn replicas_have_hosts_of_their_own_if_there_are_enough() {
         let [clients, replicas] = [Some(HostRole::Clients), Some(HostRole::Replicas)];
-        assert_eq!(places(&[None; 4], 3, 2), [0, 1, 2, 3, 3]);
-        assert_eq!(places(&[None; 5], 3, 3), [0, 1, 2, 3, 4, 3], "clients take turns");
-        assert_eq!(places(&[None; 3], 3, 2), [0, 1, 2, 0, 1], "all share");
-        assert_eq!(places(&[None; 2], 3, 1), [0, 1, 0, 0]);
-        assert_eq!(places(&[clients, None, None], 3, 2), [1, 2, 1, 0, 0], "a reserved host has no replica");
-        assert_eq!(places(&[replicas, None, None], 1, 2), [0, 1, 2]);
-        assert_eq!(places(&[replicas, None], 2, 1), [0, 1, 1]);
+        assert_eq!(places(&[None; 4], "clients=2"), [[0, 1, 2, 3, 3]]);
+        assert_eq!(places(&[None; 5], "clients=3"), [[0, 1, 2, 3, 4, 3]], "clients take turns");
+        assert_eq!(places(&[None; 3], "clients=2"), [[0, 1, 2, 2, 2]], "all clients are beside one follower");
+        assert_eq!(places(&[None; 2], "clients=1"), [[0, 1, 1, 1]]);
+        assert_eq!(places(&[None], "clients=1"), [[0, 0, 0, 0]]);
+        assert_eq!(places(&[clients, None, None], "clients=2"), [[1, 2, 2, 0, 0]], "a reserved host has no replica");
+        assert_eq!(places(&[replicas, None, None], "replicas=1 clients=2"), [[0, 1, 2]]);
+        assert_eq!(places(&[None, None, None, replicas], "clients=1"), [[0, 1, 3, 2]]);
+        assert_eq!(places(&[None, replicas], "replicas=2"), [[1, 0, 0]]);
+    }
+
+    #[test]
+    fn clients_have_the_same_hosts_in_all_points_and_never_that_of_the_leader() {
+        let sweeps =
+            ["replicas=[1,3,4,5,7]", "leader=[0,1,2]", "protocol=[echo,star,raft,paxos]", "leader=2 replicas=[3,9]"];
+        for (hosts, sweep) in (2..10).flat_map(|hosts| sweeps.map(|sweep| (hosts, sweep))) {
+            let set: Vec<String> = sweep.split(' ').chain(["clients=3"]).map(String::from).collect();
+            let points = Spec::parse("name = 'x'", "x.toml", &set).expect("a config").points();
+            let roles = Roles::of(&vec![None; hosts], &points);
+            let of_clients = |point: &Point| roles.places(point).split_off(point.cluster.replicas);
+            for point in &points {
+                let of_leader = roles.places(point)[point.first_leader(0).expect("a leader")];
+                assert_eq!(of_clients(point), of_clients(&points[0]), "{hosts} hosts, {sweep}");
+                assert!(!of_clients(point).contains(&of_leader), "{hosts} hosts, {sweep}");
+            }
+        }
+    }
+
+    #[test]
+    fn clients_share_the_host_of_a_replica_that_they_do_not_talk_to() {
+        assert_eq!(places(&[None; 3], "leader=[0,2]"), [[0, 1, 2, 1]; 2]);
+        assert_eq!(places(&[None; 3], "entry=[leader,forward]"), [[0, 1, 2, 1]; 2]);
+        assert_eq!(places(&[None; 3], "leader=[0,1,2]"), [[0, 1, 2, 2], [0, 1, 2, 2], [0, 2, 1, 2]]);
+    }
+
+    #[test]
+    fn replicas_that_must_share_hosts_leave_one_to_the_clients_and_spare_the_leader() {
+        let expected = [vec![0, 1, 2, 3], vec![0, 1, 2, 1, 2, 3], vec![0, 1, 2, 1, 2, 0, 1, 3]];
+        assert_eq!(places(&[None; 4], "replicas=[3,5,7]"), expected);
     }
 }

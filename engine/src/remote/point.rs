@@ -9,7 +9,7 @@ use std::sync::Arc;
 use quorumbench_protocols::Nanos;
 use quorumbench_transports::Clock;
 
-use super::clock::Offset;
+use super::clock::{Offset, now};
 use super::message::Question;
 use super::{Host, Hosts, RemoteChild, connected, in_parallel};
 use crate::host::{CoreUse, Interference};
@@ -29,14 +29,29 @@ pub(crate) struct PointHosts {
 }
 
 /// Observations on the hosts of a point.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct HostsReport {
+    /// Index and name of each node's host, replicas first. Several hosts may be called `here`.
+    pub(crate) places: Vec<usize>,
+    pub(crate) names: Vec<String>,
     /// The worst interference of any host.
     pub(crate) interference: Option<Interference>,
     /// Cores of the machine that has fewest for each of its nodes, times the number of all nodes.
     pub(crate) cores: usize,
     /// Largest error between times of clients on different hosts; 0 if one host runs all clients.
+    pub(crate) client_clock_error_ns: u64,
+    /// Largest error of any host's clock, drift included.
     pub(crate) clock_error_ns: u64,
+    /// Size that datagrams reached on all connections; `None` unless the transport has datagrams.
+    pub(crate) datagram_bytes: Option<u16>,
+}
+
+/// A moment that a host has noted on its own clock.
+#[derive(Debug)]
+pub(crate) struct Stamp {
+    host: usize,
+    question: u32,
+    asked_at: Nanos,
 }
 
 impl PointHosts {
@@ -94,6 +109,10 @@ impl PointHosts {
         let hello = &self.host(node).connection.hello;
         let beside = |nodes: &[usize]| nodes.iter().filter(|&&place| self.machine(place) == hello.machine).count();
         *core = point.pinned(&hello.cores, beside(&self.places), beside(&self.places[..node]));
+        if point.cluster.transport == TransportName::Quic {
+            let mtu = &mut point.transport_options.mtu;
+            *mtu = self.hosts.datagram_bytes().map_or(*mtu, |most| most.min(*mtu));
+        }
         if let Some(logs) = &self.logs[self.places[node]] {
             point.storage.path = Some(logs.clone());
         }
@@ -112,6 +131,31 @@ impl PointHosts {
     /// Starts a node's process on its host.
     pub(crate) fn start(&self, node: usize) -> io::Result<(RemoteChild, UnixStream)> {
         self.host(node).connection.start()
+    }
+
+    /// Has a node's host note the time at which it has carried out all that it was told so far.
+    pub(crate) fn stamp(&self, node: usize) -> Stamp {
+        Stamp {
+            host: self.places[node],
+            asked_at: now(),
+            question: self.host(node).connection.ask_ahead(Question::Time),
+        }
+    }
+
+    pub(crate) fn has_arrived(&self, stamp: &Stamp) -> bool {
+        self.hosts.all[stamp.host].connection.has_answered(stamp.question)
+    }
+
+    /// Waits for a stamp, and returns its time on the run's clock. Whatever the clock's error, it follows its question.
+    pub(crate) fn time_of(&self, Stamp { host, question, asked_at }: Stamp, clock: Clock) -> io::Result<Nanos> {
+        let connection = &self.hosts.all[host].connection;
+        let (theirs, _): (Nanos, _) = connection.answer(question).or_else(|why| connection.check().and(Err(why)))?;
+        Ok(Nanos(self.offsets[host].ours(theirs.0).max(asked_at.0).saturating_sub(clock.epoch_ns())))
+    }
+
+    /// Returns how long a message to the furthest host of the point takes: half of the shortest round trip.
+    pub(crate) fn way_ns(&self) -> u64 {
+        self.places.iter().map(|&host| self.offsets[host].bound_ns).max().unwrap_or_default()
     }
 
     /// Returns how long a message to all hosts takes at most.
@@ -137,7 +181,7 @@ impl PointHosts {
     }
 
     /// Returns the observations of all hosts. `cpu_ns` has the CPU time of each node in the window.
-    pub(crate) fn report(&self, point: &Point, cpu_ns: &[u64]) -> io::Result<HostsReport> {
+    pub(crate) fn report(&self, point: &Point, cpu_ns: &[u64], datagram_bytes: Option<u16>) -> io::Result<HostsReport> {
         let hosts: Vec<usize> = (0..self.hosts.all.len()).filter(|host| self.places.contains(host)).collect();
         let of_host = in_parallel(&hosts, |&host| {
             let connection = &self.hosts.all[host].connection;
@@ -157,12 +201,20 @@ impl PointHosts {
         let errors =
             hosts.iter().zip(&of_host).filter(|(host, _)| with_clients.contains(host)).map(|(_, (_, error))| *error);
         let errors: Vec<u64> = errors.collect();
-        let clock_error_ns = if errors.len() < 2 { 0 } else { errors.iter().copied().max().unwrap_or_default() };
+        let client_clock_error_ns = if errors.len() < 2 { 0 } else { errors.iter().copied().max().unwrap_or_default() };
         let cores = hosts.iter().map(|&host| {
             let nodes = self.places.iter().filter(|&&place| self.machine(place) == self.machine(host)).count();
             self.hosts.all[host].connection.hello.cores.len() * self.places.len() / nodes
         });
-        Ok(HostsReport { interference, cores: cores.min().unwrap_or_default(), clock_error_ns })
+        Ok(HostsReport {
+            places: self.places.clone(),
+            names: (0..self.places.len()).map(|node| self.name(node).to_owned()).collect(),
+            interference,
+            cores: cores.min().unwrap_or_default(),
+            client_clock_error_ns,
+            datagram_bytes,
+            clock_error_ns: of_host.iter().map(|&(_, error)| error).max().unwrap_or_default(),
+        })
     }
 }
 

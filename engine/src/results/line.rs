@@ -1,4 +1,4 @@
-//! The stored line of a point with commands: its result, and what only runs with faults have.
+//! The stored line of a point with commands: its result, and what only runs with faults or over hosts have.
 
 use std::collections::BTreeSet;
 
@@ -13,13 +13,30 @@ use crate::measure::{BIN_NS, Effect, INTERVAL_NS, Recording, SLICE_NS, Timeline}
 #[schemars(rename = "PointResult")]
 pub(crate) struct PointLine<'a> {
     #[serde(flatten)]
-    result: &'a PointResult,
+    pub(super) result: &'a PointResult,
     /// The service after each of the `faults`, in their order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     effects: Vec<Effect>,
     /// Answers over time; absent without faults.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     timeline: Option<Steps>,
+    /// The hosts of the nodes; absent on one machine.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    hosts: Option<HostsLine>,
+}
+
+/// The hosts that a point ran on.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct HostsLine {
+    /// The name of each replica's host.
+    pub(crate) replicas: Vec<String>,
+    /// The name of each client's host.
+    pub(crate) clients: Vec<String>,
+    /// The largest error of any host's clock during the point, drift included. Response times do not depend on it.
+    pub(crate) clock_error_ns: u64,
+    /// The size that QUIC's datagrams reached on all connections; absent with other transports.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) datagram_bytes: Option<u16>,
 }
 
 /// Answers over the window, in steps of a second, and of 50 ms within two seconds of an event or of an outage's end.
@@ -34,12 +51,13 @@ pub(crate) struct Steps {
 }
 
 impl<'a> PointLine<'a> {
-    pub(super) fn of(result: &'a PointResult, recording: &Recording) -> Self {
+    pub(crate) fn of(result: &'a PointResult, recording: &Recording, hosts: Option<HostsLine>) -> Self {
         let timeline = recording.timeline.as_deref();
         Self {
             result,
             effects: timeline.map(|timeline| timeline.effects.clone()).unwrap_or_default(),
             timeline: timeline.map(|timeline| Steps::of(result, timeline)),
+            hosts,
         }
     }
 }

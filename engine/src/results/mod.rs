@@ -21,10 +21,10 @@ pub use detection::{DETECTION_SCHEMA, Detection, DetectionResult};
 pub use encode::{decode_histogram, encode_histogram};
 pub(crate) use encode::{log_head, log_line};
 pub use epidemic::{EPIDEMIC_SCHEMA, Epidemic, EpidemicResult, Newcomers, NodeLinks, Real, Spread, Theory};
-pub(crate) use line::{PointLine, Steps};
+pub(crate) use line::{HostsLine, PointLine, Steps};
 pub(crate) use machines::Machines;
 pub use percentiles::Percentiles;
-pub(crate) use point::{BUSY_MACHINE, axis_text, code_of, voiding_codes, voids, warnings_of};
+pub(crate) use point::{BUSY_MACHINE, REPLICA_BEHIND, axis_text, code_of, voiding_codes, voids, warnings_of};
 pub use point::{
     Cost, EventLine, FaultLine, Floor, Histograms, Leaders, Link, POINT_SCHEMA, Packets, PointResult, Polling, Storage,
 };

@@ -405,7 +405,7 @@ impl PointResult {
     }
 
     /// Returns true if other points cannot be judged by this one: its commands were late, it was overloaded, limited
-    /// by the generator, or on a machine that others kept busy.
+    /// by the generator, short of a replica, or on a machine that others kept busy.
     pub fn is_doubtful(&self) -> bool {
         self.warnings.iter().any(|warning| voids(warning))
     }
@@ -436,7 +436,8 @@ impl PointResult {
 
 /// Returns true if a warning makes its point unfit as a reference for others.
 pub(crate) fn voids(warning: &str) -> bool {
-    ["late", "overloaded", "no_majority", "generator_limited", "unanswered", BUSY_MACHINE].contains(&code_of(warning))
+    ["late", "overloaded", "no_majority", "generator_limited", "unanswered", BUSY_MACHINE, REPLICA_BEHIND]
+        .contains(&code_of(warning))
 }
 
 /// Returns the part of a warning before its colon.
@@ -456,6 +457,9 @@ pub(crate) fn voiding_codes(line: &Json) -> impl Iterator<Item = &str> {
 
 /// Code of the warning that other processes or machines took much of the cores' time.
 pub(crate) const BUSY_MACHINE: &str = "busy_machine";
+
+/// Code of the warning that a replica on another host was cut off, or nearly.
+pub(crate) const REPLICA_BEHIND: &str = "replica_behind";
 
 pub(crate) fn axis_text(axes: &Map<String, Json>, name: &str) -> String {
     axes.get(name).filter(|value| !value.is_null()).map(json_text).unwrap_or_default()

@@ -161,6 +161,19 @@ impl RunDir {
         recording: &Recording,
         ended: SystemTime,
     ) -> Result<(), StoreError> {
+        self.append_point(index, &PointLine::of(result, recording, None), label, recording, ended)
+    }
+
+    /// Appends like [`append`](Self::append), with all that the stored line has besides the result.
+    pub(crate) fn append_point(
+        &mut self,
+        index: usize,
+        stored: &PointLine<'_>,
+        label: &str,
+        recording: &Recording,
+        ended: SystemTime,
+    ) -> Result<(), StoreError> {
+        let result = stored.result;
         let began = self.since_start(ended).saturating_sub(Duration::from_nanos(result.window_ns));
         let (mut csv, mut hlog) = (String::new(), Vec::new());
         for (second, interval) in recording.intervals.iter().enumerate() {
@@ -176,9 +189,8 @@ impl RunDir {
         }
         let (intervals, latency) = (self.intervals.len, self.latency.len);
         let appended = self.intervals.append(csv.as_bytes());
-        let appended = appended
-            .and_then(|()| self.latency.append(&hlog))
-            .and_then(|()| self.points.append_line(&PointLine::of(result, recording)));
+        let appended =
+            appended.and_then(|()| self.latency.append(&hlog)).and_then(|()| self.points.append_line(stored));
         if appended.is_err() {
             self.intervals.cut_back(intervals);
             self.latency.cut_back(latency);

@@ -10,7 +10,7 @@ use std::time::{Instant, SystemTime};
 
 use clap::Args;
 
-use super::hosts::HostsArgs;
+use super::hosts::{HostsArgs, settle_tcp};
 use super::output::{draw, places_text, plan_text, show};
 use super::{Experiment, Finished, StoppedRun, notes};
 use crate::analysis::compare::cli::{FailOn, THRESHOLD, gate, metric, percent};
@@ -121,10 +121,14 @@ impl RunArgs {
             self.configs.push(QUICKSTART.into());
         }
         // All configs are read before the first is run: a typo in the last must not cost an hour.
-        let specs = self.specs().map_err(Failure::usage)?;
+        let mut specs = self.specs().map_err(Failure::usage)?;
         if self.dry_run {
             let width = terminal::line_width(io::stdout().is_terminal());
-            return Ok(print(&specs.iter().map(|spec| plan_text(spec, self.hosts.list(), width)).collect::<String>()));
+            if self.hosts.list().is_some() && specs.iter().any(Spec::lists_tcp) {
+                note("note: the hosts decide whether \"tcp\" is uring or tokio-tcp; this list shows what it is here");
+            }
+            let plan = |spec| plan_text(spec, &self.hosts.placement_texts(spec, &specs), width);
+            return Ok(print(&specs.iter().map(plan).collect::<String>()));
         }
         if let Some(conflict) = self.conflict(&specs) {
             return Err(Failure::usage(conflict));
@@ -134,7 +138,8 @@ impl RunArgs {
         // Until all hosts are connected, Ctrl-C ends this process at once, and so the connections. Interleaved builds are programs
         // of their own, and connect themselves.
         let connects = self.interleave.is_none() && self.resume.is_none();
-        let _hosts = if connects { self.hosts.connect(&specs, self.quiet)? } else { None };
+        let _hosts = if connects { self.hosts.connect(&specs, None, self.quiet)? } else { None };
+        settle_tcp(&mut specs);
         let interrupted = stop_on_signals()?;
         end_with_conductor()
             .map_err(|error| Failure::failed(format!("cannot end with the run that this one is part of: {error}")))?;
@@ -219,7 +224,7 @@ impl RunArgs {
             return show(&finished, run.spec(), self.slo.as_ref(), self.json);
         }
         self.hosts.check_placement(run.spec()).map_err(Failure::usage)?;
-        let _hosts = self.hosts.connect(std::slice::from_ref(run.spec()), self.quiet)?;
+        let _hosts = self.hosts.connect(std::slice::from_ref(run.spec()), Some(run.manifest()), self.quiet)?;
         let remedy = "begin a new run, or go on all the same with --across-hosts";
         check_origin(dir, &run.differences(), run.is_computed() || self.across_hosts, remedy)?;
         let finished = self.with_progress(metrics, interrupted, &|progress| Ok(run.resume(interrupted, progress)?))?;

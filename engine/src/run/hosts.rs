@@ -1,8 +1,7 @@
 //! Option `--hosts` of the commands that measure: connects to the hosts, and picks the points that can run there.
 
-use std::collections::BTreeMap;
-
 use clap::Args;
+use serde_json::Value as Json;
 
 use crate::cluster;
 use crate::host::doctor::cli::DoctorArgs;
@@ -68,35 +67,55 @@ impl HostsArgs {
         Err(format!("`cluster.placement` of {} {why}", spec.name()))
     }
 
-    /// Connects to the hosts, tries every link between them that a point of the configs needs, and tells of them unless
-    /// `quiet`. The connection lasts until the returned value is dropped.
-    pub(crate) fn connect(&self, specs: &[Spec], quiet: bool) -> Result<Option<Connected>, Failure> {
+    /// Says for each point of one of the configs where its nodes run; empty without the option.
+    pub(super) fn placement_texts(&self, spec: &Spec, all: &[Spec]) -> Vec<String> {
+        self.hosts.iter().flat_map(|list| list.placement_texts(&spec.points(), &compared(all))).collect()
+    }
+
+    /// Connects to the hosts, gives them their roles, tries every link between them that a point of the configs needs, and
+    /// tells of them unless `quiet`. A run that is resumed passes its `manifest`, and keeps the roles that it had. The
+    /// connection lasts until the returned value is dropped.
+    pub(crate) fn connect(
+        &self,
+        specs: &[Spec],
+        manifest: Option<&Json>,
+        quiet: bool,
+    ) -> Result<Option<Connected>, Failure> {
         let Some(list) = &self.hosts else { return Ok(None) };
         let connected = remote::connect_and_tell(list, quiet)?;
         let all = remote::connected().expect("they are connected");
         if !quiet {
             note(TESTING_LINKS);
         }
-        let mut lines = Vec::new();
-        for point in needing_most(specs) {
-            lines.push(all.overview(&point)?);
+        manifest.iter().for_each(|manifest| all.restore_roles(manifest));
+        all.assign(&compared(specs));
+        let line = all.overview(&specs.iter().flat_map(Spec::points).collect::<Vec<_>>())?;
+        if !quiet {
+            note(&line);
         }
-        lines.iter().filter(|_| !quiet).for_each(|line| note(line));
         Ok(Some(connected))
     }
 }
 
-/// Returns a point with the most replicas for each kind of sockets and each first port.
-fn needing_most(specs: &[Spec]) -> Vec<Point> {
-    let mut most = BTreeMap::new();
-    for point in specs.iter().flat_map(Spec::points) {
-        let kind = (point.cluster.transport == TransportName::Quic, point.cluster.base_port);
-        let replicas = |point: &Point| point.cluster.replicas;
-        if most.get(&kind).is_none_or(|other| replicas(other) < replicas(&point)) {
-            most.insert(kind, point);
-        }
+/// Replaces `tcp` in the configs by what the connected hosts allow, the same in all points. Returns whether any had it.
+pub(crate) fn settle_tcp(specs: &mut [Spec]) -> bool {
+    let Some(hosts) = remote::connected().filter(|_| specs.iter().any(Spec::lists_tcp)) else { return false };
+    let missing = hosts.missing_rings(&compared(specs));
+    for spec in specs.iter_mut().filter(|spec| spec.lists_tcp()) {
+        *spec = spec.with_rings(missing.is_none());
     }
-    most.into_values().collect()
+    let has_fallback =
+        specs.iter().flat_map(Spec::points).any(|point| point.cluster.transport == TransportName::TokioTcp);
+    if let Some(why) = missing.filter(|_| has_fallback) {
+        note(&format!("note: {why}, and is what `cluster.transport` \"tcp\" is on all hosts"));
+    }
+    true
+}
+
+/// Returns the points that decide the roles of the hosts. Those that `--point` leaves out count too, so that a point runs in
+/// the same places however it is started.
+fn compared(specs: &[Spec]) -> Vec<Point> {
+    specs.iter().flat_map(|spec| spec.whole().points()).filter(Point::fits_hosts).collect()
 }
 
 /// Command `quorumbench doctor`: examines this machine, or the hosts of `--hosts` and the links between them.

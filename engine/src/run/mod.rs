@@ -31,6 +31,7 @@ mod job;
 mod kinds;
 mod notes;
 mod output;
+mod placed;
 mod references;
 mod resume;
 mod settings;
@@ -69,6 +70,7 @@ pub fn run(
         // All points have the same congestion control.
         cluster::tcp_congestion(&points[0]).map_err(|source| RunError::Drive { label: String::new(), source })?;
     }
+    hosts_of(&points).iter().for_each(|hosts| hosts.assign(&points));
     let plan = plan(&points, spec);
     let watch = watch(&points, experiment.out);
     let manifest = manifest(experiment, plan.len(), &points, &watch);

@@ -2,7 +2,7 @@
 
 use quorumbench_transports::socket;
 
-use crate::spec::{Point, Spec};
+use crate::spec::{Placement, Point, Spec};
 
 /// Returns the notes for the manifest and the terminal, a line each.
 pub(crate) fn notes(spec: &Spec) -> Vec<String> {
@@ -11,7 +11,9 @@ pub(crate) fn notes(spec: &Spec) -> Vec<String> {
 
 /// Names the congestion control of TCP sockets if the usual one is not available.
 fn congestion(points: &[Point]) -> Option<String> {
-    let leaves_it = |point: &Point| point.transport_options.congestion == socket::AUTO;
+    let leaves_it = |point: &Point| {
+        point.transport_options.congestion == socket::AUTO && point.cluster.placement != Placement::Hosts
+    };
     if !points.iter().any(|point| point.cluster.transport.is_tcp() && leaves_it(point)) {
         return None;
     }

@@ -14,9 +14,9 @@ use crate::analysis::report::BadLine;
 use crate::analysis::report::cli::{report_in, write};
 use crate::analysis::summary::Summary;
 use crate::figures::Figure;
-use crate::remote::{self, HostList};
+use crate::remote;
 use crate::results::{RUN_SCHEMA, StoredRun};
-use crate::spec::{Placement, Spec};
+use crate::spec::Spec;
 use crate::text::console::{Failure, exit, note, print, say};
 use crate::text::terminal::{self, fill, visible, wrap};
 
@@ -139,8 +139,9 @@ fn conclude(finished: &Finished) -> u8 {
     0
 }
 
-/// Returns the list of points with the axes that tell them apart, wrapped at commas to `width` columns, and the whole config.
-pub(super) fn plan_text(spec: &Spec, hosts: Option<&HostList>, width: usize) -> String {
+/// Returns the list of points with the axes that tell them apart, wrapped at commas to `width` columns, each with its
+/// placement on hosts if it has one, and the whole config.
+pub(super) fn plan_text(spec: &Spec, placements: &[String], width: usize) -> String {
     let points = spec.points();
     let run = spec.run();
     let total =
@@ -153,8 +154,8 @@ pub(super) fn plan_text(spec: &Spec, hosts: Option<&HostList>, width: usize) -> 
         let mut axes = point.axes();
         axes.retain(|axis, _| varied.contains(&axis.as_str()) || ["protocol", "transport"].contains(&axis.as_str()));
         let _ = writeln!(text, "{number:3}  {}", object_text(&axes, width));
-        if let Some(hosts) = hosts.filter(|_| point.cluster.placement == Placement::Hosts) {
-            let _ = writeln!(text, "{}", wrap(&format!("     {}", hosts.placement_text(point)), width, "     "));
+        if let Some(placement) = placements.get(number - 1) {
+            let _ = writeln!(text, "{}", wrap(&format!("     {placement}"), width, "     "));
         }
     }
     let _ = writeln!(text, "\n{}", spec.to_toml());

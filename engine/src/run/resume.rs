@@ -52,6 +52,11 @@ impl StoppedRun {
         &self.spec
     }
 
+    /// Returns the manifest as it was when the run was opened.
+    pub(super) const fn manifest(&self) -> &Json {
+        &self.manifest
+    }
+
     /// Returns a line for each property in which this machine or build differs from those that began the run.
     pub fn differences(&self) -> Vec<String> {
         differences_to(&self.manifest, &described(&self.spec.points()))

@@ -6,7 +6,7 @@ use quorumbench_protocols::quorum::Quorums;
 
 use super::conflict::Conflict;
 use super::keys::{DELAY, ELECTION_TIMEOUT, LEADER, REPLICAS, RESEND, ROUND_TRIPS};
-use super::names::ProtocolName;
+use super::names::{EntryName, ProtocolName};
 use super::point::{FirstLeader, Point};
 use super::units::duration_text;
 
@@ -57,6 +57,30 @@ impl Point {
     /// Round-trip time between two nodes; replicas are numbered before clients.
     pub(crate) fn round_trip(&self, a: usize, b: usize, jitters: u32) -> Duration {
         [self.way(a, b), self.way(b, a)].iter().map(|way| way.delay + jitters * way.jitter).sum()
+    }
+
+    /// Returns the replica that a client sends its batches to, unless it finds the leader. Counts down from the last member,
+    /// because the first one leads by default.
+    pub(crate) fn entry_of(&self, client: usize) -> Option<usize> {
+        let members = self.voters() + self.cluster.observers;
+        (self.cluster.entry != EntryName::Leader).then(|| members - 1 - client % members)
+    }
+
+    /// Returns the replica that takes a client's commands while it answers; `None` where a leader does.
+    pub(crate) fn home_of(&self, client: usize) -> Option<usize> {
+        let protocol = self.cluster.protocol;
+        let homes = if protocol.merges() { self.cluster.replicas } else { self.cluster.proposers };
+        protocol.is_leaderless().then(|| client % homes)
+    }
+
+    /// Returns whether some client sends its batches to this replica, whichever leads.
+    pub(crate) fn is_entry(&self, replica: usize) -> bool {
+        (0..self.load.clients).any(|client| self.entry_of(client).or(self.home_of(client)) == Some(replica))
+    }
+
+    /// Returns whether clients talk to this replica from the start.
+    pub(crate) fn is_contact(&self, replica: usize) -> bool {
+        self.is_entry(replica) || self.cluster.protocol.has_leader() && self.first_leaders().any(|id| id == replica)
     }
 
     /// First leaders of all groups.

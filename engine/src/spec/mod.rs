@@ -94,6 +94,7 @@ mod resolved;
 mod schema;
 mod tune;
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use serde_json::{Map, Value as Json};
@@ -198,6 +199,17 @@ impl Spec {
         Self { chosen: Some(chosen), points, ..self }
     }
 
+    /// Returns the config with all its points, including those that [`only`](Self::only) left out.
+    pub(crate) fn whole(&self) -> Self {
+        if self.chosen.is_none() { self.clone() } else { self.expanded_anew() }
+    }
+
+    /// Returns the config with the points of its settings.
+    fn expanded_anew(&self) -> Self {
+        let points = Self::from_resolved(&self.resolved(), &self.name).expect("a config reads back").points;
+        Self { points, chosen: None, ..self.clone() }
+    }
+
     /// Indices that [`only`](Self::only) kept, among all combinations; `None` if nothing was left out.
     pub fn chosen(&self) -> Option<&[usize]> {
         self.chosen.as_deref()
@@ -284,12 +296,51 @@ impl Spec {
 
     /// Explains why this machine provides no ring, where that decides the transport of a point.
     pub fn fallback(&self) -> Option<String> {
-        let is_fallback = |point: &Point| point.cluster.transport == TransportName::TokioTcp;
-        if !tcp::is_among(self.values(&keys::TRANSPORT)) || !self.points.iter().any(is_fallback) {
+        let is_fallback = |point: &Point| {
+            point.cluster.transport == TransportName::TokioTcp && point.cluster.placement != Placement::Hosts
+        };
+        if !self.lists_tcp() || !self.points.iter().any(is_fallback) {
             return None;
         }
         let (why, tcp) = (tcp::missing(&self.settings)?, Value::Choice(names::TCP.name).to_toml());
         Some(format!("{why}, and is what {} {tcp} is here", keys::TRANSPORT))
+    }
+
+    /// Returns whether the config leaves the choice between `uring` and `tokio-tcp` to the program.
+    pub(crate) fn lists_tcp(&self) -> bool {
+        tcp::is_among(self.values(&keys::TRANSPORT))
+    }
+
+    /// Returns the config for other machines, with `tcp` replaced by what it is where they have rings, or lack them.
+    pub(crate) fn with_rings(&self, has_rings: bool) -> Self {
+        let here = tcp::transport(&self.settings, || tcp::missing(&self.settings).is_none());
+        let there = tcp::transport(&self.settings, || has_rings);
+        let spec = Self { settings: tcp::settled_as(&self.settings, there), ..self.clone() }.expanded_anew();
+        if self.chosen.is_none() {
+            return spec;
+        }
+        let identity = |point: &Point, transport: TransportName| {
+            let mut axes = point.axes();
+            axes.retain(|axis, _| {
+                ![&keys::TRANSPORT, &keys::ZERO_COPY_THRESHOLD].iter().any(|key| key.coordinate == axis)
+            });
+            (transport.name(), Json::Object(axes).to_string(), point.transport_options.zero_copy_threshold)
+        };
+        let mut chosen = BTreeSet::new();
+        for point in &self.points {
+            chosen.insert(identity(point, point.cluster.transport));
+            chosen.extend((point.cluster.transport == here).then(|| identity(point, there)));
+        }
+        let is_chosen = |point: &Point| chosen.contains(&identity(point, point.cluster.transport));
+        let places: Vec<usize> = (0..spec.points.len()).filter(|&place| is_chosen(&spec.points[place])).collect();
+        spec.only(&places)
+    }
+
+    /// Returns the override that sets the config's transports.
+    pub(crate) fn transport_override(&self) -> String {
+        let (key, values) = (&keys::TRANSPORT, self.values(&keys::TRANSPORT));
+        let text = values.iter().map(Value::to_toml).collect::<Vec<_>>().join(",");
+        if self.is_list(key) { format!("{}=[{text}]", key.full()) } else { format!("{}={text}", key.full()) }
     }
 
     /// Every key's value or list, defaults included, nested by section.

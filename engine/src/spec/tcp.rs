@@ -1,5 +1,7 @@
 //! `cluster.transport = "tcp"`: over `io_uring` where this machine gives out rings, and over tokio elsewhere.
 //!
+//! Over several hosts, those decide once they are connected.
+//!
 //! Points store the transport actually used, so results never say `tcp`, and runs over different transports do not compare.
 
 use std::borrow::Cow;
@@ -14,11 +16,15 @@ use super::value::Value;
 
 /// Returns the settings (parallel to the table) with `tcp` replaced by the transport it stands for, without duplicates.
 pub(super) fn settled(settings: &[Vec<Value>]) -> Cow<'_, [Vec<Value>]> {
-    let place = keys::position(&keys::TRANSPORT);
-    if !is_among(&settings[place]) {
+    if !is_among(&settings[keys::position(&keys::TRANSPORT)]) {
         return settings.into();
     }
-    let transport = Value::Choice(transport(settings).name());
+    settled_as(settings, transport(settings, || missing(settings).is_none())).into()
+}
+
+/// Returns the settings with `tcp` replaced by `transport`, without duplicates.
+pub(super) fn settled_as(settings: &[Vec<Value>], transport: TransportName) -> Vec<Vec<Value>> {
+    let (place, transport) = (keys::position(&keys::TRANSPORT), Value::Choice(transport.name()));
     let mut settled = settings.to_vec();
     settled[place].clear();
     for value in &settings[place] {
@@ -27,7 +33,7 @@ pub(super) fn settled(settings: &[Vec<Value>]) -> Cow<'_, [Vec<Value>]> {
             settled[place].push(value.clone());
         }
     }
-    settled.into()
+    settled
 }
 
 /// Returns whether a config lists `tcp`.
@@ -45,16 +51,16 @@ pub(super) fn missing(settings: &[Vec<Value>]) -> Option<String> {
 }
 
 /// Resolves `tcp`. A config that sets an option which only `io_uring` has gets `io_uring`, available or not.
-fn transport(settings: &[Vec<Value>]) -> TransportName {
+pub(super) fn transport(settings: &[Vec<Value>], has_rings: impl FnOnce() -> bool) -> TransportName {
     let key = &keys::ZERO_COPY_THRESHOLD;
     let needs_ring = key.default_value().is_some_and(|default| settings[keys::position(key)] != [default]);
-    if needs_ring || missing(settings).is_none() { TransportName::Uring } else { TransportName::TokioTcp }
+    if needs_ring || has_rings() { TransportName::Uring } else { TransportName::TokioTcp }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::spec::Spec;
+    use crate::spec::{Point, Spec};
 
     fn transports(set: &[&str]) -> Vec<TransportName> {
         let set: Vec<_> = set.iter().map(ToString::to_string).collect();
@@ -69,6 +75,21 @@ mod tests {
         let all = transports(&["transport=[mem,tcp,uring,tokio-tcp]"]);
         let others = [TransportName::Uring, TransportName::TokioTcp].into_iter().filter(|&each| each != here);
         assert_eq!(all, [TransportName::Mem, here].into_iter().chain(others).collect::<Vec<_>>());
+    }
+
+    #[test]
+    fn other_hosts_decide_for_the_points_that_were_chosen() {
+        let spec = Spec::parse("name = 'x'", "x.toml", &["transport=[quic,tcp]".into(), "replicas=[3,5]".into()]);
+        let spec = spec.expect("a config");
+        let is_chosen = |point: &&Point| point.cluster.replicas == 5 && point.cluster.transport.is_tcp();
+        let chosen = spec.points().iter().position(|point| is_chosen(&point)).expect("a point");
+        for (has_rings, transport) in [(true, TransportName::Uring), (false, TransportName::TokioTcp)] {
+            let there = spec.clone().only(&[chosen]).with_rings(has_rings);
+            let points: Vec<_> =
+                there.points().iter().map(|point| (point.cluster.transport, point.cluster.replicas)).collect();
+            assert_eq!((points, there.chosen()), (vec![(transport, 5)], Some(&[chosen][..])));
+            assert_eq!(there.resolved()["cluster"]["transport"][1], transport.name(), "a resumed run has it too");
+        }
     }
 
     #[test]

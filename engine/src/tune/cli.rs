@@ -20,7 +20,7 @@ use crate::cluster;
 use crate::host::fingerprint::differences_to;
 use crate::results::{self, StoreError};
 use crate::run::cli::check_origin;
-use crate::run::hosts::HostsArgs;
+use crate::run::hosts::{HostsArgs, settle_tcp};
 use crate::run::{RunError, described, notes};
 use crate::spec::Point;
 use crate::text::console::{Failure, exit, note, print, say, stop_on_signals, typed};
@@ -108,12 +108,12 @@ struct Request {
 
 impl TuneArgs {
     pub(crate) fn execute(&self) -> Result<u8, Failure> {
-        let (request, before) = self.request()?;
+        let (mut request, before) = self.request()?;
         let slo = Slo::parse(&request.slo, request.goal).map_err(Failure::usage)?;
         let slo = slo.accepting_send_lag(request.accept_send_lag);
         let slo = if request.has_lowest_rate { slo } else { slo.at_any_rate() };
         let file = request.config.display().to_string();
-        let space =
+        let mut space =
             Space::new(&request.config_text, &file, &request.overrides, request.goal).map_err(Failure::usage)?;
         slo.check(&space.spec).map_err(Failure::usage)?;
         if slo.names("rounds_mean") {
@@ -121,7 +121,7 @@ impl TuneArgs {
                 "note: in tune, rounds_mean is the figure `rounds`, until the last node heard; `rounds-mean` is another",
             );
         }
-        let plan = space.plan(request.goal, slo, request.tolerance);
+        let mut plan = space.plan(request.goal, slo.clone(), request.tolerance);
         if self.dry_run {
             return Ok(print(&text::plan(&space, &plan)));
         }
@@ -137,7 +137,15 @@ impl TuneArgs {
         }
         // Child processes run this very program, even if its file has been replaced since.
         cluster::set_program("/proc/self/exe");
-        let _hosts = self.hosts.connect(std::slice::from_ref(spec), self.quiet)?;
+        let _hosts = self.hosts.connect(std::slice::from_ref(spec), None, self.quiet)?;
+        let mut settled = [spec.clone()];
+        if before.is_none() && settle_tcp(&mut settled) {
+            request.overrides.push(settled[0].transport_override());
+            space =
+                Space::new(&request.config_text, &file, &request.overrides, request.goal).map_err(Failure::usage)?;
+            plan = space.plan(request.goal, slo, request.tolerance);
+        }
+        let spec = &space.spec;
         if let Some(Folder { path, document }) = &before {
             let differences = differences_to(document, &described(&spec.points()));
             check_origin(path, &differences, spec.points().iter().all(Point::is_computed), "begin a new search")?;

@@ -10,6 +10,8 @@ use serde_json::Value as Json;
 use super::CONFIG;
 use crate::support::desk::{PROGRAM, Said, fails, whole};
 
+mod networks;
+
 /// Shell functions for the scripts.
 const FUNCTIONS: &str = "
 # Waits until a command succeeds.

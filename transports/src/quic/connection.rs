@@ -245,6 +245,11 @@ impl PeerConnection {
         lost
     }
 
+    /// Returns the largest datagram that the path is known to carry.
+    pub(super) fn datagram_bytes(&self) -> u16 {
+        self.quinn.current_mtu()
+    }
+
     pub(super) fn peer(&self) -> Option<NodeId> {
         self.peer.map(|peer| peer.id)
     }

@@ -23,6 +23,7 @@
 //! An empty pool stops no acknowledgements: datagrams are copied to be looked at, and streams are not
 //! read, so that flow control holds the senders back.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::io;
 use std::os::fd::AsFd;
@@ -31,7 +32,7 @@ use std::task::Waker;
 use std::time::Instant;
 
 use quinn_proto::{ConnectionHandle, DatagramEvent, Endpoint, Incoming};
-use quorumbench_protocols::{Frame, Nanos, Transmit};
+use quorumbench_protocols::{Frame, Nanos, NodeId, Transmit};
 
 use crate::countdown::Countdown;
 use crate::dial::Dials;
@@ -92,6 +93,8 @@ pub struct Quic {
     connections: Vec<Option<PeerConnection>>,
     /// The first connection that was skipped in the last round because the kernel was full.
     left_out: Option<usize>,
+    /// The size of datagrams on the last connection to each peer that was closed.
+    closed_sizes: BTreeMap<NodeId, u16>,
     scratch: Scratch,
     /// Set while streams wait for a free chunk, which no event signals.
     starved: bool,
@@ -144,6 +147,7 @@ impl Quic {
             port,
             connections: Vec::new(),
             left_out: None,
+            closed_sizes: BTreeMap::new(),
             scratch: Scratch { packets: Vec::new(), rooms: outgoing::rooms() },
             starved: false,
             calm: false,
@@ -277,6 +281,7 @@ impl Quic {
             Some(peer) => {
                 self.counters.malformed += u64::from(end == End::Malformed);
                 self.counters.lost_connections += 1;
+                self.closed_sizes.insert(peer, connection.datagram_bytes());
                 self.peers.disconnect(peer, at);
             }
             None => self.counters.strangers += u64::from(connection.origin() == Origin::Accepted),
@@ -379,6 +384,12 @@ impl Transport for Quic {
 
     fn connections(&mut self, changes: &mut Vec<ConnectionChange>) {
         changes.append(&mut self.peers.changes);
+    }
+
+    fn datagram_bytes(&self) -> Option<u16> {
+        let mut sizes = self.closed_sizes.clone();
+        sizes.extend(self.connections.iter().flatten().filter_map(|open| Some((open.peer()?, open.datagram_bytes()))));
+        sizes.into_values().min()
     }
 
     fn counters(&self) -> Counters {

@@ -1,5 +1,6 @@
 //! Settings of QUIC, and their translation for quinn.
 
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,8 +19,8 @@ pub struct QuicOptions {
     /// The cipher of all packets.
     pub cipher: Cipher,
     /// The largest datagram that is tried, in bytes, 1200 to 65,507. What the path carries is found out (RFC 8899), from
-    /// 1200 upwards, in few steps, of which each is as large as what it tries: a path that carries far less is used with
-    /// 1200. 1452 (an Ethernet): 200 and 2100 ns; 6500: 151 and 1451; 16,300: 142 and 1077; 32,700: 132 and 939;
+    /// 1200 upwards, in few steps, of which each is as large as what it tries: above 9216, a path that carries less
+    /// than half is used with 1200, so set it to the route's. 1452 (an Ethernet): 200 and 2100 ns; 6500: 151 and 1451; 16,300: 142 and 1077; 32,700: 132 and 939;
     /// 65,000: 129 and 936, but every connection of a large cluster begins with such steps.
     pub mtu: u16,
     /// Bytes that may be under way to one peer, unacknowledged, and bytes of a peer that may wait here to be read; at
@@ -131,6 +132,9 @@ pub(super) const MIN_MTU: u16 = 1200;
 /// The most bytes that fit a UDP datagram over IPv4.
 pub(super) const MAX_MTU: u16 = 65_507;
 
+/// Datagrams that need jumbo frames. A host may have those, and a path from it only the 1500 bytes of an Ethernet.
+const JUMBO: RangeInclusive<u16> = 1473..=9216;
+
 /// Datagrams of the largest size that may be under way before the first acknowledgement. It is more than the ten of
 /// RFC 9002, section 7.2: quinn sends nothing unless a whole datagram more is allowed, and its pacer, emptied by each
 /// step towards larger datagrams, takes `10 / this` round trips to allow that again. With two, small frames stood
@@ -152,9 +156,9 @@ pub(super) fn transport(options: &Options) -> TransportConfig {
     let mut acks = AckFrequencyConfig::default();
     acks.ack_eliciting_threshold(ack_every.saturating_sub(1).into()).max_ack_delay(Some(MAX_ACK_DELAY));
     let mut discovery = MtuDiscoveryConfig::default();
-    // Both ends of every connection parse each byte of a probe's padding, so there are only two probes: halfway, and
-    // full size.
-    discovery.upper_bound(mtu).minimum_change(((mtu - MIN_MTU) / 3).max(1));
+    // Both ends of every connection parse each byte of a probe's padding, so there are usually only two probes: halfway,
+    // and full size. quinn gives up when its next step is below the minimum, so jumbo frames need a fine search.
+    discovery.upper_bound(mtu).minimum_change(if JUMBO.contains(&mtu) { 1 } else { ((mtu - MIN_MTU) / 3).max(1) });
     let mut transport = TransportConfig::default();
     transport
         // Each end opens its own.

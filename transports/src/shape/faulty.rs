@@ -175,6 +175,10 @@ impl<T: Transport> Transport for Faulty<T> {
         changes.retain(|change| change.up || self.hears(change.peer));
     }
 
+    fn datagram_bytes(&self) -> Option<u16> {
+        self.inner.datagram_bytes()
+    }
+
     fn counters(&self) -> Counters {
         let inner = self.inner.counters();
         Counters { dropped_frames: inner.dropped_frames + self.dropped, ..inner }

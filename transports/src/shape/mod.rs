@@ -171,6 +171,10 @@ impl<T: Transport> Transport for Shape<T> {
         self.inner.connections(changes);
     }
 
+    fn datagram_bytes(&self) -> Option<u16> {
+        self.inner.datagram_bytes()
+    }
+
     fn counters(&self) -> Counters {
         let inner = self.inner.counters();
         Counters { dropped_frames: inner.dropped_frames + self.dropped_frames(), ..inner }

@@ -83,8 +83,17 @@ pub fn probe() -> io::Result<Capabilities> {
 /// As [`probe`].
 pub fn probe_mesh(replicas: usize, clients: usize) -> io::Result<()> {
     let connections = (0..replicas).map(|_| replicas - 1 + clients).chain((0..clients).map(|_| replicas));
+    probe_rings(&connections.collect::<Vec<_>>())
+}
+
+/// Finds out, as [`probe_mesh`] does, whether this user may have rings with so many `connections` each: those of the nodes of
+/// one host.
+///
+/// # Errors
+/// As [`probe`].
+pub fn probe_rings(connections: &[usize]) -> io::Result<()> {
     let mut rings = Vec::new();
-    for connections in connections {
+    for &connections in connections {
         let (mut ring, Capabilities { incremental, .. }) = open()?;
         for slot in 0..connections as u16 {
             patiently(|| Buffers::register(&mut ring, Tag { slot, generation: 0 }, incremental))?;

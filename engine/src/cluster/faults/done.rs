@@ -17,6 +17,8 @@ pub(in crate::cluster) struct Done {
     pub(super) began: Option<Nanos>,
     /// Time of the order that ended the fault.
     pub(super) ended: Option<Nanos>,
+    /// Time that these orders took to reach the nodes.
+    pub(super) way_ns: u64,
     /// The last slot delivered to any other replica when the fault ended.
     pub(super) behind: Option<u64>,
     /// Replicas that were told to catch up with that slot.

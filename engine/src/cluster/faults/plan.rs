@@ -24,7 +24,12 @@ pub(crate) trait FaultTarget {
     /// Returns a replica's status, the last one if it is down; `None` if unknown.
     fn status(&self, index: usize) -> Option<ReplicaStatus>;
 
-    /// Kills a replica and waits for its end. Its connections close.
+    /// Returns the time that an order takes to reach the nodes.
+    fn way_ns(&self) -> u64 {
+        0
+    }
+
+    /// Kills a replica. Its connections close.
     ///
     /// # Errors
     /// An earlier failure of the replica.
@@ -159,7 +164,8 @@ impl FaultPlan {
     fn begin(&mut self, now: Nanos, index: usize, hit: Hit, cluster: &mut dyn FaultTarget) -> Result<(), DriveError> {
         let Fault { kind, target, lasts, .. } = self.faults[index];
         let delivered = self.delivered(self.roster.members(), cluster).unwrap_or_default();
-        self.done[index] = Done { hit, began: Some(now), voters: self.roster.voters, delivered, ..Done::default() };
+        let (voters, way_ns) = (self.roster.voters, cluster.way_ns());
+        self.done[index] = Done { hit, began: Some(now), way_ns, voters, delivered, ..Done::default() };
         match (kind, hit.node) {
             (FaultKind::Cut { .. } | FaultKind::Loss { .. } | FaultKind::Load { .. }, _) => {
                 self.switch(now, index, true, cluster);
@@ -208,7 +214,7 @@ impl FaultPlan {
                 cluster.order(client.0 as usize, Order::Fault { kind, on: false });
             }
             (FaultKind::Split { .. }, Some(node)) => {
-                self.events.push((now, EventKind::Joined, node));
+                self.events.push((now + cluster.way_ns(), EventKind::Joined, node));
                 self.join(index, cluster);
             }
             (FaultKind::Kill | FaultKind::Restart | FaultKind::PowerOff, _) => {
@@ -238,7 +244,7 @@ impl FaultPlan {
                 *ends = [from.replicas, to.replicas];
             }
         }
-        self.events.push((now, event, node));
+        self.events.push((now + cluster.way_ns(), event, node));
         match (kind, links) {
             (FaultKind::Cut { .. }, Some(links)) => {
                 order(self.roster.running(), Order::Cut { links, on }, cluster);
@@ -288,6 +294,8 @@ impl FaultPlan {
     /// Restarts a replica, and repeats the orders that still hold for it. Of two faults of a kind the later one applies, so
     /// they come in the order in which they started.
     fn restart(&mut self, id: NodeId, cluster: &mut dyn FaultTarget) -> Result<(), DriveError> {
+        // The last status of a replica on another host arrives after the order to kill it.
+        self.had[id.0 as usize] = self.status(id, cluster).map_or(0, |status| status.delivered);
         cluster.restart(id.0 as usize)?;
         self.roster.down = self.roster.down.without(id);
         let mut records: Vec<_> = self.records().collect();
@@ -350,7 +358,7 @@ impl FaultPlan {
     ) {
         let hit = &mut self.done[index].hit;
         hit.node = hit.node.filter(|&node| leaving.contains(node)).or(joining.iter().next());
-        self.events.extend(hit.node.map(|node| (now, EventKind::Reconfiguring, node)));
+        self.events.extend(hit.node.map(|node| (now + cluster.way_ns(), EventKind::Reconfiguring, node)));
         self.roster.spares = self.roster.spares.minus(joining);
         let wanted = WantedVoters { voters: self.roster.voters.minus(leaving) | joining, joint };
         self.change = Some((index, wanted));
@@ -446,7 +454,7 @@ impl FaultPlan {
         if let Some(status) = self.status(node, cluster) {
             let ahead = others.iter().map(|other| other.delivered).max().unwrap_or_default();
             self.done[last].samples.push(Sample {
-                at: now,
+                at: Nanos(now.0.saturating_sub(cluster.way_ns())),
                 ahead,
                 lag: ahead.saturating_sub(status.delivered),
                 kept_bytes: status.kept.bytes,

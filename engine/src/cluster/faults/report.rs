@@ -62,15 +62,16 @@ pub struct FaultReport {
     pub split: Option<SplitReport>,
 }
 
-/// Returns the effects of a plan's faults.
+/// Returns the effects of a plan's faults. The times of events may be off by `clock_error_ns`.
 pub(in crate::cluster) fn of(
     faults: &[(Fault, Done)],
     point: &Point,
     window: Window,
     timeline: &Timeline,
     events: &[Event],
+    clock_error_ns: u64,
 ) -> Vec<FaultReport> {
-    let times = Times::of_all(faults, window, events);
+    let times = Times::of_all(faults, window, events, clock_error_ns);
     let length = window.length_ns().cast_signed();
     let began = || times.iter().filter_map(|times| times.began);
     let voters = voters_up(point, events);
@@ -114,12 +115,14 @@ pub(in crate::cluster) fn of(
 struct Times {
     began: Option<i64>,
     ended: Option<i64>,
+    /// Time by which a node on another host may seem to react before these.
+    early_ns: i64,
 }
 
 impl Times {
     /// Takes the times from the replicas' events rather than from the orders. After a stall of the machine a replica may
     /// carry out several orders at once, so each event is matched with one fault only.
-    fn of_all(faults: &[(Fault, Done)], window: Window, events: &[Event]) -> Vec<Self> {
+    fn of_all(faults: &[(Fault, Done)], window: Window, events: &[Event], clock_error_ns: u64) -> Vec<Self> {
         let mut order: Vec<usize> = (0..faults.len()).collect();
         order.sort_by_key(|&index| (faults[index].1.began, faults[index].0.at, index));
         let mut rest = events.to_vec();
@@ -133,11 +136,12 @@ impl Times {
                 if is_of_cluster { Vec::from_iter(done.hit.node) } else { done.hit.replicas.iter().collect() };
             let mut take = |kind: EventKind, ordered: Nanos| {
                 if done.hit.links.is_some() || nodes.is_empty() {
-                    return Some(since(ordered));
+                    return Some(since(ordered + done.way_ns));
                 }
+                let earliest = since(ordered) - clock_error_ns.cast_signed();
                 let of_node = |&node: &NodeId| {
                     let is = |event: &Event| {
-                        event.kind.name() == kind.name() && event.at_ns >= since(ordered) && event.node == node
+                        event.kind.name() == kind.name() && event.at_ns >= earliest && event.node == node
                     };
                     Some(rest.remove(rest.iter().position(is)?).at_ns)
                 };
@@ -145,7 +149,8 @@ impl Times {
             };
             let [begins, ends] = [true, false].map(|on| EventKind::of_fault(fault.kind, on));
             let began = done.began.and_then(|ordered| take(begins, ordered));
-            times[index] = Self { began, ended: done.ended.and_then(|ordered| take(ends, ordered)) };
+            let ended = done.ended.and_then(|ordered| take(ends, ordered));
+            times[index] = Self { began, ended, early_ns: (done.way_ns + clock_error_ns).cast_signed() };
         }
         times
     }
@@ -209,9 +214,9 @@ impl FaultReport {
         // Faults of single replicas do not end one of the whole cluster.
         let end = if self.kind.needs_voter() || done.hit.links.is_some() { i64::MAX } else { scope.end.cast_signed() };
         let all = done.catching_up.iter().try_fold((0, 0), |(longest, sum), node| {
-            let event = first(from..end, &|event| is_its(event.kind) && event.node == node)?;
+            let event = first(from - times.early_ns..end, &|event| is_its(event.kind) && event.node == node)?;
             let EventKind::CaughtUp { bytes, .. } = event.kind else { return None };
-            Some((event.at_ns.abs_diff(from).max(longest), sum + bytes))
+            Some((event.at_ns.max(from).abs_diff(from).max(longest), sum + bytes))
         });
         (self.catch_up_ns, self.catch_up_bytes) = all.unzip();
     }
@@ -409,9 +414,17 @@ mod tests {
         let (killed, restarted) = (EventKind::Killed, EventKind::Restarted);
         let pairs = [1, 7, 9].map(|at| [event(at, killed, 1), event(at + 1, restarted, 1)]);
         let events = [pairs.concat(), vec![event(6, killed, 0)]].concat();
-        let times = Times::of_all(&faults, WINDOW, &events);
+        let times = Times::of_all(&faults, WINDOW, &events, 0);
         let seen: Vec<_> = times.iter().map(|times| (times.began, times.ended)).collect();
         assert_eq!(seen, [(Some(7), Some(8)), (Some(9), Some(10)), (Some(1), Some(2))]);
+    }
+
+    #[test]
+    fn an_event_may_precede_its_order_by_the_error_of_the_clocks() {
+        let kill = Fault::new(std::time::Duration::ZERO, FaultKind::Kill);
+        let faults = [(kill, Done { hit: HIT, began: Some(Nanos(50)), ..Done::default() })];
+        let events = [Event { at_ns: 45, kind: EventKind::Killed, node: NodeId(1) }];
+        assert_eq!([4, 5].map(|error_ns| Times::of_all(&faults, WINDOW, &events, error_ns)[0].began), [None, Some(45)]);
     }
 
     /// Another fault of the replica ends a millisecond earlier, with a lower slot to catch up with.
@@ -421,7 +434,7 @@ mod tests {
         let caught_up =
             |at_ns, slot, bytes| Event { at_ns, kind: EventKind::CaughtUp { slot, bytes }, node: NodeId(1) };
         let events = [caught_up(520, 100, 3), caught_up(600, 140, 5), caught_up(700, 190, 7)];
-        let times = Times { began: Some(300), ended: Some(510) };
+        let times = Times { began: Some(300), ended: Some(510), early_ns: 0 };
         let scope = Scope { at: 300, undone: 510, end: 1000, is_last: true };
         let of = |behind| {
             let mut report = FaultReport::none(FaultKind::Pause, &done);

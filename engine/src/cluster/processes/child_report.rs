@@ -16,6 +16,7 @@ use crate::cluster::orders::{AppliedSlots, ReplicaStatus};
 use crate::cluster::setup::NodeSetup;
 use crate::measure::live::Slot;
 use crate::process::channel::Inlet;
+use crate::remote::HeldMessages;
 use crate::spec::Point;
 
 /// State of a child during the run, as it last reported.
@@ -41,6 +42,8 @@ pub(super) struct ChildReport {
     pub(super) is_final: bool,
     /// Slots delivered by the latest partial report; `None` if the replica never began.
     pub(super) applied_slots: Option<AppliedSlots>,
+    /// Traces that the agent on another host still holds.
+    pub(super) held: Option<HeldMessages>,
     transcript: BytesMut,
     /// Applied commands by group.
     applied: Vec<ReplicaTrace>,
@@ -64,6 +67,12 @@ impl ChildReport {
             }
         }
         heard
+    }
+
+    /// Adds the traces that the agent holds. Call it after the window, and after the end of the process.
+    pub(super) fn fetch_held(&mut self, control: &Control) -> io::Result<()> {
+        let Some(held) = self.held.take() else { return Ok(()) };
+        held.fetch(|inlet| self.applied = Self::all(inlet, control, &Shown::default()).applied)
     }
 
     fn take(&mut self, message: ToConductor<'_>, control: &Control, shown: &Shown) {

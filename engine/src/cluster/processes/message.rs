@@ -142,10 +142,12 @@ impl Conductor for Outlet {
     }
 }
 
+/// Sends a replica's traces, which an agent holds until the point is over.
 pub(super) fn send_applied(outlet: &Outlet, traces: &[ReplicaTrace]) -> io::Result<()> {
     traces.iter().try_for_each(|&ReplicaTrace { group, ref applied, ref skipped, ref stored, .. }| {
-        send_pieces(outlet, applied, |piece| ToConductor::Applied(group, piece))?;
-        send_pieces(outlet, skipped, |piece| ToConductor::Skipped(group, piece))?;
-        send_pieces(outlet, stored, |piece| ToConductor::Stored(group, piece))
+        let applied = applied.chunks(PIECE).map(|piece| ToConductor::Applied(group, piece.into()));
+        let skipped = skipped.chunks(PIECE).map(|piece| ToConductor::Skipped(group, piece.into()));
+        let stored = stored.chunks(PIECE).map(|piece| ToConductor::Stored(group, piece.into()));
+        applied.chain(skipped).chain(stored).try_for_each(|message| outlet.send_for_later(&message))
     })
 }

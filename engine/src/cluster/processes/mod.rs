@@ -9,6 +9,7 @@
 
 use std::borrow::Cow;
 use std::io;
+use std::mem;
 use std::net::SocketAddr;
 use std::os::unix::net::UnixStream;
 use std::process::{Child, ExitStatus};
@@ -21,7 +22,7 @@ use quorumbench_protocols::NodeId;
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::build::Incarnations;
-use super::control::{Begun, Control};
+use super::control::{Begun, Control, Notice};
 use super::endpoint::{self, EndpointConfig};
 use super::event::EventKind;
 use super::faults::FaultTarget;
@@ -37,7 +38,7 @@ use crate::process::channel::{Inlet, Outlet};
 use crate::process::child;
 use crate::process::error::DriveError;
 use crate::process::ports::ReservedPort;
-use crate::remote::{PointHosts, RemoteChild};
+use crate::remote::{HeldMessages, PointHosts, RemoteChild, Stamp};
 use crate::spec::{FaultKind, Placement, Point};
 
 mod child_report;
@@ -68,6 +69,8 @@ pub(super) struct Processes {
     _logs: Option<LogFolder>,
     /// Hosts of the nodes, if they are not on this machine alone.
     hosts: Option<PointHosts>,
+    /// Events whose times the hosts have noted, with the index of each one's node.
+    stamped: Vec<(Stamp, EventKind, usize)>,
 }
 
 /// Time between two checks whether a process has attached, about as long as one takes to start.
@@ -83,11 +86,12 @@ struct Node {
     shown: Arc<Shown>,
     /// Thread that reads the child's messages; `None` once it has been joined.
     reader: Option<JoinHandle<ChildReport>>,
-    /// True if the node has lost its power. It is stopped until the restart, so that its connections stay open.
+    /// True if the node is down, and its process is waited for only at the restart. It has lost its power and is stopped, so
+    /// that its connections stay open; or it was killed on another host, whose answer must not hold up the next fault.
     is_off: bool,
     /// Incarnations that were ended by a kill, and their reports as far as they arrived.
     incarnations: Incarnations,
-    past: Option<NodeReport>,
+    past: Vec<ChildReport>,
 }
 
 impl Processes {
@@ -122,6 +126,7 @@ impl Processes {
             network,
             _logs: logs,
             hosts,
+            stamped: Vec::new(),
         };
         for &setup in setups {
             cluster.nodes.push(cluster.spawn(setup, Incarnations::default())?);
@@ -151,6 +156,46 @@ impl Processes {
 
     fn tell_all(&self, message: &ToNode<'_>) {
         self.nodes.iter().for_each(|node| node.tell(message));
+    }
+
+    /// Records an event of a node. On another host it has the time at which the agent gets to this point of its orders.
+    fn note(&mut self, kind: EventKind, index: usize) {
+        match &self.hosts {
+            None => self.control.note(kind, NodeId(index as u32)),
+            Some(hosts) => self.stamped.push((hosts.stamp(index), kind, index)),
+        }
+    }
+
+    /// Records the events whose times have arrived from the hosts, or waits for `all` of them.
+    fn hear_stamps(&mut self, all: bool) -> Result<(), DriveError> {
+        let Some(hosts) = &self.hosts else { return Ok(()) };
+        for (stamp, kind, index) in self.stamped.extract_if(.., |(stamp, ..)| all || hosts.has_arrived(stamp)) {
+            let at = hosts.time_of(stamp, self.control.clock()).map_err(lost_host)?;
+            self.control.hear(Notice::Event { at, kind, node: NodeId(index as u32) });
+        }
+        Ok(())
+    }
+
+    /// Waits for the end of all nodes, and returns the report of each over all its incarnations.
+    fn reports(&mut self) -> Result<Vec<NodeReport>, DriveError> {
+        for node in &mut self.nodes {
+            let last = node.wait()?.unwrap_or_default();
+            node.past.push(last);
+        }
+        let (point, control) = (&self.point, &self.control);
+        let report = |node: &mut Node| {
+            let mut report = None;
+            for mut heard in mem::take(&mut node.past) {
+                heard.fetch_held(control)?;
+                report = Some(heard.into_report(report, node.setup, point));
+            }
+            Ok(report.unwrap_or_default())
+        };
+        let reports: io::Result<_> = thread::scope(|scope| {
+            let threads: Vec<_> = self.nodes.iter_mut().map(|node| scope.spawn(|| report(node))).collect();
+            threads.into_iter().map(|thread| thread.join().expect("it does not panic")).collect()
+        });
+        reports.map_err(lost_host)
     }
 
     /// Tells all nodes to join the replicas once these all listen.
@@ -183,10 +228,11 @@ impl Cluster for Processes {
         // Nodes of a host that is lost seem to have died, and the host is the reason.
         self.hosts.as_ref().map_or(Ok(()), PointHosts::check).map_err(lost_host)?;
         for node in &mut self.nodes {
-            if node.reader.as_ref().is_some_and(JoinHandle::is_finished) {
+            if !node.is_off && node.reader.as_ref().is_some_and(JoinHandle::is_finished) {
                 node.wait()?;
             }
         }
+        self.hear_stamps(false)?;
         self.introduce();
         self.network.check()
     }
@@ -194,18 +240,17 @@ impl Cluster for Processes {
     fn end(mut self: Box<Self>) -> Result<ClusterReport, DriveError> {
         for node in &mut self.nodes {
             if node.is_off {
-                node.end_incarnation(&self.point);
+                node.end_incarnation();
             }
             node.signal(Signal::CONT);
             node.tell(&ToNode::Stop);
         }
-        let mut nodes = Vec::new();
-        for node in &mut self.nodes {
-            nodes.push(node.wait()?.unwrap_or_default().into_report(node.past.take(), node.setup, &self.point));
-        }
+        let nodes = self.reports()?;
         let cpu_ns: Vec<u64> = nodes.iter().map(|node| node.process_cpu_ns).collect();
-        let hosts =
-            self.hosts.as_ref().map(|hosts| hosts.report(&self.point, &cpu_ns).map_err(lost_host)).transpose()?;
+        self.hear_stamps(true)?;
+        let datagram_bytes = nodes.iter().filter_map(|node| node.datagram_bytes).min();
+        let hosts = self.hosts.as_ref().map(|hosts| hosts.report(&self.point, &cpu_ns, datagram_bytes));
+        let hosts = hosts.transpose().map_err(lost_host)?;
         Ok(ClusterReport { nodes, elsewhere_cpu_ns: cpu_ns.iter().sum(), hosts, packets: self.network.end()? })
     }
 }
@@ -221,13 +266,22 @@ impl FaultTarget for Processes {
         node.setup.record.timeline.then(|| *node.shown.status.lock())
     }
 
+    fn way_ns(&self) -> u64 {
+        self.hosts.as_ref().map_or(0, PointHosts::way_ns)
+    }
+
     fn kill(&mut self, index: usize) -> Result<(), DriveError> {
         let node = &mut self.nodes[index];
-        if node.reader.is_some() && node.process.has_ended() {
+        if !node.is_off && node.reader.is_some() && node.process.has_ended() {
             return node.wait().map(drop);
         }
-        node.end_incarnation(&self.point);
-        self.control.note(EventKind::Killed, node.setup.id());
+        if self.hosts.is_some() {
+            node.signal(Signal::KILL);
+            node.is_off = true;
+        } else {
+            node.end_incarnation();
+        }
+        self.note(EventKind::Killed, index);
         Ok(())
     }
 
@@ -236,7 +290,7 @@ impl FaultTarget for Processes {
         node.wait_until_attached();
         node.signal(Signal::STOP);
         node.is_off = true;
-        self.control.note(EventKind::Killed, node.setup.id());
+        self.note(EventKind::Killed, index);
     }
 
     fn set_loss(&mut self, links: &[LinkLoss]) {
@@ -245,14 +299,14 @@ impl FaultTarget for Processes {
 
     fn restart(&mut self, index: usize) -> Result<(), DriveError> {
         if self.nodes[index].is_off {
-            self.nodes[index].end_incarnation(&self.point);
+            self.nodes[index].end_incarnation();
         }
         if self.nodes[index].reader.is_some() {
             return Ok(());
         }
-        self.control.note(EventKind::Restarted, NodeId(index as u32));
+        self.note(EventKind::Restarted, index);
         let node = &mut self.nodes[index];
-        let (setup, incarnations, past) = (node.setup, node.incarnations.clone(), node.past.take());
+        let (setup, incarnations, past) = (node.setup, node.incarnations.clone(), mem::take(&mut node.past));
         self.nodes[index] = Node { past, ..self.spawn(setup, incarnations)? };
         self.nodes[index].tell(&ToNode::Join);
         if let Some(begun) = self.control.begun() {
@@ -268,22 +322,23 @@ impl FaultTarget for Processes {
             Order::Fault { kind: FaultKind::Pause, on: false } => Some((Signal::CONT, EventKind::Resumed)),
             _ => None,
         };
-        if let Some((signal, kind)) = paused.filter(|_| node.reader.is_some()) {
+        if let Some((signal, kind)) = paused.filter(|_| node.reader.is_some() && !node.is_off) {
             if signal == Signal::STOP {
                 node.wait_until_attached();
             }
             node.signal(signal);
-            self.control.note(kind, node.setup.id());
+            self.note(kind, index);
         }
         // A stopped process gets no order to pause: it would carry it out only after the pause.
         if order != (Order::Fault { kind: FaultKind::Pause, on: true }) {
-            node.tell(&ToNode::Order(order));
+            self.nodes[index].tell(&ToNode::Order(order));
         }
     }
 }
 
 impl Drop for Processes {
     fn drop(&mut self) {
+        self.nodes.iter().for_each(|node| node.signal(Signal::KILL));
         self.nodes.iter_mut().for_each(|node| drop(node.kill()));
     }
 }
@@ -305,7 +360,7 @@ impl Node {
         let reader = Some(reader.inspect_err(|_| _ = process.kill())?);
         let incarnations = assignment.incarnations.clone();
         let setup = assignment.setup;
-        let node = Self { setup, name, process, outlet, shown, reader, is_off: false, incarnations, past: None };
+        let node = Self { setup, name, process, outlet, shown, reader, is_off: false, incarnations, past: Vec::new() };
         node.tell(&ToNode::Assignment(Box::new(assignment)));
         Ok(node)
     }
@@ -333,10 +388,10 @@ impl Node {
     }
 
     /// Kills the child, and keeps what it had reported.
-    fn end_incarnation(&mut self, point: &Point) {
+    fn end_incarnation(&mut self) {
         if let Some(heard) = self.kill() {
             self.incarnations.add(heard.applied_slots.as_ref());
-            self.past = Some(heard.into_report(self.past.take(), self.setup, point));
+            self.past.push(heard);
         }
     }
 
@@ -346,13 +401,23 @@ impl Node {
         let rss_bytes = self.process.kill();
         let mut heard = self.reader.take()?.join().ok()?;
         heard.report.peak_rss_bytes = Some(rss_bytes);
+        heard.held = self.held();
         Some(heard)
+    }
+
+    /// Returns the means to get the traces that an agent holds, if the node records any on another host.
+    fn held(&self) -> Option<HeldMessages> {
+        match &self.process {
+            Process::Remote(process) if self.setup.record.trace => Some(process.held()),
+            _ => None,
+        }
     }
 
     /// Waits for the child's end and returns its report; `None` if it was waited for before.
     fn wait(&mut self) -> Result<Option<ChildReport>, DriveError> {
         let Some(reader) = self.reader.take() else { return Ok(None) };
         let mut heard = reader.join().unwrap_or_default();
+        heard.held = self.held();
         // A child whose messages are no longer understood ends when its socket closes.
         self.outlet.close();
         let status = self.process.wait();

@@ -7,11 +7,12 @@ use crate::check::transactions;
 use crate::check::witness::Claim;
 use crate::cluster::{self, Extras, Outcome, Phase};
 use crate::host;
-use crate::results::PointResult;
 use crate::results::warnings::warnings;
+use crate::results::{HostsLine, PointLine, PointResult};
 use crate::run::figures;
 use crate::run::finished::{Finished, RunError};
 use crate::run::job::Job;
+use crate::run::placed;
 use crate::run::references::References;
 use crate::run::settings;
 use crate::spec::{Placement, Point};
@@ -20,8 +21,9 @@ pub(super) struct Commands;
 
 impl Kind for Commands {
     fn run(&self, mut job: Job<'_>) -> Result<(), RunError> {
-        let (result, outcome) = measure(&mut job)?;
-        job.dir.append(job.finished.count(), &result, job.label, &outcome.recording, outcome.window_closed)?;
+        let (result, outcome, hosts) = measure(&mut job)?;
+        let line = PointLine::of(&result, &outcome.recording, hosts);
+        job.dir.append_point(job.finished.count(), &line, job.label, &outcome.recording, outcome.window_closed)?;
         job.observer.finished(&result);
         job.finished.points.push(result);
         Ok(())
@@ -45,7 +47,7 @@ const LIMIT_REACHED: &str = "limit_reached: run.duration ended the window while 
                              or for a fault; raise the duration";
 
 /// Runs a fresh cluster under load, and checks the run if the experiment asks for it.
-fn measure(job: &mut Job<'_>) -> Result<(PointResult, Outcome), RunError> {
+fn measure(job: &mut Job<'_>) -> Result<(PointResult, Outcome, Option<HostsLine>), RunError> {
     let Job { experiment, point, point_run, label, interrupted, ref mut observer, ref mut references, .. } = *job;
     let failed = |source| RunError::of_point(label, source);
     let violated = |breach| RunError::Unsafe { label: label.into(), breach: Box::new(breach) };
@@ -60,8 +62,8 @@ fn measure(job: &mut Job<'_>) -> Result<(PointResult, Outcome), RunError> {
     let check = experiment.check && !point.cluster.protocol.merges();
     let extras = Extras { traced: check, live: observer.live() };
     let progress = &mut |phase| observer.phase(phase);
-    let measured = cluster::measure_with(point, run, point_run.seed, faults, extras, interrupted, progress);
-    let (outcome, trace) = measured.map_err(failed)?;
+    let measured = cluster::measure_placed(point, run, point_run.seed, faults, extras, interrupted, progress);
+    let (outcome, trace, hosts) = measured.map_err(failed)?;
     let round_trip = [before, probe()];
     let mut checked_commands = 0;
     if check {
@@ -84,8 +86,9 @@ fn measure(job: &mut Job<'_>) -> Result<(PointResult, Outcome), RunError> {
         result.faults.iter_mut().for_each(|fault| fault.lost = Some(0));
     }
     result.warnings.extend(settings::warnings(point, &outcome, &result));
+    result.warnings.extend(hosts.iter().flat_map(|hosts| placed::warnings(point, &outcome, hosts, check)));
     result.core_round_trip_ns = round_trip;
     references.compare(point, &mut result);
     result.storage = disk.map(|disk| figures::storage(&disk, &outcome));
-    Ok((result, outcome))
+    Ok((result, outcome, hosts.map(|hosts| placed::line(point, &hosts))))
 }

@@ -1,0 +1,130 @@
+//! Warnings about a point that ran over several hosts.
+
+use quorumbench_protocols::NodeId;
+use quorumbench_transports::quic::QuicOptions;
+
+use crate::cluster::{EventKind, Outcome};
+use crate::remote::{HostsReport, LOOSE_NS};
+use crate::results::{HostsLine, REPLICA_BEHIND};
+use crate::spec::{FaultKind, Point, ProtocolName};
+use crate::text::{thousands, time_text};
+
+/// Share of the commands that a replica may lack at the end, and time that it may be behind besides emulated delays.
+const MAX_MISSING_SHARE: f64 = 0.1;
+const MAX_BEHIND_S: f64 = 0.25;
+
+/// Returns the part of a stored line that says where the point ran.
+pub(super) fn line(point: &Point, hosts: &HostsReport) -> HostsLine {
+    let (replicas, clients) = hosts.names.split_at(point.cluster.replicas);
+    HostsLine {
+        replicas: replicas.to_vec(),
+        clients: clients.to_vec(),
+        clock_error_ns: hosts.clock_error_ns,
+        datagram_bytes: hosts.datagram_bytes,
+    }
+}
+
+/// Returns the warnings about the hosts of a point, which was verified if it `is_checked`.
+pub(super) fn warnings(point: &Point, outcome: &Outcome, hosts: &HostsReport, is_checked: bool) -> Vec<String> {
+    let compares_clocks = is_checked || !outcome.faults.is_empty() || outcome.staleness.is_some();
+    let warnings = [
+        shared_hosts(point, hosts),
+        beside_a_replica(point, outcome, hosts),
+        replica_behind(point, outcome, hosts),
+        small_datagrams(point, hosts),
+        loose_clocks(hosts).filter(|_| compares_clocks),
+    ];
+    warnings.into_iter().flatten().collect()
+}
+
+fn shared_hosts(point: &Point, hosts: &HostsReport) -> Option<String> {
+    let places = &hosts.places[..point.cluster.replicas];
+    let count = (0..places.len()).filter(|&id| !places[..id].contains(&places[id])).count();
+    (count < places.len()).then(|| {
+        format!(
+            "shared_hosts: {} replicas shared {count} of the hosts, so that some had no network between them; give each \
+             replica a host, and the clients one more",
+            places.len()
+        )
+    })
+}
+
+/// Warns if a client ran on the host of a replica, and more gravely if that replica served it.
+fn beside_a_replica(point: &Point, outcome: &Outcome, hosts: &HostsReport) -> Option<String> {
+    let (replicas, clients) = hosts.places.split_at(point.cluster.replicas);
+    let mut beside = (0..replicas.len()).filter(|&id| clients.contains(&replicas[id]));
+    Some(if let Some(id) = beside.clone().find(|&id| has_served(point, outcome, id)) {
+        let host = &hosts.names[id];
+        format!(
+            "local_client: replica {id} served a client on its own host, {host}, without the network; add a host for the clients"
+        )
+    } else {
+        let id = beside.next()?;
+        format!(
+            "client_beside_replica: clients shared the cores of {} with replica {id}; add a host for them",
+            hosts.names[id]
+        )
+    })
+}
+
+/// Returns whether clients talked to a replica in the window.
+fn has_served(point: &Point, outcome: &Outcome, id: usize) -> bool {
+    let mut elections = outcome.events.iter().filter(|event| event.kind == EventKind::Leader && event.at_ns >= 0);
+    let has_led = outcome.groups_led[id] != [0, 0] || elections.any(|event| event.node.0 as usize == id);
+    let has_taken_commands = match point.cluster.protocol {
+        ProtocolName::Echo => outcome.totals[id].commands > 0,
+        // A replica without clients begins a round now and then, to fill a gap.
+        protocol if protocol.is_leaderless() => {
+            outcome.totals.iter().all(|other| other.rounds < 10 * outcome.totals[id].rounds)
+        }
+        _ => has_led,
+    };
+    has_taken_commands || outcome.totals[id].reads > 0 || point.is_entry(id)
+}
+
+/// Warns of a replica that got far fewer commands than another, although no fault hit it.
+fn replica_behind(point: &Point, outcome: &Outcome, hosts: &HostsReport) -> Option<String> {
+    let hits_any =
+        |kind| matches!(kind, FaultKind::Cut { .. } | FaultKind::Split { .. } | FaultKind::Reconfigure { .. });
+    if point.cluster.protocol == ProtocolName::Echo || outcome.faults.iter().any(|fault| hits_any(fault.kind)) {
+        return None;
+    }
+    let is_hit = |id| outcome.events.iter().any(|event| event.node.0 as usize == id && event.kind != EventKind::Leader);
+    let per_s = outcome.busiest.commands as f64 * 1e9 / outcome.window_ns as f64;
+    let on_the_way = per_s * (MAX_BEHIND_S + 4.0 * point.longest_way().as_secs_f64());
+    let members = 0..point.cluster.replicas - point.cluster.spares;
+    let groups: Vec<_> = members.clone().map(|id| point.groups_of(NodeId(id as u32))).collect();
+    members.clone().filter(|&id| !is_hit(id)).find_map(|id| {
+        // A replica with other groups has other commands.
+        let alike = members.clone().filter(|&other| groups[other].iter().all(|group| groups[id].contains(group)));
+        let most = alike.map(|other| outcome.totals[other].commands).max()? as f64;
+        let own = outcome.totals[id].commands as f64;
+        (most - own > on_the_way.max(MAX_MISSING_SHARE * most)).then(|| {
+            format!(
+                "{REPLICA_BEHIND}: replica {id} on {} got only {} of {} commands, so the figures are those of a smaller \
+                 cluster; check that host and its links",
+                hosts.names[id],
+                thousands(own),
+                thousands(most)
+            )
+        })
+    })
+}
+
+/// Warns if datagrams stayed far below an `mtu` that the config has set.
+fn small_datagrams(point: &Point, hosts: &HostsReport) -> Option<String> {
+    let (reached, mtu) = (usize::from(hosts.datagram_bytes?), point.transport_options.mtu);
+    (mtu != usize::from(QuicOptions::default().mtu) && reached < mtu * 9 / 10).then(|| {
+        format!("small_datagrams: datagrams reached {reached} bytes, and transport.mtu is {mtu}; lower it, or raise the network's MTU")
+    })
+}
+
+fn loose_clocks(hosts: &HostsReport) -> Option<String> {
+    (hosts.clock_error_ns > LOOSE_NS).then(|| {
+        format!(
+            "loose_clocks: the hosts' clocks are known to within {} only, and so are times of faults, staleness and the order \
+             that --check verifies; run quorumbench on one of the hosts, or near them",
+            time_text(hosts.clock_error_ns as f64)
+        )
+    })
+}
