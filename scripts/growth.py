@@ -3,8 +3,8 @@
 
     scripts/growth.py [PROGRAM]
 
-Each row runs the program with some work and with ten times as much. CPU time and memory should grow by ten or less. Ends with
-exit code 1 if one grows by more than 20.
+Each row runs the program with some work and with ten times as much. CPU time and memory should grow by ten or less, except in
+the rows that docs/running.md explains. Ends with exit code 1 if one grows by more than twice what is expected.
 """
 
 import json
@@ -17,7 +17,8 @@ from datetime import datetime, timedelta
 from pathlib import Path
 
 PROGRAM = Path(sys.argv[1] if len(sys.argv) > 1 else "target/release/quorumbench").resolve()
-MOST = 20
+# Factor by which caches and noise may raise the expected growth.
+ALLOWANCE = 2
 # The exit code of `compare` where the new run is worse: other seeds have other figures.
 WORSE = 3
 VIRTUAL = """
@@ -113,28 +114,36 @@ ROWS = [
     ("points, in all exports", 200, exports),
     ("points, compared", 200, lambda size: comparison(rates(size), "duration=20ms")),
     ("repetitions, compared", 100, lambda size: comparison(f"repetitions={size}", "duration=20ms", "rate=2000")),
-    ("runs, in `history`", 600, history),
+    ("runs, in a short `history`", 50, history),
+    ("runs, in a long `history`", 600, history),
     ("replicas, in virtual time", 6, lambda size: run(VIRTUAL, f"replicas={size}", "duration=5s")),
     ("replicas, over TCP", 6, lambda size: run(MEASURED, f"replicas={size}", "transport=tcp", "rate=200")),
     ("clients, in virtual time", 6, lambda size: run(VIRTUAL, f"clients={size}", f"rate={size * 100}", "duration=5s")),
     ("consensus groups", 10, lambda size: run(MEASURED, f"groups={size}", f"rate={size * 100}")),
-    ("time, virtual", 10, lambda size: run(VIRTUAL, f"duration={size}s", "rate=1000")),
-    ("time, measured", 1, lambda size: run(MEASURED, f"duration={size}s")),
-    ("bytes of a log that is read again", 4, recovery),
+    ("seconds, virtual", 360, lambda size: run(VIRTUAL, f"duration={size}s", "rate=800", "clients=8", "jitter=1ms")),
+    ("seconds, measured", 1, lambda size: run(MEASURED, f"duration={size}s")),
+    ("KiB a command, in a log that is read again", 4, recovery),
     ("nodes, rumors", 100_000, lambda size: run(GOSSIP, f"nodes={size}", "trials=10", "k=2")),
     ("nodes, `median-counter`", 1_000_000, lambda size: run(GOSSIP, f"nodes={size}", "trials=1", "style=median-counter")),
 ]
+# Expected growth of CPU time and of memory, where it is not ten.
+EXPECTED = {
+    "runs, in a short `history`": (100, 10),
+    "nodes, `median-counter`": (20, 10),
+}
 
 
 def main():
     print("| ten times as many | from | CPU time | | memory | |\n|---|---|---|---|---|---|", flush=True)
-    worst = 0
+    exceeded = []
     for what, size, cost in ROWS:
         (cpu, memory), (more_cpu, more_memory) = cost(size), cost(10 * size)
-        worst = max(worst, more_cpu / cpu, more_memory / memory)
+        cpu_growth, memory_growth = EXPECTED.get(what, (10, 10))
+        if more_cpu / cpu > ALLOWANCE * cpu_growth or more_memory / memory > ALLOWANCE * memory_growth:
+            exceeded.append(what)
         times = f"{cpu:.2f} to {more_cpu:.2f} s | x {more_cpu / cpu:.1f}"
         print(f"| {what} | {size:,} | {times} | {memory:.0f} to {more_memory:.0f} MiB | x {more_memory / memory:.1f} |", flush=True)
-    return worst > MOST
+    return f"grew more than expected: {'; '.join(exceeded)}" if exceeded else 0
 
 
 if __name__ == "__main__":

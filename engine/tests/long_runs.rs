@@ -62,3 +62,15 @@ fn ten_minutes_of_64_clients_take_a_few_hundred_mebibytes() {
     let one = held_mib() - before;
     assert!(64 * one < 400, "{one} MiB for one of 64");
 }
+
+#[test]
+fn a_further_second_takes_less_than_two_kibibytes() {
+    let held_after = |seconds: u64| {
+        let before = HELD.get();
+        let mut recorder = Recorder::new(Window { from: Nanos(0), until: Nanos(seconds * INTERVAL_NS) });
+        record(&mut recorder, seconds, 1);
+        HELD.get().wrapping_sub(before)
+    };
+    let per_second = (held_after(110) - held_after(10)) / 100;
+    assert!(per_second < 2048, "{per_second} bytes");
+}

@@ -183,7 +183,7 @@ impl MeasuredProgram {
         for line in lines {
             let report = Report::parse(line).map_err(&wrong)?;
             let responses = report.responses().map_err(&wrong)?;
-            if !printed.insert(Vec::from_iter(named(&report.axes))) {
+            if !printed.insert(named(&report.axes).collect::<Vec<_>>()) {
                 return Err(wrong(
                     r#"two lines are of one point; tell them apart, as by "axes": {"clients": 64}"#.into(),
                 ));
