@@ -227,7 +227,7 @@ mod tests {
         assert_eq!(differing(&apart(30_000), &apart(150_000)), [""; 0]);
         assert_eq!(differing(&apart(22_000_000), &apart(23_500_000)), [""; 0]);
         let found = differing(&apart(30_000), &apart(22_000_000));
-        assert_eq!(found, ["round trip between hosts 1 and 3: 30 us, and now 22 ms"]);
+        assert_eq!(found, ["round trip between hosts 1 and 3: 30.0 us, and now 22.0 ms"]);
         let hash = |ns| fingerprint_hash(&fingerprint_of(&json!({ "host": apart(ns) })));
         assert_eq!(hash(30_000), hash(31_000));
     }

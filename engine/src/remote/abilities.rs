@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use super::message::Question;
-use super::{Hosts, in_parallel};
+use super::{Host, Hosts, in_parallel};
 use crate::spec::Point;
 
 impl Hosts {
@@ -28,9 +28,8 @@ impl Hosts {
     pub(super) fn datagram_bytes(&self) -> Option<usize> {
         *self.datagram_bytes.get_or_init(|| {
             let to: Vec<IpAddr> = self.all.iter().map(|host| host.address).collect();
-            let of_host =
-                in_parallel(&self.all, |host| host.connection.ask(Question::Datagram { to: to.clone() }).ok());
-            of_host.into_iter().flatten().filter_map(|bytes: Option<usize>| bytes).min()
+            let ask = |host: &Host| host.connection.ask::<Option<usize>>(Question::Datagram { to: to.clone() }).ok()?;
+            in_parallel(&self.all, ask).into_iter().flatten().min()
         })
     }
 }

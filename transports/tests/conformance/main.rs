@@ -224,6 +224,7 @@ macro_rules! over_quic {
             quic_paths::each_group_keeps_its_order,
             quic_paths::a_frame_too_long_for_a_datagram_arrives,
             quic_paths::frames_of_a_busy_node_share_datagrams,
+            quic_paths::datagrams_grow_to_what_a_narrower_path_carries,
             quic_paths::a_node_that_may_wait_holds_back_no_frame,
             quic_paths::the_bytes_of_datagrams_are_counted,
             quic_paths::datagrams_beyond_what_a_link_holds_are_dropped_and_counted,

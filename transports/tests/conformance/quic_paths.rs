@@ -18,11 +18,16 @@ struct Apart<T> {
 
 impl<T: Socketed> Apart<T> {
     fn new(options: &Options) -> Self {
+        Self::through(options, |_, _| Fate::Pass)
+    }
+
+    /// Connects the nodes while the relay applies `fate`.
+    fn through(options: &Options, fate: fn(Way, &[u8]) -> Fate) -> Self {
         let (clock, zero) = (Clock::start(), listener());
         let mut relay = Relay::new(address(&zero));
         let zero = T::join(mesh(0, Some(zero), &[], clock, options)).expect("joins");
         let one = T::join(mesh(1, None, &[relay.at()], clock, options)).expect("joins");
-        let cluster = Cluster::of_with(vec![zero, one], clock, || relay.pump(|_, _| Fate::Pass));
+        let cluster = Cluster::of_with(vec![zero, one], clock, || relay.pump(fate));
         Self { cluster, relay }
     }
 
@@ -222,6 +227,21 @@ pub(crate) fn a_frame_too_long_for_a_datagram_arrives<T: Socketed>() {
     assert!((0..).zip(lens).zip(&bodies).all(|((number, len), frame)| is_payload(&frame.body, number, len)));
     let (sent, received) = (cluster.counters(0), cluster.counters(1));
     assert_eq!(sent.sent_frames, received.received_frames);
+}
+
+/// Both nodes have jumbo frames, and the path between them only the packets of an Ethernet.
+pub(crate) fn datagrams_grow_to_what_a_narrower_path_carries<T: Socketed>() {
+    let mut apart =
+        Apart::<T>::through(&Options { quic: QuicOptions { mtu: 8972, ..patient().quic }, ..patient() }, ethernet);
+    until("datagrams have grown", || {
+        apart.pump(ethernet);
+        apart.cluster.nodes.iter().all(|node| node.datagram_bytes() > Some(1400))
+    });
+    assert!(apart.cluster.nodes.iter().all(|node| node.datagram_bytes() <= Some(1472)));
+}
+
+fn ethernet(_: Way, datagram: &[u8]) -> Fate {
+    if datagram.len() > 1472 { Fate::Drop } else { Fate::Pass }
 }
 
 /// Frames that a busy node sends in many turns share few datagrams.
