@@ -4,6 +4,7 @@
 #
 #   scripts/ci-regression.sh                         against origin/main's last common commit: six minutes and two builds
 #   scripts/ci-regression.sh HEAD~1 CONFIG --set K=V ...   against another commit, with another experiment
+#   scripts/ci-regression.sh HEAD~1 instructions --metric instructions   by counts, which a busy machine does not change
 #
 # Leaves target/regression/comment.md, for a pull request, and report.html, for people, beside the runs. Exit codes are
 # those of `quorumbench compare`: 3 if anything is worse; with --fail-on inconclusive, 6 if anything is undecided.
@@ -36,6 +37,12 @@ rm -rf "$out/runs"
 code=0
 "$program" run "$config" --interleave "$out/base/release/quorumbench" --out "$out/runs" "$@" || code=$?
 case $code in 0 | 3 | 6) ;; *) exit "$code" ;; esac
-"$program" compare "$out"/runs/*-interleaved --markdown >"$out/comment.md" || true
+# The comment judges the same figures as the run.
+terms=()
+while [ $# != 0 ]; do
+    case $1 in --metric | --threshold) terms+=("$1" "$2") ;; --metric=* | --threshold=*) terms+=("$1") ;; esac
+    shift
+done
+"$program" compare "$out"/runs/*-interleaved "${terms[@]}" --markdown >"$out/comment.md" || true
 "$program" report "$out"/runs/*-interleaved --out "$out/report.html"
 exit "$code"

@@ -27,7 +27,7 @@ ROWS = [
     "protocol=raft",
     "protocol=multipaxos",
     "protocol=zab",
-    "pin=spread",
+    "threads=own",
     "commands=1",
     "commands=1 outstanding=1",
     "transport=uring",
@@ -95,7 +95,8 @@ def print_programs(programs: list[Path], turns: int) -> None:
     for turn in range(turns):
         for row in ROWS:
             for side in (turn % 2, 1 - turn % 2):
-                points[row][side].append(measure(programs[side], row))
+                settings = f"threads=shared {row}" if side == 0 else row.replace("threads=own", "pin=spread")
+                points[row][side].append(measure(programs[side], settings))
     print("| settings | work, ns | CPU, ns | baseline | M commands/s | baseline | p50, us | baseline |\n|---|" + "---:|" * 7)
     figures = [(cpu_ns, 0), (lambda point: point["completed_per_s"] / 1e6, 2), (lambda point: point["response_ns"]["p50"] / 1e3, 0)]
     for row, sides in points.items():

@@ -9,9 +9,16 @@ jobs:
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v5
-      - run: rustup toolchain install 1.95.0 --profile minimal && rustup default 1.95.0
+        with:
+          fetch-depth: 0
+      - run: rustup toolchain install stable --profile minimal && rustup default stable
       - run: sudo apt-get update && sudo apt-get install --yes valgrind
-      - run: scripts/instructions.sh
+      - env:
+          BASE: ${{ github.base_ref }}
+        run: scripts/ci-regression.sh "origin/$BASE" instructions --metric instructions
+      - if: always() && hashFiles('target/regression/comment.md') != ''
+        run: cat target/regression/comment.md >> "$GITHUB_STEP_SUMMARY"
+  # Times, for what counts in virtual time leave out: the transports.
   compare:
     runs-on: ubuntu-24.04
     timeout-minutes: 30

@@ -84,6 +84,9 @@ enum Command {
     /// Moves the packets of a run whose links are emulated packet by packet. The run starts it
     #[command(hide = true)]
     Mover,
+    /// Counts the instructions of a point in virtual time. The run starts it
+    #[command(hide = true)]
+    Count,
 }
 
 impl Cli {
@@ -111,6 +114,7 @@ impl Cli {
             Command::Sim(arguments) => return arguments.execute(),
             Command::Node => return child(cluster::node()),
             Command::Host => return child(remote::host()),
+            Command::Count => return child(cluster::counting::serve()),
             Command::Mover => return child(cluster::mover()),
         };
         ended.unwrap_or_else(Failure::report).into()

@@ -24,6 +24,7 @@ mod groups;
 mod growth;
 mod history;
 mod hosts;
+mod instructions;
 mod interleave;
 mod links;
 mod live;

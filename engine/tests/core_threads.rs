@@ -1,5 +1,5 @@
-//! Closed loops with more nodes than cores: the nodes of a core take turns on one thread. The unit tests of
-//! `cluster/core_thread.rs` check how its CPU time is divided.
+//! The threads of nodes: one for each, or one for each core. The unit tests of `cluster/core_thread.rs` check how the CPU time
+//! of a shared thread is divided.
 
 use crate::support;
 
@@ -9,13 +9,14 @@ use std::thread;
 
 use quorumbench::results::PointResult;
 use quorumbench::run::{self, Experiment, NoObserver};
+use quorumbench::spec::Spec;
 use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
 use serde_json::Value as Json;
 use support::desk::{Desk, Said};
 use support::{spec_with, uring_works};
 
 const CONFIG: &str = "name = 'shared'
-    cluster = { protocol = 'raft', transport = 'mem', election_timeout = '10m' }
+    cluster = { protocol = 'raft', transport = 'mem', threads = 'shared', election_timeout = '10m' }
     batch = { commands = 4 }
     load = { arrival = 'closed', outstanding = 16 }
     run = { warmup = '20ms', duration = '2m', until_answered = 200 }";
@@ -69,6 +70,8 @@ fn nodes_on_two_threads_order_one_command_at_a_time() {
 fn nodes_share_threads_over_sockets_and_in_every_way_to_wait() {
     orders_and_accounts(2, &["transport=quic", "protocol=multipaxos"]);
     orders_and_accounts(1, &["transport=quic", "wait=spin"]);
+    orders_and_accounts(2, &["machine=kv", "reads=0.5", "pin=off"]);
+    orders_and_accounts(2, &["machine=bank", "groups=2"]);
     orders_and_accounts(2, &["wait=yield", "replicas=5", "clients=2"]);
     if uring_works() {
         orders_and_accounts(2, &["transport=uring", "protocol=zab", "replicas=7"]);
@@ -76,22 +79,58 @@ fn nodes_share_threads_over_sockets_and_in_every_way_to_wait() {
     }
 }
 
+/// Runs a sweep on one core, with a thread for each node. Returns the output and the stored points.
+fn sweep(set: &[&str]) -> (Said, Vec<PointResult>) {
+    let desk = Desk::new(&CONFIG.replace("threads = 'shared', ", ""));
+    let mut command = desk.command(&[&["run", "x.toml", "-q"], &support::set_arguments(set)[..]].concat());
+    let (said, _) = on_cores(1, || Said::from(command.output().expect("the program")));
+    assert_eq!(said.code, Some(0), "{said:?}");
+    (said, support::points_on_disk(&desk.only_run("results")))
+}
+
 #[test]
-fn a_node_keeps_its_own_thread_if_the_config_needs_or_asks_for_that() {
+fn the_program_chooses_alike_for_all_transports_machines_and_logs() {
+    let (said, points) = sweep(&["transport=[mem,tokio-tcp]", "machine=[null,kv]", "durability=[none,page-cache]"]);
+    assert_eq!(points.len(), 8);
+    for point in &points {
+        assert_eq!(
+            Json::from(point.chosen.clone()),
+            serde_json::json!({"pin": "off", "window": 512}),
+            "{:?}",
+            point.axes
+        );
+        assert_eq!(point.axes["threads"], "own");
+    }
+    assert!(!said.out.contains(" window  "), "{}", said.out);
+}
+
+#[test]
+fn a_choice_that_differs_between_rows_stands_in_the_table() {
+    let (said, _) = sweep(&["commands=[1,8]", "pin=[auto,off]"]);
+    let names = |line: &str| line.split_whitespace().take(3).collect::<Vec<_>>().join(" ");
+    let rows: Vec<String> = said.out.lines().map(names).collect();
+    for row in ["pin commands window", "off 1 2,048", "spread 8 256"] {
+        assert!(rows.iter().any(|each| each == row), "{row}: {}", said.out);
+    }
+}
+
+#[test]
+fn points_that_need_a_thread_for_each_node_refuse_to_share() {
     let faulty = format!("{CONFIG}\n[[faults]]\nat = '100ms'\nkind = 'pause'\ntarget = 'follower'\nfor = '50ms'");
-    let open = CONFIG.replace("arrival = 'closed', outstanding = 16", "rate = 5000");
-    let cases: [(&str, &[&str]); 5] = [
-        (CONFIG, &["pin=spread"]),
-        (CONFIG, &["transport=tokio-tcp"]),
-        (CONFIG, &["machine=kv"]),
-        (&faulty, &[]),
-        (&open, &[]),
+    let cases: [(&str, &[&str], &str); 7] = [
+        (CONFIG, &["transport=[mem,tokio-tcp]", "threads=[own,shared]"], "`cluster.transport` \"tokio-tcp\""),
+        (CONFIG, &["transport=quic", "placement=processes"], "`cluster.placement`"),
+        (CONFIG, &["transport=uring", "zero_copy_threshold=1KiB"], "`transport.zero_copy_threshold`"),
+        (CONFIG, &["durability=fsync"], "`storage.durability`"),
+        (CONFIG, &["emulation=shape"], "`network.emulation`"),
+        (CONFIG, &["arrival=poisson"], "`load.arrival`"),
+        (&faulty, &[], "[[faults]]"),
     ];
-    thread::scope(|scope| {
-        for (config, set) in cases {
-            scope.spawn(move || assert_eq!(run_on(1, config, set).0.chosen.get("threads"), None, "{config} {set:?}"));
-        }
-    });
+    for (config, set, named) in cases {
+        let set: Vec<String> = set.iter().map(ToString::to_string).collect();
+        let error = Spec::parse(config, "x.toml", &set).expect_err(named).to_string();
+        assert!(error.contains(&format!("`cluster.threads` \"shared\" with {named}")), "{error}");
+    }
 }
 
 #[test]

@@ -223,7 +223,7 @@ fn coordinates_are_full_and_in_their_shortest_form() {
         &spec("name = 'x'", &["transport=uring", "payload=0.0625KiB", "rate=5e4", "linger=1500us", "clients=0x10"])
             .points()[0];
     let expected = serde_json::json!({
-        "protocol": "raft", "replicas": 3, "groups": 1, "leader": "auto", "transport": "uring", "machine": "null", "wait": "block",
+        "protocol": "raft", "replicas": 3, "groups": 1, "leader": "auto", "transport": "uring", "machine": "null", "threads": "own", "wait": "block",
         "placement": "threads", "observers": 0, "entry": "leader", "client_timeout": "0s",
         "election_timeout": "300ms", "heartbeat": "50ms",
         "snapshot_slots": 1_048_576, "snapshot_bytes": "256MiB", "snapshot_basis": "auto", "durability": "none",
@@ -384,6 +384,7 @@ fn bundled_configs_are_valid_and_ask_a_question() {
         ("groups", 20, 120_000),
         ("head-of-line", 9, 432_000),
         ("hot-accounts", 12, 52_800),
+        ("instructions", 6, 660),
         ("lose-a-zone", 8, 408_000),
         ("lossy-link", 24, 624_000),
         ("lost-majority", 3, 63_600),

@@ -260,11 +260,11 @@ fn each_problem_has_its_warning() {
     assert_eq!(said(&open(), |outcome| outcome.totals[0].malformed = 1), ["disturbed"]);
     assert_eq!(said(&open(), |outcome| outcome.events[0].at_ns = 5), ["leader_changed"]);
     assert_eq!(said(&open(), |outcome| outcome.cores = 1), ["shared_cores"]);
-    let cases =
-        [("block", "spread", false), ("yield", "spread", false), ("spin", "spread", true), ("spin", "auto", false)];
-    for (wait, pin, advised) in cases {
-        let config =
-            format!("load.arrival = 'closed'\ncluster = {{ transport = 'mem', wait = '{wait}', pin = '{pin}' }}");
+    let cases = [("block", "own", false), ("yield", "own", false), ("spin", "own", true), ("spin", "shared", false)];
+    for (wait, threads, advised) in cases {
+        let config = format!(
+            "load.arrival = 'closed'\ncluster = {{ transport = 'mem', wait = '{wait}', threads = '{threads}' }}"
+        );
         let (point, shared) = (spec(&config).points().remove(0), Outcome { cores: 1, ..healthy() });
         let said: Vec<_> = warnings(&point, &shared, None, [60.0; 2]).iter().map(ToString::to_string).collect();
         let shared = said.iter().find(|said| said.starts_with("shared_cores: ")).expect("it is");

@@ -63,8 +63,8 @@ SYNCED = ['transport=tokio-tcp', 'storage.durability=fsync', 'storage.segment=64
 COUNTED_QUIC = ['transport=quic', 'replicas=2', 'idle_timeout=120s']
 
 BUILT_IN = [
-    # With fewer than four cores, these nodes share threads.
     counted('raft over uring', RAFT, ['transport=uring', *COUNTED_CLOSED]),
+    counted('raft over uring, threads shared', RAFT, ['transport=uring', 'threads=shared', *COUNTED_CLOSED]),
     counted('raft over uring, a process each', RAFT, ['transport=uring', 'placement=processes', *COUNTED_CLOSED]),
     counted('raft over uring, open loop', RAFT, ['transport=uring', *COUNTED_OPEN]),
     counted('raft over tokio-tcp', RAFT, ['transport=tokio-tcp', *COUNTED_CLOSED]),

@@ -1,6 +1,6 @@
 //! Stored lines grouped into points, and the axes on which these differ. Answers, tables and charts share this grouping.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
 use serde_json::Value as Json;
@@ -101,6 +101,17 @@ impl Group {
         self.axes.iter().filter(|axis| !names.contains(&axis.name.as_str())).collect()
     }
 
+    /// Returns the settings that the program chose differently for some points, and that are no axes.
+    pub(super) fn choices(&self) -> Vec<&str> {
+        let names: BTreeSet<&str> =
+            self.results().flat_map(|result| result.chosen.keys()).map(String::as_str).collect();
+        let differs = |name: &&str| {
+            let values: BTreeSet<String> = self.points.iter().filter_map(|point| point.chosen(name)).collect();
+            self.axis(name).is_none() && values.len() > 1
+        };
+        names.into_iter().filter(differs).collect()
+    }
+
     /// Returns the repetitions of all points with commands.
     pub(super) fn results(&self) -> impl Iterator<Item = &PointResult> {
         self.points.iter().flat_map(|point| &point.results)
@@ -128,6 +139,16 @@ impl Point {
     /// Returns a coordinate, or an empty text.
     pub(super) fn axis(&self, name: &str) -> &str {
         self.at.get(name).map_or("", String::as_str)
+    }
+
+    /// Returns the value that the program chose for a setting.
+    fn chosen(&self, name: &str) -> Option<String> {
+        self.results.first()?.chosen.get(name).map(json_text)
+    }
+
+    /// Returns the value of a setting for a table: the coordinate, or else the program's choice.
+    pub(super) fn setting(&self, name: &str) -> String {
+        self.at.get(name).cloned().or_else(|| self.chosen(name)).unwrap_or_default()
     }
 
     pub(super) fn is_closed(&self) -> bool {

@@ -47,8 +47,9 @@ pub(super) fn start(point: &Arc<Point>, run: u64, mut nodes: Vec<NodeParts>, con
         let nodes: Vec<_> = nodes.drain(..size).collect();
         let more = if size > 1 { format!(" +{}", size - 1) } else { String::new() };
         let name = nodes[0].setup.name(point) + &more;
+        let core = nodes[0].setup.core.and(Some(core));
         let (point, control) = (point.clone(), control.clone());
-        loops::spawn(name, Some(core), move || take_turns(tasks(nodes, &point, run)?, point.cluster.wait, &control))
+        loops::spawn(name, core, move || take_turns(tasks(nodes, &point, run)?, point.cluster.wait, &control))
     };
     cores.into_iter().zip(sizes).filter(|&(_, size)| size > 0).map(start).collect()
 }

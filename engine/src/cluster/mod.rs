@@ -1,8 +1,8 @@
 //! Measures one run of one point on a fresh cluster, on real threads and a real transport or in virtual time.
 //!
 //! Each replica and each client has a thread, which loops: wait for frames, take a turn, send. The nodes share one process
-//! or have a process each (`cluster.placement`); nothing else differs. Where cores are too few, the nodes of a
-//! closed loop share one thread a core instead. [`measure`] starts the cluster, waits until it answers, loads it and stops it.
+//! or have a process each (`cluster.placement`); nothing else differs. With `cluster.threads = "shared"`, the nodes
+//! of a core share one thread instead. [`measure`] starts the cluster, waits until it answers, loads it and stops it.
 //! The thread that does so is called the conductor.
 
 use std::sync::Arc;
@@ -25,6 +25,7 @@ pub use crate::spec::{Fault, FaultKind, Target};
 mod build;
 pub(crate) mod control;
 mod core_thread;
+pub(crate) mod counting;
 pub(crate) mod endpoint;
 mod event;
 mod faults;
@@ -37,6 +38,7 @@ mod orders;
 mod outcome;
 mod processes;
 mod replica;
+mod roles;
 mod running;
 mod setup;
 mod threads;
@@ -57,7 +59,6 @@ pub use outcome::Outcome;
 use processes::Processes;
 pub use processes::node;
 use running::Cluster;
-pub(crate) use setup::pin;
 use setup::{NodeSetup, RecordOptions};
 use threads::Threads;
 use virtual_time::World;

@@ -66,7 +66,7 @@ impl Outcome {
     /// Returns the number of threads that the nodes of `point` shared; `None` if each had its own.
     pub(crate) fn shared_threads(&self, point: &Point) -> Option<usize> {
         let had_faults = self.recording.timeline.is_some();
-        (!had_faults && point.shares_threads(self.cores)).then_some(self.cores)
+        (!had_faults && point.shares_threads()).then(|| self.cores.min(point.nodes()))
     }
 
     /// Returns the mean rate that an open loop offered in the window.

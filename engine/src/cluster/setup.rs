@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::client::{Client, ClientOptions, Pace, TransactionManager};
 use crate::host;
 use crate::load::{Arrivals, CommandStream, Mix, Schedule};
-use crate::spec::{Arrival, MachineName, Pin, Point, Transactions};
+use crate::spec::{Arrival, MachineName, Point, Transactions};
 
 /// Optional records that nodes keep.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -75,11 +75,6 @@ impl NodeSetup {
     pub(super) fn pace(&self, point: &Point) -> impl FnOnce(Nanos) -> Pace + use<> {
         pace(point, self.client_index(point).expect("only clients have a pace"), self.pace_seed)
     }
-}
-
-/// Returns how a point's threads are pinned on this machine.
-pub(crate) fn pin(point: &Point) -> Pin {
-    point.pin_on(host::core_ids().len(), point.nodes())
 }
 
 pub(super) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions) -> Client {

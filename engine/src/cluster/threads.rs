@@ -21,7 +21,6 @@ use super::running::Cluster;
 use super::setup::NodeSetup;
 use super::turns::{RunningNode, RunningReplica};
 use crate::check::witness::ReplicaTrace;
-use crate::host;
 use crate::packets::{LinkLoss, Network};
 use crate::process::error::DriveError;
 use crate::process::ports::{ReservedPort, bind_again};
@@ -85,7 +84,7 @@ impl Threads {
             _logs: LogFolder::of(point, run),
         };
         let has_faults = setups.iter().any(|setup| setup.record.timeline);
-        if !has_faults && point.shares_threads(host::core_ids().len()) {
+        if !has_faults && point.shares_threads() {
             let nodes = setups.iter().zip(endpoints).zip(&cluster.shared);
             let nodes = nodes.map(|((&setup, (endpoint, _)), shared)| NodeParts {
                 setup,

@@ -16,6 +16,7 @@ use super::faults::{ActiveFaults, FaultTarget};
 use super::meter::CounterSnapshot;
 use super::orders::{Order, ReplicaStatus};
 use super::outcome::ClusterReport;
+use super::roles::RoleCounter;
 use super::running::Cluster;
 use super::setup::{self, RecordOptions};
 use crate::client::Client;
@@ -52,6 +53,8 @@ pub(super) struct World {
     /// Readings of all nodes when the window opened, and when it closed.
     readings: [Vec<CounterSnapshot>; 2],
     prng: Prng,
+    /// Counter of the instructions in turns, from the beginning of the load.
+    pub(super) counter: Option<RoleCounter>,
 }
 
 /// A future event of one member.
@@ -97,6 +100,7 @@ impl World {
             cost: point.cost,
             readings: Default::default(),
             prng,
+            counter: None,
         };
         (0..nodes).for_each(|index| world.schedule(index, Nanos::ZERO));
         world
@@ -218,7 +222,10 @@ impl World {
         member.turn_at = Nanos::NEVER;
         let frames = member.actor.inbox().len() as u64;
         let bytes: u64 = member.actor.inbox().iter().map(|frame| (Head::BYTES + frame.body.len()) as u64).sum();
-        let transmits = member.actor.turn(now);
+        let transmits = match &mut self.counter {
+            Some(counter) if self.control.begun().is_some() => member.actor.counted_turn(now, counter),
+            _ => member.actor.turn(now),
+        };
         let sent = transmits.iter().map(|transmit| transmit.to.iter().count() as u64);
         let sent_bytes = transmits.iter().map(|each| (each.to.iter().count() * (Head::BYTES + each.body.len())) as u64);
         let (sent, sent_bytes) = (sent.sum::<u64>(), sent_bytes.sum::<u64>());

@@ -14,6 +14,13 @@ pub(crate) const COMMANDS: Family = Family {
     delay: "p99",
     tables: &[
         Table { section: "costs", title: "Results", legend: "", needs: Needs::Commands, figures: RESULTS },
+        Table {
+            section: "costs",
+            title: "Instructions for a command",
+            legend: "counted in virtual time, without transports, disks, the kernel and faults",
+            needs: Needs::Counting,
+            figures: INSTRUCTIONS,
+        },
         transactions("Each command is a transaction. Its later times, and theory for an idle cluster", TIMES),
         transactions("Log records and messages of a transaction, and theory without retries", RECORDS),
         transactions("First attempts that met a lock, and retries of a transaction", CONFLICTS),
@@ -86,6 +93,18 @@ const RESULTS: &[Figure] = &[
     less("other-programs", "/interference/others_share", Share, "time of the cores that other programs took")
         .rank(ON_REQUEST),
 ];
+
+#[rustfmt::skip]
+const INSTRUCTIONS: &[Figure] = &[
+    instructions("instructions", "/instructions/all", "instructions for a command, of all nodes or of a whole program"),
+    instructions("leader-instructions", "/instructions/leader", "instructions of leaders for a command"),
+    instructions("follower-instructions", "/instructions/followers", "instructions of all other replicas for a command"),
+    instructions("client-instructions", "/instructions/clients", "instructions of clients for a command"),
+];
+
+const fn instructions(name: &'static str, place: &'static str, definition: &'static str) -> Figure {
+    less(name, place, Number, definition).rank(0).compared().only_with("run.instructions")
+}
 
 #[rustfmt::skip]
 const TIMES: &[Figure] = &[

@@ -34,6 +34,7 @@ pub(crate) struct Table {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Needs {
     Commands,
+    Counting,
     Transactions,
     Faults,
     Split,
@@ -48,6 +49,7 @@ impl Needs {
     pub(crate) const fn text(self) -> &'static str {
         match self {
             Self::Commands => "a protocol that answers commands",
+            Self::Counting => "run.instructions",
             Self::Transactions => "cluster.machine \"bank\"",
             Self::Faults => "[[faults]]",
             Self::Split => "a fault of the kind \"split\"",

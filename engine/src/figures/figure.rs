@@ -233,6 +233,17 @@ impl Figure {
         self.place.strip_prefix("/response_ns/").filter(|key| key.starts_with('p'))
     }
 
+    /// Returns true for counts of instructions, which no state of the machine changes.
+    pub(crate) fn is_counted(self) -> bool {
+        self.place.starts_with("/instructions/")
+    }
+
+    /// Returns true for times that a few slow commands decide.
+    pub(crate) fn is_tail(self) -> bool {
+        let last = self.place.rsplit('/').next().unwrap_or_default();
+        self.scale == Scale::Time && (last.starts_with("p9") || ["max", "mean"].contains(&last))
+    }
+
     pub(crate) fn is_of_faults(self) -> bool {
         self.place.contains('*')
     }
@@ -262,6 +273,7 @@ impl Figure {
             Scale::Share | Scale::Percent => share_text(value),
             Scale::Times => format!("{}x", three_digits(value)),
             Scale::Bytes => bytes_text(value),
+            Scale::Number if self.is_counted() => count_text(value),
             Scale::Number => three_digits(value),
         }
     }
@@ -278,6 +290,15 @@ impl Figure {
         let is_null = |place: &str| line.pointer(place).is_some_and(Json::is_null);
         let is_of_trials = self.place.ends_with("/mean") && is_null(parent);
         !self.more_is_better && (is_null(self.place) || is_of_trials) && void(line).is_some()
+    }
+}
+
+/// Formats a count of instructions with at least four digits, so that a change of 1 % shows.
+fn count_text(value: f64) -> String {
+    match value {
+        1000.0.. => thousands(value),
+        100.0.. => format!("{value:.1}"),
+        _ => format!("{value:.2}"),
     }
 }
 

@@ -53,6 +53,15 @@ impl Figure {
         FAMILIES.into_iter().flat_map(Family::figures)
     }
 
+    /// Returns the figures, with the instructions of each role after those of all: a change in one role is small in the sum.
+    pub(crate) fn with_roles(figures: &[Self]) -> Vec<Self> {
+        let mut all = figures.to_vec();
+        if figures.contains(&Self::known("instructions")) {
+            all.extend(Self::all().filter(|figure| figure.is_counted() && !figures.contains(figure)));
+        }
+        all
+    }
+
     /// Returns what a point must have for this figure.
     pub(crate) fn needs(self) -> Needs {
         let mut tables = FAMILIES.into_iter().flat_map(|family| family.tables);

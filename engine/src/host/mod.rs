@@ -18,6 +18,7 @@ mod addresses;
 pub mod disk;
 pub mod doctor;
 pub(crate) mod fingerprint;
+pub(crate) mod instructions;
 mod interference;
 mod processor;
 mod quota;

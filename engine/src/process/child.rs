@@ -34,10 +34,13 @@ pub fn set_program(path: impl Into<PathBuf>) {
 
 /// Starts a child and returns the socket to it. The calling thread must outlive the child, or the kernel kills it.
 pub(crate) fn start(subcommand: &str) -> io::Result<(Child, UnixStream)> {
-    let program = program()?;
+    start_as(Command::new(program()?).arg0(env!("CARGO_PKG_NAME")), subcommand)
+}
+
+/// Starts a child as [`start`] does, by a command that ends with the program.
+pub(crate) fn start_as(command: &mut Command, subcommand: &str) -> io::Result<(Child, UnixStream)> {
     let (ours, theirs) = UnixStream::pair()?;
-    let process = Command::new(program)
-        .arg0(env!("CARGO_PKG_NAME"))
+    let process = command
         .arg(subcommand)
         .stdin(OwnedFd::from(theirs))
         // Standard output is for the run's own results.
@@ -60,6 +63,15 @@ pub(crate) fn program() -> io::Result<&'static Path> {
             host::version()
         );
         io::Error::new(io::ErrorKind::NotFound, what)
+    })
+}
+
+/// Returns the path of that program as another program finds it, to which `/proc/self` means itself.
+pub(crate) fn program_for_others() -> io::Result<PathBuf> {
+    let program = program()?;
+    Ok(match program.strip_prefix("/proc/self") {
+        Ok(rest) => Path::new("/proc").join(std::fs::read_link("/proc/self")?).join(rest),
+        Err(_) => program.to_owned(),
     })
 }
 

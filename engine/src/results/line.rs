@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::PointResult;
+use crate::host::instructions::Instructions;
 use crate::measure::{BIN_NS, Effect, INTERVAL_NS, Recording, SLICE_NS, Timeline};
 
 /// A line of `points.jsonl`: one repetition of one point.
@@ -20,6 +21,9 @@ pub(crate) struct PointLine<'a> {
     /// Answers over time; absent without faults.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     timeline: Option<Steps>,
+    /// Instructions for a command, counted once for all repetitions; absent without `run.instructions`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) instructions: Option<Instructions>,
     /// The hosts of the nodes; absent on one machine.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     hosts: Option<HostsLine>,
@@ -55,6 +59,7 @@ impl<'a> PointLine<'a> {
         let timeline = recording.timeline.as_deref();
         Self {
             result,
+            instructions: None,
             effects: timeline.map(|timeline| timeline.effects.clone()).unwrap_or_default(),
             timeline: timeline.map(|timeline| Steps::of(result, timeline)),
             hosts,

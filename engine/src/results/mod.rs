@@ -31,7 +31,9 @@ pub use point::{
 pub use store::{Ending, RunDir, StoreError};
 pub(crate) use store::{replace, replace_record, stamped_folder, write_manifest};
 pub use stored::{Coordinates, ReadError, SIDES, StoredRun};
-pub(crate) use stored::{WORLD, default_of, may_be_run, named, read_lines, read_manifest, runs_in};
+pub(crate) use stored::{
+    THREADS, WORLD, counter_of, default_of, may_be_run, named, read_lines, read_manifest, runs_in, shared_unasked,
+};
 pub use transactions::{PerUser, TransactionResult, TransactionTheory};
 
 /// The version of `run --json`.

@@ -9,7 +9,7 @@ use serde_json::{Map, Value as Json};
 
 use super::{CONVERGENCE_SCHEMA, DETECTION_SCHEMA, EPIDEMIC_SCHEMA, POINT_SCHEMA};
 use crate::host::fingerprint::{KERNEL, differences, fingerprint_of};
-use crate::spec::Spec;
+use crate::spec::{Spec, ThreadsName};
 use crate::text::files::{MAX_RECORD, is_absent};
 use crate::text::{json_text, shortened};
 
@@ -271,8 +271,9 @@ fn damaged_figure(value: &Json) -> Option<&serde_json::Number> {
 }
 
 /// Figures that are compared between runs, as JSON pointers (RFC 6901).
-const FIGURES: [&str; 8] = [
+const FIGURES: [&str; 9] = [
     "/completed_per_s",
+    "/instructions",
     "/response_ns",
     "/cost",
     "/epidemic",
@@ -296,7 +297,27 @@ fn coordinates(line: &Json) -> Result<Coordinates, String> {
     let (Some(Json::Object(axes)), Some(world)) = (line.get("axes"), line.get(WORLD)) else {
         return Err("a result without its axes or its world".into());
     };
-    Ok(named(axes).chain([(WORLD.to_owned(), json_text(world))]).collect())
+    let mut coordinates: Coordinates = named(axes).chain([(WORLD.to_owned(), json_text(world))]).collect();
+    if schema == POINT_SCHEMA && ["protocol", "wait"].iter().all(|&axis| axes.contains_key(axis)) {
+        let threads = if shared_unasked(line) { ThreadsName::Shared } else { ThreadsName::Own };
+        coordinates.entry(THREADS.to_owned()).or_insert_with(|| threads.name().to_owned());
+    }
+    Ok(coordinates)
+}
+
+/// Coordinate that says whether nodes shared threads.
+pub(crate) const THREADS: &str = "threads";
+
+/// Returns true if a line is of a release without the key `cluster.threads`, which chose to share them.
+pub(crate) fn shared_unasked(line: &Json) -> bool {
+    line["chosen"].get(THREADS).is_some() && line["axes"].get(THREADS).is_none()
+}
+
+/// Returns the source of a line's counts of instructions, if it has any. Counts compare only within one source.
+pub(crate) fn counter_of(line: &Json) -> Option<String> {
+    let counts = line.get("instructions")?;
+    let build = if counts["optimised"] == false { ", unoptimised" } else { "" };
+    Some(format!("{} on {}{build}", json_text(&counts["counter"]), json_text(&counts["architecture"])))
 }
 
 /// Returns the axes that apply, with their values as text.

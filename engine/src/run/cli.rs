@@ -13,19 +13,20 @@ use clap::Args;
 use super::hosts::{HostsArgs, settle_tcp};
 use super::output::{draw, places_text, plan_text, show};
 use super::{Experiment, Finished, StoppedRun, notes};
-use crate::analysis::compare::cli::{FailOn, THRESHOLD, gate, metric, percent};
+use crate::analysis::compare::cli::{FailOn, gate, metric, percent};
 use crate::analysis::compare::{
     Design, InterleaveError, Interleaving, Metric, SIDES, end_with_conductor, interleave, least_observations,
 };
 use crate::analysis::limits::Limits;
 use crate::bundled;
 use crate::cluster;
+use crate::figures::Needs;
 use crate::host::doctor::Watch;
 use crate::progress::metrics::{self, Metrics};
 use crate::progress::{self, Progress};
 use crate::remote::pass_to_children;
 use crate::results;
-use crate::spec::Spec;
+use crate::spec::{CounterName, Spec};
 use crate::text::console::{Failure, exit, note, print, stop_on_signals, typed};
 use crate::text::terminal;
 
@@ -77,12 +78,14 @@ pub(crate) struct RunArgs {
     /// cancels out drift in the machine's speed
     #[arg(long, value_name = "BASE_BINARY", conflicts_with_all = ["dry_run", "json", "check"])]
     interleave: Option<PathBuf>,
-    /// A metric for --interleave to compare; may be given several times
-    #[arg(long = "metric", value_name = "METRIC", value_parser = metric, requires = "interleave")]
+    /// A figure that --interleave compares, or else that the answer gives; may be given several times. `instructions` are
+    /// counted if they are named
+    #[arg(long = "metric", value_name = "METRIC", value_parser = metric, conflicts_with = "resume")]
     compared: Vec<Metric>,
-    /// Tolerated change with --interleave: a smaller one counts as neither better nor worse
-    #[arg(long, value_name = "PERCENT", default_value = THRESHOLD, value_parser = percent, requires = "interleave")]
-    threshold: f64,
+    /// Tolerated change with --interleave: a smaller one counts as neither better nor worse [default: 5%, and 1% for
+    /// instructions]
+    #[arg(long, value_name = "PERCENT", value_parser = percent, requires = "interleave")]
+    threshold: Option<f64>,
     /// Which result of --interleave fails: `inconclusive` also fails, with exit code 6, if anything could not be decided
     #[arg(long, value_name = "RESULT", default_value = "worse", requires = "interleave")]
     fail_on: FailOn,
@@ -106,6 +109,7 @@ Examples:
   quorumbench run failover --slo 'no-service<2s,errors<=0'
   quorumbench run peak --metrics 19100
   quorumbench run peak --interleave ./quorumbench-of-main --set repetitions=8
+  quorumbench run peak --interleave ./quorumbench-of-main --metric instructions
   quorumbench run --resume results/20261120T101500Z-peak
   quorumbench run peak --hosts n1,n2,n3,n4
 
@@ -177,7 +181,7 @@ impl RunArgs {
         let mut specs = Vec::new();
         let mut lines = BTreeSet::new();
         for config in &self.configs {
-            let spec = bundled::load(config, &self.hosts.and(&self.overrides)).map_err(|error| {
+            let spec = self.load(config).map_err(|error| {
                 // If `--hosts` does not suit the config's protocol, that explains more than the error about the
                 // placement.
                 let unfit = bundled::load(config, &self.overrides).ok().and_then(|spec| self.hosts.fitting(spec).err());
@@ -191,6 +195,30 @@ impl RunArgs {
         }
         lines.iter().for_each(|line| note(&format!("note: {line}")));
         Ok(specs)
+    }
+
+    /// Reads a config with its overrides, and with those that the figures of `--metric` and `--slo` need.
+    fn load(&self, config: &Path) -> Result<Spec, Box<dyn std::error::Error>> {
+        let mut overrides = self.hosts.and(&self.overrides);
+        if self.interleave.is_none() && !self.compared.is_empty() {
+            let names: Vec<&str> = self.compared.iter().map(|figure| figure.name).collect();
+            overrides.push(format!("question.figures={names:?}"));
+        }
+        if self.compares_only_counts() {
+            overrides.insert(0, "run.repetitions=1".into());
+        }
+        let spec = bundled::load(config, &overrides)?;
+        let mut named = self.compared.iter().copied().chain(self.slo.iter().flat_map(Limits::figures));
+        if spec.has(Needs::Counting) || !named.any(Metric::is_counted) {
+            return Ok(spec);
+        }
+        overrides.insert(0, format!("run.instructions={}", CounterName::Auto));
+        Ok(bundled::load(config, &overrides)?)
+    }
+
+    /// Returns true if `--interleave` compares only counts, for which one repetition is enough.
+    fn compares_only_counts(&self) -> bool {
+        self.interleave.is_some() && !self.compared.is_empty() && self.compared.iter().all(|metric| metric.is_counted())
     }
 
     /// Reduces a config to the points that `--point` names.
@@ -263,10 +291,15 @@ impl RunArgs {
         let chosen = spec.chosen().map(|places| places.iter().map(|place| place + 1).collect());
         let points: Vec<usize> = chosen.unwrap_or_else(|| (1..=spec.points().len()).collect());
         self.hosts.list().into_iter().for_each(pass_to_children);
+        let mut overrides = self.hosts.and(&self.overrides);
+        if spec.has(Needs::Counting) {
+            let counter = super::check_counter(&spec.points()).map_err(Failure::failed)?;
+            overrides.push(format!("run.instructions={counter}"));
+        }
         let plan = Interleaving {
             programs,
             config,
-            overrides: &self.hosts.and(&self.overrides),
+            overrides: &overrides,
             points: &points,
             repetitions: run.repetitions,
             seed: run.seed,
@@ -276,7 +309,7 @@ impl RunArgs {
         };
         let out = results::stamped_folder(&self.out, &format!("{}-interleaved", spec.name()), SystemTime::now())?;
         let least = least_observations(Design::Pairs, 1);
-        if run.repetitions < least {
+        if run.repetitions < least && !spec.has(Needs::Counting) {
             note(&format!(
                 "note: {} repetitions show no change, however large: --set repetitions={least} does, and more if only one of \
                  many figures changes",

@@ -108,14 +108,16 @@ fn warning_text(warning: &Warning, outcome: &Outcome, effects: &[Effect]) -> Str
     }
 }
 
-/// Returns the window and the pinning that the program chose, unless they are axes, and the threads if nodes shared them.
+/// Returns the window and the pinning that the program chose, unless they are axes, and the number of threads that nodes shared.
 fn chosen(point: &Point, outcome: &Outcome) -> Map<String, Json> {
+    let mut chosen = Map::from_iter([("window".into(), point.batch.window.into())]);
+    chosen.extend(
+        (!point.is_virtual()).then(|| ("pin".into(), point.pin_on(outcome.cores, point.nodes()).name().into())),
+    );
     let axes = point.axes();
-    let window = ("window", point.batch.window.into());
-    let pin = ("pin", cluster::pin(point).name().into());
-    let mut chosen = if point.is_virtual() { vec![window] } else { vec![window, pin] };
-    chosen.extend(outcome.shared_threads(point).map(|threads| ("threads", threads.into())));
-    chosen.into_iter().filter(|(name, _)| !axes.contains_key(*name)).map(|(name, value)| (name.into(), value)).collect()
+    chosen.retain(|name, _| !axes.contains_key(name));
+    chosen.extend(outcome.shared_threads(point).map(|threads| ("threads".into(), threads.into())));
+    chosen
 }
 
 fn leaders(point: &Point, outcome: &Outcome) -> Leaders {

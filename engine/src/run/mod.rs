@@ -10,7 +10,7 @@ use quorumbench_protocols::Prng;
 use serde_json::{Value as Json, json};
 
 use crate::bundled;
-use crate::cluster;
+use crate::cluster::{self, DriveError};
 use crate::figures::described_figures;
 use crate::host;
 use crate::host::doctor::Watch;
@@ -18,7 +18,7 @@ use crate::host::fingerprint::{fingerprint_hash, fingerprint_of};
 use crate::progress::Planned;
 use crate::remote::{self, Hosts};
 use crate::results::{Ending, RunDir};
-use crate::spec::{Emulation, Mover, Placement, Point, ProtocolName, Run, Spec, question};
+use crate::spec::{CounterName, Emulation, Mover, Placement, Point, ProtocolName, Run, Spec, question};
 use crate::text::json_text;
 use crate::text::shortened;
 
@@ -70,6 +70,7 @@ pub fn run(
         // All points have the same congestion control.
         cluster::tcp_congestion(&points[0]).map_err(|source| RunError::Drive { label: String::new(), source })?;
     }
+    check_counter(&points).map_err(|source| RunError::Drive { label: String::new(), source })?;
     hosts_of(&points).iter().for_each(|hosts| hosts.assign(&points));
     let plan = plan(&points, spec);
     let watch = watch(&points, experiment.out);
@@ -78,6 +79,12 @@ pub fn run(
     let finished = Finished::new(dir.path(), plan.len());
     let sweep = Sweep { experiment, points, plan, dir, finished, references: References::default(), watch };
     Ok(sweep.run(interrupted, observer))
+}
+
+/// Returns the counter of instructions that the points ask for, if this machine has it.
+fn check_counter(points: &[Point]) -> Result<CounterName, DriveError> {
+    let asked = points.iter().map(|point| point.counter).find(|&counter| counter != CounterName::Off);
+    host::instructions::available(asked.unwrap_or(CounterName::Off)).map_err(DriveError::at(cluster::counting::KEY))
 }
 
 /// Open run, with the points that are left to measure.

@@ -2,11 +2,17 @@
 
 use quorumbench_transports::socket;
 
+use crate::figures::Needs;
 use crate::spec::{Placement, Point, Spec};
 
 /// Returns the notes for the manifest and the terminal, a line each.
 pub(crate) fn notes(spec: &Spec) -> Vec<String> {
-    [spec.note(), spec.fallback(), congestion(&spec.points())].into_iter().flatten().collect()
+    [spec.note(), spec.fallback(), congestion(&spec.points()), uncounted(spec)].into_iter().flatten().collect()
+}
+
+/// Says that counts of instructions leave out the faults, if a config has both.
+fn uncounted(spec: &Spec) -> Option<String> {
+    (spec.has(Needs::Counting) && spec.has(Needs::Faults)).then(|| "instructions are counted without the faults".into())
 }
 
 /// Names the congestion control of TCP sockets if the usual one is not available.

@@ -1,5 +1,5 @@
-//! Reference measurements that several points share: the floors (the baselines `echo` and `star`), and the disks under
-//! the logs.
+//! Reference measurements that several points share: the floors (the baselines `echo` and `star`), the disks under
+//! the logs, and the counts of instructions.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use super::finished::RunError;
 use crate::host::at_home;
 use crate::host::disk::Disk;
+use crate::host::instructions::Instructions;
 use crate::remote;
 use crate::results::warnings::Warning;
 use crate::results::{self, Floor, Percentiles, PointResult};
@@ -19,6 +20,8 @@ pub(super) struct References {
     floors: BTreeMap<(ProtocolName, usize, String), Figures>,
     /// Disks by folder, whether writes bypass the page cache, and number of logs.
     pub(super) disks: BTreeMap<(PathBuf, bool, usize), Disk>,
+    /// Instructions by the index of the point, which all its repetitions share.
+    pub(super) instructions: BTreeMap<usize, Option<Instructions>>,
 }
 
 /// Throughput and response times of a floor, or of a point above it.

@@ -355,6 +355,13 @@ pub(super) fn idle(settings: &[Vec<Value>], is_overridden: impl Fn(&Key) -> bool
     })
 }
 
+/// Gives a key its default if it has no effect at any point.
+pub(super) fn reset_if_idle(key: &Key, settings: &mut [Vec<Value>]) {
+    if hindrance(key, settings).is_some() {
+        settings[keys::position(key)] = key.default_value().into_iter().collect();
+    }
+}
+
 /// Refuses separate processes if every point communicates through memory. An override may not silently turn processes into
 /// threads, because crashes would no longer be those that the config asks for.
 pub(super) fn shared(settings: &[Vec<Value>], drafts: &[Draft]) -> Option<Conflict> {

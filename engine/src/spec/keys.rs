@@ -10,8 +10,8 @@ use serde_json::{Map, Value as Json};
 use super::applies::Applies;
 use super::key::{BATCH_BYTES, DAY, HOUR, Key, MINUTE, SECOND, axis, count, duration, key, size, table};
 use super::names::{
-    ArrivalName, Cipher, Durability, Emulation, EntryName, JitterDistribution, MachineName, Mover, Pin, Placement,
-    ProtocolName, QuicCongestion, QuicStreams, ReadsMode, SnapshotBasis, TRANSPORTS, Wait,
+    ArrivalName, Cipher, CounterName, Durability, Emulation, EntryName, JitterDistribution, MachineName, Mover, Pin,
+    Placement, ProtocolName, QuicCongestion, QuicStreams, ReadsMode, SnapshotBasis, TRANSPORTS, ThreadsName, Wait,
 };
 use super::point::{Arrival, Point};
 use super::value::{Kind, Value};
@@ -120,6 +120,8 @@ table! {
         WAIT = axis("wait", Kind::Choice(Wait::CHOICES), "block").when(Applies::Threads) => cluster.wait;
         /// the cores that nodes run on
         PIN = axis("pin", Kind::Choice(Pin::CHOICES), "auto").when(Applies::Threads) => cluster.pin;
+        /// a thread for each node, or one for each core
+        THREADS = axis("threads", Kind::Choice(ThreadsName::CHOICES), "own").when(Applies::Threads) => threads;
         /// threads of one process, or a process for each node
         PLACEMENT = axis("placement", Kind::Choice(Placement::CHOICES), "threads")
             .when(Applies::Sockets) => cluster.placement;
@@ -202,6 +204,8 @@ table! {
         /// answers after which the measurement ends, with the duration as its limit; each start and end of a fault waits for as many; 0 for the whole duration
         UNTIL_ANSWERED = key("until_answered", count(0, i64::MAX as u64), "0")
             .applied_by(|to, value| to.point.until_answered = Some(value.get()).filter(|&commands| commands > 0));
+        /// the source of the figures of instructions, which are counted in virtual time; auto if the question names one
+        INSTRUCTIONS = key("instructions", Kind::Choice(CounterName::CHOICES), "off") => counter;
         /// runs of each point, each on a fresh cluster
         REPETITIONS = key("repetitions", count(1, 1000), "1")
             .applied_by(|to, value| to.run.repetitions = value.count());

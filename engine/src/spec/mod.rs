@@ -82,6 +82,7 @@ mod links;
 mod netem;
 mod replication;
 mod swim;
+mod threads;
 mod transactions;
 
 // Whole configs: expansion, parsing and schema.
@@ -112,12 +113,12 @@ pub(crate) use error::nearest;
 pub(crate) use fault::{fault_values, fewest_voters};
 pub use fault_kinds::{Fault, FaultKind, FaultName, Nodes, Ratio, Target};
 pub use key::Key;
-pub(crate) use names::TRANSPORTS;
 pub use names::{
     Acts, ArrivalName, Choice, Cipher, Durability, Emulation, EntryName, Exchange, ExperimentKind, Interest,
     JitterDistribution, Judging, MachineName, Mover, PartnerChoice, Pin, Placement, ProtocolName, Pulls,
     QuicCongestion, QuicStreams, ReadsMode, Rounds, SnapshotBasis, Stop, Style, Toss, TransportName, View, Wait,
 };
+pub(crate) use names::{CounterName, TRANSPORTS, ThreadsName};
 pub use names::{CrdtType, DeletionName, DigestName, SyncName, Topology};
 pub use network::{Link, LinkEnd, Network, Way};
 pub use point::{
@@ -253,6 +254,7 @@ impl Spec {
             let (kind, faults) = (point.cluster.protocol.experiment(), point.faults());
             match needs {
                 Needs::Commands => kind == ExperimentKind::Commands,
+                Needs::Counting => point.counter != CounterName::Off,
                 Needs::Transactions => kind == ExperimentKind::Commands && point.cluster.machine == MachineName::Bank,
                 Needs::Faults => !faults.is_empty(),
                 Needs::Split => faults.iter().any(|fault| matches!(fault.kind, FaultKind::Split { .. })),

@@ -247,9 +247,29 @@ names! {
 names! {
     /// Assignment of nodes' threads to cores.
     Pin {
-        Auto = "auto": "spread; with fewer cores than nodes, a closed loop runs the nodes of a core on one thread, and logs on a disk turn pinning off",
+        Auto = "auto": "spread; but off at every point of a config that has logs on a disk, and more nodes than cores",
         Spread = "spread": "each thread on a core of its own; where there are too few, round robin over them",
         Off = "off": "wherever the kernel puts it, which may differ from run to run",
+    }
+}
+
+names! {
+    /// Assignment of nodes to threads.
+    #[non_exhaustive]
+    ThreadsName {
+        Own = "own": "each node has a thread of its own, as where it is deployed",
+        Shared = "shared": "a thread for each core, on which its nodes take turns: for closed loops with fewer cores than nodes",
+    }
+}
+
+names! {
+    /// Source of the counts of instructions.
+    #[non_exhaustive]
+    CounterName {
+        Off = "off": "nothing is counted",
+        Auto = "auto": "hardware where the kernel has such counters, and otherwise valgrind",
+        Hardware = "hardware": "the processor's counters, through perf_event_open",
+        Valgrind = "valgrind": "Valgrind's Callgrind, which takes some seconds for each point",
     }
 }
 

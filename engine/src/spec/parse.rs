@@ -11,10 +11,12 @@ use super::fault;
 use super::key::{Draft, Key, MAX_POINTS};
 use super::keys::{self, TABLE};
 use super::links;
+use super::names::CounterName;
 use super::overrides;
 use super::point::Point;
 use super::question::Question;
 use super::tables::{self, Written};
+use super::threads;
 use super::tune;
 use super::value::Value;
 
@@ -58,6 +60,11 @@ pub(super) fn read(document: &Source<'_>, overrides: &[Source<'_>], is_resolved:
         None => key.default_value().map(|value| vec![value]).ok_or_else(|| missing(key, document)),
     });
     let mut settings = settings.collect::<Result<Vec<_>, _>>()?;
+    let counter = keys::position(&keys::INSTRUCTIONS);
+    if given[counter].is_none() && question.figures.iter().any(|figure| figure.is_counted()) {
+        settings[counter] = vec![Value::Choice(CounterName::Auto.name())];
+        expand::reset_if_idle(&keys::INSTRUCTIONS, &mut settings);
+    }
     if is_resolved {
         reset_idle(&mut settings);
     }
@@ -117,7 +124,13 @@ fn validate(
             return Err(conflicting(conflict, Some(&draft.point), given, document));
         }
     }
-    let drafts = fault::lay(faults, drafts)?;
+    let mut drafts = fault::lay(faults, drafts)?;
+    threads::lay(&mut drafts);
+    for draft in &drafts {
+        if let Some(conflict) = threads::conflict(&draft.point) {
+            return Err(conflicting(conflict, Some(&draft.point), given, document));
+        }
+    }
     links::check(links, &drafts, is_overridden)?;
     let is_set = |key: &Key| key.default_value().is_none_or(|default| settings[keys::position(key)] != [default]);
     if let Some(conflict) = links::idle(&drafts, is_set) {

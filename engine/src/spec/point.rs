@@ -12,8 +12,8 @@ use serde::{Deserialize, Serialize};
 use super::distribution::Keys;
 use super::fault_kinds::Fault;
 use super::names::{
-    ArrivalName, Cipher, Durability, Emulation, EntryName, MachineName, Pin, Placement, ProtocolName, QuicCongestion,
-    QuicStreams, ReadsMode, SnapshotBasis, TransportName, Wait,
+    ArrivalName, Cipher, CounterName, Durability, Emulation, EntryName, MachineName, Pin, Placement, ProtocolName,
+    QuicCongestion, QuicStreams, ReadsMode, SnapshotBasis, ThreadsName, TransportName, Wait,
 };
 use super::network::Network;
 use super::unordered::{Crdt, Database, Gossip, Replication, Swim};
@@ -58,6 +58,15 @@ pub struct Point {
     /// Answers after which the window closes and faults go on; `None` if only the clock counts.
     #[serde(default)]
     pub(crate) until_answered: Option<u64>,
+    /// Assignment of nodes to threads.
+    #[serde(default = "blank")]
+    pub(crate) threads: ThreadsName,
+    /// Source of the counts of instructions.
+    #[serde(default = "blank")]
+    pub(crate) counter: CounterName,
+    /// Most nodes of any point of the config that has logs on a disk; 0 without one.
+    #[serde(default)]
+    pub(super) most_nodes_with_logs: usize,
     /// Only the conductor needs them.
     #[serde(skip)]
     pub(super) faults: Vec<Fault>,
@@ -113,32 +122,22 @@ impl Point {
         (self.pin_on(cores.len(), nodes) == Pin::Spread).then(|| cores[index % cores.len()])
     }
 
-    /// Returns how threads are pinned on a machine: as configured, or what [`Pin::Auto`] means there.
+    /// Returns how threads are pinned on a machine: as configured, or what [`Pin::Auto`] means there. On one machine that is
+    /// the same for all points of a config.
     pub(crate) fn pin_on(&self, cores: usize, nodes: usize) -> Pin {
         // With more nodes than cores, a thread pinned to the core of one that writes a log would wait while another core is
         // free.
-        let is_crowded = nodes > cores && self.storage.durability != Durability::None;
+        let most = if self.cluster.placement == Placement::Hosts { nodes } else { usize::MAX };
         match self.cluster.pin {
-            Pin::Auto if is_crowded => Pin::Off,
+            Pin::Auto if self.most_nodes_with_logs.min(most) > cores => Pin::Off,
             Pin::Auto => Pin::Spread,
             chosen => chosen,
         }
     }
 
-    /// Returns whether the nodes of each core take turns on one thread, on a machine with so many cores, if no fault is
-    /// injected.
-    ///
-    /// Some nodes need a thread of their own: slowed and paused ones sleep in their turns, open loops and emulated links must
-    /// send on time, and `tokio-tcp` and zero-copy sends have events that a shared sleep would miss. A state
-    /// machine makes turns long, so that one follower's backlog holds up the other's answer: `kv` carried a quarter less.
-    pub(crate) fn shares_threads(&self, cores: usize) -> bool {
-        let Cluster { pin, placement, transport, machine, .. } = self.cluster;
-        (pin, placement, machine) == (Pin::Auto, Placement::Threads, MachineName::Null)
-            && self.nodes() > cores
-            && matches!(transport, TransportName::Mem | TransportName::Uring | TransportName::Quic)
-            && (self.storage.durability, self.network.emulation) == (Durability::None, Emulation::None)
-            && self.transport_options.zero_copy_threshold.is_none()
-            && !self.load.arrival.is_open()
+    /// Returns whether the nodes of each core take turns on one thread.
+    pub(crate) fn shares_threads(&self) -> bool {
+        self.threads == ThreadsName::Shared
     }
 
     /// Returns the port of replica `id`; with 0 the system chooses one.
@@ -460,7 +459,7 @@ impl Transactions {
 }
 
 /// `[run]`: duration, repetitions and seed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Run {
     /// Time before the measurement starts.
     pub warmup: Duration,

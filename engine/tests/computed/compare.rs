@@ -191,7 +191,7 @@ fn a_shared_machine_raises_few_false_alarms_and_hides_nothing_from_runs_in_turn(
 }
 
 /// Creates the folder of a run with a point for each p99, and a constant throughput.
-fn run_folder(at: &Path, name: &str, cpu: &str, world: &str, p99s: &[f64]) -> PathBuf {
+pub(super) fn run_folder(at: &Path, name: &str, cpu: &str, world: &str, p99s: &[f64]) -> PathBuf {
     let folder = at.join(name);
     fs::create_dir_all(&folder).expect("a folder");
     let manifest = json!({"host": {"cpu": cpu, "cores": 2, "build": {"profile": "release", "commit": name}}});
@@ -208,17 +208,17 @@ fn run_folder(at: &Path, name: &str, cpu: &str, world: &str, p99s: &[f64]) -> Pa
     folder
 }
 
-fn compare(base: &Path, new: &Path, options: &[&str]) -> Output {
+pub(super) fn compare(base: &Path, new: &Path, options: &[&str]) -> Output {
     program().arg("compare").args([base, new]).args(options).output().expect("it runs")
 }
 
 /// Returns all output with single spaces between words, so that line breaks do not matter.
-fn said(output: &Output) -> String {
+pub(super) fn said(output: &Output) -> String {
     let text = String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr);
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-const BEFORE: [f64; 8] = [100.0, 101.0, 102.0, 103.0, 104.0, 105.0, 106.0, 107.0];
+pub(super) const BEFORE: [f64; 8] = [100.0, 101.0, 102.0, 103.0, 104.0, 105.0, 106.0, 107.0];
 
 #[test]
 fn a_slower_run_fails_the_gate() {
@@ -299,7 +299,7 @@ fn small_changes_between_runs_apart_on_a_virtual_machine_are_doubtful() {
         let output = compare(&base, &new, &["--metric", "p99"]);
         assert_eq!(output.status.code(), Some(code), "{}", said(&output));
         assert_eq!(said(&output).contains("measured apart on a virtual machine"), code == 0, "{}", said(&output));
-        assert_eq!(said(&output).contains("passed unseen: p99 50 %"), is_virtual, "{}", said(&output));
+        assert_eq!(said(&output).contains("passed unseen: p99 58 %"), is_virtual, "{}", said(&output));
     }
 }
 

@@ -5,6 +5,7 @@ mod client;
 mod compare;
 mod convergence;
 mod export;
+mod gate;
 mod oracle;
 mod outages;
 mod population;

@@ -36,6 +36,7 @@ use quorumbench_protocols::{Frame, Nanos, NodeId, Transmit};
 
 use crate::countdown::Countdown;
 use crate::dial::Dials;
+use crate::halt_polling::HaltPolling;
 use crate::hello::Hello;
 use crate::peers::{End, Origin, Peers, makes_room};
 use crate::pool::{Pool, STARVED_NS};
@@ -98,6 +99,7 @@ pub struct Quic {
     scratch: Scratch,
     /// Set while streams wait for a free chunk, which no event signals.
     starved: bool,
+    polling: HaltPolling,
     /// Set if the last poll found only the input that woke the node, so another before the next wait would find
     /// nothing.
     calm: bool,
@@ -150,6 +152,7 @@ impl Quic {
             closed_sizes: BTreeMap::new(),
             scratch: Scratch { packets: Vec::new(), rooms: outgoing::rooms() },
             starved: false,
+            polling: HaltPolling::default(),
             calm: false,
             waker: bell.clone().into(),
             bell,
@@ -327,6 +330,14 @@ impl Quic {
             self.counters.syscalls += self.options.wait.pause();
             return Ok(());
         }
+        let now = self.clock.now();
+        if self.polling.goes_on(now) {
+            self.counters.syscalls += 1;
+            self.polling.yield_core(now);
+            // The look that follows is part of the polling.
+            self.polling.count_syscall();
+            return Ok(());
+        }
         let mut sleep = Sleep::new(&self.bell, deadline.min(self.alarm()));
         sleep.watch(self.port.as_fd(), Interest { input: true, room: self.port.is_full() });
         self.writer.listen(&self.waker);
@@ -363,10 +374,10 @@ impl Transport for Quic {
         }
         loop {
             self.look(inbox)?;
-            if inbox.len() > before || self.writer.any_over() || self.counters.lost_connections > lost {
-                return Ok(());
-            }
-            if self.clock.now() >= deadline {
+            let has_news = inbox.len() > before || self.writer.any_over() || self.counters.lost_connections > lost;
+            let now = self.clock.now();
+            if has_news || now >= deadline {
+                self.polling.end(now);
                 return Ok(());
             }
             self.send_packets(false);
@@ -393,7 +404,7 @@ impl Transport for Quic {
     }
 
     fn counters(&self) -> Counters {
-        self.writer.add_to(self.counters)
+        self.writer.add_to(self.polling.split(self.counters))
     }
 
     fn poll(&mut self, _now: Nanos, inbox: &mut Vec<Frame>) -> io::Result<bool> {

@@ -13,6 +13,7 @@ use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Runtime};
 
 use crate::dial::Dials;
+use crate::halt_polling::HaltPolling;
 use crate::hello::Hello;
 use crate::peers::{ACCEPT_PAUSE_NS, End, MAX_SILENT, Origin, Peers, makes_room};
 use crate::pool::STARVED_NS;
@@ -75,6 +76,7 @@ struct Node {
     /// Set while a connection waits for a free chunk, which no event signals.
     starved: bool,
     alarm: Alarm,
+    polling: HaltPolling,
     writer: Writer,
     counters: Counters,
 }
@@ -124,6 +126,7 @@ impl Transport for TokioTcp {
             let has_news = inbox.len() > before || node.writer.any_over() || node.counters.lost_connections > lost;
             let done = has_news || now >= deadline;
             if done && polled {
+                node.polling.end(now);
                 return Poll::Ready(Ok(()));
             }
             polled = true;
@@ -131,6 +134,11 @@ impl Transport for TokioTcp {
                 cx.waker().wake_by_ref();
             } else if node.options.wait != Wait::Block {
                 node.counters.syscalls += node.options.wait.pause();
+                cx.waker().wake_by_ref();
+            } else if node.polling.goes_on(now) {
+                node.counters.syscalls += 1;
+                node.polling.yield_core(now);
+                node.polling.count_syscall();
                 cx.waker().wake_by_ref();
             } else {
                 node.writer.listen(cx.waker());
@@ -158,7 +166,7 @@ impl Transport for TokioTcp {
     }
 
     fn counters(&self) -> Counters {
-        self.node.writer.add_to(self.node.counters)
+        self.node.writer.add_to(self.node.polling.split(self.node.counters))
     }
 }
 
@@ -181,6 +189,7 @@ impl Node {
             connections: Vec::new(),
             starved: false,
             alarm: Alarm::new()?,
+            polling: HaltPolling::default(),
             writer: Writer::default(),
             counters: Counters::default(),
         })

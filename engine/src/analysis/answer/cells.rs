@@ -155,7 +155,8 @@ impl<'a> Layout<'a> {
         let cell = |(&point, spoiling): (&&'a Point, &Vec<(&'static str, Spoils, f64)>)| {
             let doubts =
                 spoiling.iter().filter(|&&(mark, spoils, size)| spoils == Spoils::All || !is_shared(mark, size));
-            let doubts = doubts.map(|&(mark, ..)| mark).collect();
+            // Counts have a run of their own, which no trouble of the measured one reaches.
+            let doubts = doubts.filter(|_| !figure.is_counted()).map(|&(mark, ..)| mark).collect();
             Cell { name: self.name(point), point, estimate: point.estimate(figure), doubts }
         };
         let mut conditions = Coordinates::new();

@@ -81,7 +81,7 @@ fn outcome(cells: &Cells<'_>, row: &Row<'_>) -> Option<Outcome> {
             Some(axis) => format!("{}={}", axis.name, cell.name),
             None => cell.name.clone(),
         };
-    let is_computed = rivals.iter().all(|(cell, _)| cell.point.is_virtual());
+    let is_computed = figure.is_counted() || rivals.iter().all(|(cell, _)| cell.point.is_virtual());
     let are_trials = rivals.iter().all(|(_, estimate)| estimate.is_of_trials);
     let repetitions = rivals.iter().map(|(_, estimate)| estimate.values.len()).min()?;
     let needed = fewest_repetitions();
@@ -92,7 +92,7 @@ fn outcome(cells: &Cells<'_>, row: &Row<'_>) -> Option<Outcome> {
         return undecided("no winner on a disturbed machine".into());
     } else if figure.unit != Unit::Number && !is_computed && rivals.iter().any(|(cell, _)| cell.point.is_virtual()) {
         return undecided("no winner between measured and computed times".into());
-    } else if !are_trials && repetitions < needed {
+    } else if !are_trials && !figure.is_counted() && repetitions < needed {
         let trials = best.point.lines[0][Family::of(&best.point.lines[0]).key]["trials"].as_u64();
         let few = trials.filter(|&trials| repetitions == 1 && trials < needed as u64);
         let (count, noun) = few.map_or((repetitions, "repetition"), |trials| (trials as usize, "trial"));

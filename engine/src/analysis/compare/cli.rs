@@ -7,7 +7,7 @@ use clap::{Args, ValueEnum};
 use serde_json::{Value as Json, json};
 
 use super::markdown::markdown;
-use super::{Comparison, Design, Judged, Metric, Row, Terms, Verdict};
+use super::{COUNTED_THRESHOLD, Comparison, Design, Judged, Metric, Row, Terms, Verdict};
 use crate::analysis::lists::{grouped, listed};
 use crate::figures::Combine;
 use crate::results::{Coordinates, StoredRun, runs_in};
@@ -34,9 +34,9 @@ pub(crate) struct CompareArgs {
     /// the config's question, and counts of harm that a run has]
     #[arg(long = "metric", value_name = "METRIC", value_parser = metric)]
     metrics: Vec<Metric>,
-    /// Tolerated change: a smaller one counts as neither better nor worse
-    #[arg(long, value_name = "PERCENT", default_value = THRESHOLD, value_parser = percent)]
-    threshold: f64,
+    /// Tolerated change: a smaller one counts as neither better nor worse [default: 5%, and 1% for instructions]
+    #[arg(long, value_name = "PERCENT", value_parser = percent)]
+    threshold: Option<f64>,
     /// Prints one JSON document instead of the table
     #[arg(long, conflicts_with = "markdown")]
     json: bool,
@@ -72,21 +72,22 @@ Examples:
 A point is worse if three things hold at once: a Mann-Whitney test, exact and corrected over the table, says that it
 differs (p < 0.05); the ratio of the medians is beyond the threshold; and its interval does not contain 1. It is `~` if
 the interval lies within the threshold, and inconclusive otherwise. Runs from `run --interleave` are judged by pairs,
-with the signed-rank test in place of Mann and Whitney's. Rows are doubtful, and never fail, where other programs or the
-host disturbed the machine.
+with the signed-rank test in place of Mann and Whitney's. A disturbance of the machine raises the threshold by what it
+can explain; rows within that are doubtful. Counts of instructions need no repetitions, and `--metric instructions`
+compares those of each role too.
 
 Exit codes: 0 nothing is worse, 1 a run cannot be read, 2 the runs do not compare, 3 something is worse, 6 something
 is inconclusive or doubtful (with --fail-on inconclusive)";
 
-/// Default threshold.
-pub(crate) const THRESHOLD: &str = "5%";
+/// Threshold of measured figures, unless another is given.
+const THRESHOLD: f64 = 0.05;
 
 /// Prints the comparison of two folders, and returns the exit code. If `metrics` is empty, the default ones are
 /// compared.
 pub(crate) fn gate(
     [base, new]: [PathBuf; 2],
     metrics: Vec<Metric>,
-    threshold: f64,
+    threshold: Option<f64>,
     fail_on: FailOn,
     partial: bool,
 ) -> u8 {
@@ -106,10 +107,16 @@ impl CompareArgs {
             }));
         };
         let (base, new) = (StoredRun::read(base)?, StoredRun::read(new)?);
-        let metrics = if self.metrics.is_empty() { usual_metrics(&base, &new) } else { self.metrics.clone() };
-        let terms =
-            Terms { metrics, threshold: self.threshold, across_hosts: self.across_hosts, partial: self.partial };
-        let comparison = Comparison::of(&base, &new, &terms).map_err(Failure::usage)?;
+        let metrics =
+            if self.metrics.is_empty() { usual_metrics(&base, &new) } else { Metric::with_roles(&self.metrics) };
+        let terms = Terms {
+            metrics,
+            threshold: self.threshold.unwrap_or(THRESHOLD),
+            across_hosts: self.across_hosts,
+            partial: self.partial,
+        };
+        let counted = self.threshold.unwrap_or(COUNTED_THRESHOLD);
+        let comparison = Comparison::with_counted_threshold(&base, &new, &terms, counted).map_err(Failure::usage)?;
         let text = match (self.json, self.markdown) {
             (true, _) => format!("{}\n", json_document(&comparison, &base, &new)),
             (_, true) => markdown(&comparison, &base, &new),

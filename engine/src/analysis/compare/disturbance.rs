@@ -4,7 +4,7 @@ use serde_json::Value as Json;
 
 use super::matching::Pair;
 use super::statistics::{ALPHA, signed_rank};
-use super::{Design, Judged, Verdict};
+use super::{Design, Judged, Metric, Verdict};
 
 /// Condition of the machine that slows down measurements, and differed between both sides or was strong on one.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -87,13 +87,24 @@ impl Disturbance {
         disturbed.then_some(Self { kind, sides })
     }
 
-    /// Returns a disturbance if a change of a time or a rate is no larger than what a virtual machine can cause
-    /// between two runs.
-    pub(super) fn drift(judged: &Judged) -> Option<Self> {
-        let differs = matches!(judged.verdict, Verdict::Better | Verdict::Worse);
-        let [low, high] = judged.interval;
-        let is_within = low <= 1.0 + DRIFT && high >= 1.0 / (1.0 + DRIFT);
-        (differs && is_within).then_some(Self { kind: DisturbanceKind::Drift, sides: [judged.base, judged.new] })
+    /// Returns the factor by which this can slow down one side, 0 for the base, against the other.
+    fn slowdown(&self, metric: Metric, side: usize) -> f64 {
+        let (own, other) = (self.sides[side], self.sides[1 - side]);
+        match self.kind {
+            DisturbanceKind::OtherPrograms | DisturbanceKind::Steal => {
+                let left = |share: f64| (1.0 - share).max(MIN_SHARE_LEFT);
+                // Others come and go, so equal shares can disturb two runs differently.
+                (left(other) / left(own)).max(1.0) * (1.0 + own)
+            }
+            DisturbanceKind::CoreDistance => (own / other).max(1.0).powf(DISTANCE_EXPONENT),
+            DisturbanceKind::Drift => 1.0 + if metric.is_tail() { TAIL_DRIFT } else { DRIFT },
+        }
+    }
+
+    /// Returns true if a command on one side may have waited for a core.
+    fn takes_cores(&self, side: usize) -> bool {
+        matches!(self.kind, DisturbanceKind::OtherPrograms | DisturbanceKind::Steal)
+            && self.sides[side] >= self.kind.limit()
     }
 
     /// Averages the disturbances of several points.
@@ -103,9 +114,46 @@ impl Disturbance {
     }
 }
 
-/// Share by which a program can be faster in another run on the same virtual machine. On two shared cores, 95 % of
-/// pairs of runs within three minutes differed by less in throughput, median response time and CPU time.
-pub(super) const DRIFT: f64 = 0.5;
+/// Raises the threshold of a row by all that the disturbances can explain. Returns those that leave it in doubt: none if its
+/// change is beyond that.
+pub(super) fn doubts(
+    mut all: Vec<Disturbance>,
+    metric: Metric,
+    judged: &mut Judged,
+    threshold: f64,
+) -> Vec<Disturbance> {
+    if all.is_empty() {
+        return all;
+    }
+    let medians = [judged.base, judged.new];
+    let tolerated = |side: usize| {
+        let factor: f64 = all.iter().map(|each| each.slowdown(metric, side)).product();
+        let waits = metric.is_tail() && all.iter().any(|each| each.takes_cores(side));
+        (1.0 + threshold) * factor + if waits { MAX_CORE_WAIT_NS / medians[1 - side] } else { 0.0 }
+    };
+    let unseen = if metric.more_is_better { 1.0 - tolerated(1).recip() } else { tolerated(1) - 1.0 };
+    judged.detectable = judged.detectable.max(unseen);
+    let change = judged.ratio.max(judged.ratio.recip());
+    match judged.verdict {
+        Verdict::Worse if change > tolerated(1) => all.clear(),
+        Verdict::Better if change > tolerated(0) => all.clear(),
+        Verdict::Worse | Verdict::Better => {}
+        // Drift leaves no trace, so it casts doubt only on a change.
+        _ => all.retain(|each| each.kind != DisturbanceKind::Drift),
+    }
+    all
+}
+
+/// Share by which a program can be faster in another run on the same virtual machine, with its cores as far apart.
+const DRIFT: f64 = 0.3;
+/// The same share for the tail of response times.
+const TAIL_DRIFT: f64 = 0.5;
+/// Share of the cores that a run gets at least. Others may use more, but only because the run leaves it.
+const MIN_SHARE_LEFT: f64 = 0.05;
+/// Longest wait for a core that another program or the host has taken: some time slices of either.
+const MAX_CORE_WAIT_NS: f64 = 30e6;
+/// Growth of times with the distance of cores: five times the round trip makes a program up to three times slower.
+const DISTANCE_EXPONENT: f64 = 0.7;
 
 impl std::fmt::Display for Disturbance {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {

@@ -1,5 +1,6 @@
 //! Interleaves the measurements of two builds, for machines whose speed changes over time.
 
+use std::collections::BTreeSet;
 use std::env;
 use std::fs::{self, File};
 use std::io::{self, BufRead as _, Read as _};
@@ -18,8 +19,8 @@ use crate::bundled;
 use crate::host::MEASURED_COMMIT;
 use crate::progress::is_same_cause;
 use crate::remote::passed_to_children;
-use crate::results::Ending;
 pub use crate::results::SIDES;
+use crate::results::{Ending, StoredRun, shared_unasked};
 use crate::spec::{is_of_question, without_question};
 use crate::text::console::exit::{INVALID, USAGE};
 use crate::text::console::note;
@@ -131,6 +132,9 @@ fn measure(
         fs::create_dir_all(out.join("single-runs")).and_then(|()| fs::write(&configs[0], without_question(&text)));
     written.map_err(|source| failure(&configs[0], source))?;
     let begun = Instant::now();
+    let counts = plan.overrides.iter().any(|set| set.starts_with("run.instructions="));
+    // Points at which the base, a release without `cluster.threads`, shares threads unless it is told to pin them.
+    let mut sharing = BTreeSet::new();
     for (turn, [repetition, point, side]) in order(plan.points, plan.repetitions).enumerate() {
         if !plan.quiet {
             progress(turn, side);
@@ -151,22 +155,56 @@ fn measure(
             command.env_remove(MEASURED_COMMIT);
         }
         command.args(["--set", "run.repetitions=1", "--set", &format!("run.seed={seed}")]).stdout(Stdio::null());
-        let status = hear(&mut command, heard, interrupted).map_err(|source| failure(plan.programs[side], source))?;
-        if interrupted.load(Ordering::Relaxed) {
-            return Err(InterleaveError::Interrupted);
+        if counts && repetition > 0 {
+            // Every repetition would have the same count.
+            command.args(["--set", "run.instructions=off"]);
         }
-        let program = || plan.programs[side].to_owned();
-        if status.code() == Some(INVALID.into()) {
-            return Err(InterleaveError::Invalid { side: SIDES[side] });
+        let mut run = None;
+        if side == 1 || !sharing.contains(&point) {
+            run = Some(measure_once(&mut command, plan, side, &scratch, heard, interrupted)?);
         }
-        if !status.success() {
-            return Err(InterleaveError::Failed { program: program(), status });
+        if side == 0 && !plan.varied.contains(&"pin") && run.take_if(|run| shared_threads(run)).is_some() {
+            fs::remove_dir_all(&scratch).map_err(|source| failure(&scratch, source))?;
+            sharing.insert(point);
         }
-        let run = run_under(&scratch).map_err(|source| failure(&scratch, source))?;
-        let run = run.ok_or_else(|| InterleaveError::NoRun { program: program() })?;
-        sides[side].add(&run, repetition, plan, began).map_err(|source| failure(&run, source))?;
+        let is_spread = run.is_none();
+        let run = match run {
+            Some(run) => run,
+            None => {
+                measure_once(command.args(["--set", "cluster.pin=spread"]), plan, side, &scratch, heard, interrupted)?
+            }
+        };
+        sides[side].add(&run, repetition, plan, began, is_spread).map_err(|source| failure(&run, source))?;
     }
     Ok(())
+}
+
+/// Runs one side once, and returns the run that it has stored under `scratch`.
+fn measure_once(
+    command: &mut Command,
+    plan: &Interleaving<'_>,
+    side: usize,
+    scratch: &Path,
+    heard: &mut StderrLines,
+    interrupted: &AtomicBool,
+) -> Result<PathBuf, InterleaveError> {
+    let program = plan.programs[side].to_owned();
+    let status = hear(command, heard, interrupted).map_err(|source| failure(&program, source))?;
+    if interrupted.load(Ordering::Relaxed) {
+        return Err(InterleaveError::Interrupted);
+    }
+    if status.code() == Some(INVALID.into()) {
+        return Err(InterleaveError::Invalid { side: SIDES[side] });
+    }
+    if !status.success() {
+        return Err(InterleaveError::Failed { program, status });
+    }
+    run_under(scratch).map_err(|source| failure(scratch, source))?.ok_or(InterleaveError::NoRun { program })
+}
+
+/// Returns true if the nodes of a stored run shared threads without being asked to.
+fn shared_threads(run: &Path) -> bool {
+    StoredRun::read(run).is_ok_and(|run| run.points.values().flatten().any(shared_unasked))
 }
 
 /// Copy of a program, made when the measurement begins, so that a rebuild does not affect it.

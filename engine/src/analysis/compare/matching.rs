@@ -6,10 +6,13 @@ use serde::Deserialize;
 use serde_json::Value as Json;
 
 use super::interleave::INTERLEAVED;
-use super::{Design, Disturbance, DisturbanceKind, Incomparable, Metric};
+use super::{Design, Disturbance, DisturbanceKind, Incomparable, Judged, Metric, Unit};
 use crate::analysis::lists::median;
 use crate::figures::void;
-use crate::results::{BUSY_MACHINE, Coordinates, Leaders, StoredRun, WORLD, default_of, voiding_codes};
+use crate::results::{
+    BUSY_MACHINE, Coordinates, Leaders, StoredRun, THREADS, WORLD, counter_of, default_of, voiding_codes,
+};
+use crate::spec::ThreadsName;
 use crate::text::time_text;
 
 /// Repetitions of a point in both runs.
@@ -27,6 +30,20 @@ pub(super) struct Sample<'a> {
     pub(super) new: Vec<f64>,
 }
 
+impl Sample<'_> {
+    /// Finds the disturbances that can change this metric. `drifts` is true for separate runs on a virtual machine.
+    pub(super) fn disturbances(&self, judged: &Judged, design: Design, drifts: bool) -> Vec<Disturbance> {
+        let sides = [judged.base, judged.new];
+        // A disturbance cannot explain that only one side answered nothing.
+        if self.metric.is_counted() || self.metric.is_void(sides[0]) != self.metric.is_void(sides[1]) {
+            return Vec::new();
+        }
+        let found = DisturbanceKind::ALL.into_iter().filter_map(|kind| Disturbance::find(kind, self.pair, design));
+        let drifts = drifts && self.pair.is_real() && self.metric.unit != Unit::Number;
+        found.chain(drifts.then_some(Disturbance { kind: DisturbanceKind::Drift, sides })).collect()
+    }
+}
+
 impl<'a> Pair<'a> {
     pub(super) fn samples(&'a self, metrics: &[Metric], design: Design) -> Vec<Sample<'a>> {
         let sample = |&metric: &Metric| {
@@ -34,7 +51,15 @@ impl<'a> Pair<'a> {
             // Results of commands have no metrics of epidemics, and vice versa.
             (!base.is_empty() && !new.is_empty()).then_some(Sample { pair: self, metric, base, new })
         };
-        metrics.iter().filter_map(sample).collect()
+        let compares = |metric: &&Metric| !metric.is_counted() || self.other_counters().is_none();
+        metrics.iter().filter(compares).filter_map(sample).collect()
+    }
+
+    /// Returns two sources of counts of instructions, if the repetitions of both runs have several.
+    fn other_counters(&self) -> Option<[String; 2]> {
+        let mut counters = self.base.iter().chain(self.new).filter_map(counter_of);
+        let first = counters.next()?;
+        counters.find(|other| *other != first).map(|other| [first, other])
     }
 
     /// Returns the figures that `of` finds in the lines of the base run and of the new one. Interleaved runs yield
@@ -64,13 +89,8 @@ impl<'a> Pair<'a> {
     }
 
     /// Returns true if the point was measured on a wall clock.
-    pub(super) fn is_real(&self) -> bool {
+    fn is_real(&self) -> bool {
         self.point.get(WORLD).is_some_and(|world| world == "real")
-    }
-
-    /// Finds disturbances of the machine that could be mistaken for a change of the program.
-    pub(super) fn disturbances(&self, design: Design) -> Vec<Disturbance> {
-        DisturbanceKind::ALL.into_iter().filter_map(|kind| Disturbance::find(kind, self, design)).collect()
     }
 }
 
@@ -135,11 +155,32 @@ pub(super) fn other_leaders(pairs: &[Pair<'_>]) -> Option<String> {
         .then(|| format!("at {points} of {} points repetitions had different leaders, and links differ", pairs.len()))
 }
 
+/// Returns a note with the number of points that the program pinned differently in both runs.
+pub(super) fn other_pinning(pairs: &[Pair<'_>]) -> Option<String> {
+    let pin = |lines: &[Json]| Some(lines.first()?["chosen"]["pin"].as_str()?.to_owned());
+    let differs = |pair: &Pair<'_>| pin(pair.base).zip(pin(pair.new)).filter(|(base, new)| base != new);
+    let differing: Vec<_> = pairs.iter().filter_map(differs).collect();
+    let ((base, new), points, all) = (differing.first()?, differing.len(), pairs.len());
+    Some(format!("at {points} of {all} points the program chose pin {base} in base and {new} in new: set cluster.pin"))
+}
+
 /// Lists what the new run lacks: points of the base run, or figures of them.
-pub(super) fn lost(base: &StoredRun, pairs: &[Pair<'_>], metrics: &[Metric]) -> Vec<String> {
+pub(super) fn lost(base: &StoredRun, new: &StoredRun, pairs: &[Pair<'_>], metrics: &[Metric]) -> Vec<String> {
     let mut lost = Vec::new();
     if pairs.len() < base.points.len() {
-        lost.push(format!("{} of {} points", base.points.len() - pairs.len(), base.points.len()));
+        let shares = |run: &StoredRun| {
+            run.points
+                .keys()
+                .any(|point| point.get(THREADS).is_some_and(|threads| threads == ThreadsName::Shared.name()))
+        };
+        let why =
+            if shares(base) && !shares(new) { " (nodes shared threads only in the base: cluster.threads)" } else { "" };
+        lost.push(format!("{} of {} points{why}", base.points.len() - pairs.len(), base.points.len()));
+    }
+    if metrics.iter().any(|metric| metric.is_counted())
+        && let Some([ours, theirs]) = pairs.iter().find_map(Pair::other_counters)
+    {
+        lost.push(format!("instructions counted by {ours}, since counts by {theirs} never compare with them"));
     }
     for metric in metrics {
         let has = |lines: &[Json]| lines.iter().any(|line| metric.rank_value(line).is_some());

@@ -5,8 +5,10 @@
 //! finds a difference; the ratio of the medians exceeds the threshold; and the bootstrap interval of the ratio does
 //! not contain 1. It is the same if the interval lies within the threshold. Everything else is inconclusive, with an
 //! estimate of the repetitions needed. A repetition that answered no command ranks behind all others, and a run with
-//! only such repetitions is worse than any that answered. A [`Disturbance`] of the machine makes all other rows of a
-//! point doubtful, and no regression.
+//! only such repetitions is worse than any that answered. A [`Disturbance`] of the machine raises the threshold by
+//! what it can explain; rows within that are doubtful, and no regression.
+//!
+//! Counts of instructions have a threshold of at most 1 %, and need no repetitions unless they vary.
 //!
 //! Repetitions of interleaved runs are pairs, and judged by the signed-rank test and the median of their ratios. So
 //! changes of the machine that affect both sides of a pair cancel out.
@@ -24,9 +26,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::analysis::lists::listed;
+use crate::analysis::lists::{bounds, listed};
 use crate::analysis::points::amount;
-use crate::results::{Coordinates, StoredRun, WORLD};
+use crate::results::{Coordinates, StoredRun, THREADS, WORLD};
 
 pub mod cli;
 mod disturbance;
@@ -37,12 +39,13 @@ mod matching;
 pub mod statistics;
 
 pub use crate::figures::{Figure as Metric, Unit};
-use disturbance::DRIFT;
 pub use disturbance::{Disturbance, DisturbanceKind};
 pub(crate) use failures::{CRASHED, failed_share};
 pub(crate) use interleave::{INTERLEAVED, wait};
 pub use interleave::{InterleaveError, Interleaving, SIDES, end_with_conductor, interleave};
-use matching::{Axes, Sample, apart, circumstances, design, disjoint, lost, only, other_leaders, pairs, voids};
+use matching::{
+    Axes, Sample, apart, circumstances, design, disjoint, lost, only, other_leaders, other_pinning, pairs, voids,
+};
 use statistics::{ALPHA, benjamini_hochberg, detectable_change, median, observations_needed};
 pub use statistics::{Design, least_observations};
 
@@ -72,8 +75,7 @@ pub struct Row {
     pub doubtful: bool,
     /// Codes of the warnings that make repetitions unfit as a reference.
     pub warned: BTreeSet<String>,
-    /// Disturbances of the machine that could be mistaken for a change of the program. If there are any, the row has
-    /// no verdict.
+    /// Disturbances of the machine that can explain as large a change. If there are any, the row has no verdict.
     pub disturbances: Vec<Disturbance>,
 }
 
@@ -153,8 +155,9 @@ pub enum Incomparable {
     NothingInCommon,
     /// The runs have no point in common, because these keys have different values.
     #[error(
-        "no point is in both runs: {}; run both from one config",
-        listed(.0, |(key, [base, new])| format!("{key} is {base} in base and {new} in new"), ", ")
+        "no point is in both runs: {}; run both from one config{}",
+        listed(.0, |(key, [base, new])| format!("{key} is {base} in base and {new} in new"), ", "),
+        if .0.iter().any(|(key, _)| key == THREADS) { ", with the same cluster.threads" } else { "" }
     )]
     NoSharedPoint(Vec<(String, [String; 2])>),
     /// The new run lacks these points or figures of the base.
@@ -193,10 +196,20 @@ impl Comparison {
     /// # Errors
     /// [`Incomparable`] if the runs do not compare on these terms.
     pub fn of(base: &StoredRun, new: &StoredRun, terms: &Terms) -> Result<Self, Incomparable> {
+        Self::with_counted_threshold(base, new, terms, terms.threshold.min(COUNTED_THRESHOLD))
+    }
+
+    /// Compares as [`of`](Self::of) does, with this threshold for counts of instructions.
+    fn with_counted_threshold(
+        base: &StoredRun,
+        new: &StoredRun,
+        terms: &Terms,
+        counted_threshold: f64,
+    ) -> Result<Self, Incomparable> {
         let metrics = &terms.metrics;
         let mut notes = circumstances(base, new);
         let differences = base.differences(new);
-        if !differences.is_empty() {
+        if !differences.is_empty() && !metrics.iter().all(|metric| metric.is_counted()) {
             if !terms.across_hosts {
                 return Err(Incomparable::Fingerprint(differences));
             }
@@ -216,39 +229,37 @@ impl Comparison {
         pairs.sort_by_cached_key(|pair| only(pair.point, &shown).into_iter().map(order).collect::<Vec<_>>());
         notes.extend(voids(&pairs));
         notes.extend(other_leaders(&pairs));
-        let lost = lost(base, &pairs, metrics);
+        notes.extend(other_pinning(&pairs));
+        let lost = lost(base, new, &pairs, metrics);
+        let samples: Vec<Sample<'_>> = pairs.iter().flat_map(|pair| pair.samples(metrics, design)).collect();
         if let Some(worlds) = disjoint([base, new], WORLD) {
             return Err(Incomparable::Worlds(worlds.map(|names| names.join(" and "))));
         }
         if !lost.is_empty() && !pairs.is_empty() {
-            if !terms.partial {
+            if !terms.partial || samples.is_empty() {
                 return Err(Incomparable::Lost(lost));
             }
             notes.push(format!("the new run lacks {}", lost.join(", ")));
         }
-        let samples: Vec<Sample<'_>> = pairs.iter().flat_map(|pair| pair.samples(metrics, design)).collect();
         if samples.is_empty() {
             let apart = apart(base, new, &axes.shared);
             let is_apart = pairs.is_empty() && !apart.is_empty();
             return Err(if is_apart { Incomparable::NoSharedPoint(apart) } else { Incomparable::NothingInCommon });
         }
-        let values: Vec<_> =
-            samples.iter().map(|sample| (sample.metric, sample.base.as_slice(), sample.new.as_slice())).collect();
-        let judged = judge(design, &values, terms.threshold);
+        let (counted, measured): (Vec<_>, Vec<_>) = samples.iter().partition(|sample| sample.metric.is_counted());
+        let mut of_counted = judge_samples(design, &counted, counted_threshold).into_iter();
+        let mut of_measured = judge_samples(design, &measured, terms.threshold).into_iter();
         let on_virtual_machine = |run: &StoredRun| run.manifest.pointer("/host/virtual_machine") == Some(&true.into());
         let drifts = design == Design::Samples && [base, new].into_iter().any(on_virtual_machine);
-        let row = |(sample, mut judged): (&Sample<'_>, Judged)| {
-            let is_void = [judged.base, judged.new].map(|value| sample.metric.is_void(value));
-            let mut disturbances = Vec::new();
-            // A disturbance cannot explain that only one side answered nothing.
-            if is_void[0] == is_void[1] {
-                disturbances = sample.pair.disturbances(design);
-                if drifts && sample.pair.is_real() && sample.metric.unit != Unit::Number {
-                    disturbances.extend(Disturbance::drift(&judged));
-                    judged.detectable = judged.detectable.max(DRIFT);
-                }
-            }
-            let warned = sample.pair.warned();
+        let mut beyond_doubt = 0;
+        let row = |sample: &Sample<'_>| {
+            let is_counted = sample.metric.is_counted();
+            let mut judged = if is_counted { of_counted.next() } else { of_measured.next() }.expect("each is judged");
+            let found = sample.disturbances(&judged, design, drifts);
+            let was_disturbed = found.iter().any(|each| each.kind != DisturbanceKind::Drift);
+            let disturbances = disturbance::doubts(found, sample.metric, &mut judged, terms.threshold);
+            beyond_doubt += usize::from(was_disturbed && disturbances.is_empty());
+            let warned = if is_counted { BTreeSet::new() } else { sample.pair.warned() };
             Row {
                 point: only(sample.pair.point, &shown),
                 metric: sample.metric,
@@ -259,14 +270,20 @@ impl Comparison {
                 disturbances,
             }
         };
-        let mut rows: Vec<Row> = samples.iter().zip(judged).map(row).collect();
+        let mut rows: Vec<Row> = samples.iter().map(row).collect();
+        if beyond_doubt > 0 {
+            let all = rows.len();
+            notes.push(format!(
+                "the machine was disturbed, but {beyond_doubt} of {all} rows changed more than that explains"
+            ));
+        }
         let failed = pairs.iter().filter_map(|pair| failures::row(pair, only(pair.point, &shown), new, design, terms));
         notes.extend(failures::merge(failed.collect(), &mut rows));
         notes.extend(disturbed(&rows));
         Ok(Self { rows, design, notes })
     }
 
-    /// Returns true if any metric got worse while the machine was undisturbed.
+    /// Returns true if any metric got worse by more than the disturbances of the machine can explain.
     pub fn has_regressed(&self) -> bool {
         self.rows.iter().any(|row| row.verdict() == Some(Verdict::Worse))
     }
@@ -289,6 +306,14 @@ fn disturbed(rows: &[Row]) -> Vec<String> {
     DisturbanceKind::ALL.into_iter().filter_map(say).collect()
 }
 
+/// Threshold of counts of instructions, unless another is given.
+pub(crate) const COUNTED_THRESHOLD: f64 = 0.01;
+
+fn judge_samples(design: Design, samples: &[&Sample<'_>], threshold: f64) -> Vec<Judged> {
+    let values: Vec<_> = samples.iter().map(|sample| (sample.metric, &sample.base[..], &sample.new[..])).collect();
+    judge(design, &values, threshold)
+}
+
 /// Judges samples together. Each has a metric, and its values in the base run and in the new one.
 ///
 /// # Panics
@@ -297,6 +322,9 @@ pub fn judge(design: Design, samples: &[(Metric, &[f64], &[f64])], threshold: f6
     let ps: Vec<f64> = samples.iter().map(|(_, base, new)| design.p(base, new)).collect();
     let corrected = benjamini_hochberg(&ps);
     let judge = |(&(metric, base, new), p): (&(Metric, &[f64], &[f64]), f64)| {
+        if metric.is_counted() && is_exact(base) && is_exact(new) {
+            return judge_exact(median(base), median(new), threshold);
+        }
         let (ratio, interval) = design.ratio(base, new);
         let (fewer, tests) = (base.len().min(new.len()), samples.len());
         let differs = p < ALPHA && !(interval[0] <= 1.0 && 1.0 <= interval[1]) && (ratio - 1.0).abs() > threshold;
@@ -314,6 +342,26 @@ pub fn judge(design: Design, samples: &[(Metric, &[f64], &[f64])], threshold: f6
         Judged { base: median(base), new: median(new), ratio, interval, p, verdict, detectable }
     };
     samples.iter().zip(corrected).map(judge).collect()
+}
+
+/// Returns true if repeated counts agree so well that no test is needed.
+fn is_exact(counts: &[f64]) -> bool {
+    let [low, high] = bounds(counts.iter().copied());
+    high <= low * (1.0 + MAX_EXACT_SPREAD)
+}
+
+const MAX_EXACT_SPREAD: f64 = 0.001;
+
+/// Judges two counts that a repetition would not change.
+fn judge_exact(base: f64, new: f64, threshold: f64) -> Judged {
+    let ratio = statistics::ratio(base, new);
+    let detectable = threshold.max(MAX_EXACT_SPREAD);
+    let (verdict, p) = match ratio - 1.0 {
+        change if change > detectable => (Verdict::Worse, 0.0),
+        change if change < -detectable => (Verdict::Better, 0.0),
+        _ => (Verdict::Same, 1.0),
+    };
+    Judged { base, new, ratio, interval: [ratio; 2], p, verdict, detectable }
 }
 
 /// Returns true if the difference is known to be within the threshold. With fewer than five observations, the

@@ -16,6 +16,19 @@ pub fn change_points(series: &[f64], significance: f64, seed: u64) -> Vec<usize>
     divide_by_windows(series, WINDOW, significance, seed)
 }
 
+/// Returns the change points of a series without noise: each value that differs by more than `threshold` from the first of its
+/// level. So small steps that add up are found too.
+pub(super) fn steps(series: &[f64], threshold: f64) -> Vec<usize> {
+    let mut changes: Vec<usize> = Vec::new();
+    for (at, value) in series.iter().enumerate() {
+        let level = series[changes.last().copied().unwrap_or_default()];
+        if (value / level - 1.0).abs() > threshold {
+            changes.push(at);
+        }
+    }
+    changes
+}
+
 /// Largest number of values divided together.
 const WINDOW: usize = 512;
 

@@ -23,7 +23,7 @@ pub(crate) struct HistoryArgs {
     /// The folder that contains the runs' folders
     #[arg(value_name = "DIR", default_value = "results")]
     folder: PathBuf,
-    /// A metric to draw; may be given several times [default: throughput, p99 and no-service for commands; rounds and
+    /// A metric to draw; may be given several times [default: throughput, p99, no-service and instructions for commands; rounds and
     /// traffic for gossip; bytes-per-update for crdt and database; all-know for SWIM]
     #[arg(long = "metric", value_name = "METRIC", value_parser = metric)]
     metrics: Vec<Metric>,
@@ -45,14 +45,17 @@ Examples:
   quorumbench history results --json | jq '.series[].changes'
 
 A run is one value: the median over its repetitions, or the sum of a count such as errors. Changes are found by e-divisive means (Matteson and James 2014):
-it splits the series where the two parts differ most, and tests that split against 1,000 random permutations.";
+it splits the series where the two parts differ most, and tests that split against 1,000 random permutations. Counts of
+instructions from `run` have no noise, so each step of more than 1 % is a change.";
 
-const BY_DEFAULT: [&str; 7] = ["throughput", "p99", "no-service", "rounds", "traffic", "bytes-per-update", "all-know"];
+const BY_DEFAULT: [&str; 8] =
+    ["throughput", "p99", "no-service", "instructions", "rounds", "traffic", "bytes-per-update", "all-know"];
 
 impl HistoryArgs {
     pub(crate) fn execute(&self) -> Result<u8, Failure> {
         let by_default = || BY_DEFAULT.iter().filter_map(|name| Metric::named(name)).collect();
         let metrics = if self.metrics.is_empty() { by_default() } else { self.metrics.clone() };
+        let metrics = Metric::with_roles(&metrics);
         let folder = self.folder.display();
         let mut notes = Vec::new();
         let remedy = "give it the folder that runs lie in";

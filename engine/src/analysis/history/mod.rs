@@ -15,10 +15,11 @@ use std::path::{Path, PathBuf};
 use serde_json::Value as Json;
 
 use crate::analysis::compare::statistics::median;
-use crate::analysis::compare::{Metric, failed_share};
+use crate::analysis::compare::{COUNTED_THRESHOLD, Metric, failed_share};
 use crate::analysis::estimate::Estimate;
+use crate::analysis::lists::grouped;
 use crate::figures::void;
-use crate::results::{BUSY_MACHINE, Coordinates, StoredRun, may_be_run, voiding_codes};
+use crate::results::{BUSY_MACHINE, Coordinates, StoredRun, counter_of, may_be_run, voiding_codes};
 use crate::text::files::is_absent;
 
 mod changes;
@@ -26,7 +27,8 @@ pub mod cli;
 mod places;
 
 pub use changes::change_points;
-use places::Places;
+use changes::steps;
+use places::{Places, of_counts};
 
 /// Series from the runs in one folder, oldest to newest.
 #[derive(Clone, Debug)]
@@ -129,11 +131,21 @@ impl History {
         for (run, place) in runs.iter().zip(&places.of_runs) {
             for (point, lines) in &run.points {
                 let shown = places.shown(run, place, point);
+                for (index, metric) in metrics.iter().enumerate().filter(|(_, metric)| metric.is_counted()) {
+                    for (counter, lines) in grouped(lines, |line| counter_of(line)) {
+                        let values: Vec<f64> = lines.iter().filter_map(|line| metric.of(line)).collect();
+                        let Some(counter) = counter.filter(|_| !values.is_empty()) else { continue };
+                        let figure =
+                            Figure { run, value: median(&values), is_disturbed: false, failed: failed(run, &lines) };
+                        let key = (run.name().to_owned(), of_counts(shown.clone(), counter), index);
+                        series.entry(key).or_default().push(figure);
+                    }
+                }
                 let quiet: Vec<&Json> = lines.iter().filter(|line| !is_disturbed(line)).collect();
                 let is_disturbed = quiet.is_empty();
                 let lines = if is_disturbed { lines.iter().collect() } else { quiet };
                 let failed = failed(run, &lines);
-                for (place, metric) in metrics.iter().enumerate() {
+                for (place, metric) in metrics.iter().enumerate().filter(|(_, metric)| !metric.is_counted()) {
                     let values: Vec<f64> = lines.iter().filter_map(|line| metric.rank_value(line)).collect();
                     let value = Estimate::of(*metric, values).map_or(f64::INFINITY, |estimate| estimate.value);
                     if value.is_finite() {
@@ -155,7 +167,12 @@ impl History {
                 figures.retain(|figure| !figure.is_disturbed);
             }
             let values: Vec<f64> = figures.iter().map(|figure| figure.value).collect();
-            let changes = change_points(&values, significance, SEED);
+            let changes = match metrics[place] {
+                metric if metric.is_counted() && figures.iter().all(Figure::is_own) => {
+                    steps(&values, COUNTED_THRESHOLD)
+                }
+                _ => change_points(&values, significance, SEED),
+            };
             updates.extend(changes.iter().filter_map(|&at| kernel_update(figures[at - 1].run, figures[at].run)));
             let values = figures.iter().map(Figure::stored).collect();
             let mut series = Series { name, point, metric: metrics[place], values, changes };
@@ -179,6 +196,11 @@ struct Figure<'a> {
 }
 
 impl Figure<'_> {
+    /// Returns true unless `measure` ran another program, whose counts may vary.
+    fn is_own(&self) -> bool {
+        self.run.manifest.get("program").is_none()
+    }
+
     fn stored(&self) -> Value {
         Value { started: self.run.started().into(), commit: self.run.commit.clone(), value: self.value }
     }

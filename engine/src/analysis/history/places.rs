@@ -73,6 +73,13 @@ fn circumstances(runs: &[StoredRun], across_hosts: bool) -> Vec<Coordinates> {
     all
 }
 
+/// Returns the coordinates of a series of counts, which depend on their source and not on the machine.
+pub(super) fn of_counts(mut shown: Coordinates, counter: String) -> Coordinates {
+    shown.remove(HOST);
+    shown.insert("counter".to_owned(), counter);
+    shown
+}
+
 /// Coordinate of a series for the kind of machine.
 const HOST: &str = "host";
 /// Longest text of a condition, such as a list of faults, that is shown in full.

@@ -28,7 +28,9 @@ fn filled(group: &Group, asked: &[Figure], table: &figures::Table) -> Option<Tab
         .flat_map(|figure| [(figure, false), (figure, true)])
         .filter(|&(figure, is_theory)| !is_theory || has_theory(figure))
         .collect();
+    let choices = group.choices();
     let row = |row: &rows::Row<'_>| {
+        let chosen = choices.iter().map(|name| row.point.setting(name));
         let cell = |&(figure, is_theory): &(Figure, bool)| {
             if is_theory {
                 return Cell::of(row.point.theory(figure));
@@ -37,7 +39,11 @@ fn filled(group: &Group, asked: &[Figure], table: &figures::Table) -> Option<Tab
             Cell { grey: row.point.too_few(figure).is_some(), ..Cell::of(value) }
         };
         Row {
-            names: names(group, row.point).into_iter().chain(has_faults.then(|| row.fault.clone())).collect(),
+            names: names(group, row.point)
+                .into_iter()
+                .chain(chosen)
+                .chain(has_faults.then(|| row.fault.clone()))
+                .collect(),
             cells: figures.iter().map(cell).collect(),
             doubts: row.point.doubts(),
         }
@@ -46,10 +52,11 @@ fn filled(group: &Group, asked: &[Figure], table: &figures::Table) -> Option<Tab
         title: if is_theory { "theory".into() } else { figure.title() },
         unit: Unit::of(figure),
     };
+    let chosen = choices.iter().map(|&name| name.to_owned());
     Some(Table {
         title: table.title.into(),
         note: table.legend.split(". \u{b1}").next().unwrap_or_default().into(),
-        names: heads(group).into_iter().chain(has_faults.then(|| "fault".to_owned())).collect(),
+        names: heads(group).into_iter().chain(chosen).chain(has_faults.then(|| "fault".to_owned())).collect(),
         columns: figures.iter().map(column).collect(),
         rows: rows.iter().map(row).collect(),
     })
@@ -65,5 +72,5 @@ pub(super) fn names(group: &Group, point: &Point) -> Vec<String> {
     if group.axes.is_empty() {
         return vec!["the only one".into()];
     }
-    group.axes.iter().map(|axis| point.axis(&axis.name).to_owned()).collect()
+    group.axes.iter().map(|axis| point.setting(&axis.name)).collect()
 }

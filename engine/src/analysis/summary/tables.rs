@@ -88,10 +88,11 @@ impl<'a> Tables<'a> {
         let mut axes: Vec<&str> = naming(self.group).iter().map(|axis| axis.name.as_str()).collect();
         axes.retain(|&axis| axis != LED_BY);
         axes.extend((axes.is_empty() && table.needs == Needs::Commands).then_some("protocol"));
+        axes.extend(self.group.choices().into_iter().filter(|_| table.needs == Needs::Commands));
         let column = |axis: &&str| {
             let name = |row: &Row<'_>| {
                 let floor = if row.point.floor_axis() == Some(axis) { " (floor)" } else { "" };
-                value_text(row.point.axis(axis)) + floor
+                value_text(&row.point.setting(axis)) + floor
             };
             Column::names(axis, rows.iter().map(name))
         };

@@ -11,6 +11,7 @@ use crate::cluster::build::{self, Incarnations};
 use crate::cluster::faults::ActiveFaults;
 use crate::cluster::meter::CounterSnapshot;
 use crate::cluster::replica::Replica;
+use crate::cluster::roles::{Role, RoleCounter};
 use crate::cluster::setup::{self, RecordOptions};
 use crate::replica::node::{NodeStats, Storage};
 use crate::spec::{Cost, Point};
@@ -122,6 +123,21 @@ impl Actor {
             Self::Client(client) => {
                 client.turn(now);
                 std::mem::take(client.transmits())
+            }
+        }
+    }
+
+    /// Takes a turn whose instructions are counted. The frames are copied out, so that their list keeps its room as on a thread.
+    pub(super) fn counted_turn(&mut self, now: Nanos, counter: &mut RoleCounter) -> Vec<Transmit> {
+        match self {
+            Self::Replica(replica) => {
+                let role = if replica.groups_led() > 0 { Role::Leader } else { Role::Follower };
+                counter.take(role, &mut || replica.turn(now));
+                replica.transmits().drain(..).collect()
+            }
+            Self::Client(client) => {
+                counter.take(Role::Client, &mut || client.turn(now));
+                client.transmits().drain(..).collect()
             }
         }
     }

@@ -9,13 +9,14 @@ use serde_json::json;
 
 use super::{ExternalError, MeasuredProgram};
 use crate::analysis::answer::Answer;
-use crate::analysis::compare::cli::{FailOn, THRESHOLD, gate, metric, percent};
+use crate::analysis::compare::cli::{FailOn, gate, metric, percent};
 use crate::analysis::compare::{INTERLEAVED, Metric, SIDES};
 use crate::analysis::report::BadLine;
-use crate::host;
+use crate::host::{self, instructions};
 use crate::progress::turn_text;
 use crate::results::{Ending, StoredRun, stamped_folder};
 use crate::run::output::{answer_text, draw, places_text, tables_text};
+use crate::spec::CounterName;
 use crate::text::console::{Failure, exit, note, print, stop_on_signals, typed};
 use crate::text::terminal::width;
 
@@ -44,12 +45,16 @@ pub(crate) struct MeasureArgs {
     /// Creates the run's folder inside this one
     #[arg(long, value_name = "DIR", default_value = "results")]
     out: PathBuf,
-    /// Metric to compare; may be given several times
-    #[arg(long = "metric", value_name = "METRIC", value_parser = metric, requires = "base")]
+    /// Metric to compare, or without --base to show; may be given several times
+    #[arg(long = "metric", value_name = "METRIC", value_parser = metric)]
     metrics: Vec<Metric>,
-    /// Tolerated change: a smaller one counts as neither better nor worse
-    #[arg(long, value_name = "PERCENT", default_value = THRESHOLD, value_parser = percent, requires = "base")]
-    threshold: f64,
+    /// Counts the instructions of the whole program, in a second run of each repetition: auto, hardware or valgrind
+    /// [default: auto with --metric instructions, and otherwise off]
+    #[arg(long, value_name = "COUNTER", value_parser = counter)]
+    instructions: Option<CounterName>,
+    /// Tolerated change: a smaller one counts as neither better nor worse [default: 5%, and 1% for instructions]
+    #[arg(long, value_name = "PERCENT", value_parser = percent, requires = "base")]
+    threshold: Option<f64>,
     /// Mildest result that fails: `inconclusive` also fails, with exit code 6, if anything could not be decided
     #[arg(long, value_name = "RESULT", default_value = "worse", requires = "base")]
     fail_on: FailOn,
@@ -97,15 +102,19 @@ impl MeasureArgs {
                  -- there"
             ));
         }
+        let is_named = self.metrics.iter().any(|metric| metric.is_counted());
+        let asked = self.instructions.unwrap_or(if is_named { CounterName::Auto } else { CounterName::Off });
+        let counter =
+            instructions::available(asked).map_err(|error| Failure::failed(format!("instructions: {error}")))?;
         let name = self.name.clone().unwrap_or_else(|| named_after(Path::new(&self.program[0])));
         let ending = if self.base.is_some() { "-interleaved" } else { "" };
         let out = stamped_folder(&self.out, &format!("{name}{ending}"), SystemTime::now())?;
         let unanswered = self
-            .measure(&name, &out, &interrupted)
+            .measure(&name, &out, counter, &interrupted)
             .map_err(|error| Failure::failed(format!("{error}\nwhat was finished is in {}", out.display())))?;
         let code = match &self.base {
             Some(_) => gate(SIDES.map(|side| out.join(side)), self.metrics, self.threshold, self.fail_on, self.partial),
-            None => print(&text(&StoredRun::read(&out)?)?),
+            None => print(&text(&StoredRun::read(&out)?, &self.metrics)?),
         };
         draw(&out);
         print(&places_text(&out));
@@ -129,7 +138,13 @@ impl MeasureArgs {
 
     /// Stores the run in `out`, or one run for each program in a subfolder of it. Returns the number of results in which the
     /// new program answered nothing.
-    fn measure(&self, name: &str, out: &Path, interrupted: &AtomicBool) -> Result<usize, ExternalError> {
+    fn measure(
+        &self,
+        name: &str,
+        out: &Path,
+        counter: CounterName,
+        interrupted: &AtomicBool,
+    ) -> Result<usize, ExternalError> {
         let subject = |program: &Path, commit: Option<String>, folder: PathBuf| {
             let mut manifest = json!({"name": name, "commit": commit.unwrap_or_default(), "command_line": typed()});
             if self.base.is_some() {
@@ -155,7 +170,7 @@ impl MeasureArgs {
             }
             // The order is base, new, new, base, so that drift affects both alike.
             let repetition = turn / sides;
-            subjects[(turn + repetition) % sides].measure(&self.program[1..], repetition, interrupted)
+            subjects[(turn + repetition) % sides].measure(&self.program[1..], repetition, counter, interrupted)
         });
         let ending = match measured {
             Ok(()) => Ending::Complete,
@@ -167,10 +182,14 @@ impl MeasureArgs {
     }
 }
 
-/// Formats the table of a run, and its answer.
-fn text(run: &StoredRun) -> Result<String, BadLine> {
+/// Formats the table of a run, with the figures that are `asked` for, and its answer.
+fn text(run: &StoredRun, asked: &[Metric]) -> Result<String, BadLine> {
     let answer = Answer::of(run)?;
-    Ok(tables_text(run, &answer.figures, &[], width())? + &answer_text(answer.sentences))
+    Ok(tables_text(run, &[&answer.figures, asked].concat(), &[], width())? + &answer_text(answer.sentences))
+}
+
+fn counter(text: &str) -> Result<CounterName, String> {
+    CounterName::named(&text.to_lowercase()).ok_or_else(|| "off, auto, hardware or valgrind is wanted".into())
 }
 
 /// Accepts names that are valid for experiments and folders.

@@ -23,9 +23,11 @@ use serde_json::{Map, Value as Json, json};
 
 use crate::analysis::compare::CRASHED;
 use crate::host::fingerprint::{fingerprint_hash, fingerprint_of};
+use crate::host::instructions::{Callgrind, HardwareCounter, Instructions};
 use crate::host::{self, CoreTimes, Interference, Root};
 use crate::measure::histogram;
 use crate::results::{Ending, POINT_SCHEMA, Percentiles, decode_histogram, encode_histogram, named, write_manifest};
+use crate::spec::CounterName;
 use crate::text::files::{MAX_OUTPUT, MAX_RECORD};
 use crate::text::shortened;
 
@@ -135,53 +137,34 @@ impl MeasuredProgram {
         Ok(subject)
     }
 
-    /// Runs the program once and stores its points.
+    /// Runs the program once, and once more if there is a counter, and stores its points.
     fn measure(
         &mut self,
         arguments: &[String],
         repetition: usize,
+        counter: CounterName,
         interrupted: &AtomicBool,
     ) -> Result<(), ExternalError> {
-        let output = self.folder.join("output.txt");
-        let of_output = |error| ExternalError::File(output.clone(), error);
-        let mut command = Command::new(&self.program);
-        command.args(arguments).env(SEED, repetition.to_string()).stdin(Stdio::null());
-        command.stdout(Stdio::piped());
-        let file = File::create(&output).map_err(of_output)?;
+        let instructions = self.count(arguments, repetition, counter, interrupted)?;
         let cores = host::core_ids();
         let (root, round_trip_before) = (Root::default(), host::core_round_trip_ns());
         let (times_before, cpu_before) = (CoreTimes::read(&root, &cores), children_cpu_ns());
-        let status = command.spawn().and_then(|child| output::wait_and_store(child, file, interrupted));
-        if status.is_err() {
-            let _ = fs::remove_file(&output);
-        }
-        let status = status.map_err(|error| ExternalError::File(self.program.clone(), error))?;
+        self.run(Command::new(&self.program), arguments, repetition, interrupted)?;
         let cpu_ns = children_cpu_ns() - cpu_before;
         let interference = CoreTimes::read(&root, &cores).since(&times_before, cpu_ns);
-        if interrupted.load(Ordering::Relaxed) {
-            return Err(ExternalError::Interrupted);
-        }
-        if !status.success() {
-            self.manifest[CRASHED] = status.to_string().into();
-            return Err(ExternalError::Failed(self.program.clone(), status));
-        }
-        let text = MAX_OUTPUT.read(&output).map_err(of_output)?;
-        let text = String::from_utf8_lossy(&text);
+        let lines = self.printed()?;
         let wrong = |why: String| ExternalError::Output(self.program.clone(), shortened(&why));
-        let lines: Vec<&str> = text.lines().filter(|line| line.trim_start().starts_with('{')).collect();
-        if lines.is_empty() {
-            return Err(wrong("it printed no point".into()));
-        }
         let surroundings = Surroundings {
             interference,
             round_trips: [round_trip_before, host::core_round_trip_ns()],
             // Several points would share the CPU time in unknown parts.
             cpu_ns: (lines.len() == 1).then_some(cpu_ns),
+            instructions,
         };
         let mut points = String::new();
         let mut printed = BTreeSet::new();
         for line in lines {
-            let report = Report::parse(line).map_err(&wrong)?;
+            let report = Report::parse(&line).map_err(&wrong)?;
             let responses = report.responses().map_err(&wrong)?;
             if !printed.insert(named(&report.axes).collect::<Vec<_>>()) {
                 return Err(wrong(
@@ -196,8 +179,82 @@ impl MeasuredProgram {
         }
         let path = self.folder.join("points.jsonl");
         let append = || File::options().append(true).open(&path)?.write_all(points.as_bytes());
-        let stored = append().and_then(|()| fs::remove_file(&output)).and_then(|()| self.write_manifest("running"));
+        let stored =
+            append().and_then(|()| fs::remove_file(self.output())).and_then(|()| self.write_manifest("running"));
         stored.map_err(|error| ExternalError::File(path, error))
+    }
+
+    /// Runs the program under a counter. Returns its instructions for each command of all points; `None` if none was answered.
+    fn count(
+        &mut self,
+        arguments: &[String],
+        repetition: usize,
+        counter: CounterName,
+        interrupted: &AtomicBool,
+    ) -> Result<Option<Instructions>, ExternalError> {
+        let program = self.program.clone();
+        let failed = |error| ExternalError::File(program.clone(), error);
+        let count = match counter {
+            CounterName::Off => return Ok(None),
+            CounterName::Valgrind => {
+                let callgrind = Callgrind::new(&self.folder).map_err(failed)?;
+                self.run(callgrind.command(program.as_os_str()), arguments, repetition, interrupted)?;
+                callgrind.count(None)
+            }
+            CounterName::Auto | CounterName::Hardware => {
+                let mut hardware = HardwareCounter::of_children().map_err(failed)?;
+                self.run(Command::new(&program), arguments, repetition, interrupted)?;
+                hardware.read()
+            }
+        };
+        let mut commands = 0;
+        for line in self.printed()? {
+            let responses = Report::parse(&line).and_then(|report| report.responses());
+            commands += responses.map_err(|why| ExternalError::Output(program.clone(), shortened(&why)))?.len();
+        }
+        let count = count.map_err(failed)?;
+        Ok((commands > 0).then(|| Instructions::new(counter, count, commands)))
+    }
+
+    /// Runs a command that ends with the program, and keeps its output.
+    fn run(
+        &mut self,
+        mut command: Command,
+        arguments: &[String],
+        repetition: usize,
+        interrupted: &AtomicBool,
+    ) -> Result<(), ExternalError> {
+        command.args(arguments).env(SEED, repetition.to_string()).stdin(Stdio::null()).stdout(Stdio::piped());
+        let file = File::create(self.output()).map_err(|error| ExternalError::File(self.output(), error))?;
+        let status = command.spawn().and_then(|child| output::wait_and_store(child, file, interrupted));
+        if status.is_err() {
+            let _ = fs::remove_file(self.output());
+        }
+        let status = status.map_err(|error| ExternalError::File(self.program.clone(), error))?;
+        if interrupted.load(Ordering::Relaxed) {
+            return Err(ExternalError::Interrupted);
+        }
+        if !status.success() {
+            self.manifest[CRASHED] = status.to_string().into();
+            return Err(ExternalError::Failed(self.program.clone(), status));
+        }
+        Ok(())
+    }
+
+    /// Returns the lines of the last output that are points.
+    fn printed(&self) -> Result<Vec<String>, ExternalError> {
+        let text = MAX_OUTPUT.read(&self.output()).map_err(|error| ExternalError::File(self.output(), error))?;
+        let text = String::from_utf8_lossy(&text);
+        let lines: Vec<_> = text.lines().filter(|line| line.trim_start().starts_with('{')).map(str::to_owned).collect();
+        if lines.is_empty() {
+            return Err(ExternalError::Output(self.program.clone(), "it printed no point".into()));
+        }
+        Ok(lines)
+    }
+
+    /// Returns the file with the program's last output.
+    fn output(&self) -> PathBuf {
+        self.folder.join("output.txt")
     }
 
     /// Returns a line of `points.jsonl`.
@@ -209,7 +266,7 @@ impl MeasuredProgram {
         let none = Percentiles::default();
         let empty = encode_histogram(&histogram());
         let per_command = |ns: u64| (!responses.is_empty()).then(|| ns as f64 / responses.len() as f64);
-        json!({
+        let mut line = json!({
             "schema": POINT_SCHEMA,
             "name": self.manifest["name"],
             "repetition": repetition,
@@ -242,7 +299,11 @@ impl MeasuredProgram {
             "events": [],
             "core_round_trip_ns": around.round_trips,
             "histograms": {"response": encode_histogram(responses), "service": empty, "send_lag": empty},
-        })
+        });
+        if let Some(instructions) = &around.instructions {
+            line["instructions"] = json!(instructions);
+        }
+        line
     }
 
     /// Records in the manifest how the run ended.
@@ -261,6 +322,8 @@ struct Surroundings {
     round_trips: [f64; 2],
     /// CPU time of the program and of the children that it waited for.
     cpu_ns: Option<u64>,
+    /// Instructions of the whole program, in a run of their own.
+    instructions: Option<Instructions>,
 }
 
 /// Environment variable with the number of the repetition, which is equal for both programs of a pair.

@@ -7,6 +7,7 @@ use crate::check::transactions;
 use crate::check::witness::Claim;
 use crate::cluster::{self, Extras, Outcome, Phase};
 use crate::host;
+use crate::host::instructions::Instructions;
 use crate::results::warnings::warnings;
 use crate::results::{HostsLine, PointLine, PointResult};
 use crate::run::figures;
@@ -21,8 +22,10 @@ pub(super) struct Commands;
 
 impl Kind for Commands {
     fn run(&self, mut job: Job<'_>) -> Result<(), RunError> {
+        let instructions = count(&mut job)?;
         let (result, outcome, hosts) = measure(&mut job)?;
-        let line = PointLine::of(&result, &outcome.recording, hosts);
+        let mut line = PointLine::of(&result, &outcome.recording, hosts);
+        line.instructions = instructions;
         job.dir.append_point(job.finished.count(), &line, job.label, &outcome.recording, outcome.window_closed)?;
         job.observer.finished(&result);
         job.finished.points.push(result);
@@ -45,6 +48,17 @@ impl Kind for Commands {
 
 const LIMIT_REACHED: &str = "limit_reached: run.duration ended the window while the point waited for run.until_answered, \
                              or for a fault; raise the duration";
+
+/// Returns the instructions of the point, which its first repetition counts.
+fn count(job: &mut Job<'_>) -> Result<Option<Instructions>, RunError> {
+    if let Some(counted) = job.references.instructions.get(&job.point_run.point) {
+        return Ok(counted.clone());
+    }
+    let counted = cluster::counting::count(job.point, job.experiment.spec.run(), job.dir.path(), job.interrupted);
+    let counted = counted.map_err(|source| RunError::of_point(job.label, source))?;
+    job.references.instructions.insert(job.point_run.point, counted.clone());
+    Ok(counted)
+}
 
 /// Runs a fresh cluster under load, and checks the run if the experiment asks for it.
 fn measure(job: &mut Job<'_>) -> Result<(PointResult, Outcome, Option<HostsLine>), RunError> {

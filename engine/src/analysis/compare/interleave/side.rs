@@ -31,6 +31,7 @@ impl Side {
     }
 
     /// Adds the part that a build has stored at `run`. `began` is its start, since the interleaving began.
+    /// `is_spread` says that its pinning was chosen for it, and is no axis.
     ///
     /// # Errors
     /// If a file cannot be read or written, or another build has stored the parts before.
@@ -40,6 +41,7 @@ impl Side {
         repetition: usize,
         plan: &Interleaving<'_>,
         began: Duration,
+        is_spread: bool,
     ) -> io::Result<()> {
         let manifest: Json = serde_json::from_str(&MAX_RECORD.read_to_string(&run.join("manifest.json"))?)?;
         if self.finished == 0 {
@@ -62,6 +64,9 @@ impl Side {
         for line in MAX_RECORD.read_to_string(&run.join("points.jsonl"))?.lines() {
             let mut line: Json = serde_json::from_str(line)?;
             line["repetition"] = repetition.into();
+            if is_spread && let Some(pin) = line["axes"].as_object_mut().and_then(|axes| axes.remove("pin")) {
+                line["chosen"]["pin"] = pin;
+            }
             let _ = writeln!(points, "{line}");
         }
         MAX_RECORD.admit(points.as_bytes())?;

@@ -1,0 +1,232 @@
+//! Counting of instructions in user space: by the processor's counters, or by Valgrind's Callgrind.
+
+use std::ffi::{OsStr, OsString};
+use std::fs::{self, File};
+use std::io::{self, BufRead, BufReader};
+use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
+use std::path::{self, Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use perf_event::Builder;
+use perf_event::events::Hardware;
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::spec::CounterName;
+
+/// Instructions in user space for each answered command. They compare only where `counter`, `architecture` and `optimised`
+/// are equal.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub(crate) struct Instructions {
+    /// `"hardware"` or `"valgrind"`.
+    counter: &'static str,
+    /// The processor's instruction set.
+    architecture: &'static str,
+    /// False for a debug build of quorumbench; null for other programs.
+    pub(crate) optimised: Option<bool>,
+    /// Commands answered while instructions were counted.
+    commands: u64,
+    /// Of all nodes, or of the whole program that `measure` ran.
+    all: f64,
+    /// Of replicas that led a group; null without any.
+    pub(crate) leader: Option<f64>,
+    /// Of all other replicas together; null without any.
+    pub(crate) followers: Option<f64>,
+    /// Of all clients together; null for other programs.
+    pub(crate) clients: Option<f64>,
+}
+
+impl Instructions {
+    /// Divides a count among the commands, without roles.
+    pub(crate) fn new(counter: CounterName, count: u64, commands: u64) -> Self {
+        Self {
+            counter: counter.name(),
+            architecture: std::env::consts::ARCH,
+            optimised: None,
+            commands,
+            all: count as f64 / commands as f64,
+            leader: None,
+            followers: None,
+            clients: None,
+        }
+    }
+}
+
+/// Resolves [`CounterName::Auto`], and checks that the counter works here.
+///
+/// # Errors
+/// The counter is missing; the message names the remedy.
+pub(crate) fn available(asked: CounterName) -> io::Result<CounterName> {
+    let without_hardware = match asked {
+        CounterName::Off => return Ok(asked),
+        CounterName::Valgrind => String::new(),
+        CounterName::Auto | CounterName::Hardware => match HardwareCounter::probe() {
+            Ok(()) => return Ok(CounterName::Hardware),
+            Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
+                "this user may not read hardware counters (kernel.perf_event_paranoid, or a container)".to_owned()
+            }
+            Err(_) => "the kernel has no hardware counters here".to_owned(),
+        },
+    };
+    if asked == CounterName::Hardware {
+        return Err(io::Error::other(format!("{without_hardware}; count with \"{}\"", CounterName::Valgrind)));
+    }
+    let started = Command::new(VALGRIND).arg("--version").stdin(Stdio::null()).output();
+    let and = if without_hardware.is_empty() { "" } else { ", and " };
+    let missing = |error: io::Error| {
+        let cause =
+            if error.kind() == io::ErrorKind::NotFound { "it is not in PATH".into() } else { error.to_string() };
+        io::Error::other(format!(
+            "{without_hardware}{and}Valgrind does not start: {cause}; install the package `valgrind`"
+        ))
+    };
+    started.map(|_| CounterName::Valgrind).map_err(missing)
+}
+
+const VALGRIND: &str = "valgrind";
+
+/// The processor's counter of retired instructions (`perf_event_open(2)`).
+#[derive(Debug)]
+pub(crate) struct HardwareCounter(perf_event::Counter);
+
+impl HardwareCounter {
+    /// Counts the calling thread from now on.
+    pub(crate) fn of_thread() -> io::Result<Self> {
+        let mut builder = Builder::new().kind(Hardware::INSTRUCTIONS);
+        builder.enabled(true);
+        builder.build().map(Self)
+    }
+
+    /// Counts the programs that the calling thread starts from now on, with their threads and children.
+    pub(crate) fn of_children() -> io::Result<Self> {
+        let mut builder = Builder::new().kind(Hardware::INSTRUCTIONS);
+        builder.inherit(true).enable_on_exec(true);
+        builder.build().map(Self)
+    }
+
+    /// Returns the count so far.
+    ///
+    /// # Errors
+    /// The counter has missed some instructions.
+    pub(crate) fn read(&mut self) -> io::Result<u64> {
+        let read = self.0.read_count_and_time()?;
+        if read.time_running < read.time_enabled {
+            return Err(io::Error::other(format!(
+                "the hardware counter ran only part of the time, because other programs use it or cores are of two kinds; \
+                 count with \"{}\"",
+                CounterName::Valgrind
+            )));
+        }
+        Ok(read.count)
+    }
+
+    /// Checks that the counter counts. Some hypervisors offer one that stays at zero.
+    fn probe() -> io::Result<()> {
+        let mut counter = Self::of_thread()?;
+        let before = counter.read()?;
+        if counter.read()? > before { Ok(()) } else { Err(io::ErrorKind::Unsupported.into()) }
+    }
+}
+
+/// A run of a program and its children under Callgrind, with a folder for their profiles that is removed afterwards.
+#[derive(Debug)]
+pub(crate) struct Callgrind {
+    folder: PathBuf,
+}
+
+impl Callgrind {
+    /// Makes an empty folder for profiles inside `parent`.
+    pub(crate) fn new(parent: &Path) -> io::Result<Self> {
+        let folder = path::absolute(parent)?.join("callgrind");
+        // A run that was killed may have left one.
+        let _ = fs::remove_dir_all(&folder);
+        fs::create_dir(&folder).map(|()| Self { folder })
+    }
+
+    /// Returns the command that runs `program`.
+    pub(crate) fn command(&self, program: &OsStr) -> Command {
+        let parts: Vec<&[u8]> = self.folder.as_os_str().as_bytes().split(|&byte| byte == b'%').collect();
+        let profile = [b"--callgrind-out-file=", &parts.join(&b"%%"[..])[..], b"/%p"].concat();
+        let mut command = Command::new(VALGRIND);
+        command.args(["--command-line-only=yes", "--tool=callgrind", "--quiet", "--vgdb=no", "--trace-children=yes"]);
+        command.args(["--demangle=no", "--compress-strings=no"]);
+        // A child inherits the counts of its parent, and a new program discards them. A dump takes them away before.
+        command.args(["fork", "vfork", "execve"].map(|function| format!("--dump-before={function}")));
+        command.arg(OsString::from_vec(profile)).arg("--").arg(program);
+        command
+    }
+
+    /// Returns the instructions of all processes in the functions whose symbols contain `name`, with all that they call; without
+    /// a name, all instructions.
+    ///
+    /// # Errors
+    /// A process has left no profile.
+    pub(crate) fn count(&self, name: Option<&str>) -> io::Result<u64> {
+        let unfinished = || {
+            io::Error::other(
+                "Valgrind has no count of a process that got SIGKILL or still runs; end it with SIGTERM, and wait",
+            )
+        };
+        let mut count = 0;
+        for entry in fs::read_dir(&self.folder)? {
+            count += count_in(BufReader::new(File::open(entry?.path())?), name)?.ok_or_else(unfinished)?;
+        }
+        Ok(count)
+    }
+}
+
+impl Drop for Callgrind {
+    fn drop(&mut self) {
+        let _ = fs::remove_dir_all(&self.folder);
+    }
+}
+
+/// Adds up the costs in a profile (Valgrind's manual, "Callgrind Format Specification"); `None` if it lacks its last line.
+fn count_in(profile: impl BufRead, name: Option<&str>) -> io::Result<Option<u64>> {
+    let (mut count, mut is_wanted) = (0_u64, false);
+    for line in profile.split(b'\n') {
+        let line = line?;
+        let line = String::from_utf8_lossy(&line);
+        if let Some(function) = line.strip_prefix("fn=") {
+            is_wanted = name.is_some_and(|name| function.contains(name));
+        } else if let Some(total) = line.strip_prefix("totals:") {
+            return Ok(if name.is_some() { Some(count) } else { total.trim().parse().ok() });
+        } else if is_wanted && !line.contains('=') {
+            // A position, and the cost of the function itself or of the call in the line before.
+            count = count.saturating_add(line.split(' ').nth(1).and_then(|cost| cost.parse().ok()).unwrap_or_default());
+        }
+    }
+    Ok(None)
+}
+
+#[cfg(test)]
+mod tests {
+    use quorumbench_protocols::Prng;
+
+    use super::*;
+
+    const PROFILE: &str = "events: Ir\nsummary: 65\n\nfn=main\n0 5\ncfn=a_turn\ncalls=2 0\n0 60\n\n\
+                           fn=a_turn\n0 10\ncfn=step\ncalls=2 0\n0 50\n\nfn=step\n0 50\n\ntotals: 65\n";
+
+    fn count(profile: &[u8], name: Option<&str>) -> Option<u64> {
+        count_in(profile, name).expect("it is in memory")
+    }
+
+    #[test]
+    fn a_function_counts_with_all_that_it_calls() {
+        let counts = [Some("turn"), Some("step"), Some("absent"), None].map(|name| count(PROFILE.as_bytes(), name));
+        assert_eq!(counts, [60, 50, 0, 65].map(Some));
+    }
+
+    #[test]
+    fn a_damaged_profile_that_is_cut_short_has_no_count() {
+        let mut prng = Prng::new(1);
+        let body = PROFILE.find("totals").expect("it has an end");
+        for _ in 0..2000 {
+            let mut profile = PROFILE.as_bytes()[..=prng.next_u64() as usize % body].to_vec();
+            let at = prng.next_u64() as usize % profile.len();
+            profile[at] = prng.next_u64() as u8;
+            assert_eq!([Some("turn"), None].map(|name| count(&profile, name)), [None; 2]);
+        }
+    }
+}
