@@ -11,13 +11,14 @@ use crate::host::instructions::Instructions;
 use crate::remote;
 use crate::results::warnings::Warning;
 use crate::results::{self, Floor, Percentiles, PointResult};
-use crate::spec::{Durability, Point, ProtocolName, Spec};
+use crate::spec::{Durability, FirstLeader, Point, ProtocolName, Spec};
 
 /// Reference measurements, made once and stored with each point.
 #[derive(Debug, Default)]
 pub(super) struct References {
-    /// Floors by protocol, repetition, and the coordinates they share with the points that are compared with them.
-    floors: BTreeMap<(ProtocolName, usize, String), Figures>,
+    /// Floors by protocol, repetition, and the coordinates they share with the points that are compared with them; with
+    /// the first leader of each.
+    floors: BTreeMap<(ProtocolName, usize, String), Vec<(FirstLeader, Figures)>>,
     /// Disks by folder, whether writes bypass the page cache, and number of logs.
     pub(super) disks: BTreeMap<(PathBuf, bool, usize), Disk>,
     /// Instructions by the index of the point, which all its repetitions share.
@@ -66,7 +67,8 @@ impl References {
     pub(super) fn remember(&mut self, point: &Point, result: &PointResult) {
         let protocol = point.cluster.protocol;
         if protocol.is_floor() {
-            self.floors.insert((protocol, result.repetition, without_protocol(point)), Figures::of(result));
+            let alike = self.floors.entry((protocol, result.repetition, without_protocol(point))).or_default();
+            alike.push((point.cluster.leader.clone(), Figures::of(result)));
         }
     }
 
@@ -76,7 +78,12 @@ impl References {
         self.remember(point, result);
         let (protocol, shared, own) = (point.cluster.protocol, without_protocol(point), Figures::of(result));
         let floor = |name: ProtocolName| {
-            self.floors.get(&(name, result.repetition, shared.clone())).copied().filter(|_| name != protocol)
+            let alike = self.floors.get(&(name, result.repetition, shared.clone())).filter(|_| name != protocol)?;
+            // A protocol without a leader has no counterpart among floors with several.
+            let fits = |leader: &FirstLeader| {
+                if protocol.has_leader() { *leader == point.cluster.leader } else { alike.len() == 1 }
+            };
+            alike.iter().find(|(leader, _)| fits(leader)).map(|&(_, figures)| figures)
         };
         let echo = floor(ProtocolName::Echo);
         // `star` is the floor of replication, and `echo` does not replicate.

@@ -6,6 +6,8 @@ use std::time::Duration;
 use quorumbench::cluster::{self, Event, EventKind, Fault, FaultKind, Outcome};
 use quorumbench::spec::Spec;
 
+use crate::support;
+
 /// A single command in flight, one command per batch, and nodes without processing time.
 const ONE_AT_A_TIME: &str = "
 name = 'virtual'
@@ -297,4 +299,19 @@ fn proposers_that_compete_need_more_rounds() {
     is_about(rounds("proposers=1"), 1.0);
     let (two, five) = (rounds("proposers=2"), rounds("proposers=5"));
     assert!(two > 1.05 && five > 1.05, "{two} and {five} rounds");
+}
+
+#[test]
+fn a_point_stands_over_the_floors_that_have_its_leader() {
+    let set =
+        ["protocol=[echo,star,raft]", "leader=[0,1,2]", "round_trips=a-b 10ms, a-c 30ms, b-c 20ms", "client_delay=1ms"];
+    let out = tempfile::tempdir().expect("a folder");
+    let finished = support::run_into(&support::spec_with(ONE_AT_A_TIME, &[], &set), out.path());
+    let of_raft = finished.points.iter().filter(|point| point.axes["protocol"] == "raft");
+    let ratios: Vec<_> =
+        of_raft.map(|point| point.floor.and_then(|floor| floor.echo_p50_ratio.and(floor.star_p50_ratio))).collect();
+    assert!(
+        ratios.len() == 3 && ratios.iter().all(|ratio| ratio.is_some_and(|ratio| (ratio - 1.0).abs() < 0.01)),
+        "{ratios:?}"
+    );
 }
