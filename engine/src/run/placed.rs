@@ -1,7 +1,8 @@
-//! Warnings about a point that ran over several hosts.
+//! The places of a point that ran over several hosts, and warnings about them.
 
 use quorumbench_protocols::NodeId;
 use quorumbench_transports::quic::QuicOptions;
+use serde_json::{Map, Value as Json};
 
 use crate::cluster::{EventKind, Outcome};
 use crate::remote::{HostsReport, LOOSE_NS};
@@ -22,6 +23,15 @@ pub(super) fn line(point: &Point, hosts: &HostsReport) -> HostsLine {
         clock_error_ns: hosts.clock_error_ns,
         datagram_bytes: hosts.datagram_bytes,
     }
+}
+
+/// Returns the places that the program chose, so that they stand in a table whose rows differ in them.
+pub(super) fn chosen(point: &Point, hosts: &HostsReport) -> Map<String, Json> {
+    let (replicas, clients) = hosts.places.split_at(point.cluster.replicas);
+    let is_shared = clients.iter().any(|host| replicas.contains(host));
+    let mut chosen = Map::from_iter([("client_host".into(), if is_shared { "shared" } else { "own" }.into())]);
+    chosen.extend(point.first_leader(0).map(|id| ("leader_host".into(), hosts.names[id].as_str().into())));
+    chosen
 }
 
 /// Returns the warnings about the hosts of a point, which was verified if it `is_checked`.
@@ -59,11 +69,8 @@ fn beside_a_replica(point: &Point, outcome: &Outcome, hosts: &HostsReport) -> Op
             "local_client: replica {id} served a client on its own host, {host}, without the network; add a host for the clients"
         )
     } else {
-        let id = beside.next()?;
-        format!(
-            "client_beside_replica: clients shared the cores of {} with replica {id}; add a host for them",
-            hosts.names[id]
-        )
+        let host = &hosts.names[beside.next()?];
+        format!("client_beside_replica: clients shared the cores of {host} with a replica; add a host for them")
     })
 }
 

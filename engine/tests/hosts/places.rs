@@ -42,6 +42,7 @@ fn each_point_stores_its_hosts_and_warns_of_shared_ones() {
         let is_large = point["axes"]["replicas"] == 5;
         let replicas = if is_large { json!(["a", "b", "c", "b", "c"]) } else { json!(["a", "b", "c"]) };
         assert_eq!((&point["hosts"]["replicas"], &point["hosts"]["clients"]), (&replicas, &json!(["d", "d"])));
+        assert_eq!([&point["chosen"]["leader_host"], &point["chosen"]["client_host"]], ["a", "own"]);
         assert!(point["hosts"]["clock_error_ns"].as_u64() > Some(0), "{point}");
         assert_eq!((is_warned(&point, "shared_hosts"), is_warned(&point, "local_client")), (is_large, false));
     }

@@ -101,6 +101,7 @@ fn measure(job: &mut Job<'_>) -> Result<(PointResult, Outcome, Option<HostsLine>
     }
     result.warnings.extend(settings::warnings(point, &outcome, &result));
     result.warnings.extend(hosts.iter().flat_map(|hosts| placed::warnings(point, &outcome, hosts, check)));
+    result.chosen.extend(hosts.iter().flat_map(|hosts| placed::chosen(point, hosts)));
     result.core_round_trip_ns = round_trip;
     references.compare(point, &mut result);
     result.storage = disk.map(|disk| figures::storage(&disk, &outcome));
