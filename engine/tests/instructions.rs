@@ -75,6 +75,17 @@ fn each_role_has_its_own_count() {
 
 #[test]
 #[ignore = "long"]
+fn replicas_without_a_leader_count_as_followers() {
+    if !has_valgrind() {
+        return;
+    }
+    let said = Desk::new(CONFIG).run(&["run", "x.toml", "-q", "--json", "--set", "protocol=paxos"]);
+    let counts = &whole(&said.out)["points"][0]["instructions"];
+    assert!(counts["leader"].is_null() && counts["followers"].as_f64() > Some(0.0), "{counts}");
+}
+
+#[test]
+#[ignore = "long"]
 fn one_build_has_the_same_counts_in_every_run_of_a_real_point() {
     if !has_valgrind() {
         return;
@@ -106,4 +117,37 @@ fn measure_counts_a_program_with_its_children() {
     let compared: Json = whole(&Said::from(compared.expect("the program")).out);
     let ratio = compared["rows"][0]["ratio"].as_f64().expect("a ratio");
     assert!((1.02..1.035).contains(&ratio), "{compared}");
+}
+
+#[test]
+#[ignore = "long"]
+fn a_build_without_a_count_never_passes() {
+    if !has_valgrind() {
+        return;
+    }
+    let desk = Desk::new("");
+    let answers = r#"echo '{"window_ns": 1000000, "response_ns": [5]}'"#;
+    desk.script("old", answers);
+    desk.script("fails", r#"echo '{"window_ns": 1000000, "errors": 1}'"#);
+    // The child tells through a pipe that it has begun.
+    desk.script(
+        "kills",
+        &format!("mkfifo up\n(echo > up; while :; do :; done) &\nread line < up\nkill -9 $!; wait\n{answers}"),
+    );
+    let counted = [
+        "measure",
+        "-q",
+        "--metric",
+        "instructions",
+        "--instructions",
+        "valgrind",
+        "--repetitions",
+        "1",
+        "--base",
+        "./old",
+    ];
+    let said = desk.run(&[&counted[..], &["./fails"]].concat());
+    assert_eq!(said.code, Some(3), "{said:?}");
+    let said = desk.run(&[&counted[..], &["./kills"]].concat());
+    assert!(said.code == Some(1) && said.err.contains("got SIGKILL"), "{said:?}");
 }

@@ -223,7 +223,9 @@ impl World {
         let frames = member.actor.inbox().len() as u64;
         let bytes: u64 = member.actor.inbox().iter().map(|frame| (Head::BYTES + frame.body.len()) as u64).sum();
         let transmits = match &mut self.counter {
-            Some(counter) if self.control.begun().is_some() => member.actor.counted_turn(now, counter),
+            Some(counter) if self.control.begun().is_some() => {
+                member.actor.counted_turn(now, self.point.cluster.protocol.has_leader(), counter)
+            }
             _ => member.actor.turn(now),
         };
         let sent = transmits.iter().map(|transmit| transmit.to.iter().count() as u64);

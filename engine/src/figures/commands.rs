@@ -17,7 +17,7 @@ pub(crate) const COMMANDS: Family = Family {
         Table {
             section: "costs",
             title: "Instructions for a command",
-            legend: "counted in virtual time, without transports, disks, the kernel and faults",
+            legend: "in user space. Nodes are counted in virtual time, without transports, disks and faults; another program as a whole",
             needs: Needs::Counting,
             figures: INSTRUCTIONS,
         },

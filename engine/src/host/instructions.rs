@@ -13,6 +13,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::spec::CounterName;
+use crate::text::console::note;
 
 /// Instructions in user space for each answered command. They compare only where `counter`, `architecture` and `optimised`
 /// are equal.
@@ -26,13 +27,17 @@ pub(crate) struct Instructions {
     pub(crate) optimised: Option<bool>,
     /// Commands answered while instructions were counted.
     commands: u64,
-    /// Of all nodes, or of the whole program that `measure` ran.
+    /// Of all nodes, or of the whole program that `measure` ran; null if no command was answered.
+    #[schemars(with = "Option<f64>")]
     all: f64,
-    /// Of replicas that led a group; null without any.
+    /// Of replicas that led a group; absent without any.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) leader: Option<f64>,
-    /// Of all other replicas together; null without any.
+    /// Of all other replicas together; absent without any.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) followers: Option<f64>,
-    /// Of all clients together; null for other programs.
+    /// Of all clients together; absent for other programs.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) clients: Option<f64>,
 }
 
@@ -146,13 +151,16 @@ impl Callgrind {
     /// Returns the command that runs `program`.
     pub(crate) fn command(&self, program: &OsStr) -> Command {
         let parts: Vec<&[u8]> = self.folder.as_os_str().as_bytes().split(|&byte| byte == b'%').collect();
-        let profile = [b"--callgrind-out-file=", &parts.join(&b"%%"[..])[..], b"/%p"].concat();
+        let in_folder = |option: &str, name: &str| {
+            OsString::from_vec([option.as_bytes(), &parts.join(&b"%%"[..]), name.as_bytes()].concat())
+        };
         let mut command = Command::new(VALGRIND);
         command.args(["--command-line-only=yes", "--tool=callgrind", "--quiet", "--vgdb=no", "--trace-children=yes"]);
         command.args(["--demangle=no", "--compress-strings=no"]);
         // A child inherits the counts of its parent, and a new program discards them. A dump takes them away before.
         command.args(["fork", "vfork", "execve"].map(|function| format!("--dump-before={function}")));
-        command.arg(OsString::from_vec(profile)).arg("--").arg(program);
+        command.arg(in_folder("--callgrind-out-file=", "/%p")).arg(in_folder("--log-file=", "/%p.log"));
+        command.arg("--").arg(program);
         command
     }
 
@@ -169,16 +177,31 @@ impl Callgrind {
         };
         let mut count = 0;
         for entry in fs::read_dir(&self.folder)? {
-            count += count_in(BufReader::new(File::open(entry?.path())?), name)?.ok_or_else(unfinished)?;
+            let path = entry?.path();
+            if !is_log(&path) {
+                count += count_in(BufReader::new(File::open(path)?), name)?.ok_or_else(unfinished)?;
+            } else if !path.with_extension("").exists() {
+                // A process has its log from its start, and its profile from its end.
+                return Err(unfinished());
+            }
         }
         Ok(count)
     }
 }
 
 impl Drop for Callgrind {
+    /// Prints Valgrind's own messages, and removes the folder.
     fn drop(&mut self) {
+        let paths = fs::read_dir(&self.folder).into_iter().flatten().flatten().map(|entry| entry.path());
+        for log in paths.filter(|path| is_log(path)).flat_map(fs::read_to_string) {
+            log.lines().for_each(note);
+        }
         let _ = fs::remove_dir_all(&self.folder);
     }
+}
+
+fn is_log(path: &Path) -> bool {
+    path.extension().is_some_and(|extension| extension == "log")
 }
 
 /// Adds up the costs in a profile (Valgrind's manual, "Callgrind Format Specification"); `None` if it lacks its last line.

@@ -235,7 +235,11 @@ pub(super) fn figures_of(row: &Row) -> [String; 6] {
             Some(_) if high.is_finite() => format!("{low:.3} to {high:.3}"),
             Some(_) => "unknown".into(),
         },
-        if judged.p < 0.001 { "<0.001".into() } else { format!("{:.3}", judged.p) },
+        match judged.p {
+            ..0.001 => "<0.001".into(),
+            p if p.is_nan() => NONE.into(),
+            p => format!("{p:.3}"),
+        },
         if base == new { base.to_string() } else { format!("{base}, {new}") },
     ]
 }

@@ -103,6 +103,7 @@ pub struct Judged {
     /// 95 % interval of the ratio.
     pub interval: [f64; 2],
     /// Chance that two samples from one distribution are as far apart, corrected for all tests that are judged together.
+    /// Not a number for counts of instructions that need no test.
     pub p: f64,
     /// Verdict from these figures.
     pub verdict: Verdict,
@@ -345,7 +346,7 @@ pub fn judge(design: Design, samples: &[(Metric, &[f64], &[f64])], threshold: f6
 }
 
 /// Returns true if repeated counts agree so well that no test is needed.
-fn is_exact(counts: &[f64]) -> bool {
+pub(crate) fn is_exact(counts: &[f64]) -> bool {
     let [low, high] = bounds(counts.iter().copied());
     high <= low * (1.0 + MAX_EXACT_SPREAD)
 }
@@ -356,12 +357,12 @@ const MAX_EXACT_SPREAD: f64 = 0.001;
 fn judge_exact(base: f64, new: f64, threshold: f64) -> Judged {
     let ratio = statistics::ratio(base, new);
     let detectable = threshold.max(MAX_EXACT_SPREAD);
-    let (verdict, p) = match ratio - 1.0 {
-        change if change > detectable => (Verdict::Worse, 0.0),
-        change if change < -detectable => (Verdict::Better, 0.0),
-        _ => (Verdict::Same, 1.0),
+    let verdict = match ratio - 1.0 {
+        change if change > detectable => Verdict::Worse,
+        change if change < -detectable => Verdict::Better,
+        _ => Verdict::Same,
     };
-    Judged { base, new, ratio, interval: [ratio; 2], p, verdict, detectable }
+    Judged { base, new, ratio, interval: [ratio; 2], p: f64::NAN, verdict, detectable }
 }
 
 /// Returns true if the difference is known to be within the threshold. With fewer than five observations, the

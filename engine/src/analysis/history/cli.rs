@@ -45,8 +45,8 @@ Examples:
   quorumbench history results --json | jq '.series[].changes'
 
 A run is one value: the median over its repetitions, or the sum of a count such as errors. Changes are found by e-divisive means (Matteson and James 2014):
-it splits the series where the two parts differ most, and tests that split against 1,000 random permutations. Counts of
-instructions from `run` have no noise, so each step of more than 1 % is a change.";
+it splits the series where the two parts differ most, and tests that split against 1,000 random permutations. Where
+repetitions agree on a count of instructions, each step of more than 1 % is a change.";
 
 const BY_DEFAULT: [&str; 8] =
     ["throughput", "p99", "no-service", "instructions", "rounds", "traffic", "bytes-per-update", "all-know"];

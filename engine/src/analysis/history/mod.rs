@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value as Json;
 
 use crate::analysis::compare::statistics::median;
-use crate::analysis::compare::{COUNTED_THRESHOLD, Metric, failed_share};
+use crate::analysis::compare::{COUNTED_THRESHOLD, Metric, failed_share, is_exact};
 use crate::analysis::estimate::Estimate;
 use crate::analysis::lists::grouped;
 use crate::figures::void;
@@ -135,8 +135,13 @@ impl History {
                     for (counter, lines) in grouped(lines, |line| counter_of(line)) {
                         let values: Vec<f64> = lines.iter().filter_map(|line| metric.of(line)).collect();
                         let Some(counter) = counter.filter(|_| !values.is_empty()) else { continue };
-                        let figure =
-                            Figure { run, value: median(&values), is_disturbed: false, failed: failed(run, &lines) };
+                        let figure = Figure {
+                            run,
+                            value: median(&values),
+                            is_disturbed: false,
+                            is_exact: is_exact(&values),
+                            failed: failed(run, &lines),
+                        };
                         let key = (run.name().to_owned(), of_counts(shown.clone(), counter), index);
                         series.entry(key).or_default().push(figure);
                     }
@@ -149,7 +154,7 @@ impl History {
                     let values: Vec<f64> = lines.iter().filter_map(|line| metric.rank_value(line)).collect();
                     let value = Estimate::of(*metric, values).map_or(f64::INFINITY, |estimate| estimate.value);
                     if value.is_finite() {
-                        let figure = Figure { run, value, is_disturbed, failed };
+                        let figure = Figure { run, value, is_disturbed, is_exact: false, failed };
                         series.entry((run.name().to_owned(), shown.clone(), place)).or_default().push(figure);
                     }
                 }
@@ -167,12 +172,9 @@ impl History {
                 figures.retain(|figure| !figure.is_disturbed);
             }
             let values: Vec<f64> = figures.iter().map(|figure| figure.value).collect();
-            let changes = match metrics[place] {
-                metric if metric.is_counted() && figures.iter().all(Figure::is_own) => {
-                    steps(&values, COUNTED_THRESHOLD)
-                }
-                _ => change_points(&values, significance, SEED),
-            };
+            let is_exact = figures.iter().all(|figure| figure.is_exact);
+            let changes =
+                if is_exact { steps(&values, COUNTED_THRESHOLD) } else { change_points(&values, significance, SEED) };
             updates.extend(changes.iter().filter_map(|&at| kernel_update(figures[at - 1].run, figures[at].run)));
             let values = figures.iter().map(Figure::stored).collect();
             let mut series = Series { name, point, metric: metrics[place], values, changes };
@@ -191,16 +193,13 @@ struct Figure<'a> {
     value: f64,
     /// True if others took much of the cores' time in all repetitions.
     is_disturbed: bool,
+    /// True for a count on which the repetitions agree.
+    is_exact: bool,
     /// Share of the commands that failed.
     failed: f64,
 }
 
 impl Figure<'_> {
-    /// Returns true unless `measure` ran another program, whose counts may vary.
-    fn is_own(&self) -> bool {
-        self.run.manifest.get("program").is_none()
-    }
-
     fn stored(&self) -> Value {
         Value { started: self.run.started().into(), commit: self.run.commit.clone(), value: self.value }
     }

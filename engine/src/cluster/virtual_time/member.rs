@@ -128,10 +128,10 @@ impl Actor {
     }
 
     /// Takes a turn whose instructions are counted. The frames are copied out, so that their list keeps its room as on a thread.
-    pub(super) fn counted_turn(&mut self, now: Nanos, counter: &mut RoleCounter) -> Vec<Transmit> {
+    pub(super) fn counted_turn(&mut self, now: Nanos, has_leader: bool, counter: &mut RoleCounter) -> Vec<Transmit> {
         match self {
             Self::Replica(replica) => {
-                let role = if replica.groups_led() > 0 { Role::Leader } else { Role::Follower };
+                let role = if has_leader && replica.groups_led() > 0 { Role::Leader } else { Role::Follower };
                 counter.take(role, &mut || replica.turn(now));
                 replica.transmits().drain(..).collect()
             }

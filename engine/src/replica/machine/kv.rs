@@ -1,6 +1,7 @@
 //! A key-value map with put, get and delete. Reads can go through the log too.
 
 use std::collections::HashMap;
+use std::hash::{BuildHasherDefault, DefaultHasher};
 
 use bytes::{BufMut, BytesMut};
 
@@ -11,8 +12,11 @@ use crate::load::batch::{BatchHead, Commands};
 /// A map from bytes to bytes. Keys and values are copied: a value of a few bytes must not pin the whole chunk it arrived in.
 #[derive(Debug, Default)]
 pub struct Kv {
-    map: HashMap<Box<[u8]>, Box<[u8]>>,
+    map: Map<Box<[u8]>>,
 }
+
+/// A hash map by keys of bytes. Its hash has no random seed, so that the same commands take the same instructions in every run.
+pub(super) type Map<V> = HashMap<Box<[u8]>, V, BuildHasherDefault<DefaultHasher>>;
 
 /// Status of one command. Its result is the status, the value's length and the value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

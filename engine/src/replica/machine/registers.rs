@@ -1,13 +1,12 @@
 //! A key-value map in which the last write to a key wins.
 
-use std::collections::HashMap;
 use std::ops::Range;
 
 use bytes::BytesMut;
 use quorumbench_protocols::PeerSet;
 use quorumbench_protocols::crdt::Stamp;
 
-use super::kv::{Status, push_result};
+use super::kv::{Map, Status, push_result};
 use crate::load::KvCommand;
 use crate::load::batch::Commands;
 
@@ -15,7 +14,7 @@ use crate::load::batch::Commands;
 /// order. It is a hash map like [`Kv`](super::Kv), so that a comparison of the two measures replication and not maps.
 #[derive(Debug, Default)]
 pub(crate) struct Registers {
-    map: HashMap<Box<[u8]>, Register>,
+    map: Map<Register>,
     pub(crate) split: Option<SplitWrites>,
 }
 

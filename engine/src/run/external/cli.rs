@@ -114,7 +114,7 @@ impl MeasureArgs {
             .map_err(|error| Failure::failed(format!("{error}\nwhat was finished is in {}", out.display())))?;
         let code = match &self.base {
             Some(_) => gate(SIDES.map(|side| out.join(side)), self.metrics, self.threshold, self.fail_on, self.partial),
-            None => print(&text(&StoredRun::read(&out)?, &self.metrics)?),
+            None => print(&text(StoredRun::read(&out)?, &self.metrics)?),
         };
         draw(&out);
         print(&places_text(&out));
@@ -182,10 +182,11 @@ impl MeasureArgs {
     }
 }
 
-/// Formats the table of a run, with the figures that are `asked` for, and its answer.
-fn text(run: &StoredRun, asked: &[Metric]) -> Result<String, BadLine> {
-    let answer = Answer::of(run)?;
-    Ok(tables_text(run, &[&answer.figures, asked].concat(), &[], width())? + &answer_text(answer.sentences))
+/// Formats the table of a run and its answer, of the figures that are `asked` for if there are any.
+fn text(mut run: StoredRun, asked: &[Metric]) -> Result<String, BadLine> {
+    run.manifest["spec"]["question"]["figures"] = asked.iter().map(|figure| figure.name).collect();
+    let answer = Answer::of(&run)?;
+    Ok(tables_text(&run, &answer.figures, &[], width())? + &answer_text(answer.sentences))
 }
 
 fn counter(text: &str) -> Result<CounterName, String> {

@@ -184,7 +184,7 @@ impl MeasuredProgram {
         stored.map_err(|error| ExternalError::File(path, error))
     }
 
-    /// Runs the program under a counter. Returns its instructions for each command of all points; `None` if none was answered.
+    /// Runs the program under the counter, if there is one. Returns its instructions for each command of all points.
     fn count(
         &mut self,
         arguments: &[String],
@@ -212,8 +212,7 @@ impl MeasuredProgram {
             let responses = Report::parse(&line).and_then(|report| report.responses());
             commands += responses.map_err(|why| ExternalError::Output(program.clone(), shortened(&why)))?.len();
         }
-        let count = count.map_err(failed)?;
-        Ok((commands > 0).then(|| Instructions::new(counter, count, commands)))
+        Ok(Some(Instructions::new(counter, count.map_err(failed)?, commands)))
     }
 
     /// Runs a command that ends with the program, and keeps its output.
