@@ -142,6 +142,7 @@ fn a_result_looks_the_same_as_with_threads() {
     names(&processes, "", &mut found);
     if on_hosts() {
         expected.extend([".hosts", ".hosts.replicas", ".hosts.clients", ".hosts.clock_error_ns"].map(String::from));
+        expected.extend([".chosen.leader_host", ".chosen.client_host"].map(String::from));
     }
     assert_eq!(found, expected);
     assert!(threads["memory"]["replica_rss_bytes"].is_null(), "one process holds all: {threads}");
