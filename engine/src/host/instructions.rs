@@ -27,16 +27,16 @@ pub(crate) struct Instructions {
     pub(crate) optimised: Option<bool>,
     /// Commands answered while instructions were counted.
     commands: u64,
-    /// Of all nodes, or of the whole program that `measure` ran; null if no command was answered.
+    /// Instructions of all nodes, or of the whole program that `measure` ran; null if no command was answered.
     #[schemars(with = "Option<f64>")]
     all: f64,
-    /// Of replicas that led a group; absent without any.
+    /// Instructions of replicas that led a group; absent without any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) leader: Option<f64>,
-    /// Of all other replicas together; absent without any.
+    /// Instructions of all other replicas together; absent without any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) followers: Option<f64>,
-    /// Of all clients together; absent for other programs.
+    /// Instructions of all clients together; absent for other programs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) clients: Option<f64>,
 }

@@ -1,4 +1,4 @@
-//! What the hosts allow the transports: rings of `io_uring`, and the size of datagrams.
+//! Limits that the hosts set for the transports: rings of `io_uring`, and the size of datagrams.
 
 use std::net::IpAddr;
 

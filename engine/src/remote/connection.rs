@@ -323,7 +323,7 @@ pub(crate) struct HeldMessages {
 }
 
 impl HeldMessages {
-    /// Has the agent send the messages, which `read` reads to their end.
+    /// Fetches the messages from the agent. `read` must read them to their end.
     pub(crate) fn fetch(self, read: impl FnOnce(Inlet)) -> io::Result<()> {
         let (child, socket, _) = self.connection.open(|child| Question::Held { of: self.of, child })?;
         read(Inlet::new(socket));

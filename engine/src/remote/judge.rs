@@ -25,7 +25,7 @@ const SLOW_BYTES_PER_S: f64 = 130e6;
 #[derive(Debug)]
 pub(crate) struct Judgement {
     pub(crate) findings: Vec<Finding>,
-    /// Whether a link does not let TCP pass, so that a run cannot begin.
+    /// True if a link blocks TCP, so that a run cannot begin.
     pub(crate) is_blocked: bool,
 }
 

@@ -35,7 +35,7 @@ pub(super) struct HostEntry {
     pub(super) role: Option<HostRole>,
     /// Address that other hosts use, if the host itself does not have it.
     pub(super) address: Option<IpAddr>,
-    /// Its name or address on the network according to Slurm, which may differ from `name`.
+    /// The host's name or address on the network according to Slurm, which may differ from `name`.
     pub(super) known_as: Option<String>,
 }
 

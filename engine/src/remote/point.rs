@@ -133,7 +133,7 @@ impl PointHosts {
         self.host(node).connection.start()
     }
 
-    /// Has a node's host note the time at which it has carried out all that it was told so far.
+    /// Asks a node's host for the time at which it has carried out all orders so far.
     pub(crate) fn stamp(&self, node: usize) -> Stamp {
         Stamp {
             host: self.places[node],

@@ -25,7 +25,7 @@ pub(super) enum Program {
         bytes: Vec<u8>,
         /// SHA-256 of the bytes in hexadecimal: names its folder on other hosts, so that each build is copied once.
         digest: String,
-        /// Whether a copy goes without a note.
+        /// True to copy the program without a note.
         quiet: bool,
     },
 }

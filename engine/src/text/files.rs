@@ -8,7 +8,7 @@ use std::path::Path;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Limit {
     mib: u64,
-    /// What the limit is of, for messages.
+    /// Name of the limited input, for messages.
     subject: &'static str,
     remedy: &'static str,
 }

@@ -35,7 +35,7 @@ fn doubt_raises_the_threshold_only_by_what_the_disturbance_explains() {
         ("p50", 10.0, [0.0, 0.5], 3),
         // A neighbour of the base cannot make the new run slower.
         ("p50", 1.5, [0.5, 0.0], 3),
-        // One wait for a core explains a tail of milliseconds.
+        // Waiting once for a core explains a tail of milliseconds.
         ("p99", 20.0, [0.0, 0.1], 0),
         ("p99", 200.0, [0.0, 0.1], 3),
     ];

@@ -1,4 +1,4 @@
-//! Where nodes run, and what a run stores and warns of about it. The hosts have names, and are all this machine.
+//! Placement of nodes on hosts, as a run stores it and warns of it. The hosts have names, and are all this machine.
 
 use serde_json::{Value as Json, json};
 

@@ -144,9 +144,9 @@ pub(super) fn doubts(
     all
 }
 
-/// Share by which a program can be faster in another run on the same virtual machine, with its cores as far apart.
+/// Allowance for the change of speed between two runs on one virtual machine, beyond that from moved cores.
 const DRIFT: f64 = 0.3;
-/// The same share for the tail of response times.
+/// Allowance for the tail of response times.
 const TAIL_DRIFT: f64 = 0.5;
 /// Share of the cores that a run gets at least. Others may use more, but only because the run leaves it.
 const MIN_SHARE_LEFT: f64 = 0.05;

@@ -39,7 +39,7 @@ const FIGURES: [&str; 7] = ["answer", "crash", "latency", "percentiles", "timeli
 #[derive(Clone, Debug)]
 pub struct Report {
     document: Document,
-    /// What the report lacks, and why.
+    /// Notes on parts that the report lacks, with their causes.
     notes: Vec<String>,
 }
 
