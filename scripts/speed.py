@@ -6,9 +6,12 @@
 Figures are medians over the turns. "CPU" includes polling, and "work" does not. Logs are written below the current folder.
 """
 
+import contextlib
 import json
 import multiprocessing
 import os
+import select
+import socket
 import subprocess
 import sys
 import tempfile
@@ -44,6 +47,7 @@ DISK_ROWS = [(16, 1024), (16, 16384), (1000, 4096)]
 LOGS = 3
 FILE_BYTES = 64 << 20
 PREFIX_BYTES = 4
+COUNT_BYTES = 8
 
 
 def measure(program: Path, settings: str) -> dict:
@@ -76,18 +80,108 @@ def write_plainly(path: Path, size: int) -> float:
         return writes * size / (time.monotonic() - began)
 
 
-def measure_disk(program: Path, payload: int, outstanding: int) -> tuple[float, float, float]:
-    """Returns the bytes of commands in a write, those logged a second, and the bytes a second of plain writers."""
+def connected() -> tuple[socket.socket, socket.socket]:
+    """Returns both ends of a TCP connection over loopback."""
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        ends = socket.create_connection(listener.getsockname()), listener.accept()[0]
+    for end in ends:
+        end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        # The logs use CUBIC too, where this user may set it.
+        with contextlib.suppress(OSError):
+            end.setsockopt(socket.IPPROTO_TCP, socket.TCP_CONGESTION, b"cubic")
+    return ends
+
+
+def receive_count(source: socket.socket) -> int:
+    """Returns the latest of the counts of bytes that have arrived."""
+    return int.from_bytes(source.recv(4096 * COUNT_BYTES)[-COUNT_BYTES:], "little")
+
+
+def send_count(target: socket.socket, count: int) -> None:
+    target.sendall(count.to_bytes(COUNT_BYTES, "little"))
+
+
+def follow(path: Path, leader: socket.socket, window: int, is_local: bool) -> None:
+    """Writes and syncs what has arrived, and acknowledges it. The leader's own writer is told only the count of bytes."""
+    buffer = memoryview(bytearray(b"Z" * window))
+    synced = 0
+    with open(path, "r+b", buffering=0) as file:
+        while True:
+            size = min(receive_count(leader) - synced, window) if is_local else leader.recv_into(buffer)
+            os.pwrite(file.fileno(), buffer[:size], synced % (FILE_BYTES - window))
+            os.fdatasync(file.fileno())
+            synced += size
+            send_count(leader, synced)
+
+
+def lead(client: socket.socket, writers: list[socket.socket], window: int) -> None:
+    """Passes the client's bytes on to the writers, and answers with the count that a majority has synced."""
+    buffer = memoryview(bytearray(window))
+    synced = dict.fromkeys(writers, 0)
+    received = answered = 0
+    while True:
+        for source in select.select([*writers, client], [], [])[0]:
+            if source is client:
+                size = client.recv_into(buffer)
+                received += size
+                send_count(writers[0], received)
+                for follower in writers[1:]:
+                    follower.sendall(buffer[:size])
+            else:
+                synced[source] = receive_count(source)
+            committed = sorted(synced.values())[(LOGS - 1) // 2]
+            if committed > answered:
+                answered = committed
+                send_count(client, answered)
+
+
+def write_in_quorum(paths: list[Path], window: int) -> float:
+    """Replicates bare bytes for a second, with `window` of them outstanding. Returns the bytes a second of all writers."""
+    client, to_client = connected()
+    to_writers, to_leader = zip(socket.socketpair(), *(connected() for _ in paths[1:]))
+    process = multiprocessing.get_context("fork").Process
+    nodes = [process(target=follow, args=(path, to_leader[log], window, log == 0)) for log, path in enumerate(paths)]
+    nodes.append(process(target=lead, args=(to_client, to_writers, window)))
+    block = memoryview(b"Z" * window)
+    sent = answered = 0
+    for node in nodes:
+        node.daemon = True
+        node.start()
+    began = time.monotonic()
+    while time.monotonic() < began + 1:
+        client.sendall(block[: answered + window - sent])
+        sent = answered + window
+        answered = receive_count(client)
+    seconds = time.monotonic() - began
+    for node in nodes:
+        node.terminate()
+        node.join()
+    for end in (client, to_client, *to_writers, *to_leader):
+        end.close()
+    return LOGS * answered / seconds
+
+
+def zeroed_files(folder: str, size: int) -> list[Path]:
+    """Makes a file for each log, filled by writes of `size` bytes."""
+    paths = [Path(folder, str(log)) for log in range(LOGS)]
+    for path in paths:
+        with open(path, "wb", buffering=0) as file:
+            file.writelines([bytes(size)] * (FILE_BYTES // size + 2))
+            os.fsync(file.fileno())
+    return paths
+
+
+def measure_disk(program: Path, payload: int, outstanding: int) -> tuple[float, ...]:
+    """Returns the bytes of commands in a write, and then the bytes a second for each further column of `print_disk`."""
     point = measure(program, f"{SYNCED} payload={payload}B outstanding={outstanding}")
     logged = LOGS * point["completed_per_s"] * (PREFIX_BYTES + payload)
     size = round(logged / point["storage"]["writes_per_s"])
-    with tempfile.TemporaryDirectory(dir=".") as folder, multiprocessing.Pool(LOGS) as writers:
-        paths = [Path(folder, str(log)) for log in range(LOGS)]
-        for path in paths:
-            with open(path, "wb", buffering=0) as file:
-                file.writelines([bytes(size)] * (FILE_BYTES // size + 2))
-                os.fsync(file.fileno())
-        return size, logged, sum(writers.starmap(write_plainly, [(path, size) for path in paths], chunksize=1))
+    with tempfile.TemporaryDirectory(dir=".") as folder:
+        paths = zeroed_files(folder, size)
+        with multiprocessing.Pool(LOGS) as writers:
+            plain = sum(writers.starmap(write_plainly, [(path, size) for path in paths], chunksize=1))
+        in_quorum = write_in_quorum(paths, outstanding * (PREFIX_BYTES + payload))
+    return size, logged, point["storage"]["written_bytes_per_s"], plain, in_quorum
 
 
 def print_programs(programs: list[Path], turns: int) -> None:
@@ -106,10 +200,12 @@ def print_programs(programs: list[Path], turns: int) -> None:
 
 
 def print_disk(program: Path, turns: int) -> None:
-    print("\n| payload | outstanding | kB a write | logs, MB/s | plain writers, MB/s |\n|" + "---:|" * 5)
+    print("\n| payload | outstanding | kB a write | commands logged, MB/s | all bytes of logs | plain writers | writers in a quorum |")
+    print("|" + "---:|" * 7)
     for payload, outstanding in DISK_ROWS:
-        size, logged, plain = map(median, zip(*(measure_disk(program, payload, outstanding) for _ in range(turns))))
-        print(f"| {payload} | {outstanding:,} | {size / 1e3:.0f} | {logged / 1e6:.0f} | {plain / 1e6:.0f} |")
+        size, *rates = map(median, zip(*(measure_disk(program, payload, outstanding) for _ in range(turns))))
+        cells = [f"{rate / 1e6:.0f}" for rate in rates]
+        print(f"| {payload} | {outstanding:,} | {size / 1e3:.0f} | {' | '.join(cells)} |", flush=True)
 
 
 def main(baseline: str, program: str = "target/release/quorumbench", turns: str = "7") -> None:
