@@ -6,17 +6,19 @@
 
 use std::collections::BTreeMap;
 
+use super::balances::{Balances, OPENING_BALANCE};
 use super::message::{Access, Call, Command, Outcome, Part, Reason, Reply, Scope, TxnId};
+use super::table::Table;
 use crate::mutant::{Mutant, Switch};
 
 /// The state of one participant. The same calls in the same order give the same replies.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Bank {
-    /// Balances that differ from the opening balance, with the work of open branches.
-    balances: BTreeMap<u32, i64>,
-    locks: BTreeMap<u32, Lock>,
-    open: BTreeMap<TxnId, Branch>,
+    /// Balances, with the work of open branches.
+    balances: Balances,
+    locks: Table<u32, Lock>,
+    open: Table<TxnId, Branch>,
     owners: BTreeMap<u32, Owner>,
     #[cfg_attr(feature = "serde", serde(skip))]
     mutant: Switch,
@@ -46,8 +48,8 @@ struct Branch {
 struct Owner {
     settled: u64,
     /// The last state of each branch that is over. It keeps a late command from opening the branch again.
-    tombstones: BTreeMap<u64, Reply>,
-    decisions: BTreeMap<u64, Outcome>,
+    tombstones: Table<u64, Reply>,
+    decisions: Table<u64, Outcome>,
 }
 
 const ABORTED: Reply = Reply::Finished(Outcome::Abort);
@@ -55,7 +57,7 @@ const COMMITTED: Reply = Reply::Finished(Outcome::Commit);
 
 impl Bank {
     /// The balance with which every account begins.
-    pub const OPENING_BALANCE: i64 = 1_000_000;
+    pub const OPENING_BALANCE: i64 = OPENING_BALANCE;
 
     /// Plants a bug.
     #[must_use]
@@ -70,16 +72,16 @@ impl Bank {
         if txn.number < owner.settled {
             return Reply::Forgotten;
         }
-        let tombstone = owner.tombstones.get(&txn.number).copied();
+        let tombstone = owner.tombstones.get(txn.number).copied();
         match (command, tombstone) {
             (Command::Ask(part), _) => self.ask(part),
             (Command::Decide(Outcome::Abort), _) if self.mutant.is(Mutant::T1) => {
-                Reply::Decided(owner.decisions.get(&txn.number).copied().unwrap_or(Outcome::Abort))
+                Reply::Decided(owner.decisions.get(txn.number).copied().unwrap_or(Outcome::Abort))
             }
             // The first decision wins, so a missing record is never taken for an abort while the commit is on its way.
             (Command::Decide(wish), _) => Reply::Decided(*owner.decisions.entry(txn.number).or_insert(wish)),
             (Command::Finish(Outcome::Abort), Some(ABORTED)) if self.mutant.is(Mutant::T4) => {
-                let current = self.open.keys().copied().find(|open| open.owner == txn.owner);
+                let current = self.undecided().map(|(open, _)| open).find(|open| open.owner == txn.owner);
                 self.finish(current.unwrap_or(txn), Outcome::Abort)
             }
             (Command::WorkAndPrepare(part, scope), Some(COMMITTED)) if self.mutant.is(Mutant::T6) => {
@@ -98,7 +100,7 @@ impl Bank {
             (Command::Prepare, None) => self.prepare(txn),
             (Command::CommitOnePhase, None) => self.commit_one_phase(txn),
             (Command::Finish(outcome), None) => self.finish(txn, outcome),
-            (Command::Bar, None) => match self.open.get(&txn) {
+            (Command::Bar, None) => match self.open.get(txn) {
                 Some(branch) if branch.is_prepared => branch.state(),
                 _ => self.finish(txn, Outcome::Abort),
             },
@@ -112,17 +114,18 @@ impl Bank {
 
     /// The transactions with an open branch here: `xa_recover`.
     pub fn undecided(&self) -> impl Iterator<Item = (TxnId, Scope)> {
-        self.open.iter().map(|(&txn, branch)| (txn, branch.scope))
+        self.open.sorted().map(|(txn, branch)| (txn, branch.scope))
     }
 
     /// The balance of an account, with the work of open branches.
+    #[inline]
     pub fn balance(&self, account: u32) -> i64 {
-        self.balances.get(&account).copied().unwrap_or(Self::OPENING_BALANCE)
+        self.balances.get(account)
     }
 
     /// The money in all accounts, less their opening balances.
     pub fn surplus(&self) -> i64 {
-        self.balances.values().map(|balance| balance - Self::OPENING_BALANCE).sum()
+        self.balances.changed().into_iter().map(|(_, balance)| balance - Self::OPENING_BALANCE).sum()
     }
 
     /// The number of tombstones and decision records.
@@ -139,7 +142,7 @@ impl Bank {
     }
 
     fn work(&mut self, txn: TxnId, part: Part, scope: Scope, is_prepared: bool) -> Reply {
-        if let Some(branch) = self.open.get(&txn) {
+        if let Some(branch) = self.open.get(txn) {
             return branch.state();
         }
         if let Some(reason) = self.obstacle(part) {
@@ -157,7 +160,7 @@ impl Bank {
     /// Prepares a branch. One that only read leaves at once, which is safe because all branches have their locks by now (XA,
     /// section 2.3.2).
     fn prepare(&mut self, txn: TxnId) -> Reply {
-        let Some(branch) = self.open.get_mut(&txn) else { return self.refuse(txn, Reason::Barred) };
+        let Some(branch) = self.open.get_mut(txn) else { return self.refuse(txn, Reason::Barred) };
         if branch.part.is_read_only() {
             let left = Reply::ReadOnly(branch.sum());
             self.release(txn);
@@ -182,47 +185,45 @@ impl Bank {
                 undo.reverse();
             }
             for (access, before) in undo {
-                access.into_iter().for_each(|access| self.set_balance(access.account, before));
+                access.into_iter().for_each(|access| self.balances.set(access.account, before));
             }
         }
         self.end(txn, Reply::Finished(outcome))
     }
 
     fn obstacle(&self, part: Part) -> Option<Reason> {
-        let mut locks = part.accesses().filter_map(|access| self.locks.get(&access.account));
-        if locks.any(|lock| !(lock.is_shared && part.is_read_only())) {
+        let Part(first, second) = part;
+        if self.conflicts(first, part) || second.is_some_and(|second| self.conflicts(second, part)) {
             return Some(Reason::Conflict);
         }
-        let overdraws = |Access { account, change }| {
-            let same = part.accesses().filter(|each| each.account == account);
-            change < 0 && self.balance(account) + same.map(|each| i64::from(each.change)).sum::<i64>() < 0
-        };
-        part.accesses().any(overdraws).then_some(Reason::Funds)
+        let overdraws =
+            self.overdraws(first, second) || second.is_some_and(|second| self.overdraws(second, Some(first)));
+        overdraws.then_some(Reason::Funds)
+    }
+
+    #[inline]
+    fn conflicts(&self, access: Access, part: Part) -> bool {
+        self.locks.get(access.account).is_some_and(|lock| !(lock.is_shared && part.is_read_only()))
+    }
+
+    /// Returns whether an access takes more than its account has after the part's `other` access.
+    #[inline]
+    fn overdraws(&self, Access { account, change }: Access, other: Option<Access>) -> bool {
+        let other_change = other.filter(|other| other.account == account).map_or(0, |other| other.change);
+        change < 0 && self.balance(account) + i64::from(change) + i64::from(other_change) < 0
     }
 
     /// Does the work, and returns the balance before each access.
     fn change(&mut self, part: Part) -> [i64; 2] {
-        let mut before = [0; 2];
-        for (access, before) in part.accesses().zip(&mut before) {
-            *before = self.balance(access.account);
-            self.set_balance(access.account, *before + i64::from(access.change));
-        }
-        before
-    }
-
-    fn set_balance(&mut self, account: u32, balance: i64) {
-        if balance == Self::OPENING_BALANCE {
-            self.balances.remove(&account);
-        } else {
-            self.balances.insert(account, balance);
-        }
+        let mut add = |Access { account, change }| self.balances.add(account, change.into());
+        [add(part.0), part.1.map_or(0, add)]
     }
 
     /// Removes an open branch and its locks.
     fn release(&mut self, txn: TxnId) -> Option<Branch> {
-        let branch = self.open.remove(&txn)?;
+        let branch = self.open.remove(txn)?;
         for Access { account, .. } in branch.part.accesses() {
-            if let Some(lock) = self.locks.remove(&account).filter(|lock| lock.holders > 1) {
+            if let Some(lock) = self.locks.remove(account).filter(|lock| lock.holders > 1) {
                 self.locks.insert(account, Lock { holders: lock.holders - 1, ..lock });
             }
         }
@@ -254,15 +255,9 @@ impl Branch {
 impl Owner {
     fn forget_below(&mut self, settled: u64) {
         if settled > self.settled {
+            self.tombstones.remove_range(self.settled..settled);
+            self.decisions.remove_range(self.settled..settled);
             self.settled = settled;
-            remove_below(&mut self.tombstones, settled);
-            remove_below(&mut self.decisions, settled);
         }
-    }
-}
-
-fn remove_below<T>(records: &mut BTreeMap<u64, T>, number: u64) {
-    while let Some(first) = records.first_entry().filter(|first| *first.key() < number) {
-        first.remove();
     }
 }

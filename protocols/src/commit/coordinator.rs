@@ -56,6 +56,7 @@ impl Coordinator {
     ///
     /// # Panics
     /// If the plan has no part.
+    #[inline]
     pub fn begin(rules: Rules, plan: Plan, now: Nanos, out: &mut Commands) -> Self {
         let members = plan.parts.iter().fold(Members::NONE, |members, &(each, _)| members.with(each));
         let (first, _) = plan.parts[0];
@@ -153,16 +154,19 @@ impl Coordinator {
     }
 
     /// The answer to the user, once it is known.
+    #[inline]
     pub fn verdict(&self) -> Option<Verdict> {
         self.verdict
     }
 
     /// Returns whether every participant has finished.
+    #[inline]
     pub fn is_settled(&self) -> bool {
         self.awaited == Members::NONE
     }
 
     /// Returns whether one branch was seen to commit and another to abort.
+    #[inline]
     pub fn is_split(&self) -> bool {
         self.some_committed && self.some_aborted
     }

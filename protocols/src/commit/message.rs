@@ -146,24 +146,28 @@ pub struct Members(u64);
 
 impl Part {
     /// Returns a part with one access.
+    #[inline]
     pub const fn one(account: u32, change: i32) -> Self {
         Self(Access { account, change }, None)
     }
 
     /// Sets the second access.
     #[must_use]
+    #[inline]
     pub const fn and(self, account: u32, change: i32) -> Self {
         Self(self.0, Some(Access { account, change }))
     }
 
     /// The accesses, in order.
+    #[inline]
     pub fn accesses(self) -> impl Iterator<Item = Access> {
         std::iter::once(self.0).chain(self.1)
     }
 
     /// Returns whether the part changes nothing, so that shared locks suffice.
+    #[inline]
     pub fn is_read_only(self) -> bool {
-        self.accesses().all(|access| access.change == 0)
+        self.0.change == 0 && self.1.is_none_or(|second| second.change == 0)
     }
 }
 
@@ -173,26 +177,45 @@ impl Members {
     /// The empty set.
     pub const NONE: Self = Self(0);
 
+    /// Returns the set that has participant `n` if bit `n` is set.
+    #[inline]
+    pub const fn from_bits(bits: u64) -> Self {
+        Self(bits)
+    }
+
+    /// A number whose bit `n` is set if the set has participant `n`.
+    #[inline]
+    pub const fn bits(self) -> u64 {
+        self.0
+    }
+
     /// Adds a participant.
     #[must_use]
+    #[inline]
     pub const fn with(self, participant: Participant) -> Self {
         Self(self.0 | 1 << participant)
     }
 
     /// Removes a participant.
     #[must_use]
+    #[inline]
     pub const fn without(self, participant: Participant) -> Self {
         Self(self.0 & !(1 << participant))
     }
 
     /// Returns whether the set has this participant.
+    #[inline]
     pub const fn contains(self, participant: Participant) -> bool {
         self.0 >> participant & 1 == 1
     }
 
     /// The participants, in ascending order.
-    pub fn iter(self) -> impl Iterator<Item = Participant> {
-        (0..Self::MAX - self.0.leading_zeros() as Participant).filter(move |&each| self.contains(each))
+    pub fn iter(mut self) -> impl Iterator<Item = Participant> {
+        std::iter::from_fn(move || {
+            let lowest = (self != Self::NONE).then_some(self.0.trailing_zeros() as Participant)?;
+            self = self.without(lowest);
+            Some(lowest)
+        })
     }
 }
 

@@ -29,12 +29,14 @@
 //! assert_eq!(banks[1].balance(9), Bank::OPENING_BALANCE + 30);
 //! ```
 
+mod balances;
 mod bank;
 mod coordinator;
 mod history;
 mod message;
 mod precedence;
 mod rules;
+mod table;
 
 pub use bank::Bank;
 pub use coordinator::{Coordinator, Plan};
