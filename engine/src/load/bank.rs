@@ -7,6 +7,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::spec::Transactions;
 
+mod calls;
+mod queue;
+
+pub(crate) use calls::{read_call, take_reply, write_reply};
+pub(crate) use queue::CommandQueue;
+
 /// A command in a batch for a bank.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) enum BankCommand {
@@ -31,7 +37,7 @@ impl BankResult {
     pub(crate) const MAX_BYTES: usize = 40;
 }
 
-/// Appends a value's bytes. Commands and replies need no allocation.
+/// Appends a value's bytes. Short ones need no allocation.
 pub(crate) fn encode(value: &impl Serialize, out: &mut BytesMut) {
     match postcard::to_slice(value, &mut [0; Transactions::MAX_COMMAND_BYTES]) {
         Ok(bytes) => out.extend_from_slice(bytes),

@@ -47,7 +47,8 @@ impl Transfers {
     /// Returns a transfer in which `payer` pays `amount` to an account at each other participant.
     fn across(&mut self, payer: u32, amount: i32) -> Vec<(Participant, Part)> {
         let payees = self.settings.participants - 1;
-        let mut parts = vec![(self.group(0), Part::one(payer, -amount * i32::from(payees)))];
+        let mut parts = Vec::with_capacity(self.settings.participants.into());
+        parts.push((self.group(0), Part::one(payer, -amount * i32::from(payees))));
         for nth in 1..=payees {
             let payee = if self.settings.audits > 0.0 { payer ^ self.prng.below(2) as u32 } else { self.account() };
             parts.push((self.group(nth.into()), Part::one(payee, amount)));

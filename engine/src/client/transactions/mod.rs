@@ -4,23 +4,25 @@
 //! Participants have no clock, so clients drive recovery: each asks all groups for old undecided transactions, and completes
 //! them. After the window it goes on until no group has an undecided transaction.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::BTreeSet;
 
 use bytes::BytesMut;
-use quorumbench_protocols::commit::{Command, Scheme, TxnId};
+use quorumbench_protocols::commit::{Scheme, TxnId};
 use quorumbench_protocols::{Frame, Nanos, NodeId, Prng};
 
 use super::lane::Lane;
 use super::{CHUNK_BYTES, Pace, Setback, Shared, Stage, TURN_COMMANDS};
 use crate::check::transactions::Note;
 use crate::load::Transfers;
-use crate::load::bank::{BankCommand, BankResult, decode, encode};
+use crate::load::bank::{BankResult, read_call, take_reply};
 use crate::load::batch::{BatchHead, Commands};
 use crate::load::request::Request;
 use crate::measure::Ending;
 use crate::spec::{Point, Transactions};
 
 mod coordinators;
+mod locked;
+mod unsettled;
 mod users;
 
 use coordinators::Coordinators;
@@ -55,10 +57,6 @@ pub(super) struct Health {
 /// The traffic with one participant.
 #[derive(Clone, Debug, Default)]
 struct Group {
-    /// Unsent commands for the log.
-    commands: VecDeque<BankCommand>,
-    /// Unsent commands that need no log.
-    questions: VecDeque<BankCommand>,
     /// The sequences of unanswered batches.
     awaited: BTreeSet<u64>,
     poll: Poll,
@@ -84,7 +82,7 @@ impl TransactionManager {
         Self {
             health: Health::default(),
             transfers: Transfers::new(settings, point.cluster.groups, seed),
-            coordinators: Coordinators::new(settings, client, Prng::new(seed).fork(1), is_traced),
+            coordinators: Coordinators::new(settings, point.cluster.groups, client, Prng::new(seed).fork(1), is_traced),
             groups: vec![Group::default(); point.cluster.groups.into()],
             window: point.batch.window.div_ceil(point.load.clients),
             recheck_ns: settings.recheck.as_nanos() as u64,
@@ -114,12 +112,6 @@ impl TransactionManager {
         self.dismiss_all(now, shared);
         self.admit(now, shared);
         self.dismiss_all(now, shared);
-        for (to, call) in self.coordinators.calls.drain(..) {
-            let group = &mut self.groups[usize::from(to)];
-            let queue =
-                if matches!(call.command, Command::Ask(_)) { &mut group.questions } else { &mut group.commands };
-            queue.push_back(BankCommand::Call(call));
-        }
         if now >= self.poll_at {
             self.poll(now, shared);
         }
@@ -154,7 +146,7 @@ impl TransactionManager {
     /// Returns whether the client has nothing left to settle, for itself or for others.
     pub(super) fn is_done(&self) -> bool {
         let has_polled = self.poll_at == Nanos::NEVER || self.groups.iter().all(|group| group.poll == Poll::Done);
-        self.health.is_down || has_polled && self.coordinators.unsettled().len() == 0
+        self.health.is_down || has_polled && self.coordinators.unsettled().next().is_none()
     }
 
     fn is_running(&self) -> bool {
@@ -172,7 +164,14 @@ impl TransactionManager {
         if !group.awaited.remove(&sequence) {
             return;
         }
-        for result in decode(&frame.body.pieces().concat()) {
+        let body = frame.body.pieces().concat();
+        let mut results = &body[..];
+        loop {
+            while let Some((txn, reply)) = take_reply(&mut results) {
+                self.coordinators.on_reply(now, from, txn, reply);
+            }
+            let Ok((result, rest)) = postcard::take_from_bytes(results) else { return };
+            results = rest;
             match (result, group.poll) {
                 (BankResult::Reply(txn, reply), _) => self.coordinators.on_reply(now, from, txn, reply),
                 (BankResult::Undecided(found), Poll::Sent { old_ns, is_last }) => {
@@ -199,7 +198,7 @@ impl TransactionManager {
             };
             let mut commands = Commands::new(&head, &body);
             while let Some(command) = commands.next_command() {
-                let Some(BankCommand::Call(call)) = decode(command).next() else { continue };
+                let Some(call) = read_call(command) else { continue };
                 let Some(user) = self.coordinators.user_of(call.txn) else { continue };
                 user.setbacks.refused |= setback == Setback::Refused;
                 if setback == Setback::Resent && !std::mem::replace(&mut user.setbacks.resent, true) {
@@ -237,18 +236,20 @@ impl TransactionManager {
         let is_last =
             shared.in_flight == 0 && matches!(shared.stage, Stage::Loading { window, .. } if now >= window.until);
         let old_ns = now.0.saturating_sub(self.recheck_ns);
-        for group in self.groups.iter_mut().filter(|group| group.poll == Poll::Idle) {
-            group.poll = Poll::Sent { old_ns, is_last };
-            group.commands.push_back(BankCommand::Undecided { before_ns: if is_last { u64::MAX } else { old_ns } });
+        for (group, outgoing) in self.groups.iter_mut().zip(&mut self.coordinators.outgoing) {
+            if group.poll == Poll::Idle {
+                group.poll = Poll::Sent { old_ns, is_last };
+                outgoing.commands.push_poll(if is_last { u64::MAX } else { old_ns });
+            }
         }
     }
 
     /// Sends a group its commands, or its questions if `reads` is set.
     fn send(&mut self, now: Nanos, to: u16, reads: bool, lane: &mut Lane, shared: &mut Shared) {
-        let Group { commands, questions, awaited, .. } = &mut self.groups[usize::from(to)];
-        let queue = if reads { questions } else { commands };
+        let awaited = &mut self.groups[usize::from(to)].awaited;
         let command_bytes = BatchHead::PREFIX + Transactions::MAX_COMMAND_BYTES;
-        while !queue.is_empty()
+        while let queue = self.coordinators.outgoing[usize::from(to)].queue(reads)
+            && queue.len() > 0
             && (reads || awaited.len() < self.window || queue.len() >= shared.full_batch)
             && (lane.flights.len() as u64) < BatchHead::MAX_AHEAD - 1
         {
@@ -258,7 +259,7 @@ impl TransactionManager {
             }
             awaited.insert(lane.flights.next_sequence());
             let mut writer = lane.begin_batch(&mut self.chunk, reads, &shared.options);
-            queue.drain(..count).for_each(|command| writer.command(|chunk| encode(&command, chunk)));
+            queue.move_to(&mut writer, count);
             let body = writer.finish();
             if !reads {
                 self.coordinators.note(|| Note::Batch(to, body.to_vec()));

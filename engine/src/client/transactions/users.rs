@@ -67,7 +67,9 @@ impl Users {
         *counts.of(verdict) += weight;
         match verdict {
             Verdict::Committed => {
-                if let Some(sum) = Transfers::audited_sum(coordinator.plan()) {
+                if self.settings.audits > 0.0
+                    && let Some(sum) = Transfers::audited_sum(coordinator.plan())
+                {
                     counts.audits += weight;
                     counts.anomalies += weight * u64::from(sum != coordinator.sum());
                 }

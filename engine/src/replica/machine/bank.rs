@@ -1,30 +1,32 @@
 //! A participant of transactions as a state machine. Malformed commands have no result.
 
+use std::hint::black_box;
+
 use bytes::BytesMut;
 use quorumbench_protocols::commit::{Bank, Call, Command};
 
 use super::Machine;
-use crate::load::bank::{BankCommand, BankResult, decode, encode};
+use crate::load::bank::{BankCommand, BankResult, decode, encode, read_call, write_reply};
 use crate::load::batch::{BatchHead, Commands};
 
 impl Machine for Bank {
-    fn apply(&mut self, _head: &BatchHead, mut commands: Commands<'_>, results: &mut BytesMut) {
-        while let Some(command) = commands.next_command() {
-            match decode(command).next() {
-                Some(BankCommand::Call(call)) => encode(&BankResult::Reply(call.txn, self.apply(&call)), results),
-                Some(BankCommand::Undecided { before_ns }) => {
-                    let old = self.undecided().filter(|(_, scope)| scope.began_ns < before_ns);
+    fn apply(&mut self, head: &BatchHead, commands: Commands<'_>, results: &mut BytesMut) {
+        let commands = decode_and_prefetch(self, head, commands);
+        for command in &commands {
+            match command {
+                BankCommand::Call(call) => write_reply(call.txn, self.apply(call), results),
+                BankCommand::Undecided { before_ns } => {
+                    let old = self.undecided().filter(|(_, scope)| scope.began_ns < *before_ns);
                     encode(&BankResult::Undecided(old.take(BankResult::MAX_UNDECIDED).collect()), results);
                 }
-                None => {}
             }
         }
     }
 
-    fn read(&self, _head: &BatchHead, mut commands: Commands<'_>, results: &mut BytesMut) {
-        while let Some(command) = commands.next_command() {
-            if let Some(BankCommand::Call(Call { txn, command: Command::Ask(part), .. })) = decode(command).next() {
-                encode(&BankResult::Reply(txn, self.ask(part)), results);
+    fn read(&self, head: &BatchHead, commands: Commands<'_>, results: &mut BytesMut) {
+        for command in decode_and_prefetch(self, head, commands) {
+            if let BankCommand::Call(Call { txn, command: Command::Ask(part), .. }) = command {
+                write_reply(txn, self.ask(part), results);
             }
         }
     }
@@ -35,5 +37,69 @@ impl Machine for Bank {
 
     fn restore(&mut self, bytes: &[u8]) -> bool {
         postcard::from_bytes(bytes).map(|bank| *self = bank).is_ok()
+    }
+}
+
+/// Returns a batch's commands, and reads the balances that they need. In a loop of their own, the cache misses overlap.
+fn decode_and_prefetch(bank: &Bank, head: &BatchHead, mut commands: Commands<'_>) -> Vec<BankCommand> {
+    let mut decoded = Vec::with_capacity(head.commands as usize);
+    let mut accounts = Vec::with_capacity(head.commands as usize);
+    while let Some(bytes) = commands.next_command() {
+        let Some(call) = read_call(bytes) else {
+            decoded.extend(decode::<BankCommand>(bytes).next());
+            continue;
+        };
+        if let Command::Ask(part) | Command::Apply(part) | Command::Work(part, _) | Command::WorkAndPrepare(part, _) =
+            call.command
+        {
+            accounts.push(part.0.account);
+        }
+        decoded.push(BankCommand::Call(call));
+    }
+    black_box(accounts.into_iter().fold(0, |bits, account| bits | bank.balance(account)));
+    decoded
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use quorumbench_protocols::commit::{Members, Outcome, Part, Reply, Scope, TxnId};
+
+    use super::*;
+
+    #[test]
+    fn a_snapshot_has_accounts_and_transactions_in_ascending_order() {
+        let scope = Scope { members: Members::NONE.with(1), decider: 0, began_ns: 5 };
+        let mut bank = Bank::default();
+        let mut balances = BTreeMap::new();
+        let mut locks = BTreeMap::new();
+        let mut open = BTreeMap::new();
+        let mut tombstones = BTreeMap::new();
+        let mut decisions = BTreeMap::new();
+        for nth in 0..100_u32 {
+            let account = nth.wrapping_mul(0x9e37_79b9) >> (nth % 2 * 16);
+            let txn = TxnId { owner: 3, number: account.into() };
+            let part = Part::one(account, 7);
+            bank.apply(&Call { txn, settled: 0, command: Command::WorkAndPrepare(part, scope) });
+            balances.insert(account, Bank::OPENING_BALANCE + 7);
+            if nth % 3 == 0 {
+                locks.insert(account, (false, 1_u32));
+                open.insert(txn, (part, scope, [Bank::OPENING_BALANCE, 0], true));
+            } else {
+                bank.apply(&Call { txn, settled: 0, command: Command::Decide(Outcome::Commit) });
+                bank.apply(&Call { txn, settled: 0, command: Command::Finish(Outcome::Commit) });
+                decisions.insert(txn.number, Outcome::Commit);
+                tombstones.insert(txn.number, Reply::Finished(Outcome::Commit));
+            }
+        }
+        let owners = BTreeMap::from([(3_u32, (0_u64, tombstones, decisions))]);
+        let mut snapshot = BytesMut::new();
+        bank.snapshot(&mut snapshot);
+        assert_eq!(snapshot, postcard::to_allocvec(&(balances, locks, open, owners)).expect("maps"));
+
+        let mut restored = Bank::default();
+        assert!(restored.restore(&snapshot));
+        assert_eq!(restored, bank);
     }
 }
