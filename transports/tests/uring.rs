@@ -43,7 +43,7 @@ fn alone(clock: Clock) -> Uring {
 }
 
 #[test]
-fn a_synced_write_takes_two_enters() {
+fn a_lone_synced_write_takes_one_enter() {
     let Some(_) = or_skip("io_uring", probe()) else { return };
     let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("enters-{}", std::process::id()));
     let (clock, file) = (Clock::start(), Arc::new(File::create(&path).expect("a file can be made")));
@@ -62,7 +62,7 @@ fn a_synced_write_takes_two_enters() {
     let spent = node.counters().since(before);
     assert_eq!((spent.file_writes, spent.file_syncs, spent.file_bytes), (ROUNDS, ROUNDS, 100 * ROUNDS));
     let enters = spent.syscalls;
-    assert!(enters <= 2 * ROUNDS + ROUNDS / 10, "one that writes, one that syncs: {enters} in {ROUNDS}");
+    assert!(enters <= ROUNDS + ROUNDS / 10, "it syncs itself: {enters} in {ROUNDS}");
     fs::remove_file(path).expect("it is there");
 }
 

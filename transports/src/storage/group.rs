@@ -20,13 +20,29 @@ struct Group {
     file: Option<Arc<File>>,
     /// Writes that wait for the next sync.
     waiting: Vec<FileWritten>,
-    /// Writes served by the sync under way; empty without one.
+    /// Writes served by the sync under way.
     served: Vec<FileWritten>,
+    is_syncing: bool,
 }
 
 impl Groups {
     /// Adds a write that is in `file`.
     pub(crate) fn add(&mut self, file: Arc<File>, written: FileWritten) {
+        let place = self.place_of(file);
+        self.files[place].waiting.push(written);
+    }
+
+    /// Holds back the syncs of `file` while a write syncs itself. Returns the number to pass to
+    /// [`synced`](Self::synced).
+    pub(crate) fn start_alone(&mut self, file: Arc<File>) -> usize {
+        debug_assert!(self.is_empty(), "the write is alone");
+        let place = self.place_of(file);
+        self.files[place].is_syncing = true;
+        place
+    }
+
+    /// Returns the index of the group of `file`, which is made if there is none.
+    fn place_of(&mut self, file: Arc<File>) -> usize {
         let of = |group: &Group| group.file.as_ref().is_some_and(|known| Arc::ptr_eq(known, &file));
         let place = self.files.iter().position(of).or_else(|| self.files.iter().position(|group| group.file.is_none()));
         let place = place.unwrap_or_else(|| {
@@ -34,15 +50,16 @@ impl Groups {
             self.files.len() - 1
         });
         self.files[place].file = Some(file);
-        self.files[place].waiting.push(written);
+        place
     }
 
     /// Returns the next file to sync, and the number to pass to [`synced`](Self::synced).
     pub(crate) fn start(&mut self) -> Option<(usize, &File)> {
-        let ready = |group: &Group| group.served.is_empty() && !group.waiting.is_empty();
+        let ready = |group: &Group| !group.is_syncing && !group.waiting.is_empty();
         let place = self.files.iter().position(ready)?;
         let group = &mut self.files[place];
         std::mem::swap(&mut group.waiting, &mut group.served);
+        group.is_syncing = true;
         Some((place, group.file.as_deref().expect("it is waited for")))
     }
 
@@ -51,6 +68,7 @@ impl Groups {
         let group = &mut self.files[place];
         let result = |written| FileWritten { result: result.map_err(|error| FileError::Sync(error.into())), ..written };
         over.extend(group.served.drain(..).map(result));
+        group.is_syncing = false;
         if group.waiting.is_empty() {
             group.file = None;
         }
@@ -73,6 +91,22 @@ mod tests {
 
     fn ids(over: &mut Vec<FileWritten>) -> Vec<(u64, bool)> {
         over.drain(..).map(|written| (written.id, written.result.is_ok())).collect()
+    }
+
+    #[test]
+    fn no_sync_overlaps_a_write_that_syncs_itself() {
+        let file = Arc::new(File::open("/dev/null").expect("it is there"));
+        let mut groups = Groups::default();
+        let mut over = Vec::new();
+        let place = groups.start_alone(file.clone());
+        groups.add(file, written(1));
+        assert!(groups.start().is_none());
+        groups.synced(place, Ok(()), &mut over);
+        assert!(over.is_empty(), "the later write needs a sync of its own");
+        assert_eq!(groups.start().map(|(place, _)| place), Some(place));
+        groups.synced(place, Ok(()), &mut over);
+        assert_eq!(ids(&mut over), [(1, true)]);
+        assert!(groups.is_empty());
     }
 
     #[test]

@@ -25,6 +25,9 @@
 //! kernel's that has to be woken for it, and without the node in between. Three replicas of Raft that shared a disk
 //! took 10 to 25 % less CPU a command for it.
 //!
+//! **A lone write** in a ring syncs itself too, if no other is under way or begins with it. It then wakes a worker of the
+//! kernel once instead of twice, and needs no turn of the node in between. Later writes share the sync after it.
+//!
 //! **Errors of a sync** are reported once, to the writes that it served. The sync is never retried: the kernel may have
 //! dropped the data, and a second sync would succeed. Syncs of one file do not overlap either, because the kernel
 //! reports an error only to the first. After an error, nothing written to that file since its last good sync may count
@@ -63,8 +66,8 @@ pub struct FileWrite {
     pub offset: u64,
     /// The bytes to write. With none and `sync`, earlier writes to the file are made durable.
     pub bytes: FileBytes,
-    /// Ends the write only when it is durable: by an `fdatasync`, or, if it is [aligned](FileBytes::Aligned), by
-    /// `RWF_DSYNC`.
+    /// Ends the write only when it is durable: by an `fdatasync`, or by `RWF_DSYNC` if it is
+    /// [aligned](FileBytes::Aligned) or the only write in a ring.
     pub sync: bool,
 }
 
@@ -175,6 +178,8 @@ impl FileBytes {
 pub(crate) struct Begun {
     write: FileWrite,
     taken: usize,
+    /// Set if each write makes its own bytes durable, without a sync after it.
+    syncs_itself: bool,
 }
 
 impl Begun {
@@ -183,7 +188,19 @@ impl Begun {
     pub(crate) fn new(write: FileWrite) -> Self {
         let end = write.offset.checked_add(write.bytes.len() as u64);
         assert!(end.is_some_and(|end| i64::try_from(end).is_ok()), "a file's offsets are below 2^63");
-        Self { write, taken: 0 }
+        let is_direct = matches!(write.bytes, FileBytes::Aligned(_));
+        let syncs_itself = write.sync && is_direct && !write.bytes.is_empty();
+        Self { write, taken: 0, syncs_itself }
+    }
+
+    /// Lets a write that has no other to share a sync with sync itself. Returns the number to pass to
+    /// [`Groups::synced`] when it is over, unless it needs no sync of `groups`.
+    pub(crate) fn sync_alone(&mut self, groups: &mut Groups) -> Option<usize> {
+        if !self.write.sync || self.syncs_itself {
+            return None;
+        }
+        self.syncs_itself = true;
+        Some(groups.start_alone(self.write.file.clone()))
     }
 
     pub(crate) fn file(&self) -> &File {
@@ -195,9 +212,8 @@ impl Begun {
         self.write.offset + self.taken as u64
     }
 
-    /// Returns whether each write makes its own bytes durable, without a sync after it.
     pub(crate) fn syncs_itself(&self) -> bool {
-        self.write.sync && matches!(self.write.bytes, FileBytes::Aligned(_)) && !self.write.bytes.is_empty()
+        self.syncs_itself
     }
 
     /// Returns the flags for writing the rest.
@@ -272,6 +288,17 @@ mod tests {
         assert_eq!(error.kind(), io::ErrorKind::WriteZero);
         let error = begun(false).took(Err(Errno::IO)).and_then(Result::err).expect("an error");
         assert_eq!(error.raw_os_error(), Some(Errno::IO.raw_os_error()));
+    }
+
+    #[test]
+    fn a_lone_write_syncs_itself_only_if_it_is_to_be_durable() {
+        let mut groups = Groups::default();
+        let mut unsynced = begun(false);
+        assert_eq!((unsynced.sync_alone(&mut groups), unsynced.flags()), (None, ReadWriteFlags::empty()));
+        let mut synced = begun(true);
+        assert_eq!((synced.sync_alone(&mut groups), synced.flags()), (Some(0), ReadWriteFlags::DSYNC));
+        assert!(synced.took(Ok(4)).is_none());
+        assert_eq!(synced.flags(), ReadWriteFlags::DSYNC, "the rest of a short write, too");
     }
 
     #[test]

@@ -15,12 +15,22 @@ pub(super) struct Files {
     flights: Vec<FileFlight>,
     /// Idle flights.
     free: Vec<usize>,
-    /// Flights that have begun, but are not yet queued in the ring.
-    ready: Vec<usize>,
+    /// Writes that are not yet queued in the ring.
+    ready: Vec<Begun>,
     groups: Groups,
+    /// The gathered write that syncs itself, if one is under way.
+    lone: Option<LoneWrite>,
     over: Vec<FileWritten>,
     /// A sync was queued and not yet submitted.
     pressing: bool,
+}
+
+/// A write that began while no other was under way.
+#[derive(Clone, Copy)]
+struct LoneWrite {
+    flight: usize,
+    /// The group whose syncs wait for it.
+    group: usize,
 }
 
 impl Files {
@@ -30,19 +40,23 @@ impl Files {
         if begun.is_whole() {
             return begun.end(Ok(()), &mut self.groups, &mut self.over);
         }
-        let place = self.free.pop().unwrap_or_else(|| {
-            self.flights.push(FileFlight::new(Tag::of_file(self.flights.len())));
-            self.flights.len() - 1
-        });
-        self.flights[place].begin(begun);
-        self.ready.push(place);
+        self.ready.push(begun);
     }
 
     /// Starts the pending writes. Call it after all frames are queued: submitting to a disk delays the operations
     /// behind it.
     pub(super) fn start(&mut self, ring: &mut Ring) -> io::Result<()> {
-        for place in self.ready.drain(..) {
-            self.flights[place].submit(ring)?;
+        let is_alone = self.ready.len() == 1 && !self.any_under_way();
+        for mut begun in self.ready.drain(..) {
+            let flight = self.free.pop().unwrap_or_else(|| {
+                self.flights.push(FileFlight::new(Tag::of_file(self.flights.len())));
+                self.flights.len() - 1
+            });
+            if is_alone {
+                self.lone = begun.sync_alone(&mut self.groups).map(|group| LoneWrite { flight, group });
+            }
+            self.flights[flight].begin(begun);
+            self.flights[flight].submit(ring)?;
         }
         self.sync(ring)
     }
@@ -66,6 +80,9 @@ impl Files {
             counters.file_syncs += u64::from(begun.syncs_itself() && result.is_ok());
             self.free.push(place);
             begun.end(result, &mut self.groups, &mut self.over);
+            if let Some(lone) = self.lone.take_if(|lone| lone.flight == place) {
+                self.groups.synced(lone.group, Ok(()), &mut self.over);
+            }
         }
         Ok(())
     }
@@ -96,6 +113,11 @@ impl Files {
 
     /// Returns whether nothing is under way.
     pub(super) fn is_idle(&self) -> bool {
-        self.free.len() == self.flights.len() && self.groups.is_empty()
+        self.ready.is_empty() && !self.any_under_way()
+    }
+
+    /// Returns whether a write is in the ring, or waits for its sync.
+    fn any_under_way(&self) -> bool {
+        self.free.len() < self.flights.len() || !self.groups.is_empty()
     }
 }
