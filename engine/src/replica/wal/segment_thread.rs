@@ -71,6 +71,10 @@ pub(super) struct FileOptions {
     pub(super) written: Arc<AtomicU64>,
 }
 
+/// The longest write of zeros. The kernel caches a file in folios as large as the writes that filled it, and each later write
+/// and sync walks all blocks of the folios that it touches.
+const MAX_ZEROS_BYTES: u64 = 64 << 10;
+
 impl SegmentThread {
     pub(super) fn start(file_options: FileOptions) -> Result<Self, WalError> {
         let (tasks, to_do) = channel::<SegmentTask>();
@@ -149,7 +153,9 @@ impl FileOptions {
         let preallocating = format!("preallocating {bytes} bytes in {}", self.dir.display());
         self.fill(&file, len, bytes).map_err(WalError::io(&spare, preallocating))?;
         if self.sync {
-            file.sync_all().map_err(WalError::io(&spare, "syncing it"))?;
+            // A recycled segment keeps its size and its blocks, so only its header must reach the disk.
+            let synced = if len < bytes { file.sync_all() } else { file.sync_data() };
+            synced.map_err(WalError::io(&spare, "syncing it"))?;
         }
         fs::rename(&spare, &path).map_err(WalError::io(&path, "naming it"))?;
         self.sync_names()?;
@@ -195,7 +201,7 @@ impl FileOptions {
 
     /// Writes zeros to `from..to`.
     pub(super) fn write_zeros(&self, file: &File, from: u64, to: u64) -> io::Result<()> {
-        let zeros = vec![0; (1 << 20).min(to.saturating_sub(from)) as usize];
+        let zeros = vec![0; MAX_ZEROS_BYTES.min(to.saturating_sub(from)) as usize];
         let mut at = from;
         while at < to {
             let some = &zeros[..zeros.len().min((to - at) as usize)];
