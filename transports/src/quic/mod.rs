@@ -103,6 +103,8 @@ pub struct Quic {
     /// Set if the last poll found only the input that woke the node, so another before the next wait would find
     /// nothing.
     calm: bool,
+    /// The number of looks in a row that found a single batch of datagrams, without those that found none.
+    single_looks: u64,
     bell: Arc<Bell>,
     waker: Waker,
     writer: Writer,
@@ -118,7 +120,9 @@ struct Scratch {
 }
 
 /// Batches of datagrams taken in one look: peers that never stop must not keep the caller from its frames.
-const BATCHES: usize = 64;
+const MAX_BATCHES: usize = 64;
+/// Looks with a single batch after which the next ones expect no second, and the number of looks in which one checks.
+const MIN_SINGLE_LOOKS: u64 = 8;
 
 impl Quic {
     /// Joins the run. Connections come up as [`recv`](Transport::recv) is called.
@@ -154,6 +158,7 @@ impl Quic {
             starved: false,
             polling: HaltPolling::default(),
             calm: false,
+            single_looks: 0,
             waker: bell.clone().into(),
             bell,
             writer: Writer::default(),
@@ -167,10 +172,17 @@ impl Quic {
         self.port.chunks_out()
     }
 
-    /// Handles received datagrams and expired timers.
-    fn look(&mut self, inbox: &mut Vec<Frame>) -> io::Result<()> {
+    /// Returns the number of batches to take in a look that another follows soon. Where they arrive one at a time, asking
+    /// for a second is a system call in vain.
+    fn expected_batches(&self) -> usize {
+        let checks = self.single_looks < MIN_SINGLE_LOOKS || self.single_looks.is_multiple_of(MIN_SINGLE_LOOKS);
+        if checks { MAX_BATCHES } else { 1 }
+    }
+
+    /// Handles up to `max_batches` of received datagrams, and expired timers.
+    fn look(&mut self, max_batches: usize, inbox: &mut Vec<Frame>) -> io::Result<()> {
         let (now, mut batches) = (Instant::now(), 0);
-        while batches < BATCHES
+        while batches < max_batches
             && let Some(batch) = self.port.receive(&mut self.counters)?
         {
             batches += 1;
@@ -190,6 +202,7 @@ impl Quic {
             }
         }
         self.calm = batches < 2;
+        self.single_looks = if self.calm { self.single_looks + batches as u64 } else { 0 };
         self.dial(now);
         self.starved = self.port.is_starved();
         for at in 0..self.connections.len() {
@@ -298,6 +311,9 @@ impl Quic {
 
     /// Sends pending packets. A `busy` node, which only polls, holds back those that can wait for more frames.
     fn send_packets(&mut self, busy: bool) {
+        if !self.connections.iter().flatten().any(PeerConnection::is_stirred) {
+            return;
+        }
         let now = Instant::now();
         for (at, whom) in turns(self.left_out.take(), self.connections.len()) {
             let Some(connection) = self.connections[at].as_mut().filter(|connection| whom.is(connection.is_client()))
@@ -349,16 +365,17 @@ impl Quic {
 
 impl Transport for Quic {
     fn send(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
-        for Transmit { to, head, body } in transmits.drain(..) {
+        for Transmit { to, head, body } in transmits.iter() {
             for peer in to.iter() {
                 match self.peers.reach(peer).and_then(|at| self.connections[at].as_mut()) {
                     Some(connection) => {
-                        connection.push(&head, &body, &self.options, &mut self.scratch.rooms, &mut self.counters);
+                        connection.push(head, body, &self.options, &mut self.scratch.rooms, &mut self.counters);
                     }
                     None => self.counters.dropped_frames += 1,
                 }
             }
         }
+        transmits.clear();
         Ok(())
     }
 
@@ -373,7 +390,8 @@ impl Transport for Quic {
             self.wait(deadline)?;
         }
         loop {
-            self.look(inbox)?;
+            // A node whose deadline has come must see all input before its timers fire.
+            self.look(if self.clock.now() >= deadline { MAX_BATCHES } else { self.expected_batches() }, inbox)?;
             let has_news = inbox.len() > before || self.writer.any_over() || self.counters.lost_connections > lost;
             let now = self.clock.now();
             if has_news || now >= deadline {
@@ -410,7 +428,7 @@ impl Transport for Quic {
     fn poll(&mut self, _now: Nanos, inbox: &mut Vec<Frame>) -> io::Result<bool> {
         let Counters { sent_bytes, received_bytes, .. } = self.counters;
         self.send_packets(false);
-        self.look(inbox)?;
+        self.look(self.expected_batches(), inbox)?;
         let has_received = self.counters.received_bytes > received_bytes;
         if !has_received && self.options.wait == Wait::Block {
             self.counters.syscalls -= 1;
