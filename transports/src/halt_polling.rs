@@ -13,11 +13,11 @@ use quorumbench_protocols::Nanos;
 
 use crate::Counters;
 
-/// The most CPU time that a node polls before it sleeps: twice what waking it takes on a virtual machine. With 30 us, two busy
-/// threads on two such cores carried a fifth less.
-const MAX_POLL_NS: u64 = 50_000;
+/// The most CPU time that a node polls before it sleeps, as in KVM. It covers a peer that applies a thousand commands. With 50 us,
+/// two virtual cores of a busy host carried half as many.
+const MAX_POLL_NS: u64 = 200_000;
 /// The longest wait that counts as short. Another program that gets the core keeps it for longer: Linux gives it 700 us at least.
-const MAX_SHORT_WAIT_NS: u64 = 250_000;
+const MAX_SHORT_WAIT_NS: u64 = 650_000;
 /// Short waits in a row after which a node polls. Polling in vain starts the count anew, and so costs little per wait.
 const MIN_SHORT_WAITS: u32 = 8;
 

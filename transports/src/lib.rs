@@ -317,7 +317,7 @@ quorumbench_protocols::names! {
     #[derive(Default)]
     Wait {
         #[default]
-        Block = "block": "sleeps in the kernel until something arrives; it polls for up to 50 us first, if its last waits were short, which the CPU time of commands leaves out",
+        Block = "block": "sleeps in the kernel until something arrives; it polls for up to 200 us first, if its last waits were short, which the CPU time of commands leaves out",
         Spin = "spin": "polls without end: lower latency for a whole core",
         Yield = "yield": "polls, and lets others have the core between two looks: for fewer cores than threads",
     }
