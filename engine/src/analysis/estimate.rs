@@ -75,15 +75,16 @@ impl Point {
         Some([count, samples_needed(quantile)]).filter(|[count, needed]| count < needed)
     }
 
-    /// Returns true if the generator's own delay makes up most of a percentile in some repetition.
+    /// Returns true if the generator's own delay makes up most of a percentile in half of the repetitions or more. Fewer
+    /// leave their median among the other repetitions.
     pub(super) fn is_mostly_lag(&self, figure: Figure) -> bool {
         let Some(key) = figure.percentile() else { return false };
-        let is_late = |(line, result): (&Json, &PointResult)| {
+        let is_late = |(line, result): &(&Json, &PointResult)| {
             let [response, lag] = ["response_ns", "send_lag_ns"].map(|times| line[times][key].as_u64().unwrap_or(0));
             result.has_lag() && is_mostly_lag(response, lag)
         };
         self.warnings().any(|warning| warning.starts_with("generator_limited:"))
-            && self.lines.iter().zip(&self.results).any(is_late)
+            && 2 * self.lines.iter().zip(&self.results).filter(is_late).count() >= self.lines.len()
     }
 
     /// Returns true if so many commands were never answered that a percentile only tells when they were given up.
