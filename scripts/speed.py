@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Measures the tables of docs/speed.md: two programs in turn, and synced logs beside plain writers.
+"""Measures the tables of docs/speed.md.
 
-    scripts/speed.py BASELINE [PROGRAM [TURNS]]
+    scripts/speed.py [PROGRAM [TURNS]]
 
-Figures are medians over the turns. "CPU" includes polling, and "work" does not. Logs are written below the current folder.
+Each turn measures every row once, and figures are medians over the turns. Logs are written below the current folder.
 """
 
 import contextlib
@@ -21,27 +21,32 @@ from statistics import median
 
 CONFIG = """
 name = "speed"
-cluster = { protocol = "raft", transport = "mem" }
+cluster = { protocol = "raft", transport = "uring" }
 batch = { commands = 64, window = 32 }
 load = { arrival = "closed", outstanding = 1024, payload = "16B" }
 run = { warmup = "200ms", duration = "700ms" }
 """
+# The warm-up writes most of the million keys.
+KV = "machine=kv warmup=1s"
+# Rows that are measured with `null` and with `kv`.
 ROWS = [
     "protocol=raft",
     "protocol=multipaxos",
     "protocol=zab",
-    "threads=own",
-    "commands=1",
-    "commands=1 outstanding=1",
-    "transport=uring",
-    "transport=uring protocol=multipaxos",
-    "transport=uring protocol=zab",
-    "transport=uring protocol=star",
-    "transport=uring protocol=echo",
+    "protocol=star",
+    "protocol=echo",
+    "protocol=crdt-store",
+    "threads=shared",
     "transport=quic",
+    "transport=mem",
+    "transport=mem commands=1",
+]
+OTHER_ROWS = [
+    f"{KV} payload=100B keys=zipf:1e6:0.99 load.reads=0.5",
+    "machine=bank scheme=2pc groups=3 copies=1 outstanding=512",
 ]
 # With small segments, logs recycle them before the warm-up ends.
-SYNCED = "transport=uring durability=fsync window=4096 segment=4MiB snapshot_bytes=16MiB warmup=1500ms duration=1s"
+SYNCED = "durability=fsync window=4096 segment=4MiB snapshot_bytes=16MiB warmup=1500ms duration=1s"
 # Bytes of a command, and commands outstanding.
 DISK_ROWS = [(16, 1024), (16, 16384), (1000, 4096)]
 LOGS = 3
@@ -59,12 +64,6 @@ def measure(program: Path, settings: str) -> dict:
         if ran.returncode != 0:
             sys.exit(f"{settings}: exit code {ran.returncode}\n{ran.stderr}")
         return json.loads(next(Path(folder).glob("out/*/points.jsonl")).read_text())
-
-
-def cpu_ns(point: dict) -> float:
-    polling = point.get("polling") or {}
-    polled_ns = polling.get("replica_cpu_ns", 0) + polling.get("client_cpu_ns", 0)
-    return point["cost"]["cpu_ns_per_command"] + polled_ns / point["commands"]
 
 
 def write_plainly(path: Path, size: int) -> float:
@@ -184,19 +183,25 @@ def measure_disk(program: Path, payload: int, outstanding: int) -> tuple[float, 
     return size, logged, point["storage"]["written_bytes_per_s"], plain, in_quorum
 
 
-def print_programs(programs: list[Path], turns: int) -> None:
-    points = {row: ([], []) for row in ROWS}
-    for turn in range(turns):
-        for row in ROWS:
-            for side in (turn % 2, 1 - turn % 2):
-                settings = f"threads=shared {row}" if side == 0 else row.replace("threads=own", "pin=spread")
-                points[row][side].append(measure(programs[side], settings))
-    print("| settings | work, ns | CPU, ns | baseline | M commands/s | baseline | p50, us | baseline |\n|---|" + "---:|" * 7)
-    figures = [(cpu_ns, 0), (lambda point: point["completed_per_s"] / 1e6, 2), (lambda point: point["response_ns"]["p50"] / 1e3, 0)]
-    for row, sides in points.items():
-        cells = [f"{median(map(figure, side)):,.{digits}f}" for figure, digits in figures for side in sides]
-        work_ns = median(point["cost"]["cpu_ns_per_command"] for point in sides[0])
-        print(f"| `{row}` | {work_ns:,.0f} | {' | '.join(cells)} |", flush=True)
+def cells_of(points: list[dict]) -> str:
+    """Returns the medians of throughput, CPU time and p50."""
+    per_s = median(point["completed_per_s"] for point in points)
+    cpu_ns = median(point["cost"]["cpu_ns_per_command"] for point in points)
+    p50_ns = median(point["response_ns"]["p50"] for point in points)
+    return f"{per_s / 1e6:.2f} | {cpu_ns:,.0f} | {p50_ns / 1e3:,.0f}"
+
+
+def print_rows(program: Path, turns: int) -> None:
+    points = {settings: [] for row in ROWS for settings in (row, f"{row} {KV}")} | {row: [] for row in OTHER_ROWS}
+    for _ in range(turns):
+        for settings, measured in points.items():
+            measured.append(measure(program, settings))
+    print("| settings | `null`, M/s | CPU, ns | p50, us | `kv`, M/s | CPU, ns | p50, us |\n|---|" + "---:|" * 6)
+    for row in ROWS:
+        print(f"| `{row}` | {cells_of(points[row])} | {cells_of(points[f'{row} {KV}'])} |")
+    print("\n| settings | M/s | CPU, ns | p50, us |\n|---|" + "---:|" * 3)
+    for row in OTHER_ROWS:
+        print(f"| `{row.replace(KV, 'machine=kv')}` | {cells_of(points[row])} |", flush=True)
 
 
 def print_disk(program: Path, turns: int) -> None:
@@ -208,12 +213,12 @@ def print_disk(program: Path, turns: int) -> None:
         print(f"| {payload} | {outstanding:,} | {size / 1e3:.0f} | {' | '.join(cells)} |", flush=True)
 
 
-def main(baseline: str, program: str = "target/release/quorumbench", turns: str = "7") -> None:
-    print_programs([Path(program).resolve(), Path(baseline).resolve()], int(turns))
+def main(program: str = "target/release/quorumbench", turns: str = "7") -> None:
+    print_rows(Path(program).resolve(), int(turns))
     print_disk(Path(program).resolve(), int(turns))
 
 
 if __name__ == "__main__":
-    if len(sys.argv) not in (2, 3, 4) or sys.argv[1].startswith("-"):
+    if len(sys.argv) > 3 or any(argument.startswith("-") for argument in sys.argv[1:]):
         sys.exit(__doc__)
     main(*sys.argv[1:])

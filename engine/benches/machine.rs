@@ -1,9 +1,4 @@
-//! The cost of a snapshot of the key-value machine. The replica does nothing else meanwhile.
-//!
-//! Measured: 14 ms for 100,000 keys and 250 ms for a million (22 and 640 ms to restore them), on a shared two-core machine
-//! that was busy with other work. The cost is dominated by memory access, not by sorting: each key and value has its own
-//! place in memory. Replicas therefore take no snapshot while they can agree to truncate their logs
-//! (`cluster.snapshot_basis`).
+//! The key-value machine: batches of puts, and snapshots as a whole.
 
 use std::hint::black_box;
 
@@ -17,30 +12,55 @@ use quorumbench_protocols::{Payload, Prng};
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Returns a map with `keys` keys, written in random order like those of a load.
-fn filled(keys: u64) -> Kv {
-    let (mut kv, mut prng, mut results) = (Kv::default(), Prng::new(7), BytesMut::new());
+const BATCH_COMMANDS: usize = 64;
+
+/// Returns batches that write each of `keys` keys once, in random order.
+fn puts(keys: u64, value_len: usize, seed: u64) -> Vec<Payload> {
     let mut order: Vec<u64> = (0..keys).collect();
-    prng.shuffle(&mut order);
-    for keys in order.chunks(64) {
+    Prng::new(seed).shuffle(&mut order);
+    let value = vec![0x5a; value_len];
+    let batch = |keys: &[u64]| {
         let mut chunk = BytesMut::new();
         let mut writer = Writer::new(&mut chunk, BatchHead::default());
         for key in keys {
-            writer.command(|chunk| KvCommand::Put(&key.to_le_bytes(), &[0x5a; 16]).write(chunk));
+            writer.command(|chunk| KvCommand::Put(&key.to_le_bytes(), &value).write(chunk));
         }
-        let body = Payload::from(writer.finish());
-        let head = BatchHead::read(&body).expect("a batch");
-        kv.apply(&head, Commands::new(&head, &body), &mut results);
-        results.clear();
-    }
+        Payload::from(writer.finish())
+    };
+    order.chunks(BATCH_COMMANDS).map(batch).collect()
+}
+
+fn apply(kv: &mut Kv, batch: &Payload, results: &mut BytesMut) {
+    let head = BatchHead::read(batch).expect("a batch");
+    results.clear();
+    kv.apply(&head, Commands::new(&head, batch), results);
+}
+
+fn filled(keys: u64, value_len: usize) -> Kv {
+    let (mut kv, mut results) = (Kv::default(), BytesMut::new());
+    puts(keys, value_len, 7).iter().for_each(|batch| apply(&mut kv, batch, &mut results));
     kv
+}
+
+fn writes(criterion: &mut Criterion) {
+    let mut group = criterion.benchmark_group("put");
+    group.throughput(Throughput::Elements(BATCH_COMMANDS as u64));
+    for (keys, value_len) in [(1024, 16), (1_000_000, 16), (1_000_000, 100)] {
+        let (mut kv, mut results) = (filled(keys, value_len), BytesMut::new());
+        let batches = puts(keys, value_len, 8);
+        let mut batches = batches.iter().cycle();
+        group.bench_function(format!("{keys} keys/{value_len} B"), |bencher| {
+            bencher.iter(|| apply(&mut kv, batches.next().expect("a cycle"), &mut results));
+        });
+    }
+    group.finish();
 }
 
 fn snapshots(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("snapshot");
     group.sample_size(10);
     for keys in [100_000, 1_000_000] {
-        let kv = filled(keys);
+        let kv = filled(keys, 16);
         group.throughput(Throughput::Elements(keys));
         group.bench_function(format!("take/{keys}"), |bencher| {
             bencher.iter(|| {
@@ -58,5 +78,5 @@ fn snapshots(criterion: &mut Criterion) {
     group.finish();
 }
 
-criterion_group!(benches, snapshots);
+criterion_group!(benches, writes, snapshots);
 criterion_main!(benches);

@@ -102,6 +102,12 @@ pub trait Protocol: Sized {
         false
     }
 
+    /// Keeps the log after `slot` while the driver takes a snapshot of that slot, until the next call or until a snapshot is
+    /// delivered. Returns `false` if the protocol cannot: the driver must then step its [`Input::Snapshot`] at once.
+    fn keep_log_after(&mut self, _slot: Option<Slot>) -> bool {
+        false
+    }
+
     /// Size of the log that this node keeps in memory; zero if it keeps none. A driver can step an [`Input::Snapshot`] to
     /// reduce it.
     fn kept(&self) -> LogSize {

@@ -21,6 +21,8 @@ pub(crate) struct Snapshots {
     /// The slot up to which every member holds the log, durable and committed. It stays true when the leader that
     /// announced it is gone. It is not recorded: a recovered node merely keeps more than it must.
     agreed: Slot,
+    /// The slot of a snapshot that the driver is taking. The log after it is recorded again with the snapshot.
+    pub(crate) taking: Option<Slot>,
     /// Slots of a snapshot that the log keeps, because a slow node may ask for them.
     window: usize,
     /// Bytes of a snapshot sent in one frame.
@@ -74,8 +76,8 @@ impl Snapshots {
     }
 
     /// Records a snapshot, followed by `later`: everything else that the node must remember. Earlier records can then
-    /// be released. `later` is short, because it covers only the slots that were in flight at the snapshot. Returns the
-    /// snapshot's record.
+    /// be released. `later` covers only the slots that were in flight at the snapshot, or came while it was taken.
+    /// Returns the snapshot's record.
     #[cold]
     pub(crate) fn take(
         &mut self,
@@ -146,19 +148,21 @@ impl Snapshots {
         if *delivered >= log.trimmed() || self.deliver(journal, delivered, machine) {
             log.deliver(delivered, upto, machine);
         }
-        log.trim_to(self.release(journal, *delivered, release));
+        let unneeded = self.release(journal, *delivered, release);
+        log.trim_to(self.taking.map_or(unneeded, |taking| unneeded.min(taking)));
     }
 
     /// Delivers the last snapshot once it is durable. Returns whether it did, so that the state machine is where the log
     /// begins.
     #[cold]
-    fn deliver(&self, journal: &Journal, delivered: &mut Slot, machine: &mut impl Deliver) -> bool {
+    fn deliver(&mut self, journal: &Journal, delivered: &mut Slot, machine: &mut impl Deliver) -> bool {
         let Some(Snapshot { slot, body, .. }) = self.last.as_ref().filter(|last| journal.slot() >= last.slot) else {
             return false;
         };
         let body = body.slice(self.prefix, body.len() - self.prefix);
         machine.deliver(*slot, DeliveryKind::Snapshot, &body);
         *delivered = *slot;
+        self.taking = None;
         true
     }
 

@@ -151,11 +151,19 @@ macro_rules! by_machine {
 use by_machine;
 
 fn node<P: Protocol, M: Machine>(point: &Point, id: NodeId, group: u16, storage: Storage, protocol: P) -> Node<P, M> {
-    Node::with_storage(id, protocol, storage)
+    let mut node = Node::with_storage(id, protocol, storage)
         .in_group(group)
         .with_snapshots(snapshots(point, id))
-        .with_forwarding(point.cluster.entry == EntryName::Forward)
+        .with_forwarding(point.cluster.entry == EntryName::Forward);
+    // In virtual time, and with the other machines, commands take less time than a further turn.
+    if point.cluster.machine == MachineName::Kv && !point.is_virtual() {
+        node.max_commands_before_output = Some(MAX_COMMANDS_BEFORE_OUTPUT);
+    }
+    node
 }
+
+/// So many commands of a large map take about as long as a turn.
+const MAX_COMMANDS_BEFORE_OUTPUT: u64 = 64;
 
 /// Returns when one group's node takes snapshots. The configured sizes are for a replica, and each group has an equal share.
 fn snapshots(point: &Point, id: NodeId) -> SnapshotPolicy {
@@ -238,6 +246,10 @@ impl ReplicaWithLog {
                 (replica, Some(log))
             }
         };
+        // A replica that restarts must not keep the others waiting.
+        if let Some(footprint) = setup.footprint.filter(|_| incarnations.count == 0) {
+            replica.reserve(footprint);
+        }
         if setup.record.trace {
             replica.keep_trace();
         }

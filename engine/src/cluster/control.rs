@@ -82,6 +82,7 @@ struct Shared {
     shortened: OnceLock<Begun>,
     /// Answers to the commands that were sent from some time on.
     answers: Mutex<Answers>,
+    replicas_built: AtomicUsize,
     clients_ready: AtomicUsize,
     clients_finished: AtomicUsize,
     /// Finished intervals, of all clients together.
@@ -138,6 +139,15 @@ impl Control {
 
     pub(crate) fn stopped(&self) -> bool {
         self.shared.stop.load(Ordering::Relaxed)
+    }
+
+    /// Counts replicas that a thread has built, and waits for all others in this process. Taking memory lasts long enough for
+    /// the quickest to begin an election.
+    pub(super) fn await_replicas(&self, built: usize, all: usize) {
+        self.shared.replicas_built.fetch_add(built, Ordering::Relaxed);
+        while self.shared.replicas_built.load(Ordering::Relaxed) < all && !self.stopped() {
+            std::thread::sleep(std::time::Duration::from_micros(100));
+        }
     }
 
     /// Sets the schedule. A second one closes the window early.

@@ -49,7 +49,11 @@ pub(super) fn start(point: &Arc<Point>, run: u64, mut nodes: Vec<NodeParts>, con
         let name = nodes[0].setup.name(point) + &more;
         let core = nodes[0].setup.core.and(Some(core));
         let (point, control) = (point.clone(), control.clone());
-        loops::spawn(name, core, move || take_turns(tasks(nodes, &point, run)?, point.cluster.wait, &control))
+        loops::spawn(name, core, move || {
+            let tasks = tasks(nodes, &point, run)?;
+            control.await_replicas(tasks.iter().filter(|task| !task.load.is_client).count(), point.cluster.replicas);
+            take_turns(tasks, point.cluster.wait, &control)
+        })
     };
     cores.into_iter().zip(sizes).filter(|&(_, size)| size > 0).map(start).collect()
 }
@@ -173,7 +177,7 @@ impl Task {
                 transport = Box::new(Cork::new(transport, clients.to_vec()));
             }
             let body = ReplicaWithLog::make(setup, point, run, &Incarnations::default())?;
-            Box::new(RunningReplica::new(body, Meter::default(), false, setup.id(), shared))
+            Box::new(RunningReplica::new(point, body, Meter::default(), false, setup.id(), shared))
         } else {
             Box::new(RunningClient::new(point, setup, shared))
         };

@@ -13,6 +13,7 @@ use quorumbench_transports::{Clock, Counters, Transport};
 
 use super::control::LOOK_NS;
 use super::replica::Replica;
+use super::stalls::PendingRecords;
 use crate::host;
 use crate::measure::Window;
 use crate::replica::wal::{Durability, Identity, Options, Recovered, Wal};
@@ -131,6 +132,12 @@ impl Log {
     /// Returns when the log next needs a turn, if nothing else happens.
     pub(super) fn deadline(&self) -> Nanos {
         self.held.front().map_or(Nanos::NEVER, |&(due, _)| due).min(self.wal.deadline())
+    }
+
+    /// Returns `None` if all records are durable, or a fault slows the disk down.
+    pub(super) fn pending(&self) -> Option<PendingRecords> {
+        let is_pending = self.wal.has_pending() && self.extra_ns == 0;
+        is_pending.then(|| PendingRecords { durable: self.wal.durable(), has_snapshot: self.wal.is_writing_snapshot() })
     }
 
     /// Makes every write take `extra` longer from now on; zero ends the fault.

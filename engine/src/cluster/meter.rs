@@ -8,6 +8,7 @@ use quorumbench_transports::Counters;
 
 use super::control::LOOK_NS;
 use super::node_report::{NodeReport, Timings, Usage};
+use super::stalls::Stalls;
 use crate::host::{process_cpu_ns, thread_cpu_ns};
 use crate::measure::{Staleness, Window};
 use crate::replica::node::NodeStats;
@@ -26,6 +27,7 @@ pub(super) struct Meter {
     carried: CounterSnapshot,
     /// Durations that the node measured itself.
     pub(super) timings: Timings,
+    pub(super) stalls: Stalls,
     /// Size that the datagrams of the node's transport had reached at its end.
     pub(super) datagram_bytes: Option<u16>,
 }
@@ -172,6 +174,7 @@ impl Meter {
         NodeReport {
             total: self.carried.stats.plus(stats),
             datagram_bytes: self.datagram_bytes,
+            stalls: self.stalls.clone(),
             ..after.since(&before)
         }
     }

@@ -14,6 +14,7 @@ use quorumbench_transports::{Clock, socket};
 
 use crate::check::witness::Trace;
 use crate::host::{self, CoreTimes, Root};
+use crate::load::footprint::Footprint;
 use crate::measure::Window;
 use crate::measure::live::Live;
 use crate::packets::Network;
@@ -41,6 +42,7 @@ mod replica;
 mod roles;
 mod running;
 mod setup;
+mod stalls;
 mod threads;
 mod turns;
 mod virtual_time;
@@ -60,6 +62,7 @@ use processes::Processes;
 pub use processes::node;
 use running::Cluster;
 use setup::{NodeSetup, RecordOptions};
+pub(crate) use stalls::{Stall, StallCause};
 use threads::Threads;
 use virtual_time::World;
 
@@ -127,10 +130,19 @@ pub fn measure_with(
     interrupted: &AtomicBool,
     progress: &mut dyn FnMut(Phase),
 ) -> Result<(Outcome, Trace), DriveError> {
-    measure_placed(point, run, seed, faults, extras, interrupted, progress).map(|(outcome, trace, _)| (outcome, trace))
+    measure_placed(point, run, seed, faults, extras, interrupted, progress).map(|all| (all.outcome, all.trace))
 }
 
-/// Measures like [`measure_with`], and also reports on the hosts if the point ran over several.
+/// All results of one run of one point.
+pub(crate) struct Measured {
+    pub(crate) outcome: Outcome,
+    pub(crate) trace: Trace,
+    /// `None` unless the point ran over several hosts.
+    pub(crate) hosts: Option<HostsReport>,
+    pub(crate) stalls: Vec<Stall>,
+}
+
+/// Measures like [`measure_with`], and also reports on hosts and stalls.
 pub(crate) fn measure_placed(
     point: &Point,
     run: Run,
@@ -139,7 +151,7 @@ pub(crate) fn measure_placed(
     Extras { traced, live }: Extras,
     interrupted: &AtomicBool,
     progress: &mut dyn FnMut(Phase),
-) -> Result<(Outcome, Trace, Option<HostsReport>), DriveError> {
+) -> Result<Measured, DriveError> {
     let fates = faults.iter().any(|fault| matches!(fault.kind, FaultKind::Split { .. }));
     let restarts = faults.iter().any(|fault| fault.returns() && fault.target != Target::Client);
     let record = RecordOptions { trace: traced, timeline: !faults.is_empty(), fates, live: live.is_some(), restarts };
@@ -149,7 +161,9 @@ pub(crate) fn measure_placed(
     if restarts && !point.remembers() {
         return Err(DriveError::Blank);
     }
-    let setups = NodeSetup::all(point, seed, record);
+    let footprint = Footprint::of(point, run);
+    let mut setups = NodeSetup::all(point, seed, record);
+    setups.iter_mut().for_each(|setup| setup.footprint = footprint);
     let network = Network::of(point, seed, control.clock())?;
     let mut cluster: Box<dyn Cluster> = match point.cluster.placement {
         _ if point.is_virtual() => Box::new(World::new(point, seed, faults, record, &control)),
@@ -162,16 +176,18 @@ pub(crate) fn measure_placed(
     // This process may run on none of the hosts.
     let process_cpu_ns = if report.hosts.is_some() { 0 } else { own_cpu_ns } + report.elsewhere_cpu_ns;
     let hosts = report.hosts.clone();
+    let stalls::Stalls(stalls) = report.nodes.iter().map(|node| &node.stalls).collect();
     let (outcome, trace) = report.outcome(point, plan, &control).ok_or(DriveError::Interrupted)?;
     if point.is_virtual() {
-        return Ok((outcome, trace, None));
+        return Ok(Measured { outcome, trace, hosts: None, stalls });
     }
     let mover_cpu_ns = outcome.packets.as_ref().and_then(|packets| packets.effort).map_or(0, |effort| effort.cpu_ns);
     let (interference, cores) = match &hosts {
         Some(hosts) => (hosts.interference, hosts.cores),
         None => (core_times[1].since(&core_times[0], process_cpu_ns + mover_cpu_ns), host::core_ids().len()),
     };
-    Ok((Outcome { process_cpu_ns, interference, cores, window_closed, ..outcome }, trace, hosts))
+    let outcome = Outcome { process_cpu_ns, interference, cores, window_closed, ..outcome };
+    Ok(Measured { outcome, trace, hosts, stalls })
 }
 
 /// Returns the congestion control of a point's TCP sockets; `None` without TCP.

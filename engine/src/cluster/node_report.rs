@@ -7,6 +7,7 @@ use quorumbench_transports::Counters;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::stalls::Stalls;
 use crate::check::witness::{ClientTrace, ReplicaTrace};
 use crate::measure::{Recording, Staleness, histogram};
 use crate::replica::node::NodeStats;
@@ -66,6 +67,7 @@ pub(super) struct NodeReport {
     /// Size that datagrams had reached on all connections at the end, if the transport has any.
     pub(super) datagram_bytes: Option<u16>,
     pub(super) timings: Option<Timings>,
+    pub(super) stalls: Stalls,
     /// Writes that a replica of a store has, by the replica that accepted them.
     pub(super) writes: Vec<u64>,
     /// Recording of a client that began, without its finished intervals.
@@ -105,6 +107,7 @@ impl NodeReport {
             groups_led: [self.groups_led[0], later.groups_led[1]],
             peak_rss_bytes: self.peak_rss_bytes.max(later.peak_rss_bytes),
             timings: Some(self.timings.iter().chain(&later.timings).sum()),
+            stalls: [&self.stalls, &later.stalls].into_iter().collect(),
             applied: later.applied.into_iter().chain(self.applied).collect(),
             ..later
         }

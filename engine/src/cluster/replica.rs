@@ -5,9 +5,10 @@ use quorumbench_protocols::{Config, Frame, LogSize, Lsn, Nanos, NodeId, PeerSet,
 
 use super::orders::{AppliedSlots, ReplicaStatus};
 use crate::check::witness::ReplicaTrace;
+use crate::load::footprint::Footprint;
 use crate::measure::{Staleness, Window, histogram};
 use crate::replica::machine::Machine;
-use crate::replica::node::{MemoryLog, Node, NodeStats};
+use crate::replica::node::{MemoryLog, Node, NodeStats, TurnWork};
 use crate::replica::reconfiguration::{Reconfiguration, WantedVoters};
 use crate::replica::rollback::{Rollback, UncommittedTail};
 use crate::replica::store::Store;
@@ -27,9 +28,11 @@ pub(super) trait Replica: Send {
     fn groups_led(&self) -> u32;
     fn transfer(&mut self, target: NodeId);
     fn stats(&self) -> NodeStats;
+    fn last_turn(&self) -> TurnWork;
     fn status(&self) -> ReplicaStatus;
     fn applied_slots(&self) -> AppliedSlots;
     fn count_from(&mut self, applied_slots: &AppliedSlots);
+    fn reserve(&mut self, footprint: Footprint);
     fn keep_trace(&mut self);
     fn take_traces(&mut self) -> Vec<ReplicaTrace>;
 
@@ -109,6 +112,10 @@ impl<P: Protocol + Send, M: Machine> Replica for Node<P, M> {
         Self::stats(self)
     }
 
+    fn last_turn(&self) -> TurnWork {
+        Self::last_turn(self)
+    }
+
     fn status(&self) -> ReplicaStatus {
         ReplicaStatus {
             delivered: self.delivered().0,
@@ -140,6 +147,10 @@ impl<P: Protocol + Send, M: Machine> Replica for Node<P, M> {
 
     fn count_from(&mut self, applied_slots: &AppliedSlots) {
         Self::count_from(self, applied_slots.at(0));
+    }
+
+    fn reserve(&mut self, footprint: Footprint) {
+        self.machine_mut().reserve(footprint.keys, footprint.entry_bytes);
     }
 
     fn keep_trace(&mut self) {
@@ -233,6 +244,10 @@ impl Replica for MeasuredStore {
         self.store.stats()
     }
 
+    fn last_turn(&self) -> TurnWork {
+        self.store.work
+    }
+
     fn status(&self) -> ReplicaStatus {
         ReplicaStatus {
             delivered: self.store.exchange().merged(),
@@ -254,6 +269,12 @@ impl Replica for MeasuredStore {
 
     fn end_split(&mut self, now: Nanos) {
         self.store.end_split(now);
+    }
+
+    fn reserve(&mut self, footprint: Footprint) {
+        if let Some(registers) = &mut self.store.registers {
+            registers.reserve(footprint.keys, footprint.entry_bytes);
+        }
     }
 
     fn keep_trace(&mut self) {}

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::client::{Client, ClientOptions, Pace, TransactionManager};
 use crate::host;
+use crate::load::footprint::Footprint;
 use crate::load::{Arrivals, CommandStream, Mix, Schedule};
 use crate::spec::{Arrival, MachineName, Point, Transactions};
 
@@ -35,6 +36,8 @@ pub(super) struct NodeSetup {
     /// Core to pin the thread to; `None` leaves it unpinned.
     pub(super) core: Option<usize>,
     pub(super) record: RecordOptions,
+    /// The memory that a replica takes before its first start.
+    pub(super) footprint: Option<Footprint>,
 }
 
 impl NodeSetup {
@@ -45,7 +48,7 @@ impl NodeSetup {
             let core = point.pinned(&cores, point.nodes(), index);
             let seed = prng.next_u64();
             let pace_seed = if index < point.cluster.replicas { 0 } else { prng.next_u64() };
-            Self { id: index as u32, seed, pace_seed, core, record }
+            Self { id: index as u32, seed, pace_seed, core, record, footprint: None }
         };
         (0..point.nodes()).map(setup).collect()
     }

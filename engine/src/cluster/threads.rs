@@ -132,7 +132,8 @@ impl Threads {
                 Some((replica, led)) => (ReplicaWithLog { replica, log: None }, led),
                 None => (ReplicaWithLog::make(setup, &point, run, &incarnations)?, false),
             };
-            let node = RunningReplica::new(replica, meter, led, setup.id(), shared.clone());
+            shared.control.await_replicas(1, point.cluster.replicas);
+            let node = RunningReplica::new(&point, replica, meter, led, setup.id(), shared.clone());
             loops::run_replica(node, endpoint, setup.id(), &shared)
         })?;
         self.replicas[index].running = Some(thread);

@@ -14,11 +14,12 @@ use super::node_report::NodeReport;
 use super::orders::{Order, Shared};
 use super::replica::Replica;
 use super::setup::NodeSetup;
+use super::stalls::{StallWatch, Turn};
 use crate::client::{Client, Pace};
 use crate::host::thread_cpu_ns;
 use crate::measure::Window;
 use crate::replica::node::NodeStats;
-use crate::spec::Point;
+use crate::spec::{MachineName, Point};
 
 /// A node between two turns. Its thread fills the inbox, and takes a turn then or at the deadline.
 pub(super) trait RunningNode {
@@ -49,12 +50,24 @@ pub(super) struct RunningReplica {
     window: Option<Window>,
     /// The connections that changed in the last turn. The replica takes another at once for them.
     changes: Vec<ConnectionChange>,
+    /// `None` if the replica has neither state nor a disk.
+    watch: Option<StallWatch>,
     shared: Arc<Shared>,
 }
 
 impl RunningReplica {
-    pub(super) fn new(body: ReplicaWithLog, meter: Meter, led: bool, id: NodeId, shared: Arc<Shared>) -> Self {
-        Self { replica: body.replica, log: body.log, meter, led, id, window: None, changes: Vec::new(), shared }
+    pub(super) fn new(
+        point: &Point,
+        body: ReplicaWithLog,
+        meter: Meter,
+        led: bool,
+        id: NodeId,
+        shared: Arc<Shared>,
+    ) -> Self {
+        let ReplicaWithLog { replica, log } = body;
+        let can_stall = log.is_some() || point.cluster.machine != MachineName::Null;
+        let watch = can_stall.then(|| StallWatch::new(id.0, point.storage.linger.as_nanos() as u64));
+        Self { replica, log, meter, led, id, window: None, changes: Vec::new(), watch, shared }
     }
 }
 
@@ -68,12 +81,17 @@ impl RunningNode for RunningReplica {
             return now;
         }
         let log_due = self.log.as_ref().map_or(Nanos::NEVER, Log::deadline);
+        let log_due = self.watch.as_ref().map_or(log_due, |watch| watch.deadline().min(log_due));
         self.replica.deadline().min(self.meter.deadline(now, self.shared.control.window())).min(log_due)
     }
 
     fn turn(&mut self, now: Nanos, transport: &mut dyn Transport) -> io::Result<()> {
-        let Self { replica, log, shared, .. } = self;
+        let Self { replica, log, meter, watch, shared, .. } = self;
         let window = shared.control.window();
+        let clock = shared.control.clock();
+        if let Some(watch) = watch {
+            watch.begin(now, thread_cpu_ns);
+        }
         let cpu_ns = if cfg!(feature = "slowdown") { thread_cpu_ns() } else { 0 };
         if let Some(log) = log {
             log.take(now, window, transport, &mut **replica)?;
@@ -83,8 +101,14 @@ impl RunningNode for RunningReplica {
             replica.measure_staleness(window);
         }
         replica.turn(now);
+        let applied = if watch.is_some() { clock.now() } else { now };
+        let mut turn = Turn { began: now, applied, ended: applied, pending: None };
         if let Some(log) = log {
             log.give(now, transport, &mut **replica)?;
+            turn = Turn { ended: clock.now(), pending: log.pending(), ..turn };
+        }
+        if let Some((watch, window)) = watch.as_mut().zip(window) {
+            watch.end(turn, window, || replica.last_turn(), thread_cpu_ns, &mut meter.stalls);
         }
         if shared.sends_trace {
             // The trace leaves before the answers and acknowledgements that it accounts for.

@@ -98,6 +98,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Adds a command: `write` appends its bytes.
+    #[inline(always)]
     pub fn command(&mut self, write: impl FnOnce(&mut BytesMut)) {
         let at = self.chunk.len();
         self.chunk.extend_from_slice(&[0; BatchHead::PREFIX]);
@@ -111,6 +112,29 @@ impl<'a> Writer<'a> {
     #[inline]
     pub(super) fn extend(&mut self, commands: usize, encoded: &[u8]) {
         self.chunk.extend_from_slice(encoded);
+        self.head.commands += commands as u32;
+    }
+
+    /// Adds so many commands of at most `max_len` bytes. `write` gets that many `filler` bytes for each, and returns how many of
+    /// them the command has; it must leave the others alone.
+    #[inline(always)]
+    pub(super) fn write_over(
+        &mut self,
+        commands: usize,
+        max_len: usize,
+        filler: u8,
+        mut write: impl FnMut(&mut [u8]) -> usize,
+    ) {
+        let mut end = self.chunk.len();
+        self.chunk.resize(end + commands * (BatchHead::PREFIX + max_len), filler);
+        let bytes = &mut self.chunk[..];
+        for _ in 0..commands {
+            let (prefix, command) = bytes[end..][..BatchHead::PREFIX + max_len].split_at_mut(BatchHead::PREFIX);
+            let len = write(command);
+            prefix.copy_from_slice(&(len as u32).to_le_bytes());
+            end += BatchHead::PREFIX + len;
+        }
+        self.chunk.truncate(end);
         self.head.commands += commands as u32;
     }
 
@@ -155,7 +179,23 @@ impl<'a> Commands<'a> {
     }
 
     /// Returns the next command; `None` after the last, or if the batch is truncated.
+    #[inline(always)]
     pub fn next_command(&mut self) -> Option<&[u8]> {
+        self.next_in_piece().or_else(|| self.next_across_pieces())
+    }
+
+    /// Returns the next command, unless there is none or it reaches into another piece.
+    #[inline(always)]
+    pub(crate) fn next_in_piece(&mut self) -> Option<&'a [u8]> {
+        let left = self.left.checked_sub(1)?;
+        let (prefix, rest) = self.reader.piece.split_first_chunk()?;
+        let (command, rest) = rest.split_at_checked(u32::from_le_bytes(*prefix) as usize)?;
+        self.left = left;
+        self.reader.piece = rest;
+        Some(command)
+    }
+
+    fn next_across_pieces(&mut self) -> Option<&[u8]> {
         self.left = self.left.checked_sub(1)?;
         let mut prefix = [0; BatchHead::PREFIX];
         let whole =

@@ -138,36 +138,51 @@ impl CommandStream {
 
     #[inline(never)]
     fn fill_one_by_one(&mut self, writer: &mut Writer<'_>, commands: usize, bytes: usize) {
-        let each = BatchHead::PREFIX + self.max_bytes();
-        while (writer.commands() as usize) < commands && writer.bytes() + each <= bytes {
-            writer.command(|chunk| self.write(chunk));
+        let max_len = self.max_bytes();
+        loop {
+            let room = bytes.saturating_sub(writer.bytes()) / (BatchHead::PREFIX + max_len);
+            let count = room.min(commands.saturating_sub(writer.commands() as usize));
+            if count == 0 {
+                return;
+            }
+            writer.write_over(count, max_len, FILLER, |command| self.write_over(command));
         }
     }
 
     /// Appends the next command to `chunk`.
     pub fn write(&mut self, chunk: &mut BytesMut) {
-        match self.mix {
-            Mix::Opaque { payload } => chunk.put_bytes(0x5a, payload),
-            Mix::Kv { payload, reads, .. } => {
-                let key = self.key().to_le_bytes();
-                let reading = if self.apart { self.reading } else { self.prng.unit() < reads };
-                if reading {
-                    KvCommand::Get(&key).write(chunk);
-                } else if self.deletes > 0.0 && self.prng.unit() < self.deletes {
-                    KvCommand::Delete(&key).write(chunk);
-                } else {
-                    // Values differ, so that a read shows which write it saw.
-                    let value = self.prng.next_u64().to_le_bytes();
-                    let told_apart = payload.min(value.len());
-                    KvCommand::write_put(chunk, &key, |chunk| {
-                        chunk.put_slice(&value[..told_apart]);
-                        chunk.put_bytes(0x5a, payload - told_apart);
-                    });
-                }
-            }
-        }
+        let start = chunk.len();
+        chunk.resize(start + self.max_bytes(), FILLER);
+        let len = self.write_over(&mut chunk[start..]);
+        chunk.truncate(start + len);
     }
 
+    /// Writes the next command over the filler of the largest one, and returns its length.
+    #[inline(always)]
+    fn write_over(&mut self, command: &mut [u8]) -> usize {
+        let Mix::Kv { reads, .. } = self.mix else { return command.len() };
+        let (head, value) = command.split_at_mut(Self::KV_OVERHEAD);
+        let key = self.key().to_le_bytes();
+        let reading = if self.apart { self.reading } else { self.prng.unit() < reads };
+        if reading {
+            KvCommand::Get(&key).write_head(head);
+            return head.len();
+        }
+        if self.deletes > 0.0 && self.prng.unit() < self.deletes {
+            KvCommand::Delete(&key).write_head(head);
+            return head.len();
+        }
+        KvCommand::Put(&key, &[]).write_head(head);
+        // Values differ, so that a read shows which write it saw.
+        let random = self.prng.next_u64().to_le_bytes();
+        match value.first_chunk_mut() {
+            Some(first) => *first = random,
+            None => value.copy_from_slice(&random[..value.len()]),
+        }
+        command.len()
+    }
+
+    #[inline(always)]
     fn key(&mut self) -> u64 {
         let (group, groups) = self.share;
         let drawn = match (self.mix, &self.zipf) {
@@ -179,6 +194,8 @@ impl CommandStream {
     }
 }
 
+/// The bytes of a payload that are not random.
+const FILLER: u8 = 0x5a;
 const TEMPLATE_COMMANDS: usize = 64;
 /// The largest command in a template, which must stay in the first-level cache.
 const MAX_TEMPLATE_PAYLOAD: usize = 256;
@@ -186,7 +203,7 @@ const MAX_TEMPLATE_PAYLOAD: usize = 256;
 fn template(mix: Mix) -> Bytes {
     let Mix::Opaque { payload: payload @ ..=MAX_TEMPLATE_PAYLOAD } = mix else { return Bytes::new() };
     let mut command = (payload as u32).to_le_bytes().to_vec();
-    command.put_bytes(0x5a, payload);
+    command.put_bytes(FILLER, payload);
     command.repeat(TEMPLATE_COMMANDS).into()
 }
 
@@ -286,6 +303,21 @@ mod tests {
             let [mut filled, mut written] = chunks.each_mut().map(|chunk| Writer::new(chunk, BatchHead::default()));
             stream.fill(&mut filled, asked, 1000);
             (0..fit).for_each(|_| written.command(|chunk| stream.write(chunk)));
+            assert_eq!(filled.finish(), written.finish());
+        }
+    }
+
+    #[test]
+    fn a_batch_of_reads_and_writes_is_filled_while_the_largest_command_fits() {
+        for payload in [0, 3, 8, 100] {
+            let mix = Mix::Kv { payload, reads: 0.5, keys: Keys::Uniform { count: 1 << 40 } };
+            let mut streams = [(); 2].map(|()| CommandStream::new(mix, 1).with_deletes(0.2));
+            let mut chunks = [BytesMut::new(), BytesMut::new()];
+            let [mut filled, mut written] = chunks.each_mut().map(|chunk| Writer::new(chunk, BatchHead::default()));
+            streams[0].fill(&mut filled, 64, 1000);
+            while written.commands() < 64 && written.bytes() + BatchHead::PREFIX + streams[1].max_bytes() <= 1000 {
+                written.command(|chunk| streams[1].write(chunk));
+            }
             assert_eq!(filled.finish(), written.finish());
         }
     }

@@ -42,6 +42,7 @@ impl<'a> KvCommand<'a> {
     }
 
     /// Parses a command; `None` if `bytes` is not a valid one.
+    #[inline(always)]
     pub fn read(bytes: &'a [u8]) -> Option<Self> {
         let (&[op, low, high], rest) = bytes.split_first_chunk::<3>()?;
         let (key, value) = rest.split_at_checked(u16::from_le_bytes([low, high]).into())?;
@@ -51,6 +52,32 @@ impl<'a> KvCommand<'a> {
             Self::DELETE if value.is_empty() => Some(Self::Delete(key)),
             _ => None,
         }
+    }
+
+    /// Fills `head` with the command's bytes before its value.
+    #[inline(always)]
+    pub(super) fn write_head(self, head: &mut [u8]) {
+        let op = match self {
+            Self::Get(_) => Self::GET,
+            Self::Put(..) => Self::PUT,
+            Self::Delete(_) => Self::DELETE,
+        };
+        head[0] = op;
+        head[1..Self::OVERHEAD].copy_from_slice(&(self.key().len() as u16).to_le_bytes());
+        head[Self::OVERHEAD..].copy_from_slice(self.key());
+    }
+
+    /// Returns the key in the bytes of a command, and any bytes if that is not valid.
+    #[inline(always)]
+    pub(crate) fn key_in(bytes: &[u8]) -> &[u8] {
+        let Some((&[_, low, high], rest)) = bytes.split_first_chunk() else { return bytes };
+        rest.get(..u16::from_le_bytes([low, high]).into()).unwrap_or(rest)
+    }
+
+    #[inline(always)]
+    fn key(self) -> &'a [u8] {
+        let (Self::Get(key) | Self::Put(key, _) | Self::Delete(key)) = self;
+        key
     }
 }
 

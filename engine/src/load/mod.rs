@@ -7,6 +7,7 @@ mod arrivals;
 pub(crate) mod bank;
 pub mod batch;
 mod commands;
+pub(crate) mod footprint;
 mod kv;
 pub(crate) mod probe;
 pub mod request;

@@ -23,6 +23,7 @@ use crate::replica::rollback::UncommittedTail;
 use crate::replica::session::{Seen, Sessions};
 
 mod admission;
+mod backlog;
 mod forwarding;
 mod members;
 mod memory_log;
@@ -69,8 +70,35 @@ pub struct Node<P, M> {
     snapshots: SnapshotPolicy,
     /// Set when a snapshot was requested.
     wants_snapshot: bool,
+    /// The longest time between two steps of a snapshot or a backlog. The simulator makes it long, so that much happens meanwhile.
+    pub(crate) step_pause_ns: u64,
+    /// The commands that a turn applies before its frames and records leave. The next turn applies the rest, while peers and the
+    /// disk work too.
+    pub(crate) max_commands_before_output: Option<u64>,
     stats: NodeStats,
+    /// The time of the last turn, and the [commands handled](Self::handled) before it.
+    turn_start: (Nanos, u64),
     pub(crate) tail: UncommittedTail,
+}
+
+/// The work of a replica's last turn, which explains a stall.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct TurnWork {
+    pub(crate) began: Nanos,
+    /// Commands that the state machine applied or read.
+    pub(crate) commands: u64,
+    /// True if a snapshot was taken or restored, wholly or in part.
+    pub(crate) has_snapshot: bool,
+}
+
+impl TurnWork {
+    /// Returns the work of two nodes in the later of their last turns.
+    pub(crate) fn plus(self, other: Self) -> Self {
+        if self.began != other.began {
+            return if self.began > other.began { self } else { other };
+        }
+        Self { commands: self.commands + other.commands, has_snapshot: self.has_snapshot || other.has_snapshot, ..self }
+    }
 }
 
 /// When a node's records are durable.
@@ -172,7 +200,10 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             durable: None,
             snapshots: SnapshotPolicy::NEVER,
             wants_snapshot: false,
+            step_pause_ns: 0,
+            max_commands_before_output: None,
             stats: NodeStats::default(),
+            turn_start: (Nanos::ZERO, 0),
             tail: UncommittedTail::default(),
         }
     }
@@ -212,6 +243,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
     pub fn turn(&mut self, now: Nanos) {
         let led_by = self.protocol.leader();
         self.stats.turns += 1;
+        self.turn_start = (now, self.handled());
         let reads_records = self.service.tracer.is_on() || self.memory_log.is_some();
         self.outbox.merges_records = self.storage == Storage::Immediate && !reads_records;
         self.step_inbox(now);
@@ -230,6 +262,9 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             self.step(now, Input::Timeout);
         }
         self.ask_reads(now);
+        if self.has_steps() {
+            self.take_steps(now);
+        }
         // The loop repeats only if the flush made room for a waiting batch, or wrote a record: without a disk, records are
         // durable as soon as they are written.
         loop {
@@ -275,7 +310,8 @@ impl<P: Protocol, M: Machine> Node<P, M> {
 
     /// The latest time for the next turn if nothing arrives.
     pub fn deadline(&self) -> Nanos {
-        self.protocol.deadline()
+        let step = if self.has_steps() { self.turn_start.0 + self.step_pause_ns } else { Nanos::NEVER };
+        self.protocol.deadline().min(step)
     }
 
     /// Frames to send after the last turn. The transport empties the list.
@@ -354,7 +390,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         &mut self.protocol
     }
 
-    /// The state machine, for a wrapper that records its input.
+    /// The state machine, to prepare it, or for a wrapper that records its input.
     pub(crate) fn machine_mut(&mut self) -> &mut M {
         &mut self.service.machine
     }
@@ -362,6 +398,17 @@ impl<P: Protocol, M: Machine> Node<P, M> {
     /// Drops all client sessions: a planted bug, triggered where a clock is available.
     pub(crate) fn forget_sessions(&mut self) {
         self.service.sessions = Sessions::default();
+    }
+
+    pub(crate) fn last_turn(&self) -> TurnWork {
+        let (began, handled) = self.turn_start;
+        let has_snapshot = self.service.last_snapshot_turn == self.stats.turns;
+        TurnWork { began, commands: self.handled() - handled, has_snapshot }
+    }
+
+    /// Returns the number of commands delivered, replayed or read.
+    fn handled(&self) -> u64 {
+        self.stats.commands + self.service.replayed + self.stats.reads
     }
 
     fn step(&mut self, now: Nanos, input: Input<'_>) {
@@ -475,10 +522,27 @@ impl<P: Protocol, M: Machine> Node<P, M> {
     }
 
     fn deliver(&mut self, now: Nanos) {
-        let leads = self.leads();
-        let Self { service, stats, tail, .. } = self;
-        let mut applier = Applier { service, stats, tail, id: self.id, now, leads, is_leaderless: P::LEADERLESS };
-        self.protocol.end_flush(&mut self.outbox, &mut applier);
+        self.service.defers_from = self.defers_from();
+        let ((protocol, outbox), mut applier) = self.applier(now);
+        protocol.end_flush(outbox, &mut applier);
+    }
+
+    fn defers_from(&self) -> u64 {
+        let has_output = || !self.outbox.transmits.is_empty() || !self.outbox.records.is_empty();
+        match self.max_commands_before_output {
+            _ if self.service.backlog.is_some() => 0,
+            // A stale read would be redirected for a slot that waits.
+            Some(max) if has_output() && self.reads.is_empty() => self.stats.commands + max,
+            _ => u64::MAX,
+        }
+    }
+
+    /// Divides the node into the source of deliveries and their receiver.
+    #[inline(always)]
+    fn applier(&mut self, now: Nanos) -> ((&mut P, &mut Outbox), Applier<'_, M>) {
+        let (id, leads) = (self.id, self.leads());
+        let Self { protocol, outbox, service, stats, tail, .. } = self;
+        ((protocol, outbox), Applier { service, stats, tail, id, now, leads, is_leaderless: P::LEADERLESS })
     }
 
     fn answer(&mut self) {

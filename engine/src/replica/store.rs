@@ -12,7 +12,7 @@ use crate::load::batch::{BatchHead, Commands, Writer};
 use crate::load::probe::{LeaderProbe, PING};
 use crate::load::request::Request;
 use crate::replica::machine::{Registers, SplitWrites};
-use crate::replica::node::NodeStats;
+use crate::replica::node::{NodeStats, TurnWork};
 use crate::replica::session::{Seen, Sessions};
 use crate::spec::MachineName;
 
@@ -24,7 +24,7 @@ pub struct Store {
     id: NodeId,
     exchange: DeltaExchange,
     /// `None` for the null machine, whose commands all count as writes.
-    registers: Option<Registers>,
+    pub(crate) registers: Option<Registers>,
     /// Batches that clients sent to this replica. One that is resent to another replica is written again there.
     sessions: Sessions,
     /// Size of the deltas kept for peers at which clients are told "busy".
@@ -34,6 +34,7 @@ pub struct Store {
     buffer: BytesMut,
     merges: Vec<Merge>,
     stats: NodeStats,
+    pub(crate) work: TurnWork,
 }
 
 /// Writes that became visible at a replica.
@@ -61,12 +62,14 @@ impl Store {
             buffer: BytesMut::new(),
             merges: Vec::new(),
             stats: NodeStats::default(),
+            work: TurnWork::default(),
         }
     }
 
     /// Answers clients, merges deltas, and begins a round if one is due.
     pub fn turn(&mut self, now: Nanos) {
         self.stats.turns += 1;
+        self.work = TurnWork { began: now, ..TurnWork::default() };
         self.merges.clear();
         let mut inbox = std::mem::take(&mut self.inbox);
         for frame in inbox.drain(..) {
@@ -195,7 +198,8 @@ impl Store {
 
     fn apply(&mut self, stamp: Option<Stamp>, head: &BatchHead, body: &Payload) -> Bytes {
         let Some(registers) = &mut self.registers else { return Bytes::new() };
-        registers.apply(stamp, Commands::new(head, body), &mut self.buffer);
+        self.work.commands += u64::from(head.commands);
+        registers.apply(stamp, head, body, &mut self.buffer);
         self.buffer.split().freeze()
     }
 

@@ -1,4 +1,4 @@
-//! The stored line of a point with commands: its result, and what only runs with faults or over hosts have.
+//! The stored line of a point with commands: its result, and the parts that only some runs have.
 
 use std::collections::BTreeSet;
 
@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::PointResult;
+use crate::cluster::Stall;
 use crate::host::instructions::Instructions;
 use crate::measure::{BIN_NS, Effect, INTERVAL_NS, Recording, SLICE_NS, Timeline};
 
@@ -24,6 +25,9 @@ pub(crate) struct PointLine<'a> {
     /// Instructions for a command, counted once for all repetitions; absent without `run.instructions`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) instructions: Option<Instructions>,
+    /// Stalls of replicas, by cause; absent without any.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) stalls: Vec<Stall>,
     /// The hosts of the nodes; absent on one machine.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     hosts: Option<HostsLine>,
@@ -60,6 +64,7 @@ impl<'a> PointLine<'a> {
         Self {
             result,
             instructions: None,
+            stalls: Vec::new(),
             effects: timeline.map(|timeline| timeline.effects.clone()).unwrap_or_default(),
             timeline: timeline.map(|timeline| Steps::of(result, timeline)),
             hosts,

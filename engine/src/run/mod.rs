@@ -35,6 +35,7 @@ mod placed;
 mod references;
 mod resume;
 mod settings;
+mod stalls;
 
 #[doc(hidden)]
 pub use crate::progress::NoObserver as Silence;

@@ -15,7 +15,14 @@ pub(super) fn warnings(point: &Point, outcome: &Outcome, result: &PointResult) -
     let has_distances = point.has_links() && point.cluster.protocol.has_leader() && !point.cluster.protocol.is_floor();
     let window = has_distances.then(|| slow_recovery(point, outcome).or_else(|| far_follower(point, outcome)));
     let proposers = more_proposers(point, outcome, result);
-    [short_recheck(point, result), window.flatten(), proposers, resend_limited(point, outcome)].into_iter().flatten()
+    let resend = resend_limited(point, outcome);
+    [short_recheck(point, result), window.flatten(), proposers, resend, idle_cpu(point)].into_iter().flatten()
+}
+
+/// Warns if CPU time tells only how many threads there are.
+fn idle_cpu(point: &Point) -> Option<String> {
+    let is_idle = point.cluster.wait.polls() && point.load.arrival.is_open() && !point.is_virtual();
+    is_idle.then(|| "idle_cpu: cpu includes the polling of idle nodes, unless cluster.wait is \"block\"".into())
 }
 
 /// Warns if transactions usually take longer than a client waits before it completes those of others.

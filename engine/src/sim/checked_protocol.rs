@@ -234,6 +234,10 @@ impl<P: Protocol> Protocol for Tap<P> {
         self.protocol.wants_snapshot()
     }
 
+    fn keep_log_after(&mut self, slot: Option<Slot>) -> bool {
+        self.protocol.keep_log_after(slot)
+    }
+
     fn kept(&self) -> LogSize {
         self.protocol.kept()
     }

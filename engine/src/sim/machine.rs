@@ -1,6 +1,9 @@
 //! State machine of simulated replicas: the map of measured runs, with a record of its input.
 
+use std::task::Poll;
+
 use bytes::BytesMut;
+use quorumbench_protocols::Payload;
 
 use super::checks::{Applied, Given};
 use crate::load::batch::{BatchHead, Commands};
@@ -9,7 +12,7 @@ use crate::replica::machine::{Kv, Machine};
 /// A [`Kv`] that records its input.
 #[derive(Debug, Default)]
 pub(super) struct Watched {
-    kv: Kv,
+    pub(super) kv: Kv,
     /// Input since this was last cleared.
     pub(super) given: Vec<Given>,
 }
@@ -31,5 +34,18 @@ impl Machine for Watched {
     fn restore(&mut self, bytes: &[u8]) -> bool {
         self.given.push(Given::snapshot(bytes));
         self.kv.restore(bytes)
+    }
+
+    fn snapshot_step(&mut self, out: &mut BytesMut) -> Poll<()> {
+        self.kv.snapshot_step(out)
+    }
+
+    fn begin_restore(&mut self, snapshot: &Payload) -> Poll<bool> {
+        self.given.push(Given::snapshot(&snapshot.pieces().concat()));
+        self.kv.begin_restore(snapshot)
+    }
+
+    fn restore_step(&mut self) -> Poll<bool> {
+        self.kv.restore_step()
     }
 }

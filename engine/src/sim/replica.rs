@@ -16,6 +16,8 @@ pub(super) type Machinery<P> = Node<Tap<P>, Watched>;
 pub(super) struct Replica<P> {
     pub(super) config: Config,
     snapshots: SnapshotPolicy,
+    /// True if snapshots and deliveries take several turns, as they do with a large map.
+    has_small_steps: bool,
     /// Absent while the replica is down.
     pub(super) node: Option<Machinery<P>>,
     pub(super) disk: Disk,
@@ -82,6 +84,7 @@ impl<P: CheckedProtocol> Replica<P> {
         let mut replica = Self {
             config,
             snapshots: SnapshotPolicy { slots: scenario.snapshot_slots, ..SnapshotPolicy::NEVER },
+            has_small_steps: root.fork(25).below(3) == 0,
             node: None,
             disk: Disk::new(scenario.disk.clone(), root.fork(200 + id as u64)).with_mutant(scenario.mutant),
             forwards: scenario.forwards,
@@ -128,7 +131,13 @@ impl<P: CheckedProtocol> Replica<P> {
     }
 
     fn run(&mut self, protocol: Tap<P>) {
-        let node = Node::with_storage(self.config.id, protocol, Storage::Deferred).with_snapshots(self.snapshots);
+        let mut node: Node<_, Watched> =
+            Node::with_storage(self.config.id, protocol, Storage::Deferred).with_snapshots(self.snapshots);
+        if self.has_small_steps {
+            node.machine_mut().kv.step_bytes = SMALL_STEP_BYTES;
+            node.max_commands_before_output = Some(1);
+            node.step_pause_ns = self.config.heartbeat.0 / 8;
+        }
         self.node = Some(node.with_forwarding(self.forwards).with_mutant(self.config.mutant));
     }
 
@@ -163,3 +172,6 @@ impl<P: CheckedProtocol> Replica<P> {
         self.view().is_some_and(|view| view.leads)
     }
 }
+
+/// With this, a step of a snapshot visits one or two keys.
+const SMALL_STEP_BYTES: usize = 48;

@@ -267,6 +267,38 @@ fn a_count_of_harm_is_a_sum_so_that_one_repetition_shows() {
 }
 
 #[test]
+fn the_answer_names_the_longest_stall_of_all_repetitions() {
+    let ran = Answered::of_cluster("", &["machine=kv", "rate=100", "duration=200ms", "repetitions=3"]);
+    let answer = ran.after_edit(|number, line| {
+        let ms = [7, 40, 9][number];
+        line["warnings"] = json!([format!("log_stall: writing the log held up replica 1 for {ms} ms; it began at 0.10 s")]);
+        line["stalls"] =
+            json!([{"cause": "log", "longest_ns": ms * 1_000_000, "replica": 1, "at_ns": 0, "commands": 0, "count": 1}]);
+    });
+    assert!(
+        answer.starts_with("Writing the log held up replica 1 for 40 ms (in the worst of 3 repetitions)."),
+        "{answer}"
+    );
+}
+
+#[test]
+fn a_median_is_marked_as_send_lag_only_if_half_of_its_repetitions_are() {
+    for (late, is_marked) in [(1, false), (2, true)] {
+        let ran = Answered::of_cluster("", &["rate=100", "duration=200ms", "repetitions=4"]);
+        ran.after_edit(|number, line| {
+            line["world"] = json!("real");
+            if number < late {
+                line["send_lag_ns"]["p99"] = line["response_ns"]["p99"].clone();
+                line["warnings"] = json!(["generator_limited: it was late"]);
+            }
+        });
+        let said = ran.desk.run(&["run", "--resume", ran.desk.only_run("results").to_str().expect("UTF-8")]);
+        let marks = (said.out.contains(" ? mostly"), said.out.contains("generator_limited: it was late"));
+        assert_eq!(marks, (is_marked, !is_marked), "{}", said.out);
+    }
+}
+
+#[test]
 fn steps_around_a_fault_are_short_enough_to_show_the_outage() {
     let ran = Answered::of_cluster(LEADER_DIES, &[OPEN, "duration=6s"]);
     let charts = ran.page["sections"][1]["figures"][0]["charts"].as_array().expect("charts");

@@ -434,6 +434,11 @@ impl Protocol for MultiPaxos {
         self.replica.wants_snapshot()
     }
 
+    fn keep_log_after(&mut self, slot: Option<Slot>) -> bool {
+        self.replica.snapshots.taking = slot;
+        true
+    }
+
     fn uncommitted(&self) -> Vec<(Slot, Payload)> {
         self.accepted().map(|(slot, accepted)| (slot, accepted.body.clone())).collect()
     }

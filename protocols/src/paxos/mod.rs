@@ -413,6 +413,11 @@ impl Protocol for Paxos {
         self.learner.wants_snapshot()
     }
 
+    fn keep_log_after(&mut self, slot: Option<Slot>) -> bool {
+        self.learner.snapshots.taking = slot;
+        true
+    }
+
     fn uncommitted(&self) -> Vec<(Slot, Payload)> {
         Vec::from_iter(self.accepted().map(|accepted| (self.slot(), accepted.body.clone())))
     }

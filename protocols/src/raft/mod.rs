@@ -437,6 +437,11 @@ impl Protocol for Raft {
         matches!(&self.state, State::Leader(leader) if leader.wants_snapshot(&self.replica))
     }
 
+    fn keep_log_after(&mut self, slot: Option<Slot>) -> bool {
+        self.replica.snapshots.taking = slot;
+        true
+    }
+
     fn uncommitted(&self) -> Vec<(Slot, Payload)> {
         self.log().bodies_after(self.committed())
     }

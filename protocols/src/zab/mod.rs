@@ -364,6 +364,11 @@ impl Protocol for Zab {
         matches!(&self.state, State::Leading(leader) if leader.wants_snapshot(&self.replica))
     }
 
+    fn keep_log_after(&mut self, slot: Option<Slot>) -> bool {
+        self.replica.snapshots.taking = slot;
+        true
+    }
+
     fn uncommitted(&self) -> Vec<(Slot, Payload)> {
         self.log().bodies_after(self.committed())
     }

@@ -1,10 +1,12 @@
 //! The troubles of a run, such as an outage. Each kind is sought in every point, whatever the question, and gets one sentence.
 
+use serde::Deserialize;
 use serde_json::Value as Json;
 
 use super::faults;
 use super::words::{self, at, capitalized, described, label};
 use crate::analysis::points::{Group, Point};
+use crate::cluster::{Stall, StallCause};
 use crate::figures::{Combine, Figure, void};
 use crate::measure::Effect;
 use crate::results::{PointResult, WORLD, code_of, warnings_of};
@@ -26,6 +28,8 @@ enum Source {
     Figure(&'static str, Option<&'static str>),
     /// A warning by its code, and the words before its text.
     Warning(&'static str, &'static str),
+    /// The warning about a stall, which is the worse the longer it was.
+    Stall(StallCause),
     Line(fn(&Json) -> Option<Found>),
     Commands(fn(&PointResult, &[Effect]) -> Option<Found>),
 }
@@ -79,6 +83,10 @@ const TROUBLES: &[Trouble] = &[
     told(Source::Commands(faults::unfinished)),
     told(Source::Commands(lost_leader)),
     told(Source::Warning("lag_grows", "")),
+    told(Source::Stall(StallCause::Machine)),
+    told(Source::Stall(StallCause::Snapshot)),
+    told(Source::Stall(StallCause::SnapshotWrite)),
+    told(Source::Stall(StallCause::Log)),
     spoiler(Source::Warning("replica_behind", ""), "ran without a replica", Spoils::All),
     spoiler(Source::Warning("shared_hosts", ""), "with replicas that share a host", Spoils::UnlessShared),
     spoiler(Source::Warning("local_client", ""), "with a client beside its replica", Spoils::UnlessShared),
@@ -150,8 +158,9 @@ pub(super) fn spoiling(point: &Point, figure: Figure) -> Vec<(&'static str, Spoi
 
 /// Returns true if a point has no trouble that shows in the service of its clients.
 pub(super) fn is_served(point: &Point) -> bool {
-    let is_of_service =
-        |trouble: &&Trouble| !matches!(trouble.source, Source::Warning(..)) && trouble.mark != GENERATOR;
+    let is_of_service = |trouble: &&Trouble| {
+        !matches!(trouble.source, Source::Warning(..) | Source::Stall(_)) && trouble.mark != GENERATOR
+    };
     TROUBLES.iter().filter(is_of_service).all(|trouble| trouble.in_point(point).is_none())
 }
 
@@ -186,6 +195,7 @@ impl Trouble {
             Source::Figure(name, whole) => counted(Figure::known(name), std::slice::from_ref(line), whole),
             Source::Warning(code, head) => warning(line, code)
                 .map(|text| Found { size: None, text: format!("{head}{}", text.split("; ").next().unwrap_or(text)) }),
+            Source::Stall(cause) => stall(line, cause),
             Source::Line(find) => find(line),
             Source::Commands(find) => find(point.results.get(index)?, &point.effects[index]),
         }
@@ -208,6 +218,12 @@ fn counted(figure: Figure, lines: &[Json], whole: Option<&str>) -> Option<Found>
     let whole = whole.map(|place| lines.iter().filter_map(|line| line.pointer(place)?.as_f64()).sum::<f64>());
     let whole = whole.map(|whole| format!(" of {}", thousands(whole))).unwrap_or_default();
     Some(Found { size: Some(size), text: format!("{}: {}{whole}", figure.definition, figure.text(size)) })
+}
+
+fn stall(line: &Json, cause: StallCause) -> Option<Found> {
+    let text = warning(line, cause.code())?.split("; ").next()?.into();
+    let stalls = Vec::<Stall>::deserialize(&line["stalls"]).ok()?;
+    Some(Found { size: stalls.iter().find(|stall| stall.cause == cause).map(|stall| stall.longest_ns as f64), text })
 }
 
 fn no_result(line: &Json) -> Option<Found> {

@@ -9,8 +9,9 @@ use quorumbench_protocols::{Frame, Lsn, Nanos, NodeId, Protocol, Record, Transmi
 use super::orders::{AppliedSlots, ReplicaStatus};
 use super::replica::Replica;
 use crate::check::witness::ReplicaTrace;
+use crate::load::footprint::Footprint;
 use crate::replica::machine::Machine;
-use crate::replica::node::{MemoryLog, Node, NodeStats};
+use crate::replica::node::{MemoryLog, Node, NodeStats, TurnWork};
 
 mod journal;
 
@@ -147,6 +148,10 @@ impl<P: Protocol + Send, M: Machine> Replica for Groups<P, M> {
         NodeStats { malformed: sum.malformed + self.malformed, ..sum }
     }
 
+    fn last_turn(&self) -> TurnWork {
+        self.sum(Node::last_turn, TurnWork::default(), TurnWork::plus)
+    }
+
     /// Returns the sum over all groups.
     fn status(&self) -> ReplicaStatus {
         self.sum(Replica::status, ReplicaStatus::default(), ReplicaStatus::plus)
@@ -171,6 +176,10 @@ impl<P: Protocol + Send, M: Machine> Replica for Groups<P, M> {
 
     fn end_split(&mut self, now: Nanos) {
         self.nodes.iter_mut().for_each(|node| node.end_split(now));
+    }
+
+    fn reserve(&mut self, footprint: Footprint) {
+        self.nodes.iter_mut().for_each(|node| node.reserve(footprint));
     }
 
     fn keep_trace(&mut self) {

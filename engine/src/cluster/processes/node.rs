@@ -74,7 +74,7 @@ fn serve(assignment: Assignment<'_>, outlet: &Outlet, mut inlet: Inlet) -> Resul
         let body = move || {
             let replica = ReplicaWithLog::make(setup, &point, config.run, &incarnations)?;
             outlet.send(&ToConductor::Begins)?;
-            let node = RunningReplica::new(replica, meter, false, setup.id(), shared.clone());
+            let node = RunningReplica::new(&point, replica, meter, false, setup.id(), shared.clone());
             loops::run_replica(node, endpoint, setup.id(), &shared)
         };
         loops::join(loops::spawn(name, setup.core, body))?.node.report()

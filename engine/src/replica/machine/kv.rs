@@ -1,22 +1,28 @@
 //! A key-value map with put, get and delete. Reads can go through the log too.
 
-use std::collections::HashMap;
-use std::hash::{BuildHasherDefault, DefaultHasher};
+use std::collections::VecDeque;
+use std::task::Poll;
 
-use bytes::{BufMut, BytesMut};
+use bytes::{Bytes, BytesMut};
+use quorumbench_protocols::Payload;
 
-use super::Machine;
+use super::table::Table;
+use super::{Machine, lookahead};
 use crate::load::KvCommand;
 use crate::load::batch::{BatchHead, Commands};
 
 /// A map from bytes to bytes. Keys and values are copied: a value of a few bytes must not pin the whole chunk it arrived in.
-#[derive(Debug, Default)]
+///
+/// A snapshot has the entries in the order of their keys: key length, value length, key, value.
+#[derive(Debug)]
 pub struct Kv {
-    map: Map<Box<[u8]>>,
+    table: Table,
+    /// The work in one step of a snapshot, in bytes copied.
+    pub(crate) step_bytes: usize,
+    /// The rest of a snapshot that is being restored: the beginning of an entry, and the pieces after it.
+    partial: Vec<u8>,
+    pieces: VecDeque<Bytes>,
 }
-
-/// A hash map by keys of bytes. Its hash has no random seed, so that the same commands take the same instructions in every run.
-pub(super) type Map<V> = HashMap<Box<[u8]>, V, BuildHasherDefault<DefaultHasher>>;
 
 /// Status of one command. Its result is the status, the value's length and the value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,94 +36,169 @@ pub(super) enum Status {
     Refused = 2,
 }
 
+impl Default for Kv {
+    fn default() -> Self {
+        Self { table: Table::default(), step_bytes: STEP_BYTES, partial: Vec::new(), pieces: VecDeque::new() }
+    }
+}
+
 impl Kv {
     /// Bytes of a result in addition to the value.
     pub const RESULT_OVERHEAD: usize = 5;
 
-    fn get(&self, key: &[u8]) -> (Status, &[u8]) {
-        self.map.get(key).map_or((Status::Absent, &[]), |value| (Status::Found, value))
+    fn clear(&mut self) {
+        *self = Self { step_bytes: self.step_bytes, ..Self::default() };
     }
-}
 
-/// The first eight bytes of a key as an integer that sorts like the key, up to ties.
-fn beginning(key: &[u8]) -> u64 {
-    let mut bytes = [0; 8];
-    let len = key.len().min(bytes.len());
-    bytes[..len].copy_from_slice(&key[..len]);
-    u64::from_be_bytes(bytes)
-}
+    /// Adds the entries at the front of a snapshot's bytes, and returns the rest.
+    fn insert_entries<'a>(table: &mut Table, mut bytes: &'a [u8]) -> &'a [u8] {
+        let mut entries = Vec::new();
+        loop {
+            let next = std::iter::from_fn(|| take_entry(&mut bytes)).take(RESTORED_AT_ONCE);
+            entries.extend(next.map(|(key, value)| (key, table.fetch_slot(key), value)));
+            if entries.is_empty() {
+                return bytes;
+            }
+            for (key, lookup, value) in entries.drain(..) {
+                table.put(key, lookup, &[], value);
+            }
+        }
+    }
 
-pub(super) fn push_result(results: &mut BytesMut, status: Status, value: &[u8]) {
-    results.put_u8(status as u8);
-    results.put_u32_le(value.len() as u32);
-    results.put_slice(value);
+    fn snapshot_bytes(&self) -> usize {
+        ENTRY_OVERHEAD * self.table.len() + self.table.bytes()
+    }
 }
 
 impl Machine for Kv {
-    fn apply(&mut self, _head: &BatchHead, mut commands: Commands<'_>, results: &mut BytesMut) {
-        while let Some(command) = commands.next_command() {
-            let (status, value) = match KvCommand::read(command) {
-                Some(KvCommand::Get(key)) => self.get(key),
+    fn apply(&mut self, head: &BatchHead, commands: Commands<'_>, results: &mut BytesMut) {
+        make_room(results, head);
+        lookahead::for_each(
+            &mut self.table,
+            commands,
+            #[inline(always)]
+            |table, command, lookup| match command {
+                Some(KvCommand::Get(key)) => push_value(results, table.get(key, lookup)),
                 Some(KvCommand::Put(key, value)) => {
-                    if let Some(stored) = self.map.get_mut(key) {
-                        *stored = value.into();
-                    } else {
-                        self.map.insert(key.into(), value.into());
-                    }
-                    (Status::Found, &[][..])
+                    table.put(key, lookup, &[], value);
+                    push_status(results, Status::Found);
                 }
                 Some(KvCommand::Delete(key)) => {
-                    (if self.map.remove(key).is_some() { Status::Found } else { Status::Absent }, &[][..])
+                    push_status(results, if table.remove(key, lookup) { Status::Found } else { Status::Absent });
                 }
-                None => (Status::Refused, &[][..]),
-            };
-            push_result(results, status, value);
-        }
+                None => push_status(results, Status::Refused),
+            },
+        );
     }
 
-    fn read(&self, _head: &BatchHead, mut commands: Commands<'_>, results: &mut BytesMut) {
-        while let Some(command) = commands.next_command() {
-            let (status, value) = match KvCommand::read(command) {
-                Some(KvCommand::Get(key)) => self.get(key),
-                Some(KvCommand::Put(..) | KvCommand::Delete(_)) | None => (Status::Refused, &[][..]),
-            };
-            push_result(results, status, value);
-        }
+    fn read(&self, head: &BatchHead, commands: Commands<'_>, results: &mut BytesMut) {
+        make_room(results, head);
+        lookahead::for_each(&self.table, commands, |table, command, lookup| match command {
+            Some(KvCommand::Get(key)) => push_value(results, table.get(key, lookup)),
+            Some(KvCommand::Put(..) | KvCommand::Delete(_)) | None => push_status(results, Status::Refused),
+        });
     }
 
-    /// Appends the entries in key order: key length, value length, key, value.
     fn snapshot(&self, out: &mut BytesMut) {
-        // Keys are scattered in memory: sorting reads each once, and again only those that begin alike.
-        let mut entries: Vec<_> = self.map.iter().map(|(key, value)| (beginning(key), &**key, &**value)).collect();
-        entries.sort_unstable();
-        out.reserve(entries.iter().map(|(_, key, value)| 8 + key.len() + value.len()).sum());
-        for (_, key, value) in entries {
-            out.put_u32_le(key.len() as u32);
-            out.put_u32_le(value.len() as u32);
-            out.put_slice(key);
-            out.put_slice(value);
-        }
+        out.reserve(self.snapshot_bytes());
+        self.table.visit_sorted(|key, value| push_entry(out, key, value));
     }
 
-    fn restore(&mut self, mut bytes: &[u8]) -> bool {
-        self.map.clear();
-        while let Some((lengths, rest)) = bytes.split_first_chunk::<8>() {
-            let ([key, value], _) = lengths.as_chunks::<4>() else { return false };
-            let length = |bytes: &[u8; 4]| u32::from_le_bytes(*bytes) as usize;
-            let Some((key, rest)) = rest.split_at_checked(length(key)) else { return false };
-            let Some((value, rest)) = rest.split_at_checked(length(value)) else { return false };
-            self.map.insert(key.into(), value.into());
-            bytes = rest;
+    fn restore(&mut self, bytes: &[u8]) -> bool {
+        self.clear();
+        Self::insert_entries(&mut self.table, bytes).is_empty()
+    }
+
+    fn reserve(&mut self, keys: usize, entry_bytes: usize) {
+        self.table.reserve(keys, entry_bytes);
+    }
+
+    fn snapshot_step(&mut self, out: &mut BytesMut) -> Poll<()> {
+        if !self.table.is_taking_snapshot() {
+            out.reserve(self.snapshot_bytes());
         }
-        bytes.is_empty()
+        let is_done = self.table.snapshot_step(self.step_bytes, |key, value| push_entry(out, key, value));
+        if is_done { Poll::Ready(()) } else { Poll::Pending }
+    }
+
+    fn begin_restore(&mut self, snapshot: &Payload) -> Poll<bool> {
+        self.clear();
+        self.pieces.extend(snapshot.pieces().iter().cloned());
+        self.restore_step()
+    }
+
+    fn restore_step(&mut self) -> Poll<bool> {
+        let mut budget = self.step_bytes;
+        while budget > 0
+            && let Some(piece) = self.pieces.front_mut()
+        {
+            let part = piece.split_to(piece.len().min(budget));
+            if piece.is_empty() {
+                self.pieces.pop_front();
+            }
+            budget -= part.len();
+            self.partial.extend_from_slice(&part);
+        }
+        let left = Self::insert_entries(&mut self.table, &self.partial).len();
+        self.partial.drain(..self.partial.len() - left);
+        if self.pieces.is_empty() { Poll::Ready(std::mem::take(&mut self.partial).is_empty()) } else { Poll::Pending }
     }
 }
+
+/// Makes room for the results of a batch without their values. One allocation serves many batches.
+#[inline(always)]
+pub(super) fn make_room(results: &mut BytesMut, head: &BatchHead) {
+    let bytes = head.commands as usize * Kv::RESULT_OVERHEAD;
+    if results.capacity() - results.len() < bytes {
+        results.reserve(bytes.max(MIN_RESULT_BUFFER_BYTES));
+    }
+}
+
+/// Appends a result without a value.
+#[inline(always)]
+pub(super) fn push_status(results: &mut BytesMut, status: Status) {
+    results.extend_from_slice(&[status as u8, 0, 0, 0, 0]);
+}
+
+/// Appends the result of a get.
+#[inline(always)]
+pub(super) fn push_value(results: &mut BytesMut, value: Option<&[u8]>) {
+    let Some(value) = value else { return push_status(results, Status::Absent) };
+    let mut head = [Status::Found as u8; Kv::RESULT_OVERHEAD];
+    head[1..].copy_from_slice(&(value.len() as u32).to_le_bytes());
+    results.extend_from_slice(&head);
+    results.extend_from_slice(value);
+}
+
+fn push_entry(out: &mut BytesMut, key: &[u8], value: &[u8]) {
+    out.extend_from_slice(&(key.len() as u32).to_le_bytes());
+    out.extend_from_slice(&(value.len() as u32).to_le_bytes());
+    out.extend_from_slice(key);
+    out.extend_from_slice(value);
+}
+
+/// Takes a key and its value from the front of a snapshot's bytes; `None` if they are incomplete, or no command can have the key.
+fn take_entry<'a>(bytes: &mut &'a [u8]) -> Option<(&'a [u8], &'a [u8])> {
+    let (key_len, rest) = bytes.split_first_chunk()?;
+    let (value_len, rest) = rest.split_first_chunk()?;
+    let (key, rest) = rest.split_at_checked(u16::try_from(u32::from_le_bytes(*key_len)).ok()?.into())?;
+    let (value, rest) = rest.split_at_checked(u32::from_le_bytes(*value_len) as usize)?;
+    *bytes = rest;
+    Some((key, value))
+}
+
+/// Bytes of an entry in a snapshot, besides its key and value.
+const ENTRY_OVERHEAD: usize = 8;
+const MIN_RESULT_BUFFER_BYTES: usize = 32 << 10;
+/// Entries of a snapshot whose slots are fetched together.
+const RESTORED_AT_ONCE: usize = 32;
+/// A step of this size takes about a millisecond.
+const STEP_BYTES: usize = 512 << 10;
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::load::batch::Writer;
-    use quorumbench_protocols::Payload;
 
     fn batch(commands: &[KvCommand<'_>]) -> (BatchHead, Payload) {
         let mut chunk = BytesMut::new();
@@ -183,11 +264,46 @@ mod tests {
         let mut restored = Kv::default();
         apply(&mut restored, &[KvCommand::Put(b"old", b"gone")]);
         assert!(restored.restore(&bytes));
-        assert_eq!(restored.map, kv.map);
+        assert_eq!(
+            apply(&mut restored, &[KvCommand::Get(b"old"), KvCommand::Get(b"b")]),
+            [(1, vec![]), (0, b"2".to_vec())]
+        );
         let mut again = BytesMut::new();
         restored.snapshot(&mut again);
         assert_eq!(again, bytes, "the same state is the same bytes");
         assert!((1..bytes.len()).filter(|&cut| restored.restore(&bytes[..cut])).count() < 3, "cut between keys only");
+    }
+
+    #[test]
+    fn a_snapshot_in_steps_has_the_bytes_of_its_first_step_and_is_restored_from_any_pieces() {
+        let mut kv = Kv { step_bytes: 20, ..Kv::default() };
+        apply(&mut kv, &[KvCommand::Put(b"b", &[2; 50]), KvCommand::Put(b"a", b"1"), KvCommand::Put(b"c", b"")]);
+        let mut bytes = BytesMut::new();
+        while kv.snapshot_step(&mut bytes).is_pending() {
+            apply(&mut kv, &[KvCommand::Put(b"a", b"9"), KvCommand::Delete(b"b"), KvCommand::Put(b"d", b"4")]);
+        }
+        let expected = [b"\x01\0\0\0\x01\0\0\0a1\x01\0\0\0\x32\0\0\0b", &[2; 50][..], b"\x01\0\0\0\0\0\0\0c"].concat();
+        assert_eq!(bytes, expected);
+        for (piece, len) in [(1, bytes.len()), (7, bytes.len()), (100, bytes.len()), (7, bytes.len() - 1)] {
+            let mut progress = kv.begin_restore(&bytes[..len].chunks(piece).map(Bytes::copy_from_slice).collect());
+            assert!(progress.is_pending());
+            while progress.is_pending() {
+                progress = kv.restore_step();
+            }
+            let mut again = BytesMut::new();
+            kv.snapshot(&mut again);
+            assert_eq!((progress, again == bytes), (Poll::Ready(len == bytes.len()), len == bytes.len()));
+        }
+    }
+
+    #[test]
+    fn a_long_batch_sees_its_own_writes() {
+        let keys: Vec<[u8; 1]> = (0..200).map(|at| [at % 70]).collect();
+        let commands: Vec<_> = keys.iter().flat_map(|key| [KvCommand::Get(key), KvCommand::Put(key, key)]).collect();
+        let results = apply(&mut Kv::default(), &commands);
+        for (at, (key, got)) in keys.iter().zip(results.iter().step_by(2)).enumerate() {
+            assert_eq!(*got, if at < 70 { (1, vec![]) } else { (0, key.to_vec()) });
+        }
     }
 
     #[test]

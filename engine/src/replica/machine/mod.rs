@@ -1,13 +1,18 @@
 //! State machines that the replicated log is applied to.
 
+use std::task::Poll;
+
 use bytes::BytesMut;
+use quorumbench_protocols::Payload;
 
 use crate::load::batch::{BatchHead, Commands};
 
 mod bank;
 mod kv;
+mod lookahead;
 mod null;
 mod registers;
+mod table;
 
 pub use crate::load::KvCommand;
 pub use kv::Kv;
@@ -31,4 +36,25 @@ pub trait Machine: Default + Send + 'static {
     /// undefined.
     #[must_use]
     fn restore(&mut self, bytes: &[u8]) -> bool;
+
+    /// Takes the memory for so many keys, each of which has `entry_bytes` with its value. The state stays the same.
+    fn reserve(&mut self, _keys: usize, _entry_bytes: usize) {}
+
+    /// Takes one short step of a snapshot; batches may be applied before the next. Together the steps append what
+    /// [`snapshot`](Self::snapshot) would have at the first of them. Restoring a snapshot ends the one under way.
+    fn snapshot_step(&mut self, out: &mut BytesMut) -> Poll<()> {
+        self.snapshot(out);
+        Poll::Ready(())
+    }
+
+    /// Takes the first short step of [`restore`](Self::restore). While its result is pending, the caller may only take
+    /// [the next step](Self::restore_step), or begin anew.
+    fn begin_restore(&mut self, snapshot: &Payload) -> Poll<bool> {
+        Poll::Ready(self.restore(&snapshot.pieces().concat()))
+    }
+
+    /// Takes the next step after [`begin_restore`](Self::begin_restore).
+    fn restore_step(&mut self) -> Poll<bool> {
+        Poll::Ready(true)
+    }
 }

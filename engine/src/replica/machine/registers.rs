@@ -3,18 +3,21 @@
 use std::ops::Range;
 
 use bytes::BytesMut;
-use quorumbench_protocols::PeerSet;
 use quorumbench_protocols::crdt::Stamp;
+use quorumbench_protocols::{NodeId, Payload, PeerSet};
+use zerocopy::{FromBytes, Immutable, IntoBytes};
 
-use super::kv::{Map, Status, push_result};
+use super::kv::{Status, make_room, push_status, push_value};
+use super::lookahead;
+use super::table::{Lookup, Table};
 use crate::load::KvCommand;
-use crate::load::batch::Commands;
+use crate::load::batch::{BatchHead, Commands};
 
 /// A last-writer-wins register for each key (Shapiro et al. 2011, section 3.2): the same batches leave the same state in any
-/// order. It is a hash map like [`Kv`](super::Kv), so that a comparison of the two measures replication and not maps.
+/// order. It has the table of [`Kv`](super::Kv), so that a comparison of the two measures replication and not maps.
 #[derive(Debug, Default)]
 pub(crate) struct Registers {
-    map: Map<Register>,
+    table: Table,
     pub(crate) split: Option<SplitWrites>,
 }
 
@@ -35,50 +38,75 @@ impl SplitWrites {
     }
 }
 
-#[derive(Debug)]
-struct Register {
-    stamp: Stamp,
-    /// `None` is the tombstone of a deleted key.
-    value: Option<Box<[u8]>>,
+/// The bytes before a register's value.
+#[derive(Clone, Copy, FromBytes, IntoBytes, Immutable)]
+#[repr(C, packed)]
+struct Header {
+    time: u64,
+    node: u32,
+    /// Zero in the tombstone of a deleted key.
+    has_value: u8,
 }
 
 impl Registers {
+    /// Takes memory like [`Machine::reserve`](super::Machine::reserve).
+    pub(crate) fn reserve(&mut self, keys: usize, entry_bytes: usize) {
+        self.table.reserve(keys, size_of::<Header>() + entry_bytes);
+    }
+
     /// Applies a batch's commands and appends their results. Without a timestamp, writes are refused.
-    pub(crate) fn apply(&mut self, stamp: Option<Stamp>, mut commands: Commands<'_>, results: &mut BytesMut) {
-        while let Some(command) = commands.next_command() {
-            let (status, value) = match (KvCommand::read(command), stamp) {
-                (Some(KvCommand::Get(key)), _) => self.get(key),
+    pub(crate) fn apply(&mut self, stamp: Option<Stamp>, head: &BatchHead, body: &Payload, results: &mut BytesMut) {
+        make_room(results, head);
+        let commands = Commands::new(head, body);
+        lookahead::for_each(
+            &mut self.table,
+            commands,
+            #[inline(always)]
+            |table, command, lookup| match (command, stamp) {
+                (Some(KvCommand::Get(key)), _) => push_value(results, get(table, key, lookup)),
                 (Some(KvCommand::Put(key, value)), Some(stamp)) => {
-                    self.write(key, Register { stamp, value: Some(value.into()) });
-                    (Status::Found, &[][..])
+                    write(table, key, lookup, stamp, Some(value), self.split.as_mut());
+                    push_status(results, Status::Found);
                 }
                 (Some(KvCommand::Delete(key)), Some(stamp)) => {
-                    let (status, _) = self.get(key);
-                    self.write(key, Register { stamp, value: None });
-                    (status, &[][..])
+                    push_status(results, get(table, key, lookup).map_or(Status::Absent, |_| Status::Found));
+                    write(table, key, lookup, stamp, None, self.split.as_mut());
                 }
-                _ => (Status::Refused, &[][..]),
-            };
-            push_result(results, status, value);
+                _ => push_status(results, Status::Refused),
+            },
+        );
+    }
+}
+
+/// Keeps the later write. Equal timestamps are of one batch, whose commands every replica applies in the same order.
+#[inline(always)]
+fn write(
+    table: &mut Table,
+    key: &[u8],
+    lookup: Lookup,
+    stamp: Stamp,
+    value: Option<&[u8]>,
+    split: Option<&mut SplitWrites>,
+) {
+    if let Some((Header { time, node, .. }, _)) = register(table, key, lookup) {
+        let stored = Stamp { time, node: NodeId(node) };
+        if stored > stamp {
+            return;
+        }
+        if let Some(split) = split {
+            split.on_overwrite(stored, stamp);
         }
     }
+    let header = Header { time: stamp.time, node: stamp.node.0, has_value: value.is_some().into() };
+    table.put(key, lookup, header.as_bytes(), value.unwrap_or_default());
+}
 
-    fn get(&self, key: &[u8]) -> (Status, &[u8]) {
-        let value = self.map.get(key).and_then(|register| register.value.as_deref());
-        value.map_or((Status::Absent, &[]), |value| (Status::Found, value))
-    }
+#[inline(always)]
+fn get<'a>(table: &'a Table, key: &[u8], lookup: Lookup) -> Option<&'a [u8]> {
+    register(table, key, lookup).filter(|(header, _)| header.has_value != 0).map(|(_, value)| value)
+}
 
-    /// Keeps the later write. Equal timestamps are of one batch, whose commands every replica applies in the same order.
-    fn write(&mut self, key: &[u8], register: Register) {
-        match self.map.get_mut(key) {
-            Some(stored) if stored.stamp > register.stamp => {}
-            Some(stored) => {
-                if let Some(split) = &mut self.split {
-                    split.on_overwrite(stored.stamp, register.stamp);
-                }
-                *stored = register;
-            }
-            None => drop(self.map.insert(key.into(), register)),
-        }
-    }
+#[inline(always)]
+fn register<'a>(table: &'a Table, key: &[u8], lookup: Lookup) -> Option<(Header, &'a [u8])> {
+    Header::read_from_prefix(table.get(key, lookup)?).ok()
 }

@@ -43,6 +43,10 @@ struct Round {
 const MAX_WAITING: usize = 1 << 17;
 
 impl ReadQueue {
+    pub(super) fn is_empty(&self) -> bool {
+        self.waiting == 0
+    }
+
     /// Queues a batch. Returns `false` if too many are waiting.
     fn push(&mut self, mode: ReadMode, frame: Frame) -> bool {
         if self.waiting >= MAX_WAITING {
@@ -113,7 +117,9 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         for answer in self.outbox.reads.drain(..) {
             self.reads.answer(answer);
         }
-        while let Some((outcome, mut frames)) = self.reads.take_settled(self.service.delivered) {
+        while !self.service.is_restoring()
+            && let Some((outcome, mut frames)) = self.reads.take_settled(self.service.delivered)
+        {
             for frame in frames.drain(..) {
                 self.answer_read(outcome, &frame);
             }

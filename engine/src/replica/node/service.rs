@@ -1,13 +1,15 @@
 //! The side of a replica that faces clients: applies delivered batches at most once, and collects the answers.
 
 use std::collections::VecDeque;
+use std::task::Poll;
 
 use bytes::{Bytes, BytesMut};
 use quorumbench_protocols::mutant::{Mutant, Switch};
-use quorumbench_protocols::{Deliver, DeliveryKind, LogSize, Nanos, NodeId, Payload, Slot};
+use quorumbench_protocols::{Deliver, Delivery, DeliveryKind, LogSize, Nanos, NodeId, Payload, Slot};
 
 use super::NodeStats;
 use super::admission::Admission;
+use super::backlog::{Backlog, split_sessions};
 use super::trace::Tracer;
 use crate::load::batch::{BatchHead, Commands};
 use crate::replica::machine::Machine;
@@ -29,12 +31,30 @@ pub(super) struct Service<M> {
     pub(super) results: BytesMut,
     /// Slots and bytes delivered since the last snapshot.
     pub(super) since: LogSize,
+    /// The last slot that has reached the state machine.
     pub(super) delivered: Slot,
+    pub(super) taking: Option<Taking>,
+    /// A snapshot that is being restored, and slots that wait for the state machine.
+    pub(super) backlog: Option<Box<Backlog>>,
+    /// The count of delivered commands from which the slots of this flush wait for the next turn.
+    pub(super) defers_from: u64,
+    /// The number of the last turn that worked on a snapshot.
+    pub(super) last_snapshot_turn: u64,
+    /// Commands in the slots up to `counted`.
+    pub(super) replayed: u64,
     /// The last slot delivered before a restart. Slots up to it are replayed from the log and not counted again.
     pub(super) counted: Slot,
     pub(super) tracer: Tracer,
     /// The planted bug, if any.
     pub(super) mutant: Switch,
+}
+
+/// A snapshot that is being taken.
+#[derive(Debug)]
+pub(super) struct Taking {
+    pub(super) slot: Slot,
+    /// This buffer belongs to the driver, not to a pool.
+    pub(super) bytes: BytesMut,
 }
 
 /// An "applied" answer to one client, extended while consecutive batches follow.
@@ -47,6 +67,11 @@ pub(super) struct Answer {
 }
 
 impl<M> Service<M> {
+    /// Returns whether the state machine has only a part of a snapshot.
+    pub(super) fn is_restoring(&self) -> bool {
+        self.backlog.as_ref().is_some_and(|backlog| backlog.snapshot.is_some())
+    }
+
     /// Adds an answer, merged with the previous one if it follows directly and neither has results.
     #[inline(always)]
     pub(super) fn push_answer(&mut self, head: &BatchHead, results: Option<Bytes>) {
@@ -76,18 +101,37 @@ pub(super) struct Applier<'a, M> {
 impl<M: Machine> Deliver for Applier<'_, M> {
     #[inline(always)]
     fn deliver(&mut self, slot: Slot, kind: DeliveryKind, body: &Payload) {
-        let before = std::mem::replace(&mut self.service.delivered, slot);
-        self.service.since.slots += 1;
         self.tail.on_delivery(slot, kind, body);
-        match kind {
-            DeliveryKind::Batch => self.apply(slot, body),
-            DeliveryKind::Noop | DeliveryKind::Config => {}
-            DeliveryKind::Snapshot => self.restore(before, body),
+        if kind == DeliveryKind::Snapshot || self.stats.commands >= self.service.defers_from {
+            self.defer(slot, kind, body);
+        } else {
+            self.apply_slot(slot, kind, body);
         }
     }
 }
 
 impl<M: Machine> Applier<'_, M> {
+    /// Takes a delivery that may have to wait for a later turn, as all after it then must.
+    #[cold]
+    #[inline(never)]
+    fn defer(&mut self, slot: Slot, kind: DeliveryKind, body: &Payload) {
+        if kind == DeliveryKind::Snapshot {
+            self.begin_restore(slot, body);
+        } else {
+            self.service.backlog.get_or_insert_default().push(slot, kind, body);
+        }
+        self.service.defers_from = if self.service.backlog.is_some() { 0 } else { u64::MAX };
+    }
+
+    #[inline(always)]
+    fn apply_slot(&mut self, slot: Slot, kind: DeliveryKind, body: &Payload) {
+        self.service.delivered = slot;
+        self.service.since.slots += 1;
+        if kind == DeliveryKind::Batch {
+            self.apply(slot, body);
+        }
+    }
+
     /// Applies a batch at most once, and answers it if its client still waits.
     #[inline(always)]
     fn apply(&mut self, slot: Slot, body: &Payload) {
@@ -100,6 +144,8 @@ impl<M: Machine> Applier<'_, M> {
         if counts {
             self.stats.slots += 1;
             self.stats.commands += u64::from(head.commands);
+        } else {
+            service.replayed += u64::from(head.commands);
         }
         if let Some(admission) = &mut service.admission {
             admission.on_applied(self.now, &head, &mut service.waiting);
@@ -121,21 +167,50 @@ impl<M: Machine> Applier<'_, M> {
         }
     }
 
-    /// Replaces the state by a snapshot of the slot now delivered; `before` is the last slot delivered before it.
+    /// Begins to replace the state by the snapshot of `slot`, which includes all slots that wait.
     ///
     /// # Panics
-    /// Panics if the snapshot cannot be read. A replica that went on would answer from a state that no other replica has.
+    /// If the snapshot cannot be read, now or in a later step. A replica that went on would answer from a state that no other
+    /// replica has.
     #[cold]
-    fn restore(&mut self, before: Slot, body: &Payload) {
+    fn begin_restore(&mut self, slot: Slot, body: &Payload) {
+        let Some((sessions, state)) = split_sessions(body) else { self.fail() };
+        self.service.taking = None;
+        let progress = self.service.machine.begin_restore(&state);
+        let mut backlog = Box::new(Backlog::of_snapshot(slot, sessions));
+        self.on_progress(&mut backlog, progress);
+        self.service.backlog = progress.is_pending().then_some(backlog);
+    }
+
+    /// Takes the next step of the snapshot, or applies slots that have waited.
+    #[inline(never)]
+    pub(super) fn work_off_backlog(&mut self) {
+        let Some(mut backlog) = self.service.backlog.take() else { return };
+        if backlog.snapshot.is_some() {
+            let progress = self.service.machine.restore_step();
+            self.on_progress(&mut backlog, progress);
+        }
+        backlog.take_step().for_each(|Delivery { slot, kind, body }| self.apply_slot(slot, kind, &body));
+        self.service.backlog = (!backlog.is_empty()).then_some(backlog);
+    }
+
+    /// Takes over the snapshot's slot and sessions once the state machine has all of it.
+    fn on_progress(&mut self, backlog: &mut Backlog, progress: Poll<bool>) {
+        self.service.last_snapshot_turn = self.stats.turns;
+        if progress == Poll::Ready(false) {
+            self.fail();
+        }
+        let Some((slot, sessions)) = backlog.snapshot.take_if(|_| progress.is_ready()) else { return };
         let service = &mut *self.service;
-        let bytes = body.pieces().concat();
-        let mut rest = &bytes[..];
-        let sessions = Sessions::decode(&mut rest);
-        assert!(sessions.is_some() && service.machine.restore(rest), "{}: a snapshot that cannot be read", self.id);
-        service.sessions = sessions.unwrap_or_default();
+        service.tracer.on_restored(service.delivered, slot);
+        service.delivered = slot;
+        service.sessions = sessions;
         service.since = LogSize::default();
-        service.tracer.on_restored(before, service.delivered);
         self.stats.restored += 1;
+    }
+
+    fn fail(&self) -> ! {
+        panic!("{}: a snapshot that cannot be read", self.id)
     }
 }
 

@@ -1,10 +1,11 @@
-//! Taking and restoring a node's snapshots.
+//! Takes a node's snapshots. A large one takes a step in each turn, so that the node goes on serving.
 
 use bytes::BytesMut;
 use quorumbench_protocols::mutant::Mutant;
-use quorumbench_protocols::{Input, LogSize, Nanos, Payload, Protocol};
+use quorumbench_protocols::{Input, LogSize, Nanos, Protocol};
 
 use super::Node;
+use super::service::Taking;
 use crate::replica::machine::Machine;
 use crate::replica::session::Sessions;
 use crate::spec::SnapshotBasis;
@@ -31,23 +32,59 @@ impl SnapshotPolicy {
 }
 
 impl<P: Protocol, M: Machine> Node<P, M> {
-    /// Takes a snapshot of the sessions and the state machine, if the policy or the protocol wants one.
+    /// Begins a snapshot of the sessions and the state machine, if the policy or the protocol wants one.
     pub(super) fn snapshot(&mut self, now: Nanos) {
+        // The protocol may have trimmed the slot of a state machine that is behind.
+        if self.service.backlog.is_some() {
+            return;
+        }
         let asked = std::mem::take(&mut self.wants_snapshot) || self.protocol.wants_snapshot();
         // Only a snapshot releases the records in memory.
         let kept = if self.memory_log.is_some() { self.service.since } else { self.protocol.kept() };
-        if !asked && !self.snapshots.is_due(self.service.since, kept) {
-            return;
+        if (asked || self.snapshots.is_due(self.service.since, kept)) && self.service.taking.is_none() {
+            self.begin_snapshot(now);
         }
-        // This buffer belongs to the driver, not to a pool; it grows to about the last snapshot's size.
+    }
+
+    /// Returns whether a snapshot is being taken, or deliveries wait.
+    pub(super) fn has_steps(&self) -> bool {
+        self.service.taking.is_some() || self.service.backlog.is_some()
+    }
+
+    /// Takes the next step of each.
+    #[inline(never)]
+    pub(super) fn take_steps(&mut self, now: Nanos) {
+        if let Some(taking) = self.service.taking.take() {
+            self.continue_snapshot(now, taking);
+        }
+        if self.service.backlog.is_some() {
+            self.applier(now).1.work_off_backlog();
+            // Under load, slots wait again after every flush.
+            self.snapshot(now);
+        }
+    }
+
+    #[cold]
+    fn begin_snapshot(&mut self, now: Nanos) {
         let mut bytes = BytesMut::new();
         let lost = Sessions::default();
         let sessions = if self.service.mutant.is(Mutant::R12b) { &lost } else { &self.service.sessions };
         sessions.encode(&mut bytes);
-        self.service.machine.snapshot(&mut bytes);
         self.service.since = LogSize::default();
+        self.continue_snapshot(now, Taking { slot: self.service.delivered, bytes });
+    }
+
+    /// Takes one step, or all of them if the protocol cannot keep its log meanwhile.
+    fn continue_snapshot(&mut self, now: Nanos, mut taking: Taking) {
+        self.service.last_snapshot_turn = self.stats.turns;
+        while self.service.machine.snapshot_step(&mut taking.bytes).is_pending() {
+            if self.protocol.keep_log_after(Some(taking.slot)) {
+                self.service.taking = Some(taking);
+                return;
+            }
+        }
         self.stats.snapshots += 1;
-        let body = Payload::from(bytes.freeze());
-        self.step(now, Input::Snapshot { slot: self.service.delivered, body: &body });
+        self.step(now, Input::Snapshot { slot: taking.slot, body: &taking.bytes.freeze().into() });
+        self.protocol.keep_log_after(None);
     }
 }

@@ -4,7 +4,7 @@ use super::service::spoiled;
 use super::*;
 use crate::check::witness::{Trace, Violation};
 use crate::load::batch::Writer;
-use crate::replica::machine::Null;
+use crate::replica::machine::{Kv, KvCommand, Null};
 use crate::spec::{MachineName, SnapshotBasis};
 use bytes::{Bytes, BytesMut};
 use quorumbench_protocols::Config;
@@ -211,10 +211,7 @@ fn the_log_is_bounded_whoever_is_gone() {
 
 fn restore(node: &mut Node<Raft, Null>, snapshot: &Payload) {
     let slot = node.delivered();
-    let Node { service, stats, tail, .. } = node;
-    let mut applier =
-        Applier { service, stats, tail, id: NodeId(0), now: Nanos::ZERO, leads: true, is_leaderless: false };
-    applier.deliver(slot, DeliveryKind::Snapshot, snapshot);
+    node.applier(Nanos::ZERO).1.deliver(slot, DeliveryKind::Snapshot, snapshot);
 }
 
 /// R12: sessions are part of the snapshot.
@@ -231,6 +228,82 @@ fn a_batch_is_not_applied_again_after_a_snapshot() {
     other.inbox = vec![submit(3, 0), submit(3, 1)];
     other.turn(other.deadline());
     assert_eq!(other.machine().applied(), 4, "the second only");
+}
+
+/// Submits a put of a key, and takes a turn.
+fn put(node: &mut Node<Raft, Kv>, sequence: u64, key: u64) {
+    let mut chunk = BytesMut::new();
+    let mut writer = Writer::new(&mut chunk, BatchHead::next(3, sequence, 0, sequence.checked_sub(1)));
+    writer.command(|chunk| KvCommand::Put(&key.to_le_bytes(), &sequence.to_le_bytes()).write(chunk));
+    node.inbox.push(Frame { head: Request::Submit.head(NodeId(3)), body: writer.finish().into() });
+    node.turn(node.deadline());
+}
+
+fn state(node: &Node<Raft, Kv>) -> BytesMut {
+    let mut bytes = BytesMut::new();
+    node.service.sessions.encode(&mut bytes);
+    node.machine().snapshot(&mut bytes);
+    bytes
+}
+
+#[test]
+fn a_node_serves_while_it_takes_a_snapshot_and_recovers_from_it() {
+    let config = Config::new(NodeId(0), 1);
+    let mut node = Node::<Raft, Kv>::new(NodeId(0), Raft::new(&config, 1));
+    node.memory_log = Some(MemoryLog::default());
+    node.machine_mut().step_bytes = 1000;
+    while node.protocol.room() == 0 {
+        node.turn(node.deadline());
+    }
+    (0..400).for_each(|key| put(&mut node, key, key));
+    let (slot, expected) = (node.delivered(), state(&node));
+    node.want_snapshot();
+    node.turn(node.deadline());
+    let mut sequence = 400;
+    while node.stats().snapshots == 0 {
+        assert_eq!(node.deadline(), node.last_turn().began, "the next step is due");
+        put(&mut node, sequence, sequence * 7 % 500);
+        sequence += 1;
+        assert_eq!(node.stats().applied, sequence);
+    }
+    assert!(sequence > 420, "{sequence}");
+    let snapshot = node.protocol.snapshot().expect("the log was kept for it");
+    assert_eq!((snapshot.slot, &snapshot.body.pieces().concat()[Members::BYTES..]), (slot, &expected[..]));
+    assert_eq!(node.protocol.kept().slots, 0, "the log is trimmed again");
+
+    let records = node.memory_log.take().expect("it was set").into_durable();
+    let mut recovered = Node::<Raft, Kv>::new(NodeId(0), Raft::recover(&config, 2, &records).expect("its own"));
+    recovered.machine_mut().step_bytes = 1000;
+    while recovered.delivered() < node.delivered() {
+        recovered.turn(recovered.deadline());
+    }
+    assert_eq!((recovered.stats().restored, state(&recovered)), (1, state(&node)));
+}
+
+#[test]
+fn a_follower_acknowledges_before_it_applies_many_commands_and_still_takes_snapshots() {
+    let node = |id| {
+        let mut node = node::<Raft>(id, 8).with_snapshots(SnapshotPolicy { slots: 40, ..SnapshotPolicy::NEVER });
+        node.max_commands_before_output = Some(2);
+        node
+    };
+    let mut nodes: Vec<_> = (0..3).map(node).collect();
+    let (mut now, mut sequence, mut deferrals) = (Nanos(1), 0, 0);
+    while sequence < 400 {
+        if let Some(leader) = nodes.iter_mut().find(|node| node.protocol.room() >= 4) {
+            leader.inbox.extend((sequence..sequence + 4).map(|sequence| submit(9, sequence)));
+            sequence += 4;
+        }
+        exchange(&mut nodes, now);
+        deferrals += nodes.iter().filter(|node| !node.leads() && node.deadline() == now).count();
+        now += 1_000_000;
+    }
+    (0..500).for_each(|ms| exchange(&mut nodes, now + ms * 1_000_000));
+    assert!(deferrals > 100, "{deferrals}");
+    for node in &nodes {
+        assert_eq!(node.machine().applied(), 800);
+        assert!(node.protocol.snapshot().is_some_and(|snapshot| snapshot.slot > Slot(350)));
+    }
 }
 
 #[test]

@@ -264,6 +264,15 @@ impl Wal {
         self.durable == self.last && !self.marks.under_way && !self.lacks_mark()
     }
 
+    /// Returns whether a record is not durable yet.
+    pub(crate) fn has_pending(&self) -> bool {
+        self.durable < self.last
+    }
+
+    pub(crate) fn is_writing_snapshot(&self) -> bool {
+        !self.aside.is_empty()
+    }
+
     /// Counters since the log was opened.
     pub fn stats(&self) -> WalStats {
         WalStats { prepared_bytes: self.segment_thread.written(), ..self.stats }

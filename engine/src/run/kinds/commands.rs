@@ -5,7 +5,7 @@ use serde_json::Value as Json;
 use super::kind::Kind;
 use crate::check::transactions;
 use crate::check::witness::Claim;
-use crate::cluster::{self, Extras, Outcome, Phase};
+use crate::cluster::{self, Extras, Measured, Outcome, Phase, Stall};
 use crate::host;
 use crate::host::instructions::Instructions;
 use crate::results::warnings::warnings;
@@ -15,7 +15,7 @@ use crate::run::finished::{Finished, RunError};
 use crate::run::job::Job;
 use crate::run::placed;
 use crate::run::references::References;
-use crate::run::settings;
+use crate::run::{settings, stalls};
 use crate::spec::{Placement, Point};
 
 pub(super) struct Commands;
@@ -23,9 +23,10 @@ pub(super) struct Commands;
 impl Kind for Commands {
     fn run(&self, mut job: Job<'_>) -> Result<(), RunError> {
         let instructions = count(&mut job)?;
-        let (result, outcome, hosts) = measure(&mut job)?;
+        let (result, outcome, hosts, stalls) = measure(&mut job)?;
         let mut line = PointLine::of(&result, &outcome.recording, hosts);
         line.instructions = instructions;
+        line.stalls = stalls;
         job.dir.append_point(job.finished.count(), &line, job.label, &outcome.recording, outcome.window_closed)?;
         job.observer.finished(&result);
         job.finished.points.push(result);
@@ -61,7 +62,7 @@ fn count(job: &mut Job<'_>) -> Result<Option<Instructions>, RunError> {
 }
 
 /// Runs a fresh cluster under load, and checks the run if the experiment asks for it.
-fn measure(job: &mut Job<'_>) -> Result<(PointResult, Outcome, Option<HostsLine>), RunError> {
+fn measure(job: &mut Job<'_>) -> Result<(PointResult, Outcome, Option<HostsLine>, Vec<Stall>), RunError> {
     let Job { experiment, point, point_run, label, interrupted, ref mut observer, ref mut references, .. } = *job;
     let failed = |source| RunError::of_point(label, source);
     let violated = |breach| RunError::Unsafe { label: label.into(), breach: Box::new(breach) };
@@ -77,7 +78,7 @@ fn measure(job: &mut Job<'_>) -> Result<(PointResult, Outcome, Option<HostsLine>
     let extras = Extras { traced: check, live: observer.live() };
     let progress = &mut |phase| observer.phase(phase);
     let measured = cluster::measure_placed(point, run, point_run.seed, faults, extras, interrupted, progress);
-    let (outcome, trace, hosts) = measured.map_err(failed)?;
+    let Measured { outcome, trace, hosts, stalls } = measured.map_err(failed)?;
     let round_trip = [before, probe()];
     let mut checked_commands = 0;
     if check {
@@ -101,9 +102,10 @@ fn measure(job: &mut Job<'_>) -> Result<(PointResult, Outcome, Option<HostsLine>
     }
     result.warnings.extend(settings::warnings(point, &outcome, &result));
     result.warnings.extend(hosts.iter().flat_map(|hosts| placed::warnings(point, &outcome, hosts, check)));
+    result.warnings.extend(stalls::warnings(&stalls, result.response_ns.p50));
     result.chosen.extend(hosts.iter().flat_map(|hosts| placed::chosen(point, hosts)));
     result.core_round_trip_ns = round_trip;
     references.compare(point, &mut result);
     result.storage = disk.map(|disk| figures::storage(&disk, &outcome));
-    Ok((result, outcome, hosts.map(|hosts| placed::line(point, &hosts))))
+    Ok((result, outcome, hosts.map(|hosts| placed::line(point, &hosts)), stalls))
 }

@@ -118,6 +118,30 @@ fn a_read_waits_for_its_slot() {
 }
 
 #[test]
+fn reads_and_later_slots_wait_while_a_snapshot_is_restored() {
+    let (mut source, mut node) = (node(), node());
+    source.will_deliver(5, &[7; 100]);
+    source.says(1);
+    let mut bytes = BytesMut::new();
+    source.service.sessions.encode(&mut bytes);
+    source.machine().snapshot(&mut bytes);
+    node.machine_mut().step_bytes = 30;
+    node.protocol.deliveries.push(Delivery {
+        slot: Slot(5),
+        kind: DeliveryKind::Snapshot,
+        body: bytes.freeze().into(),
+    });
+    node.will_deliver(6, b"later");
+    node.inbox = vec![read(ReadMode::Stale, 7)];
+    node.will_answer(1, ReadOutcome::At(Slot::ZERO));
+    for now in 1..4 {
+        assert_eq!((node.says(now), node.delivered(), node.deadline()), (vec![], Slot::ZERO, Nanos(now)));
+    }
+    assert_eq!(node.says(4), [served(7, 6, b"later")]);
+    assert_eq!((node.stats().restored, node.deadline()), (1, Nanos::NEVER));
+}
+
+#[test]
 fn reads_that_arrive_together_share_one_request_that_is_never_reused() {
     let mut node = node();
     let (index, stale) = (ReadMode::Index, ReadMode::Stale);

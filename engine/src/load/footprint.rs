@@ -1,0 +1,86 @@
+//! Estimates the keys that a load writes, so that replicas can take their memory before it begins.
+
+use serde::{Deserialize, Serialize};
+
+use crate::spec::{Arrival, Keys, MachineName, Point, Run};
+
+/// The expected contents of a key-value machine.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Footprint {
+    /// Keys in each consensus group.
+    pub(crate) keys: usize,
+    /// Bytes of a key and its value.
+    pub(crate) entry_bytes: usize,
+}
+
+impl Footprint {
+    /// Returns the contents at the end of a run, within a limit on memory; `None` unless the machine is `kv`.
+    pub(crate) fn of(point: &Point, run: Run) -> Option<Self> {
+        let load = &point.load;
+        let rate = match load.arrival {
+            Arrival::Poisson { rate } | Arrival::Constant { rate } => rate,
+            Arrival::Closed { outstanding } => (outstanding as f64 / CLOSED_RESPONSE_S).min(MAX_CLOSED_RATE),
+        };
+        let writes = rate * (1.0 - load.reads) * (run.warmup + run.duration).as_secs_f64();
+        let entry_bytes = size_of::<u64>() + load.payload;
+        let max_keys = MAX_BYTES / point.cluster.replicas / (entry_bytes + BYTES_PER_KEY);
+        let keys = max_keys.min(distinct(load.keys, writes) as usize) / usize::from(point.cluster.groups);
+        (point.cluster.machine == MachineName::Kv).then_some(Self { keys, entry_bytes })
+    }
+}
+
+/// Returns the expected number of different keys in so many draws.
+fn distinct(keys: Keys, draws: f64) -> f64 {
+    let exponent = if let Keys::Zipf { exponent, .. } = keys { exponent } else { 0.0 };
+    let count = keys.count() as f64;
+    // Keys whose ranks differ by less than a hundredth count as equally likely.
+    let firsts = std::iter::successors(Some(1.0), |&first: &f64| Some((1.01 * first).ceil()));
+    let bands = firsts.take_while(|&first| first <= count).map(|first| {
+        let last = count.min((1.01 * first).ceil() - 1.0);
+        (last - first + 1.0, f64::midpoint(first, last).powf(-exponent))
+    });
+    let total: f64 = bands.clone().map(|(keys, weight)| keys * weight).sum();
+    bands.map(|(keys, weight)| -keys * (-draws * weight / total).exp_m1()).sum()
+}
+
+/// Guesses for a closed loop, whose rate is not known beforehand.
+const CLOSED_RESPONSE_S: f64 = 250e-6;
+const MAX_CLOSED_RATE: f64 = 4e6;
+/// The most memory that all replicas take beforehand. A virtual machine can need three seconds to provide it.
+const MAX_BYTES: usize = 1 << 30;
+/// The most memory that a key takes besides its bytes and its value.
+const BYTES_PER_KEY: usize = 48;
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use quorumbench_protocols::Prng;
+
+    use super::super::zipf::Zipf;
+    use super::*;
+    use crate::spec::Spec;
+
+    #[test]
+    fn the_estimate_is_within_three_percent_of_the_keys_drawn() {
+        for (count, exponent) in [(1, 0.0), (10_000, 0.0), (1 << 40, 0.0), (100_000, 0.99), (1 << 40, 1.1)] {
+            let (zipf, mut prng) = (Zipf::new(count, exponent), Prng::new(5));
+            let drawn = (0..20_000).map(|_| zipf.draw(&mut prng)).collect::<BTreeSet<_>>().len();
+            let ratio = distinct(Keys::Zipf { count, exponent }, 20_000.0) / drawn as f64;
+            assert!((0.97..1.03).contains(&ratio), "{count} keys, exponent {exponent}: {ratio}");
+        }
+    }
+
+    #[test]
+    fn only_written_keys_count_and_memory_is_limited() {
+        let keys = |set: &str| {
+            let set: Vec<_> = format!("machine=kv warmup=1s duration=9s {set}").split(' ').map(String::from).collect();
+            let spec = Spec::parse("name = 'x'", "x.toml", &set).expect("a config");
+            Footprint::of(&spec.points()[0], spec.run()).expect("the machine is kv").keys
+        };
+        assert_eq!(keys("rate=1000 keys=uniform:1e9 load.reads=0.5"), 4999);
+        assert_eq!(keys("rate=1000 load.reads=1.0"), 0);
+        assert_eq!(keys("rate=1e6 keys=uniform:1000 groups=4"), 250);
+        assert!(3 * 1000 * keys("arrival=closed outstanding=1024 payload=1000B") < MAX_BYTES);
+    }
+}

@@ -1,0 +1,45 @@
+//! Reads the commands of a key-value store, and fetches the memory of many keys at once.
+
+use std::borrow::Borrow;
+
+use super::table::{Lookup, Table};
+use crate::load::KvCommand;
+use crate::load::batch::Commands;
+
+/// Passes each command of a batch to `apply`, with the lookup of its key. An invalid command is `None`.
+///
+/// Commands go in groups through three loops: one asks for their slots, one for their entries, and one applies them. The
+/// loops are short, so that the processor has many cache misses under way.
+#[inline(always)]
+pub(super) fn for_each<T: Borrow<Table>>(
+    mut table: T,
+    mut commands: Commands<'_>,
+    mut apply: impl FnMut(&mut T, Option<KvCommand<'_>>, Lookup),
+) {
+    let mut group = [(&[][..], Lookup::default()); GROUP_COMMANDS];
+    loop {
+        let mut len = 0;
+        while len < GROUP_COMMANDS
+            && let Some(command) = commands.next_in_piece()
+        {
+            group[len] = (command, fetch_slot(table.borrow(), command));
+            len += 1;
+        }
+        group[..len].iter_mut().for_each(|(_, lookup)| table.borrow().fetch_entry(lookup));
+        for &(command, lookup) in &group[..len] {
+            apply(&mut table, KvCommand::read(command), lookup);
+        }
+        if len < GROUP_COMMANDS {
+            let Some(command) = commands.next_command() else { return };
+            let lookup = fetch_slot(table.borrow(), command);
+            apply(&mut table, KvCommand::read(command), lookup);
+        }
+    }
+}
+
+#[inline(always)]
+fn fetch_slot(table: &Table, command: &[u8]) -> Lookup {
+    table.fetch_slot(KvCommand::key_in(command))
+}
+
+const GROUP_COMMANDS: usize = 64;

@@ -1,0 +1,48 @@
+//! Warnings about stalls of replicas.
+
+use crate::cluster::{Stall, StallCause};
+use crate::text::{thousands, time_text};
+
+/// Returns a warning for each stall that stands out from the median response time.
+pub(super) fn warnings(stalls: &[Stall], p50_ns: u64) -> impl Iterator<Item = String> {
+    stalls.iter().filter(move |stall| stall.longest_ns > 2 * p50_ns).map(text)
+}
+
+fn text(stall: &Stall) -> String {
+    let Stall { cause, replica, count, .. } = *stall;
+    let code = cause.code();
+    let thing = match cause {
+        StallCause::Machine => format!("the state machine, with {} commands,", thousands(stall.commands as f64)),
+        StallCause::Snapshot => "taking or restoring a snapshot".into(),
+        StallCause::SnapshotWrite => "writing a snapshot to the disk".into(),
+        StallCause::Log => "writing the log".into(),
+    };
+    let length = time_text(stall.longest_ns as f64);
+    let longest =
+        if count > 1 { format!(", the longest of {} stalls", thousands(count as f64)) } else { String::new() };
+    format!(
+        "{code}: {thing} held up replica {replica} for {length}; it began at {:.2} s{longest}",
+        stall.at_ns as f64 / 1e9
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stall_is_named_with_its_length_unless_all_commands_take_half_as_long() {
+        let stalls = [Stall {
+            cause: StallCause::Machine,
+            longest_ns: 12_000_000,
+            replica: 2,
+            at_ns: 1_500_000_000,
+            commands: 64,
+            count: 3,
+        }];
+        let expected = "machine_stall: the state machine, with 64 commands, held up replica 2 for 12.0 ms; it began at 1.50 s, \
+                        the longest of 3 stalls";
+        assert_eq!(warnings(&stalls, 100_000).collect::<Vec<_>>(), [expected]);
+        assert_eq!(warnings(&stalls, 6_000_000).count(), 0);
+    }
+}
