@@ -213,7 +213,7 @@ def print_disk(program: Path, turns: int) -> None:
         print(f"| {payload} | {outstanding:,} | {size / 1e3:.0f} | {' | '.join(cells)} |", flush=True)
 
 
-def main(program: str = "target/release/quorumbench", turns: str = "7") -> None:
+def main(program: str = "target/release/quorumbench", turns: str = "5") -> None:
     print_rows(Path(program).resolve(), int(turns))
     print_disk(Path(program).resolve(), int(turns))
 
