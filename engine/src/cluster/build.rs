@@ -158,12 +158,15 @@ fn node<P: Protocol, M: Machine>(point: &Point, id: NodeId, group: u16, storage:
     // In virtual time, and with the other machines, commands take less time than a further turn.
     if point.cluster.machine == MachineName::Kv && !point.is_virtual() {
         node.max_commands_before_output = Some(MAX_COMMANDS_BEFORE_OUTPUT);
+        node.step_pause_ns = STEP_PAUSE_NS;
     }
     node
 }
 
 /// So many commands of a large map take about as long as a turn.
 const MAX_COMMANDS_BEFORE_OUTPUT: u64 = 64;
+/// A follower waits so long before it applies the rest, so that a leader on its core can answer first.
+const STEP_PAUSE_NS: u64 = 30_000;
 
 /// Returns when one group's node takes snapshots. The configured sizes are for a replica, and each group has an equal share.
 fn snapshots(point: &Point, id: NodeId) -> SnapshotPolicy {

@@ -70,7 +70,7 @@ pub struct Node<P, M> {
     snapshots: SnapshotPolicy,
     /// Set when a snapshot was requested.
     wants_snapshot: bool,
-    /// The longest time between two steps of a snapshot or a backlog. The simulator makes it long, so that much happens meanwhile.
+    /// The time from the start of a turn to the next step of a snapshot or a backlog, unless input comes sooner.
     pub(crate) step_pause_ns: u64,
     /// The commands that a turn applies before its frames and records leave. The next turn applies the rest, while peers and the
     /// disk work too.
@@ -310,8 +310,12 @@ impl<P: Protocol, M: Machine> Node<P, M> {
 
     /// The latest time for the next turn if nothing arrives.
     pub fn deadline(&self) -> Nanos {
-        let step = if self.has_steps() { self.turn_start.0 + self.step_pause_ns } else { Nanos::NEVER };
-        self.protocol.deadline().min(step)
+        if !self.has_steps() {
+            return self.protocol.deadline();
+        }
+        // Clients wait for the backlog of a leader.
+        let pause_ns = if self.service.backlog.is_some() && self.leads() { 0 } else { self.step_pause_ns };
+        self.protocol.deadline().min(self.turn_start.0 + pause_ns)
     }
 
     /// Frames to send after the last turn. The transport empties the list.

@@ -3,15 +3,16 @@
 use crate::cluster::{Stall, StallCause};
 use crate::text::{thousands, time_text};
 
-/// Returns a warning for each stall that stands out from the median response time.
+/// Returns a warning for each stall that is long, or stands out from the median response time.
 pub(super) fn warnings(stalls: &[Stall], p50_ns: u64) -> impl Iterator<Item = String> {
-    stalls.iter().filter(move |stall| stall.longest_ns > 2 * p50_ns).map(text)
+    stalls.iter().filter(move |stall| stall.longest_ns > MAX_UNNAMED_NS.min(2 * p50_ns)).map(text)
 }
 
 fn text(stall: &Stall) -> String {
     let Stall { cause, replica, count, .. } = *stall;
     let code = cause.code();
     let thing = match cause {
+        StallCause::Machine if stall.commands == 1 => "the state machine, with one command,".into(),
         StallCause::Machine => format!("the state machine, with {} commands,", thousands(stall.commands as f64)),
         StallCause::Snapshot => "taking or restoring a snapshot".into(),
         StallCause::SnapshotWrite => "writing a snapshot to the disk".into(),
@@ -26,12 +27,15 @@ fn text(stall: &Stall) -> String {
     )
 }
 
+/// The longest stall without a warning. Frequent stalls raise the median itself.
+const MAX_UNNAMED_NS: u64 = 20_000_000;
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn a_stall_is_named_with_its_length_unless_all_commands_take_half_as_long() {
+    fn a_stall_is_named_with_its_length_unless_it_is_short_and_usual() {
         let stalls = [Stall {
             cause: StallCause::Machine,
             longest_ns: 12_000_000,
@@ -44,5 +48,6 @@ mod tests {
                         the longest of 3 stalls";
         assert_eq!(warnings(&stalls, 100_000).collect::<Vec<_>>(), [expected]);
         assert_eq!(warnings(&stalls, 6_000_000).count(), 0);
+        assert_eq!(warnings(&[Stall { longest_ns: 21_000_000, ..stalls[0] }], 100_000_000).count(), 1);
     }
 }

@@ -29,10 +29,10 @@ impl Backlog {
         self.slots.push_back(Delivery { slot, kind, body: body.clone() });
     }
 
-    /// Takes the slots of the next step: none before the snapshot is restored, and then more than have come since the last step,
+    /// Takes the slots of the next step: none before the snapshot is restored, and then twice as many as have come since the last step,
     /// so that the backlog ends under any load.
     pub(super) fn take_step(&mut self) -> impl Iterator<Item = Delivery> {
-        let mut budget = std::mem::take(&mut self.new_bytes) + STEP_BYTES;
+        let mut budget = 2 * std::mem::take(&mut self.new_bytes) + STEP_BYTES;
         std::iter::from_fn(move || {
             let delivery = (budget > 0 && self.snapshot.is_none()).then(|| self.slots.pop_front())??;
             budget = budget.saturating_sub(cost(&delivery.body));

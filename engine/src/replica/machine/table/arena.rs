@@ -44,10 +44,12 @@ pub(super) enum State {
 }
 
 impl Arena {
-    /// Takes memory for so many bytes of entries, and writes to it.
-    pub(super) fn reserve(&mut self, bytes: usize) {
-        for start in (0..bytes).step_by(MAX_CHUNK_BYTES) {
-            let mut chunk = black_box(vec![u8::MAX; MAX_CHUNK_BYTES.min(bytes - start)]);
+    /// Takes memory for so many entries whose key and value have `len` bytes, and writes to it.
+    pub(super) fn reserve(&mut self, entries: usize, len: usize) {
+        let size = size_of_entry(len);
+        let chunk_entries = (MAX_CHUNK_BYTES / size).max(1);
+        for first in (0..entries).step_by(chunk_entries) {
+            let mut chunk = black_box(vec![u8::MAX; size * chunk_entries.min(entries - first)]);
             chunk.clear();
             self.reserved.push(chunk);
         }
@@ -135,6 +137,11 @@ impl Arena {
         }
     }
 
+    #[cfg(test)]
+    pub(super) fn capacity(&self) -> usize {
+        self.chunks.iter().chain(&self.reserved).map(Vec::capacity).sum()
+    }
+
     /// Returns the bytes of all entries, including freed ones.
     #[cfg(test)]
     pub(super) fn size(&self) -> usize {
@@ -160,7 +167,7 @@ impl Arena {
             let capacity = (2 * capacity).clamp(MIN_CHUNK_BYTES, MAX_CHUNK_BYTES);
             // A large entry has a chunk to itself, which wastes nothing.
             let capacity = if size > capacity / 4 { size } else { capacity };
-            let reserved = self.reserved.pop_if(|chunk| size <= chunk.capacity() / 4);
+            let reserved = self.reserved.pop_if(|chunk| size <= chunk.capacity());
             self.chunks.push(reserved.unwrap_or_else(|| Vec::with_capacity(capacity)));
         }
         let chunk = self.chunks.len() - 1;
@@ -221,7 +228,7 @@ fn lengths(header: [u8; HEADER_BYTES]) -> (usize, usize) {
 }
 
 /// Returns the space of an entry whose key and value have `len` bytes. It is rounded up by at most an eighth, so that there are few sizes.
-pub(super) fn size_of_entry(len: usize) -> usize {
+fn size_of_entry(len: usize) -> usize {
     let bytes = HEADER_BYTES + len;
     let step = ALIGNMENT.max(1 << (bytes.ilog2() - 3));
     (bytes + step - 1) & !(step - 1)

@@ -11,7 +11,7 @@ mod arena;
 mod index;
 mod walk;
 
-use arena::{Address, Arena, State, size_of_entry};
+use arena::{Address, Arena, State};
 use index::Index;
 use walk::{MISS_COST, Walk};
 
@@ -62,7 +62,7 @@ impl Table {
     /// Takes the memory for so many keys with their values, so that no page fault delays their writes.
     pub(super) fn reserve(&mut self, keys: usize, entry_bytes: usize) {
         self.index.reserve(keys);
-        self.arena.reserve(keys * size_of_entry(entry_bytes));
+        self.arena.reserve(keys, entry_bytes);
     }
 
     /// Gives a key a value, which is `head` followed by `tail`.

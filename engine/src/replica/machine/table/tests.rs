@@ -101,3 +101,16 @@ fn memory_stays_within_three_times_the_data_and_32_bytes_a_key() {
         }
     }
 }
+
+#[test]
+fn reserved_memory_holds_its_keys_whatever_their_size() {
+    for (keys, value_len) in [(5000_u64, 16), (30, 100_000), (3, 1_000_000), (2, 3_000_000)] {
+        let mut table = Table::default();
+        table.reserve(keys as usize, size_of::<u64>() + value_len);
+        let reserved = table.arena.capacity();
+        let value = vec![7; value_len];
+        (0..keys).for_each(|key| put(&mut table, &key.to_le_bytes(), &value));
+        assert_eq!((table.arena.capacity(), table.arena.size()), (reserved, reserved), "{value_len}");
+        assert!(sorted(&table).iter().all(|(_, found)| *found == value));
+    }
+}
