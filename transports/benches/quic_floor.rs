@@ -1,6 +1,6 @@
 //! The floor of `quic`: the CPU time of quinn, its cipher and the UDP system calls for a Raft command, beside that of TCP.
 //!
-//! One thread carries a closed loop of 1,024 commands of 16 bytes between a client, a leader and two followers. There are
+//! A single thread carries a closed loop of 1,024 commands of 16 bytes between a client, a leader and two followers. There are
 //! no frames and no protocol. The bytes of a hop are one block that stays in the cache, and nobody looks for input in vain.
 //!
 //! The difference of the two figures is what a command must cost more over `quic` than over `uring`.
@@ -33,7 +33,7 @@ const MAX_RECEIVE_BYTES: usize = 64 << 10;
 const ROUNDS: usize = 1000;
 const TURNS: usize = 9;
 
-/// One end of a connection without frames.
+/// An endpoint of a connection without frames.
 trait BareEnd: Sized {
     /// Returns both ends of a new connection.
     fn connect() -> [Self; 2];

@@ -163,9 +163,9 @@ fn node<P: Protocol, M: Machine>(point: &Point, id: NodeId, group: u16, storage:
     node
 }
 
-/// So many commands of a large map take about as long as a turn.
+/// Commands that take about as long in a large map as a further turn.
 const MAX_COMMANDS_BEFORE_OUTPUT: u64 = 64;
-/// A follower waits so long before it applies the rest, so that a leader on its core can answer first.
+/// A follower's pause before it applies the rest, so that a leader on its core can answer first.
 const STEP_PAUSE_NS: u64 = 30_000;
 
 /// Returns when one group's node takes snapshots. The configured sizes are for a replica, and each group has an equal share.

@@ -213,7 +213,7 @@ impl Bank {
         change < 0 && self.balance(account) + i64::from(change) + i64::from(other_change) < 0
     }
 
-    /// Does the work, and returns the balance before each access.
+    /// Applies a part, and returns the balance before each access.
     fn change(&mut self, part: Part) -> [i64; 2] {
         let mut add = |Access { account, change }| self.balances.add(account, change.into());
         [add(part.0), part.1.map_or(0, add)]

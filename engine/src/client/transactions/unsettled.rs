@@ -9,13 +9,13 @@ use quorumbench_protocols::commit::TxnId;
 pub(super) struct Unsettled<T> {
     /// The first transaction in `recent`, or the next if that is empty.
     first: TxnId,
-    /// The client's own from `first` on; `None` for those that are settled. The first is never `None`.
+    /// The client's transactions from `first` on; `None` for those that are settled. The first is never `None`.
     recent: VecDeque<Option<T>>,
     /// The number of values in `recent`.
     occupied: usize,
-    /// The client's own that are so old that they would keep `recent` long and mostly empty.
+    /// The client's transactions that are so old that they would keep `recent` long and mostly empty.
     stragglers: BTreeMap<u64, T>,
-    /// Those of other owners.
+    /// Transactions of other owners.
     foreign: BTreeMap<TxnId, T>,
 }
 

@@ -43,7 +43,7 @@ impl Walk {
         Self { skipped, items: Vec::with_capacity(len), phase, buckets: vec![Bucket { items: 0..len, depth: 0 }] }
     }
 
-    /// Does about as much work as copying `budget` bytes, and deducts it. Returns whether all entries are visited.
+    /// Advances by about the work of copying `budget` bytes, and deducts it. Returns whether all entries are visited.
     pub(super) fn step(&mut self, arena: &Arena, budget: &mut usize, mut visit: impl FnMut(Entry<'_>)) -> bool {
         while *budget > 0 {
             let mut cost = LOOK_COST;
