@@ -282,6 +282,25 @@ fn the_answer_names_the_longest_stall_of_all_repetitions() {
 }
 
 #[test]
+fn a_point_with_a_short_stall_is_not_called_free_of_stalls() {
+    for has_short_stall in [false, true] {
+        let ran = Answered::of_cluster("", &["machine=kv", "rate=[100,200]", "duration=200ms", "repetitions=1"]);
+        let answer = ran.after_edit(|_, line| {
+            let is_long = line["axes"]["rate"].as_f64() == Some(100.0);
+            if is_long {
+                line["warnings"] = json!(["log_stall: writing the log held up replica 1"]);
+            }
+            if is_long || has_short_stall {
+                line["stalls"] =
+                    json!([{"cause": "log", "longest_ns": 6_000_000, "replica": 1, "at_ns": 0, "commands": 0, "count": 1}]);
+            }
+        });
+        assert!(answer.contains("held up replica 1 at rate=100"), "{answer}");
+        assert_eq!(answer.contains("not at rate=200"), !has_short_stall, "{answer}");
+    }
+}
+
+#[test]
 fn a_median_is_marked_as_send_lag_only_if_half_of_its_repetitions_are() {
     for (late, is_marked) in [(1, false), (2, true)] {
         let ran = Answered::of_cluster("", &["rate=100", "duration=200ms", "repetitions=4"]);

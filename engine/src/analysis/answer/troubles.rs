@@ -166,7 +166,14 @@ pub(super) fn is_served(point: &Point) -> bool {
 
 impl Trouble {
     fn is_measured(&self, point: &Point) -> bool {
-        !matches!(self.source, Source::Figure(name, _) if point.estimate(Figure::known(name)).is_none())
+        match self.source {
+            Source::Figure(name, _) => point.estimate(Figure::known(name)).is_some(),
+            // A stall that was too short for a warning is still one.
+            Source::Stall(cause) => {
+                self.in_point(point).is_some() || point.lines.iter().all(|line| stored_stall(line, cause).is_none())
+            }
+            _ => true,
+        }
     }
 
     /// Returns the worst case among a point's repetitions, and words for how many have one.
@@ -222,8 +229,11 @@ fn counted(figure: Figure, lines: &[Json], whole: Option<&str>) -> Option<Found>
 
 fn stall(line: &Json, cause: StallCause) -> Option<Found> {
     let text = warning(line, cause.code())?.split("; ").next()?.into();
-    let stalls = Vec::<Stall>::deserialize(&line["stalls"]).ok()?;
-    Some(Found { size: stalls.iter().find(|stall| stall.cause == cause).map(|stall| stall.longest_ns as f64), text })
+    Some(Found { size: stored_stall(line, cause).map(|stall| stall.longest_ns as f64), text })
+}
+
+fn stored_stall(line: &Json, cause: StallCause) -> Option<Stall> {
+    Vec::<Stall>::deserialize(&line["stalls"]).ok()?.into_iter().find(|stall| stall.cause == cause)
 }
 
 fn no_result(line: &Json) -> Option<Found> {
