@@ -1,8 +1,10 @@
 //! The contract between a protocol and its driver.
 
+use crate::feature::Feature;
 use crate::log::LogSize;
 use crate::mutant::Switch;
 use crate::quorum::Quorums;
+use crate::settings::{SettingError, Settings};
 use crate::wire::{Frame, Head, Lsn, Malformed, Nanos, NodeId, Payload, PeerSet, Recipients, Slot};
 
 /// A distributed protocol as a state machine of one node.
@@ -16,6 +18,19 @@ use crate::wire::{Frame, Head, Lsn, Malformed, Nanos, NodeId, Payload, PeerSet, 
 /// ([`room`](Self::room)) and where clients should go ([`leader`](Self::leader)).
 ///
 /// [`step_frame`](Self::step_frame) and the three methods after it do the same as `step` and `flush` with fewer clones.
+///
+/// # Contract
+///
+/// The simulator names the rule that a protocol breaks.
+///
+/// 1. Time and randomness come only from `now` and `seed`. There are no threads or files.
+/// 2. Slots start at 1 and are delivered once, in order, with the client's bytes unchanged.
+/// 3. An [`Input::Submit`] within [`room`](Self::room) is never dropped before leadership changes.
+/// 4. A message is a [`Head`] with a kind below `0x80` and the node's id and group, and one body in any codec. An invalid one
+///    returns [`Malformed`].
+/// 5. Records are numbered from 1 without a gap. Only output after [`Input::Durable`] may rely on one.
+/// 6. A slot's record has the batch as its body, unless the protocol lists [`Feature::OwnRecords`].
+/// 7. Every [`Input::Read`] is answered, if only with [`ReadOutcome::Refused`].
 pub trait Protocol: Sized {
     /// Every node takes clients' batches at any time, because the protocol has no leader. Each node then delivers and
     /// answers the batches that were submitted to it.
@@ -24,6 +39,9 @@ pub trait Protocol: Sized {
     /// The kind of the record that holds a snapshot; a journal that was cut begins with one. `None` for a protocol that
     /// records no snapshots and never releases records.
     const SNAPSHOT_RECORD: Option<u8>;
+
+    /// The optional parts of the contract that the protocol has.
+    const FEATURES: &'static [Feature] = &[];
 
     /// Creates a node with an empty log. `seed` is its only source of randomness.
     fn new(config: &Config, seed: u64) -> Self;
@@ -37,6 +55,15 @@ pub trait Protocol: Sized {
     /// # Errors
     /// [`Malformed`] for a record that this protocol never wrote. The node must not take part.
     fn recover(config: &Config, seed: u64, records: &[Record]) -> Result<Self, Malformed>;
+
+    /// Takes the values of the protocol's own keys, after [`new`](Self::new) or [`recover`](Self::recover) and before the first
+    /// step.
+    ///
+    /// # Errors
+    /// [`SettingError`] for a value that the protocol cannot work with. The config is then refused before anything runs.
+    fn configure(&mut self, _settings: &Settings) -> Result<(), SettingError> {
+        Ok(())
+    }
 
     /// Takes one input, and leaves the work that several inputs share to [`flush`](Self::flush).
     ///

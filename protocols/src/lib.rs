@@ -68,6 +68,7 @@
 pub mod commit;
 pub mod crdt;
 pub mod deltas;
+mod feature;
 pub mod floors;
 mod follower_reads;
 pub mod gossip;
@@ -85,6 +86,7 @@ pub mod quorum;
 pub mod raft;
 mod reads;
 pub mod reconcile;
+mod settings;
 mod snapshots;
 pub mod swim;
 mod timer;
@@ -93,10 +95,12 @@ pub mod window;
 pub mod wire;
 pub mod zab;
 
+pub use feature::Feature;
 pub use io::{
     Change, Config, Deliver, Delivery, DeliveryKind, Input, Outbox, Protocol, ReadAnswer, ReadMode, ReadOutcome,
     Record, Refusal, Snapshot, Transmit,
 };
 pub use log::LogSize;
 pub use prng::Prng;
+pub use settings::{Setting, SettingError, Settings};
 pub use wire::{Frame, Head, Lsn, Malformed, Nanos, NodeId, Payload, PeerSet, Recipients, Slot};

@@ -35,6 +35,7 @@ use self::leader::Leader;
 use self::message::{ACCEPT, Accept, Decided, Message};
 use self::replica::Replica;
 use self::scout::Scout;
+use crate::feature::Feature;
 use crate::follower_reads::{FollowerReads, IndexRequest};
 use crate::io::{Config, Deliver, DeliveryKind, Input, Outbox, Protocol, Record, Refusal, Snapshot, flush_halves};
 use crate::log::{LogSize, SlotLog};
@@ -319,6 +320,15 @@ impl MultiPaxos {
 
 impl Protocol for MultiPaxos {
     const SNAPSHOT_RECORD: Option<u8> = Some(message::SNAPSHOT);
+    const FEATURES: &'static [Feature] = &[
+        Feature::IndexReads,
+        Feature::LeaseReads,
+        Feature::StaleReads,
+        Feature::FollowerReads,
+        Feature::Transfer,
+        Feature::Observers,
+        Feature::Quorums,
+    ];
 
     fn new(config: &Config, seed: u64) -> Self {
         Self {

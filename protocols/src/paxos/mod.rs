@@ -27,6 +27,7 @@ pub use self::ballot::{Accepted, Ballot};
 use self::learner::Learner;
 use self::message::{Chosen, Message, PROMISED, Promise, Proposal, Refuse, SNAPSHOT};
 use self::proposer::Proposer;
+use crate::feature::Feature;
 use crate::io::{Config, DeliveryKind, Input, Outbox, Protocol, ReadMode, Record, Refusal, Snapshot};
 use crate::journal::Journal;
 use crate::log::{LogSize, SlotLog};
@@ -345,6 +346,7 @@ impl Paxos {
 impl Protocol for Paxos {
     const LEADERLESS: bool = true;
     const SNAPSHOT_RECORD: Option<u8> = Some(SNAPSHOT);
+    const FEATURES: &'static [Feature] = &[Feature::StaleReads];
 
     fn new(config: &Config, seed: u64) -> Self {
         Self {

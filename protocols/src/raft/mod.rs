@@ -30,6 +30,7 @@ use self::leader::Leader;
 use self::membership::Members;
 use self::message::{Append, Chunk, Message, Probe};
 use self::replica::Replica;
+use crate::feature::Feature;
 use crate::follower_reads::{FollowerReads, IndexRequest};
 use crate::io::{Config, Deliver, Input, Outbox, Protocol, Record, Refusal, Snapshot, flush_halves};
 use crate::log::{LogSize, SlotLog};
@@ -313,6 +314,15 @@ impl State {
 
 impl Protocol for Raft {
     const SNAPSHOT_RECORD: Option<u8> = Some(message::SNAPSHOT);
+    const FEATURES: &'static [Feature] = &[
+        Feature::IndexReads,
+        Feature::LeaseReads,
+        Feature::StaleReads,
+        Feature::FollowerReads,
+        Feature::Transfer,
+        Feature::Members,
+        Feature::Observers,
+    ];
 
     fn new(config: &Config, seed: u64) -> Self {
         Self {

@@ -37,6 +37,7 @@ use self::message::Message;
 pub use self::message::Standing;
 use self::replica::Replica;
 pub use self::zxid::Zxid;
+use crate::feature::Feature;
 use crate::io::{
     Config, Deliver, Input, Outbox, Protocol, ReadAnswer, ReadMode, ReadOutcome, Record, Refusal, Snapshot,
     flush_halves,
@@ -259,6 +260,8 @@ impl Leader {
 
 impl Protocol for Zab {
     const SNAPSHOT_RECORD: Option<u8> = Some(message::SNAPSHOT);
+    const FEATURES: &'static [Feature] =
+        &[Feature::IndexReads, Feature::StaleReads, Feature::SyncedReads, Feature::Observers];
 
     fn new(config: &Config, seed: u64) -> Self {
         Self { replica: Replica::new(config, seed), state: State::Looking(Election::new()), reads: Reads::default() }

@@ -1,0 +1,1 @@
+//! Consensus libraries as protocols of quorumbench. Each adapter is behind a feature with the name of its library.

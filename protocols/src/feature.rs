@@ -1,0 +1,20 @@
+//! The optional parts of the contract.
+
+crate::names! {
+    /// An optional part of the contract, which a protocol lists in [`Protocol::FEATURES`](crate::Protocol::FEATURES). A config
+    /// that needs one is refused for a protocol without it, and the simulator uses only those that are listed.
+    #[non_exhaustive]
+    Feature {
+        IndexReads = "index-reads": "the leader answers reads after a majority has confirmed that it leads",
+        LeaseReads = "lease-reads": "the leader answers reads alone while it holds a lease",
+        StaleReads = "stale-reads": "any replica answers reads from its own state",
+        FollowerReads = "follower-reads": "followers answer linearizable reads if the config asks for that",
+        SyncedReads = "synced-reads": "followers always answer linearizable reads, after asking the leader",
+        Transfer = "transfer": "the leader hands its role over on request",
+        Members = "members": "replicas can be added and removed",
+        Observers = "observers": "some replicas may receive everything and never vote",
+        Quorums = "quorums": "the quorums of the two phases need not be majorities",
+        OwnRecords = "own-records": "records have another body than the batch, so no check proves that a quorum stored it",
+        OrderedLinks = "ordered-links": "frames between two nodes may be lost, but must not be reordered or repeated",
+    }
+}
