@@ -62,7 +62,7 @@ impl Journal {
 
     /// Notes that all records up to and with `lsn` are durable.
     pub(crate) fn on_durable(&mut self, lsn: Lsn) {
-        self.durable = self.durable.max(lsn);
+        self.durable = self.durable.max(lsn.min(self.last));
     }
 }
 

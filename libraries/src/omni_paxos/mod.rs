@@ -1,0 +1,285 @@
+//! The adapter of [omnipaxos](https://omnipaxos.com) (Ng, Haridi & Carbone, *Omni-Paxos: Breaking the Barriers of Partial
+//! Connectivity*, `EuroSys` 2023).
+//!
+//! The library takes a write for durable when its storage returns. Here the storage returns at once, and the messages of Sequence
+//! Paxos wait instead, until all records before them are durable. A decided entry is therefore durable on a majority, and is
+//! delivered at once. The election's heartbeats promise nothing, and do not wait.
+
+mod entry;
+mod session;
+mod store;
+
+use std::collections::VecDeque;
+use std::fmt;
+
+use omnipaxos::messages::Message;
+use omnipaxos::messages::sequence_paxos::{PaxosMessage, PaxosMsg};
+use omnipaxos::{ClusterConfig, ServerConfig};
+use postcard::ser_flavors::Size;
+use quorumbench_protocols::{
+    Config, Deliver, Feature, Head, Input, LogSize, Lsn, Malformed, Nanos, NodeId, Outbox, Payload, PeerSet, Protocol,
+    ReadAnswer, ReadMode, ReadOutcome, Record, Refusal, Slot,
+};
+
+use self::entry::Batch;
+use self::session::Session;
+use self::store::{Change, SharedStore, Store};
+use crate::adapter::contiguous;
+use crate::history::flush_halves;
+use crate::links::{Links, library_id, node_id};
+use crate::ticker::{FirstElection, Ticker};
+
+/// A node of omnipaxos. Its messages are the library's, in postcard.
+///
+/// It ticks once a heartbeat, and a round of the election lasts an election timeout.
+pub struct OmniPaxos {
+    paxos: omnipaxos::OmniPaxos<Batch, SharedStore>,
+    store: SharedStore,
+    links: Links,
+    /// By node id.
+    sessions: Vec<Session>,
+    ticker: Ticker,
+    window: usize,
+    /// The batches submitted since the last flush.
+    proposals: Vec<Batch>,
+    /// An empty buffer for the library's messages.
+    outgoing: Vec<Message<Batch>>,
+    /// Messages that wait until a record is durable.
+    held: VecDeque<(Lsn, Message<Batch>)>,
+    /// The batches proposed since the library was last asked to trim.
+    untrimmed: LogSize,
+    /// The size of the log after the last flush, which saves a lock.
+    kept: LogSize,
+}
+
+impl OmniPaxos {
+    /// The library's crate and version.
+    pub const VERSION: &str = "omnipaxos 0.2.4";
+    /// The differences from quorumbench's Raft, for a row of results.
+    pub const DIFFERENCES: &str =
+        "postcard copies each batch at both ends; the leader syncs before it sends; elections take 2 to 3 timeouts";
+    /// The smallest cluster that the library accepts. [`Protocol::new`] panics for a smaller one.
+    pub const MIN_REPLICAS: usize = 2;
+
+    fn start(config: &Config, store: Store, is_new: bool) -> Self {
+        let ticks = config.election_timeout.0.div_ceil(config.heartbeat.0.max(1)).max(1);
+        let nodes = config.voters.iter().map(library_id).collect();
+        let cluster = ClusterConfig { configuration_id: CONFIGURATION, nodes, flexible_quorum: None };
+        let server = ServerConfig {
+            pid: library_id(config.id),
+            election_tick_timeout: ticks,
+            resend_message_tick_timeout: ticks,
+            buffer_size: PeerSet::CAPACITY,
+            leader_priority: (config.first_leader == Some(config.id)).into(),
+            ..ServerConfig::default()
+        };
+        let store = SharedStore::new(store);
+        Self {
+            paxos: cluster.build_for_server(server, store.clone()).expect("omnipaxos needs at least two replicas"),
+            store,
+            links: Links::new(config),
+            sessions: vec![Session::default(); PeerSet::CAPACITY],
+            ticker: Ticker::new(config, (config.election_timeout.0 / ticks).max(1), is_new),
+            window: config.window,
+            proposals: Vec::new(),
+            outgoing: Vec::new(),
+            held: VecDeque::new(),
+            untrimmed: LogSize::default(),
+            kept: LogSize::default(),
+        }
+    }
+
+    fn on_timeout(&mut self, now: Nanos) {
+        if self.ticker.tick(now).is_none() {
+            return;
+        }
+        let has_promised = self.paxos.get_current_leader().is_some();
+        match self.ticker.first_election() {
+            FirstElection::StandAside { .. } if !has_promised => {}
+            FirstElection::Campaign if !has_promised => self.paxos.try_become_leader(),
+            _ => self.paxos.tick(),
+        }
+    }
+
+    fn on_durable(&mut self, now: Nanos, lsn: Lsn, out: &mut Outbox) {
+        self.store.lock().journal.on_durable(lsn);
+        while self.held.front().is_some_and(|(record, _)| *record <= lsn) {
+            let Some((_, message)) = self.held.pop_front() else { break };
+            self.send(now, &message, out);
+        }
+    }
+
+    #[cold]
+    fn take_snapshot(&mut self, slot: Slot, body: &Payload, out: &mut Outbox) {
+        if !self.store.lock().history.take_snapshot(slot, body) {
+            return;
+        }
+        self.paxos.snapshot(Some(slot.0 as usize), true).expect("a delivered slot is decided");
+        let mut store = self.store.lock();
+        store.note(Change::Snapshot);
+        store.record(out);
+    }
+
+    /// Appends the submitted batches. They take the way of forwarded ones, because `append` takes only one at a time.
+    fn propose(&mut self) {
+        if self.proposals.is_empty() {
+            return;
+        }
+        let batches = std::mem::take(&mut self.proposals);
+        if !self.leads() {
+            return;
+        }
+        self.untrimmed.slots += batches.len() as u64;
+        self.untrimmed.bytes += batches.iter().map(|batch| batch.bytes.len() as u64).sum::<u64>();
+        let pid = self.paxos.get_pid();
+        let message = PaxosMessage { from: pid, to: pid, msg: PaxosMsg::ProposalForward(batches) };
+        self.paxos.handle_incoming(Message::SequencePaxos(message));
+        // Trimming costs a message to each follower.
+        if self.untrimmed.slots >= MAX_UNTRIMMED.slots || self.untrimmed.bytes >= MAX_UNTRIMMED.bytes {
+            self.untrimmed = LogSize::default();
+            // A refusal only keeps the entries until the next attempt.
+            self.paxos.trim(None).ok();
+        }
+    }
+
+    fn send(&mut self, now: Nanos, message: &Message<Batch>, out: &mut Outbox) {
+        let len = postcard::serialize_with_flavor(message, Size::default()).expect("any message has a size");
+        let encoded = postcard::to_extend(message, Vec::with_capacity(len)).expect("any message can be encoded");
+        let to = node_id(message.get_receiver());
+        self.links.send(now, to, self.sessions[to.0 as usize].on_send(), encoded.into(), out);
+    }
+
+    fn leads(&self) -> bool {
+        self.paxos.get_current_leader() == Some((self.paxos.get_pid(), true))
+    }
+}
+
+impl Protocol for OmniPaxos {
+    const SNAPSHOT_RECORD: Option<u8> = Some(store::SNAPSHOT);
+    const FEATURES: &'static [Feature] = &[Feature::StaleReads, Feature::OrderedLinks];
+
+    fn new(config: &Config, _seed: u64) -> Self {
+        Self::start(config, Store::new(config), true)
+    }
+
+    fn recover(config: &Config, _seed: u64, records: &[Record]) -> Result<Self, Malformed> {
+        Ok(Self::start(config, Store::recover(config, records)?, false))
+    }
+
+    fn step(&mut self, now: Nanos, input: Input<'_>, out: &mut Outbox) -> Result<(), Malformed> {
+        match input {
+            Input::Frame(frame) => return self.step_frame(now, &frame.head, frame.body.clone(), out),
+            Input::Submit(batch) => return self.step_batch(now, batch.clone(), out),
+            Input::Durable(lsn) => self.on_durable(now, lsn, out),
+            Input::Timeout => self.on_timeout(now),
+            Input::Snapshot { slot, body } => self.take_snapshot(slot, body, out),
+            Input::Read { id, mode: ReadMode::Stale } => {
+                out.reads.push(ReadAnswer { id, outcome: ReadOutcome::At(self.store.lock().history.delivered) });
+            }
+            Input::Read { id, .. } => out.reads.push(ReadAnswer { id, outcome: ReadOutcome::Refused }),
+            Input::Transfer(_) => {}
+            Input::Reconfigure(change) => out.refused.push(Refusal { change, why: "the members are fixed" }),
+        }
+        Ok(())
+    }
+
+    fn step_frame(&mut self, now: Nanos, head: &Head, body: Payload, out: &mut Outbox) -> Result<(), Malformed> {
+        let malformed = |what| Malformed { kind: head.kind, what };
+        let Some((notes, encoded)) = self.links.receive(now, head, body, out)? else { return Ok(()) };
+        let message: Message<Batch> =
+            postcard::from_bytes(&encoded).map_err(|_| malformed("no message of omnipaxos"))?;
+        if (message.get_sender(), message.get_receiver()) != (library_id(head.from), self.paxos.get_pid()) {
+            return Err(malformed("a message that is not from its sender to this node"));
+        }
+        if self.sessions[head.from.0 as usize].on_receive(notes) {
+            self.paxos.reconnected(library_id(head.from));
+        }
+        self.paxos.handle_incoming(message);
+        Ok(())
+    }
+
+    #[inline]
+    fn step_batch(&mut self, _now: Nanos, batch: Payload, _out: &mut Outbox) -> Result<(), Malformed> {
+        if self.room() > 0 {
+            self.proposals.push(Batch { after: Slot::ZERO, bytes: contiguous(batch) });
+        }
+        Ok(())
+    }
+
+    fn flush(&mut self, now: Nanos, out: &mut Outbox) {
+        flush_halves(self, now, out);
+    }
+
+    fn begin_flush(&mut self, now: Nanos, out: &mut Outbox) {
+        self.propose();
+        let journal = {
+            let mut store = self.store.lock();
+            store.record(out);
+            store.journal
+        };
+        let mut outgoing = std::mem::take(&mut self.outgoing);
+        self.paxos.take_outgoing_messages(&mut outgoing);
+        for message in outgoing.drain(..) {
+            if journal.last <= journal.durable || matches!(message, Message::BLE(_)) {
+                self.send(now, &message, out);
+            } else {
+                self.held.push_back((journal.last, message));
+            }
+        }
+        self.outgoing = outgoing;
+    }
+
+    fn end_flush(&mut self, out: &mut Outbox, machine: &mut impl Deliver) {
+        let Store { history, journal, decided, .. } = &mut *self.store.lock();
+        history.deliver(*decided, machine);
+        history.trim(history.snapshot_slot(), journal, out);
+        self.kept = history.log.size();
+    }
+
+    fn connection(&mut self, _now: Nanos, peer: NodeId, up: bool, _out: &mut Outbox) {
+        if self.links.has_peer(peer) && std::mem::replace(&mut self.sessions[peer.0 as usize].is_closed, !up) && up {
+            self.paxos.reconnected(library_id(peer));
+        }
+    }
+
+    fn deadline(&self) -> Nanos {
+        self.ticker.deadline()
+    }
+
+    #[inline]
+    fn room(&self) -> usize {
+        if !self.leads() {
+            return 0;
+        }
+        self.window.saturating_sub(self.paxos.get_accepted_idx() - self.paxos.get_decided_idx() + self.proposals.len())
+    }
+
+    fn leader(&self) -> Option<NodeId> {
+        self.paxos.get_current_leader().filter(|&(_, is_accepting)| is_accepting).map(|(pid, _)| node_id(pid))
+    }
+
+    fn keep_log_after(&mut self, slot: Option<Slot>) -> bool {
+        self.store.lock().history.taking = slot;
+        true
+    }
+
+    fn kept(&self) -> LogSize {
+        self.kept
+    }
+
+    fn uncommitted(&self) -> Vec<(Slot, Payload)> {
+        let store = self.store.lock();
+        store.history.bodies_after(store.decided)
+    }
+}
+
+impl fmt::Debug for OmniPaxos {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("OmniPaxos").field("promise", &self.paxos.get_promise()).finish_non_exhaustive()
+    }
+}
+
+/// The library's number for the cluster's only membership.
+const CONFIGURATION: u32 = 1;
+/// The growth of the log after which its leader trims it.
+const MAX_UNTRIMMED: LogSize = LogSize { slots: 128, bytes: 256 << 10 };
