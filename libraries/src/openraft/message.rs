@@ -9,7 +9,7 @@ use openraft::raft::{
 };
 use openraft::type_config::alias;
 use openraft::{EmptyNode, EntryPayload, LogIdOptionExt};
-use quorumbench_protocols::{Head, Malformed, NodeId};
+use quorumbench_protocols::{Head, Malformed, NodeId, Payload};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -54,6 +54,10 @@ pub(super) fn batch_of(entry: &Entry) -> Option<&Bytes> {
         EntryPayload::Normal(batch) => Some(&batch.0),
         EntryPayload::Blank | EntryPayload::Membership(_) => None,
     }
+}
+
+pub(super) fn payload_of(entry: &Entry) -> Payload {
+    batch_of(entry).cloned().map_or(Payload::EMPTY, Payload::from)
 }
 
 pub(super) fn batch_len(entry: &Entry) -> usize {

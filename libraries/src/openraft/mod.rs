@@ -14,7 +14,7 @@ use openraft::{RaftMetrics, ReadPolicy, SnapshotPolicy};
 use openraft_rt::{AsyncRuntime, WatchReceiver};
 use quorumbench_protocols::{
     Config, Delivery, DeliveryKind, Feature, Head, Input, LogSize, Malformed, Nanos, NodeId, Outbox, Payload, Protocol,
-    ReadAnswer, ReadMode, ReadOutcome, Record, Slot,
+    ReadAnswer, ReadMode, ReadOutcome, Record, Refusal, Slot,
 };
 
 use crate::adapter::{Identity, contiguous};
@@ -28,7 +28,7 @@ mod storage;
 mod store;
 
 use client::Client;
-use message::{Address, Batch, REPLY, REQUEST, Request, Types, Vote, decode};
+use message::{Address, Batch, REPLY, REQUEST, Request, Types, Vote, decode, payload_of};
 use runtime::{Executor, Instant};
 use server::{Raft, Server};
 use shared::Shared;
@@ -142,7 +142,7 @@ impl OpenRaft {
         // openraft drops writes while its leader has no lease. Clients must learn of that, so it counts as not leading.
         let lease_end = match &metrics.last_quorum_acked {
             _ if self.identity.peers.is_empty() => Instant::NEVER,
-            Some(acknowledged) => **acknowledged + (self.lease - 2 * Executor::MAX_LEAD),
+            Some(acknowledged) => **acknowledged + self.lease - 2 * Executor::MAX_LEAD,
             None => now,
         };
         let leads = elected == Some(self.identity.id) && now < lease_end;
@@ -210,12 +210,13 @@ impl Protocol for OpenRaft {
             Input::Timeout => self.flush(now, out),
             Input::Snapshot { slot, body } => self.take_snapshot(slot, body, out),
             Input::Read { id, mode: ReadMode::Stale } => {
-                out.reads.push(ReadAnswer { id, outcome: ReadOutcome::At(Slot::ZERO) });
+                let delivered = Slot(self.shared.lock().store.applied.index);
+                out.reads.push(ReadAnswer { id, outcome: ReadOutcome::At(delivered) });
             }
             Input::Read { id, .. } => self.reads.push(id),
             Input::Transfer(target) => self.transfer(target),
             Input::Reconfigure(change) => {
-                out.refused.push(quorumbench_protocols::Refusal { change, why: "the members are fixed" });
+                out.refused.push(Refusal { change, why: "the members are fixed" });
             }
         }
         Ok(())
@@ -263,6 +264,12 @@ impl Protocol for OpenRaft {
 
     fn kept(&self) -> LogSize {
         self.status.kept
+    }
+
+    fn uncommitted(&self) -> Vec<(Slot, Payload)> {
+        let store = &self.shared.lock().store;
+        let entries = store.entries(store.applied.index + 1..u64::MAX);
+        entries.map(|entry| (Slot(entry.log_id.index), payload_of(entry))).collect()
     }
 }
 

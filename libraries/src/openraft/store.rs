@@ -9,7 +9,7 @@ use openraft::impls::leader_id_adv::LeaderId;
 use openraft::storage::IOFlushed;
 use quorumbench_protocols::{LogSize, Lsn, Malformed, Outbox, Payload, Record};
 
-use super::message::{Batch, Entry, LogId, Types, Vote, batch_len, batch_of};
+use super::message::{Batch, Entry, LogId, Types, Vote, batch_len, batch_of, payload_of};
 use crate::adapter::{Identity, Journal, contiguous};
 
 pub(super) struct Store {
@@ -187,9 +187,9 @@ impl Store {
 }
 
 fn record_entry(journal: &mut Journal, identity: Identity, entry: &Entry, out: &mut Outbox) {
-    let batch = batch_of(entry);
-    let head = identity.head(if batch.is_some() { BATCH } else { BLANK }, words(entry.log_id, Vote::new(0, 0)));
-    journal.record(head, || batch.cloned().map_or(Payload::EMPTY, Payload::from), out);
+    let kind = if batch_of(entry).is_some() { BATCH } else { BLANK };
+    let head = identity.head(kind, words(entry.log_id, Vote::new(0, 0)));
+    journal.record(head, || payload_of(entry), out);
 }
 
 fn words(log_id: LogId, vote: Vote) -> [u64; 6] {

@@ -198,7 +198,7 @@ fn appends_are_sent_without_waiting_until_the_window_is_full() {
     }
     cluster.tick();
     assert_eq!(cluster.replicas[2].node.room(), 0);
-    assert_eq!(cluster.replicas[0].node.kept().slots, 1 + 8);
+    assert_eq!(cluster.replicas[0].node.uncommitted().len(), 8);
     assert!(cluster.replicas.iter().all(|replica| replica.state.is_empty()), "no majority has stored a batch");
     cluster.replicas[0].is_disk_stalled = false;
     cluster.await_all_submitted();
