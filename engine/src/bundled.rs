@@ -120,7 +120,7 @@ macro_rules! bundled {
 }
 
 bundled! {
-    "quickstart" "peak" "compare-protocols" "batch-sweep" "window-sweep" "payload-sweep" "cluster-size" "groups" "head-of-line" "reads" "follower-reads" "forwarding" "transports" "placement" "durability" "failover" "slow-follower" "split-brain" "minority" "client-timeout" "lost-majority" "partial-partition" "lose-a-zone" "rolling-restart" "members" "smoke" "virtual-disk" "wan-three-regions" "wan-five-regions" "wan" "shaped-links" "uneven-links" "lossy-link" "paxos-duel" "atomic-commit" "coordinator-dies" "hot-accounts" "regression" "instructions" "tune-raft" "tune-gossip" "gossip-demers" "gossip-fanout" "gossip-real" "gossip-far" "gossip-scale" "gossip-loss-churn" "gossip-latency" "gossip-broadcast-trees" "gossip-newcomers" "swim" "swim-false-alarms" "swim-real" "gossip-digests" "gossip-deletion" "crdt" "replicas-that-merge"
+    "quickstart" "peak" "compare-protocols" "libraries" "batch-sweep" "window-sweep" "payload-sweep" "cluster-size" "groups" "head-of-line" "reads" "follower-reads" "forwarding" "transports" "placement" "durability" "failover" "slow-follower" "split-brain" "minority" "client-timeout" "lost-majority" "partial-partition" "lose-a-zone" "rolling-restart" "members" "smoke" "virtual-disk" "wan-three-regions" "wan-five-regions" "wan" "shaped-links" "uneven-links" "lossy-link" "paxos-duel" "atomic-commit" "coordinator-dies" "hot-accounts" "regression" "instructions" "tune-raft" "tune-gossip" "gossip-demers" "gossip-fanout" "gossip-real" "gossip-far" "gossip-scale" "gossip-loss-churn" "gossip-latency" "gossip-broadcast-trees" "gossip-newcomers" "swim" "swim-false-alarms" "swim-real" "gossip-digests" "gossip-deletion" "crdt" "replicas-that-merge"
 }
 
 /// Returns the text that `quorumbench list` prints.
@@ -137,10 +137,10 @@ pub fn list() -> String {
     let is_floor = |protocol: &&ProtocolName| protocol.is_floor();
     let of =
         |protocols: Vec<&ProtocolName>| protocols.iter().map(|each| (each.name(), each.purpose())).collect::<Vec<_>>();
-    section("Protocols (cluster.protocol)", &of(ProtocolName::ALL.iter().filter(|each| !is_floor(each)).collect()));
+    section("Protocols (cluster.protocol)", &of(ProtocolName::all().iter().filter(|each| !is_floor(each)).collect()));
     section(
         "Floors, which are no protocols (cluster.protocol)",
-        &of(ProtocolName::ALL.iter().filter(is_floor).collect()),
+        &of(ProtocolName::all().iter().filter(is_floor).collect()),
     );
     let transports: Vec<_> = TRANSPORTS.iter().map(|each| (each.name, each.purpose)).collect();
     section("Transports (cluster.transport)", &transports);

@@ -22,6 +22,7 @@ use crate::run::hosts::examine;
 use crate::schema::SchemaArgs;
 use crate::sim::cli::SimArgs;
 use crate::text::console::{Failure, exit, fail, note, print, shown, typed};
+use crate::text::program;
 use crate::text::terminal::{width, wrap};
 use crate::tune::cli::TuneArgs;
 
@@ -92,7 +93,11 @@ enum Command {
 impl Cli {
     /// Parses the command line. Prints help, fitted to the terminal, or an error, and exits if the arguments ask for it.
     pub fn read() -> Self {
-        let matches = laid_out(Self::command(), width()).try_get_matches();
+        let mut command = Self::command();
+        if let Some((name, version)) = program::guest() {
+            command = command.name(name).version(version);
+        }
+        let matches = laid_out(command, width()).try_get_matches();
         matches.and_then(|matches| Self::from_arg_matches(&matches)).unwrap_or_else(|error| refuse(&error))
     }
 
@@ -108,7 +113,7 @@ impl Cli {
             Command::Report(arguments) => arguments.execute(),
             Command::Schema(arguments) => Ok(print(&arguments.text())),
             Command::Doctor(arguments) => examine(&arguments),
-            Command::List { config: None } => Ok(print_list(&bundled::list())),
+            Command::List { config: None } => Ok(print_list(&program::renamed(&bundled::list()))),
             Command::List { config: Some(name) } if name.as_os_str() == "figures" => Ok(print_list(&figures::list())),
             Command::List { config: Some(path) } => bundled::text(&path).map(print).map_err(Failure::usage),
             Command::Sim(arguments) => return arguments.execute(),
@@ -139,7 +144,7 @@ fn print_list(list: &str) -> u8 {
 
 /// Wraps the help of a command and its subcommands at `width` columns.
 fn laid_out(command: clap::Command, width: usize) -> clap::Command {
-    let notes = command.get_after_help().map(|text| paragraphs(&text.to_string()));
+    let notes = command.get_after_help().map(|text| paragraphs(&program::renamed(&text.to_string())));
     let command = command.term_width(width).mut_subcommands(|command| laid_out(command, width));
     match notes {
         Some(notes) => command.after_help(notes),

@@ -26,6 +26,10 @@
 //! | [`analysis`] | interpretation of results: answer, tables, report, comparison, history, exports |
 //! | [`run`] | an experiment: every point in a fair order, each stored at once |
 //! | [`tune`] | a search over settings |
+//! | `families` | the built-in protocols, a folder for each family |
+//!
+//! The exception is `registry`, from which every folder reads the protocols of the families, and those that a [`Program`]
+//! adds.
 //!
 //! The path of a command:
 //!
@@ -100,8 +104,19 @@ pub mod analysis;
 pub mod run;
 pub mod tune;
 
+mod families;
+mod registry;
+mod released;
+
 pub mod cli;
+mod program;
 pub mod schema;
+
+/// The allocator that the built-in protocols are measured with. A [`Program`] makes it the global one.
+pub use mimalloc::MiMalloc as Allocator;
+pub use program::Program;
+/// The contract that a protocol implements, and the built-in protocols.
+pub use quorumbench_protocols as protocols;
 
 // Former paths of these modules, for programs that still use them.
 pub use analysis::{compare, export, history, report, summary};

@@ -2,14 +2,13 @@
 
 use std::process::ExitCode;
 
-use quorumbench::cli::Cli;
-use quorumbench::host;
+use quorumbench::{Allocator, Program, host};
 
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: Allocator = Allocator;
 
 fn main() -> ExitCode {
     // Set in this small binary, because every commit rebuilds the crate that names it.
     host::set_commit(quorumbench_commit::commit!());
-    Cli::read().execute()
+    Program::new(env!("CARGO_PKG_NAME"), env!("CARGO_PKG_VERSION")).run()
 }

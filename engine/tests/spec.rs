@@ -301,7 +301,7 @@ fn keys_of_one_name_are_told_apart_by_their_section() {
 
 #[test]
 fn resolved_has_every_key_and_to_toml_reads_back() {
-    let text = "name = 'all'\n[cluster]\nmachine = 'kv'\nbind = '::1'\nbase_port = 9000\n[batch]\nlinger = ['0s', '50µs']
+    let text = "name = 'all'\n[cluster]\nprotocol = ['raft', 'raft-rs']\nmachine = 'kv'\nbind = '::1'\nbase_port = 9000\n[batch]\nlinger = ['0s', '50µs']
         [load]\nreads = [0.25, 1]\nkeys = ['zipf:1_000_000:0.99', 'uniform:1500']\n[transport]\nzero_copy_threshold = '16KiB'";
     let spec = spec(text, &["run.seed=9223372036854775807"]);
     let resolved = spec.resolved();
@@ -385,6 +385,7 @@ fn bundled_configs_are_valid_and_ask_a_question() {
         ("head-of-line", 9, 432_000),
         ("hot-accounts", 12, 52_800),
         ("instructions", 6, 660),
+        ("libraries", 16, 240_000),
         ("lose-a-zone", 8, 408_000),
         ("lossy-link", 24, 624_000),
         ("lost-majority", 3, 63_600),

@@ -86,7 +86,7 @@ fn every_bundled_config_asks_a_question_first() {
 }
 
 /// The folders and files of `engine/src`, lowest layer first. `lib.rs` describes each of them.
-const ROOMS: [&str; 26] = [
+const ROOMS: [&str; 28] = [
     "text",
     "figures",
     "spec",
@@ -110,10 +110,15 @@ const ROOMS: [&str; 26] = [
     "analysis",
     "run",
     "tune",
+    "families",
     "schema",
     "cli",
+    "program",
     "lib",
 ];
+
+/// The two places that every folder may import, and that alone may import `families`.
+const SHARED: [&str; 2] = ["registry", "released"];
 
 #[test]
 fn each_folder_imports_only_from_those_below() {
@@ -124,6 +129,9 @@ fn each_folder_imports_only_from_those_below() {
             continue;
         };
         let room = inside.split('/').next().unwrap_or_default().trim_end_matches(".rs");
+        if SHARED.contains(&room) {
+            continue;
+        }
         let own = place(room).unwrap_or_else(|| panic!("{path}: `{room}` has no place yet: add it to ROOMS"));
         // Tests may import from higher layers.
         let text = if inside.ends_with("tests.rs") {
@@ -133,6 +141,10 @@ fn each_folder_imports_only_from_those_below() {
         };
         for import in text.lines().map(code_of).flat_map(|line| line.split("crate::").skip(1)) {
             let name = import.split(|c: char| !c.is_alphanumeric() && c != '_').next().unwrap_or_default();
+            if SHARED.contains(&name) {
+                continue;
+            }
+            assert!(name != "families" || room == name, "{path} imports `crate::families`: ask the registry");
             let other =
                 place(name).unwrap_or_else(|| panic!("{path}: `crate::{name}` is no folder: import from its own"));
             assert!(other <= own, "{path} imports `crate::{name}`, which is above `{room}`: see ROOMS for the order");
@@ -208,7 +220,8 @@ fn no_circle_of_imports_has_more_than_five_files() {
             continue;
         };
         let module = format!("crate{}", inside.replace("/mod.rs", "").replace("/lib.rs", "").replace(".rs", ""));
-        modules.insert(module.clone(), imports(&text));
+        let is_shared = SHARED.iter().any(|name| inside[1..].starts_with(name));
+        modules.insert(module.clone(), if is_shared { Vec::new() } else { imports(&text) });
         files.insert(module, path);
     }
     let mut reached: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();

@@ -14,7 +14,9 @@ crate::names! {
         Members = "members": "replicas can be added and removed",
         Observers = "observers": "some replicas may receive everything and never vote",
         Quorums = "quorums": "the quorums of the two phases need not be majorities",
+        PartialLinks = "partial-links": "a majority serves while another node can only send, only receive, or reach only one peer",
         OwnRecords = "own-records": "records have another body than the batch, so no check proves that a quorum stored it",
+        NeedsPeers = "needs-peers": "a cluster must have at least two voters",
         OrderedLinks = "ordered-links": "frames between two nodes may be lost, but must not be reordered or repeated",
     }
 }

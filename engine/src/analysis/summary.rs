@@ -3,6 +3,7 @@
 use super::points::{BadLine, Point, groups};
 use crate::figures::{COMMANDS, Figure};
 use crate::results::StoredRun;
+use crate::text::terminal::wrap;
 
 mod doubts;
 mod tables;
@@ -41,6 +42,17 @@ impl Summary {
             }
             summary.tables.extend(tables);
         }
+        if let Some(last) = summary.tables.last_mut() {
+            last.extend(guests(run).map(|line| wrap(&line, width, "   ") + "\n"));
+        }
         Ok(summary)
     }
+}
+
+/// Returns a line for each library of a run: its version, and how its rows differ from the others.
+fn guests(run: &StoredRun) -> impl Iterator<Item = String> {
+    let guests = run.manifest["protocols"].as_object().into_iter().flatten();
+    guests.filter_map(|(name, about)| {
+        Some(format!(" {name} is {}: {}", about["version"].as_str()?, about["differences"].as_str()?))
+    })
 }

@@ -1,14 +1,8 @@
-//! The one place that names the protocols: it builds a point's replicas.
-#![expect(clippy::disallowed_types, reason = "this is that place")]
+//! Builds a point's replicas, with the functions on its protocol's card.
 
 use std::io;
 
-use quorumbench_protocols::floors::{Echo, Star};
-use quorumbench_protocols::multipaxos::MultiPaxos;
-use quorumbench_protocols::paxos::Paxos;
-use quorumbench_protocols::raft::Raft;
-use quorumbench_protocols::zab::Zab;
-use quorumbench_protocols::{Config, Malformed, Nanos, NodeId, Prng, Protocol, Record};
+use quorumbench_protocols::{Config, Malformed, Nanos, NodeId, Prng, Protocol, Record, SettingError};
 use serde::{Deserialize, Serialize};
 
 use super::groups::{self, Groups};
@@ -18,7 +12,41 @@ use super::replica::{MeasuredStore, Replica};
 use super::setup::NodeSetup;
 use crate::replica::machine::{Bank, Kv, Machine, Null};
 use crate::replica::node::{MemoryLog, Node, SnapshotPolicy, Storage};
-use crate::spec::{EntryName, MachineName, Point, ProtocolName};
+use crate::spec::{EntryName, MachineName, Point};
+
+/// The functions that build replicas of one protocol.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Builder {
+    build: fn(&Point, NodeId, u64, Storage) -> Box<dyn Replica>,
+    restart: fn(&Point, NodeId, u64, Storage, Vec<MemoryLog>) -> Recovered,
+    recover: fn(&Point, NodeId, u64, Vec<Record>) -> Recovered,
+    try_settings: fn(&Point) -> Result<(), SettingError>,
+    snapshot_record: Option<u8>,
+}
+
+/// A replica that was rebuilt from its records, unless its protocol never wrote one of them.
+type Recovered = Result<Box<dyn Replica>, Malformed>;
+
+impl Builder {
+    pub(crate) const fn of<P: Protocol + Send + 'static>() -> Self {
+        Self {
+            build: build_as::<P>,
+            restart: restart_as::<P>,
+            recover: recover_as::<P>,
+            try_settings: |point| P::new(&config(point, NodeId(0), 0), 1).configure(&point.settings),
+            snapshot_record: P::SNAPSHOT_RECORD,
+        }
+    }
+
+    /// Gives the point's settings to a node that is then dropped.
+    pub(crate) fn try_settings(self, point: &Point) -> Result<(), SettingError> {
+        (self.try_settings)(point)
+    }
+
+    fn at(point: &Point) -> Self {
+        point.cluster.protocol.card().builder.expect("only a protocol with replicas of a log gets here")
+    }
+}
 
 /// Builds replica `id` of `point`'s cluster, with an empty log. With [`Storage::Deferred`], the caller writes its records to
 /// disk.
@@ -26,13 +54,17 @@ pub(super) fn build(point: &Point, id: NodeId, seed: u64, storage: Storage) -> B
     if let Some(propagation) = point.cluster.protocol.propagation() {
         return Box::new(MeasuredStore::new(point, &config(point, id, 0), propagation, seed));
     }
-    by_name!(point.cluster.protocol, P => by_machine!(point.cluster.machine, M => {
+    (Builder::at(point).build)(point, id, seed, storage)
+}
+
+fn build_as<P: Protocol + Send + 'static>(point: &Point, id: NodeId, seed: u64, storage: Storage) -> Box<dyn Replica> {
+    by_machine!(point.cluster.machine, M => {
         let make = |group| {
             let protocol = P::new(&config(point, id, group), seed_of(point, seed, group));
             node::<P, M>(point, id, group, storage, protocol)
         };
         replica_of(point, id, point.groups_of(id).into_iter().map(make).collect())
-    }))
+    })
 }
 
 /// Builds the next incarnation of a replica from the durable records in the memory of the `last` one. It has forgotten its
@@ -51,7 +83,19 @@ pub(super) fn restart_from_memory(
     }
     incarnations.add(Some(&last.applied_slots()));
     let seed = Prng::new(seed).fork(incarnations.count).next_u64();
-    let mut replica = by_name!(point.cluster.protocol, P => by_machine!(point.cluster.machine, M => {
+    let mut replica = (Builder::at(point).restart)(point, id, seed, storage, logs).map_err(foreign_log)?;
+    incarnations.reached.iter().for_each(|reached| replica.count_from(reached));
+    Ok(Some(replica))
+}
+
+fn restart_as<P: Protocol + Send + 'static>(
+    point: &Point,
+    id: NodeId,
+    seed: u64,
+    storage: Storage,
+    logs: Vec<MemoryLog>,
+) -> Recovered {
+    by_machine!(point.cluster.machine, M => {
         let make = |(group, log): (u16, MemoryLog)| {
             let records = log.into_durable();
             let protocol = P::recover(&config(point, id, group), seed_of(point, seed, group), &records)?;
@@ -60,10 +104,8 @@ pub(super) fn restart_from_memory(
             Ok(node)
         };
         let nodes = point.groups_of(id).into_iter().zip(logs).map(make).collect::<Result<_, Malformed>>();
-        replica_of(point, id, nodes.map_err(foreign_log)?)
-    }));
-    incarnations.reached.iter().for_each(|reached| replica.count_from(reached));
-    Ok(Some(replica))
+        Ok(replica_of(point, id, nodes?))
+    })
 }
 
 /// Makes a new replica keep its records in memory, so that it can restart.
@@ -89,11 +131,8 @@ fn foreign_log(why: Malformed) -> io::Error {
 }
 
 /// Rebuilds a replica from the records of its log. The caller continues that log.
-///
-/// # Errors
-/// [`Malformed`] for a record that the protocol never wrote.
-fn recover(point: &Point, id: NodeId, seed: u64, records: Vec<Record>) -> Result<Box<dyn Replica>, Malformed> {
-    by_name!(point.cluster.protocol, P => by_machine!(point.cluster.machine, M => {
+fn recover_as<P: Protocol + Send + 'static>(point: &Point, id: NodeId, seed: u64, records: Vec<Record>) -> Recovered {
+    by_machine!(point.cluster.machine, M => {
         let make = |group, records: &[Record]| {
             let protocol = P::recover(&config(point, id, group), seed_of(point, seed, group), records)?;
             Ok(node::<P, M>(point, id, group, Storage::Deferred, protocol))
@@ -106,33 +145,13 @@ fn recover(point: &Point, id: NodeId, seed: u64, records: Vec<Record>) -> Result
         let nodes = held.iter().zip(&split.records).map(|(&group, records)| make(group, records));
         let nodes = nodes.collect::<Result<Vec<_>, Malformed>>()?;
         Ok(Box::new(Groups::recovered(nodes, &split).numbered(&held)))
-    }))
+    })
 }
 
 /// Returns the seed of one group's node.
 fn seed_of(point: &Point, seed: u64, group: u16) -> u64 {
     if point.cluster.groups == 1 { seed } else { Prng::new(seed).fork(group.into()).next_u64() }
 }
-
-/// Evaluates `$body` for the protocol in `$name`, with `$protocol` as the protocol's type.
-macro_rules! by_name {
-    ($name:expr, $protocol:ident => $body:expr) => {
-        by_name!(@ $name, $protocol, $body, Raft MultiPaxos Zab Paxos Echo Star)
-    };
-    (@ $name:expr, $protocol:ident, $body:expr, $($each:ident)+) => {
-        match $name {
-            $(ProtocolName::$each => {
-                type $protocol = $each;
-                $body
-            })+
-            ProtocolName::CrdtStore | ProtocolName::GossipStore => unreachable!("a store has no log"),
-            ProtocolName::Gossip | ProtocolName::Swim | ProtocolName::Crdt | ProtocolName::Database => {
-                unreachable!("what orders nothing has no replicas of a log")
-            }
-        }
-    };
-}
-use by_name;
 
 /// Evaluates `$body` for the state machine in `$name`, with `$machine` as the machine's type.
 macro_rules! by_machine {
@@ -150,7 +169,14 @@ macro_rules! by_machine {
 }
 use by_machine;
 
-fn node<P: Protocol, M: Machine>(point: &Point, id: NodeId, group: u16, storage: Storage, protocol: P) -> Node<P, M> {
+fn node<P: Protocol, M: Machine>(
+    point: &Point,
+    id: NodeId,
+    group: u16,
+    storage: Storage,
+    mut protocol: P,
+) -> Node<P, M> {
+    protocol.configure(&point.settings).expect("the protocol took these settings when the config was read");
     let mut node = Node::with_storage(id, protocol, storage)
         .in_group(group)
         .with_snapshots(snapshots(point, id))
@@ -231,7 +257,7 @@ impl ReplicaWithLog {
     /// The log cannot be created or read, or a replica is to restart without a log. Having forgotten its promises, it would
     /// be another node under the same name.
     pub(super) fn make(setup: NodeSetup, point: &Point, run: u64, incarnations: &Incarnations) -> io::Result<Self> {
-        let place = LogPlace::of(point, run, setup.id(), || by_name!(point.cluster.protocol, P => P::SNAPSHOT_RECORD));
+        let place = LogPlace::of(point, run, setup.id(), || Builder::at(point).snapshot_record);
         let (mut replica, log) = match (place, &incarnations.reached) {
             (None, _) if incarnations.count == 0 => (build(point, setup.id(), setup.seed, Storage::Immediate), None),
             (None, _) => return Err(io::Error::other("a replica without a log on a disk cannot come back")),
@@ -244,6 +270,7 @@ impl ReplicaWithLog {
             (Some(place), Some(reached)) => {
                 let (log, recovered) = place.open()?;
                 let seed = Prng::new(setup.seed).fork(incarnations.count).next_u64();
+                let recover = Builder::at(point).recover;
                 let mut replica = recover(point, setup.id(), seed, recovered.records).map_err(foreign_log)?;
                 replica.count_from(reached);
                 (replica, Some(log))
@@ -286,7 +313,7 @@ mod tests {
         assert!(make(&[Some(&began), None]).is_err(), "it had one, and it is gone");
         make(&[None]).expect("it had none");
         assert!(make(&[]).expect_err("another's").to_string().contains("there is a log already"));
-        make(&[None, None]).expect("what it was about to begin is in its way");
+        make(&[None, None]).expect("an unfinished log is replaced");
         make(&[None, Some(&began)]).expect("it left one");
     }
 }

@@ -50,6 +50,7 @@ mod virtual_time;
 pub use crate::packets::{Effort, LinkCounts, LinkLine, PacketsReport, mover, probe_packets};
 pub use crate::process::child::{ChildError, set_program};
 pub use crate::process::error::DriveError;
+pub(crate) use build::Builder;
 pub use control::Phase;
 use control::{Begun, Control};
 pub(crate) use event::voters_up;
@@ -152,6 +153,9 @@ pub(crate) fn measure_placed(
     interrupted: &AtomicBool,
     progress: &mut dyn FnMut(Phase),
 ) -> Result<Measured, DriveError> {
+    if let Some(why) = point.cluster.protocol.card().missing() {
+        return Err(DriveError::at("cluster.protocol")(std::io::Error::other(why)));
+    }
     let fates = faults.iter().any(|fault| matches!(fault.kind, FaultKind::Split { .. }));
     let restarts = faults.iter().any(|fault| fault.returns() && fault.target != Target::Client);
     let record = RecordOptions { trace: traced, timeline: !faults.is_empty(), fates, live: live.is_some(), restarts };

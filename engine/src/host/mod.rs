@@ -14,6 +14,8 @@ use rustix::thread::{CpuSet, sched_getaffinity};
 use rustix::time::{ClockId, clock_gettime};
 use serde_json::{Value as Json, json};
 
+use crate::text::program;
+
 mod addresses;
 pub mod disk;
 pub mod doctor;
@@ -53,7 +55,7 @@ pub fn describe() -> Json {
     let system = rustix::system::uname();
     let root = Root::default();
     let processor = Processor::read(&root);
-    json!({
+    let mut host = json!({
         "hostname": system.nodename().to_string_lossy(),
         "kernel": format!("{} {}", system.sysname().to_string_lossy(), system.release().to_string_lossy()),
         "machine": system.machine().to_string_lossy(),
@@ -74,7 +76,11 @@ pub fn describe() -> Json {
             "commit": commit(),
             "profile": if cfg!(debug_assertions) { "debug" } else { "release" },
         },
-    })
+    });
+    if let Some((name, version)) = program::guest() {
+        host["build"]["program"] = format!("{name} {version}").into();
+    }
+    host
 }
 
 /// Commit that this library was compiled from, with `-dirty` if the tree had changes; empty if unknown.
@@ -95,11 +101,14 @@ pub fn commit() -> &'static str {
     PROGRAM_COMMIT.get().copied().unwrap_or(COMMIT)
 }
 
-/// Returns the version with the commit, as `quorumbench --version` prints it.
+/// Returns the version with the commit, as `--version` prints it. That of a [`Program`](crate::Program) comes first.
 pub fn version() -> &'static str {
-    static VERSION: LazyLock<String> = LazyLock::new(|| match commit() {
-        "" => env!("CARGO_PKG_VERSION").to_owned(),
-        commit => format!("{} ({commit})", env!("CARGO_PKG_VERSION")),
+    static VERSION: LazyLock<String> = LazyLock::new(|| {
+        let engine = match commit() {
+            "" => env!("CARGO_PKG_VERSION").to_owned(),
+            commit => format!("{} ({commit})", env!("CARGO_PKG_VERSION")),
+        };
+        program::guest().map_or(engine.clone(), |(_, version)| format!("{version}, on {} {engine}", program::STOCK))
     });
     &VERSION
 }

@@ -84,7 +84,7 @@ impl Obstacle {
                 None => format!("{program} does not run there{quote}; {OWN_BUILD}"),
             },
             Self::OtherVersion(theirs) => format!(
-                "its program is quorumbench {}, and this is {}; leave out `program` to copy this one there",
+                "its program has the version {}, and this is {}; leave out `program` to copy this one there",
                 printable(theirs),
                 host::version()
             ),

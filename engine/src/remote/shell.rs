@@ -14,6 +14,7 @@ use super::obstacle::{Obstacle, machine};
 use crate::host;
 use crate::process::child;
 use crate::text::console::note;
+use crate::text::program;
 
 /// The program that runs as an agent on other hosts.
 #[derive(Debug)]
@@ -118,7 +119,7 @@ impl<'a> Shell<'a> {
             let _ = self.stream.write_all(bytes);
         }
         let line = self.marked_line(if needs_copy { COPY_PATIENCE } else { PATIENCE })?;
-        Ok(line.trim_start_matches("runs ").trim_start_matches(concat!(env!("CARGO_PKG_NAME"), " ")).to_owned())
+        Ok(line.trim_start_matches("runs ").trim_start_matches(&format!("{} ", program::name())).to_owned())
     }
 
     /// Reads lines until one of the script's own, and returns its text. Reads no byte beyond it.

@@ -418,8 +418,10 @@ impl PointResult {
 
     /// Returns [`leaders`](Self::leaders) if the protocol has leaders.
     pub fn leaders_if_led(&self) -> Option<&Leaders> {
-        let protocol = ProtocolName::named(&self.axis("protocol"))?;
-        self.leaders.as_ref().filter(|_| !protocol.is_leaderless())
+        // The protocol may be that of another program. It has this axis if it has leaders.
+        let protocol = ProtocolName::named(&self.axis("protocol"));
+        let has_leader = protocol.map_or(self.axes.contains_key("leader"), |protocol| !protocol.is_leaderless());
+        self.leaders.as_ref().filter(|_| has_leader)
     }
 
     /// Returns a coordinate as the config writes it; empty where the axis does not apply.

@@ -26,6 +26,7 @@ use crate::progress::metrics::{self, Metrics};
 use crate::progress::{self, Progress};
 use crate::remote::pass_to_children;
 use crate::results;
+use crate::sim;
 use crate::spec::{CounterName, Spec};
 use crate::text::console::{Failure, exit, note, print, stop_on_signals, typed};
 use crate::text::terminal;
@@ -137,6 +138,7 @@ impl RunArgs {
         if let Some(conflict) = self.conflict(&specs) {
             return Err(Failure::usage(conflict));
         }
+        specs.iter().try_for_each(|spec| sim::try_out(&spec.points())).map_err(Failure::usage)?;
         // This path is the running program, even if its file has been replaced meanwhile.
         cluster::set_program("/proc/self/exe");
         // Until all hosts are connected, Ctrl-C ends this process at once, and so the connections. Interleaved builds are programs

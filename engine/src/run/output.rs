@@ -18,6 +18,7 @@ use crate::remote;
 use crate::results::{RUN_SCHEMA, StoredRun};
 use crate::spec::Spec;
 use crate::text::console::{Failure, exit, note, print, say};
+use crate::text::program;
 use crate::text::terminal::{self, fill, visible, wrap};
 
 /// Prints the results of a run: its tables, what ended it early, and last the answer and the paths, which so stay on the screen.
@@ -124,7 +125,7 @@ fn conclude(finished: &Finished) -> u8 {
             note(&format!("{done} of {planned} points are finished and stored in {dir}"));
             if done > 0 && !is_violated {
                 let hosts = remote::connected().map_or(String::new(), |hosts| format!(" --hosts {}", hosts.typed()));
-                note(&format!("to measure the others:\n  quorumbench run --resume {dir}{hosts}"));
+                note(&format!("to measure the others:\n  {} run --resume {dir}{hosts}", program::command()));
             }
         } else {
             note(&format!("{done} of {planned} points are finished, and {dir} is gone"));

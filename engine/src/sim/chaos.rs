@@ -1,7 +1,7 @@
 //! Fault injection: starts and ends the faults that recur while a world is in its first phase.
 
 use quorumbench_protocols::mutant::Mutant;
-use quorumbench_protocols::{Nanos, NodeId, PeerSet, Prng};
+use quorumbench_protocols::{Feature, Nanos, NodeId, PeerSet, Prng};
 
 use super::checked_protocol::CheckedProtocol;
 use super::checks::Violation;
@@ -440,7 +440,11 @@ impl<P: CheckedProtocol> World<P> {
         while !self.clogs.is_empty() {
             self.on_unclog();
         }
-        let (healthy, broken) = self.choose_healthy();
+        let (mut healthy, mut broken) = self.choose_healthy();
+        let lasting = self.lasting_faults();
+        if lasting.is_empty() {
+            healthy.append(&mut broken);
+        }
         for &at in &healthy {
             let replica = &mut self.replicas[at];
             replica.disk.stop_faults();
@@ -452,7 +456,7 @@ impl<P: CheckedProtocol> World<P> {
                 self.on_restart(id, incarnation)?;
             }
         }
-        broken.into_iter().for_each(|at| self.break_for_good(NodeId(at as u32), &healthy));
+        broken.into_iter().for_each(|at| self.break_for_good(NodeId(at as u32), &lasting, &healthy));
         self.healthy = healthy;
         self.clients.iter_mut().for_each(Client::stop_faults);
         Ok(())
@@ -480,28 +484,49 @@ impl<P: CheckedProtocol> World<P> {
             && nodes.iter().filter(counts).count() >= quorums.phase1().max(quorums.phase2())
     }
 
-    fn break_for_good(&mut self, id: NodeId, healthy: &[usize]) {
+    /// Returns the ways in which a node may stay broken. A guest meets only those that the seed drew and that its features
+    /// allow, so that `--without` and shrinking cover them.
+    fn lasting_faults(&self) -> Vec<Lasting> {
+        use Lasting::{Bridged, Crashed, Deaf, Frozen, Mute, Paused};
+        if self.replicas[0].guest.is_none() {
+            return vec![Paused, Mute, Deaf, Bridged, Frozen, Crashed];
+        }
+        let bears_links = P::FEATURES.contains(&Feature::PartialLinks);
+        let all = [
+            (Paused, Fault::Pause, true),
+            (Mute, Fault::OneWay, bears_links),
+            (Deaf, Fault::OneWay, bears_links),
+            (Bridged, Fault::Bridge, bears_links && self.may_bridge()),
+            (Crashed, Fault::Crash, true),
+        ];
+        let drawn = all.into_iter().filter(|&(_, fault, is_borne)| is_borne && self.scenario.strengths[fault] > 0);
+        drawn.map(|(lasting, ..)| lasting).collect()
+    }
+
+    /// Returns whether a node may stay linked to a single healthy node. Three voters would form a chain: the node at its end
+    /// could lead, with the middle one as its majority. The same can happen where two nodes are a quorum of phase 2.
+    fn may_bridge(&self) -> bool {
+        self.membership_history.fewest_voters() > 3
+            && (!P::ABILITIES.quorums || self.scenario.cluster.quorums.phase2() > 2)
+    }
+
+    fn break_for_good(&mut self, id: NodeId, lasting: &[Lasting], healthy: &[usize]) {
         let nodes = (self.replicas.len() + self.clients.len()) as u32;
         let everyone = || (0..nodes).map(NodeId);
-        match self.prng.below(6) {
-            0 => {
+        match pick(&mut self.prng, lasting) {
+            Lasting::Paused => {
                 self.replicas[id.0 as usize].held_until = Nanos::NEVER;
                 self.note(id, What::Fault(Fault::Pause, id));
             }
-            1 => {
+            Lasting::Mute => {
                 everyone().for_each(|other| self.network.cut(id, other));
                 self.note(id, What::Fault(Fault::OneWay, id));
             }
-            2 => {
+            Lasting::Deaf => {
                 everyone().for_each(|other| self.network.cut(other, id));
                 self.note(id, What::Fault(Fault::Partition, id));
             }
-            // The node stays linked to a single healthy node. This is not done with three voters, which would form a chain:
-            // the node at its end could lead, with the middle one as its majority. The same can happen where two nodes are a
-            // quorum of phase 2.
-            3 if self.membership_history.fewest_voters() > 3
-                && (!P::ABILITIES.quorums || self.scenario.cluster.quorums.phase2() > 2) =>
-            {
+            Lasting::Bridged if self.may_bridge() => {
                 let bridge = NodeId(healthy[self.prng.below(healthy.len() as u64) as usize] as u32);
                 for other in everyone().filter(|&other| other != bridge) {
                     self.network.cut(id, other);
@@ -510,7 +535,7 @@ impl<P: CheckedProtocol> World<P> {
                 self.note(id, What::Fault(Fault::Bridge, bridge));
             }
             // A running node stops for ever in its current state; one that is down is handled below.
-            4 if self.replicas[id.0 as usize].is_up() => {
+            Lasting::Frozen if self.replicas[id.0 as usize].is_up() => {
                 self.replicas[id.0 as usize].held_until = Nanos::NEVER;
             }
             _ => {
@@ -523,4 +548,15 @@ impl<P: CheckedProtocol> World<P> {
             }
         }
     }
+}
+
+/// The state in which a node stays during the second phase.
+#[derive(Clone, Copy, Debug)]
+enum Lasting {
+    Paused,
+    Mute,
+    Deaf,
+    Bridged,
+    Frozen,
+    Crashed,
 }

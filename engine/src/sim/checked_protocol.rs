@@ -1,9 +1,6 @@
-//! Interface between the simulator and a protocol: getters for the checkers, and a wrapper that records deliveries.
+//! Interface between the simulator and a protocol: getters for the checkers.
 
-use quorumbench_protocols::{
-    Config, Delivery, DeliveryKind, Frame, Head, Input, LogSize, Malformed, Nanos, NodeId, Outbox, Payload, PeerSet,
-    Protocol, Record, Slot,
-};
+use quorumbench_protocols::{DeliveryKind, Feature, Frame, Head, NodeId, Payload, PeerSet, Protocol, Record, Slot};
 
 use crate::spec::ReadsMode;
 
@@ -71,6 +68,8 @@ pub enum Paper {
     /// Junqueira, Reed & Serafini: the order of primaries, in addition to the properties of Raft's logs. Stamps have the
     /// epoch in the high half and its primary's counter in the low half.
     Zab,
+    /// None: the protocol shows no log, and is judged by what it delivers.
+    Unknown,
 }
 
 /// An acceptor's promise to accept nothing below `ballot`. Promises for later slots are greater than all promises for
@@ -125,6 +124,39 @@ pub struct Abilities {
     pub reads: &'static [ReadsMode],
 }
 
+impl Abilities {
+    /// Returns the abilities of a protocol with these features.
+    pub const fn of(features: &[Feature]) -> Self {
+        use ReadsMode::{Index, Lease, Stale};
+        const READS: [&[ReadsMode]; 8] = [
+            &[],
+            &[Index],
+            &[Lease],
+            &[Index, Lease],
+            &[Stale],
+            &[Index, Stale],
+            &[Lease, Stale],
+            &[Index, Lease, Stale],
+        ];
+        let mut abilities = Self { members: false, quorums: false, observers: false, reads: &[] };
+        let mut reads = 0;
+        let mut index = 0;
+        while index < features.len() {
+            match features[index] {
+                Feature::IndexReads => reads |= 1,
+                Feature::LeaseReads => reads |= 2,
+                Feature::StaleReads => reads |= 4,
+                Feature::Members => abilities.members = true,
+                Feature::Quorums => abilities.quorums = true,
+                Feature::Observers => abilities.observers = true,
+                _ => {}
+            }
+            index += 1;
+        }
+        Self { reads: READS[reads], ..abilities }
+    }
+}
+
 /// State of a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct View {
@@ -172,77 +204,4 @@ impl Membership {
 /// Returns true if `nodes` include more than half of the `voters`.
 pub(super) fn has_majority(voters: PeerSet, nodes: PeerSet) -> bool {
     2 * voters.iter().filter(|&id| nodes.contains(id)).count() > voters.len()
-}
-
-/// Wraps a protocol, and records its deliveries and malformed inputs without changing anything.
-#[derive(Debug)]
-pub(super) struct Tap<P> {
-    pub(super) protocol: P,
-    pub(super) deliveries: Vec<Delivery>,
-    pub(super) malformed: Option<Malformed>,
-}
-
-impl<P> Tap<P> {
-    fn on(protocol: P) -> Self {
-        Self { protocol, deliveries: Vec::new(), malformed: None }
-    }
-}
-
-impl<P: Protocol> Protocol for Tap<P> {
-    const LEADERLESS: bool = P::LEADERLESS;
-    const SNAPSHOT_RECORD: Option<u8> = P::SNAPSHOT_RECORD;
-
-    fn new(config: &Config, seed: u64) -> Self {
-        Self::on(P::new(config, seed))
-    }
-
-    fn recover(config: &Config, seed: u64, records: &[Record]) -> Result<Self, Malformed> {
-        P::recover(config, seed, records).map(Self::on)
-    }
-
-    fn step(&mut self, now: Nanos, input: Input<'_>, out: &mut Outbox) -> Result<(), Malformed> {
-        let stepped = self.protocol.step(now, input, out);
-        if let Err(malformed) = stepped {
-            self.malformed = Some(malformed);
-        }
-        stepped
-    }
-
-    fn flush(&mut self, now: Nanos, out: &mut Outbox) {
-        let before = out.deliveries.len();
-        self.protocol.flush(now, out);
-        self.deliveries.extend_from_slice(&out.deliveries[before..]);
-    }
-
-    fn connection(&mut self, now: Nanos, peer: NodeId, up: bool, out: &mut Outbox) {
-        self.protocol.connection(now, peer, up, out);
-    }
-
-    fn deadline(&self) -> Nanos {
-        self.protocol.deadline()
-    }
-
-    fn room(&self) -> usize {
-        self.protocol.room()
-    }
-
-    fn rounds(&self) -> u64 {
-        self.protocol.rounds()
-    }
-
-    fn wants_snapshot(&self) -> bool {
-        self.protocol.wants_snapshot()
-    }
-
-    fn keep_log_after(&mut self, slot: Option<Slot>) -> bool {
-        self.protocol.keep_log_after(slot)
-    }
-
-    fn kept(&self) -> LogSize {
-        self.protocol.kept()
-    }
-
-    fn leader(&self) -> Option<NodeId> {
-        self.protocol.leader()
-    }
 }

@@ -1,7 +1,5 @@
 //! The command `quorumbench sim`.
 
-mod swim;
-
 use std::fs::{self, File};
 use std::io::{self, BufWriter, IsTerminal, Write};
 use std::path::{Path, PathBuf};
@@ -9,6 +7,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use quorumbench_protocols::Settings;
 
 use super::fault::Fault;
 use super::protocols;
@@ -19,8 +18,10 @@ use super::swarm::{Cluster, ScenarioOverrides};
 use crate::bundled;
 use crate::check::History;
 use crate::host;
-use crate::spec::{Point, ProtocolName, ReadsMode};
-use crate::text::console::{exit, fail};
+use crate::registry::Checker;
+use crate::spec::{Point, ProtocolName, ReadsMode, Spec};
+use crate::text::console::{exit, fail, note};
+use crate::text::program;
 use crate::text::terminal::{harmless, line_width, wrap};
 use crate::text::thousands;
 
@@ -44,7 +45,7 @@ pub struct SimArgs {
     /// Starts no further seed after this much real time, and finishes those under way. The number of seeds then depends
     /// on the machine
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..))]
-    seconds: Option<u64>,
+    pub(crate) seconds: Option<u64>,
     /// Prints every event
     #[arg(long)]
     trace: bool,
@@ -67,8 +68,8 @@ pub struct SimArgs {
     /// Number of threads; it does not affect the results [default: one per core]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     jobs: Option<u16>,
-    /// Overrides a key of CONFIG. May be given several times
-    #[arg(long = "set", value_name = "KEY=VALUE", requires = "config")]
+    /// Overrides a key of CONFIG, or without one a key of the protocol's own table. May be given several times
+    #[arg(long = "set", value_name = "KEY=VALUE")]
     overrides: Vec<String>,
 }
 
@@ -85,8 +86,20 @@ Examples:
 
 A failing seed prints the property, the nodes, the last events, and the command that replays it.";
 
-/// A protocol with a config's cluster, or with none if each seed draws its own.
-type Checked = (ProtocolName, Option<Cluster>);
+/// A protocol to check.
+#[derive(Clone, Debug, PartialEq)]
+struct Checked {
+    protocol: ProtocolName,
+    settings: Settings,
+    /// The cluster of a config; `None` if each seed draws its own.
+    cluster: Option<Cluster>,
+}
+
+impl Checked {
+    fn of(point: &Point, cluster: Option<Cluster>) -> Self {
+        Self { protocol: point.cluster.protocol, settings: point.settings.clone(), cluster }
+    }
+}
 
 /// Maximum first seed. It leaves room for the seeds after it.
 const MAX_SEED: u64 = u64::MAX / 2;
@@ -99,15 +112,17 @@ const PATIENCE: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(200);
 
 fn protocol_named(name: &str) -> Result<ProtocolName, String> {
-    let known = || ProtocolName::ALL.iter().filter(|name| name.has_log()).map(|name| name.name()).collect::<Vec<_>>();
-    match ProtocolName::named(name) {
-        Some(ProtocolName::Swim) => Ok(ProtocolName::Swim),
-        Some(floor) if floor.is_floor() => {
-            Err(format!("{floor} is a floor, which survives no faults: there is nothing to check"))
+    let Some(protocol) = ProtocolName::named(name) else {
+        let checked = ProtocolName::all().iter().filter(|each| each.card().checker.is_some());
+        return Err(format!("there are: {}", checked.map(|each| each.name()).collect::<Vec<_>>().join(", ")));
+    };
+    match protocol.card().missing() {
+        Some(why) => Err(why),
+        None if protocol.card().checker.is_some() => Ok(protocol),
+        None if protocol.is_floor() => {
+            Err(format!("{protocol} is a floor, which survives no faults: there is nothing to check"))
         }
-        Some(other) if !other.has_log() => Err(format!("{other} orders nothing: there is nothing to check")),
-        Some(protocol) => Ok(protocol),
-        None => Err(format!("there are: {}, {}", known().join(", "), ProtocolName::Swim)),
+        None => Err(format!("{protocol} orders nothing: there is nothing to check")),
     }
 }
 
@@ -126,8 +141,8 @@ impl SimArgs {
     pub fn execute(self) -> ExitCode {
         let first = self.seed.unwrap_or(1);
         let count = self.seeds.unwrap_or(if self.seed.is_some() { 1 } else { SEEDS });
-        if self.protocol == Some(ProtocolName::Swim) {
-            return swim::execute(&self, first, count);
+        if let Some(Checker::Own(execute)) = self.protocol.and_then(|protocol| protocol.card().checker) {
+            return execute(&self, first, count);
         }
         let clusters = match self.clusters() {
             Ok(clusters) => clusters,
@@ -142,6 +157,7 @@ impl SimArgs {
             Ok(history) => history,
             Err(error) => return self.unwritable(&error),
         };
+        self.try_twice(first, &clusters);
         let begun = Instant::now();
         let mut totals = Totals::default();
         let mut last = None;
@@ -179,32 +195,85 @@ impl SimArgs {
         ExitCode::SUCCESS
     }
 
+    /// Runs the first seed of each protocol from elsewhere twice, and says if the outcomes differ.
+    fn try_twice(&self, first: u64, clusters: &[Checked]) {
+        let mut tried = Vec::new();
+        for seed in first..first + clusters.len() as u64 {
+            let protocol = pick(seed, clusters).protocol;
+            if !protocol.is_guest() || tried.contains(&protocol) {
+                continue;
+            }
+            tried.push(protocol);
+            let [one, other] = [(); 2].map(|()| run(seed, clusters, &self.overrides(seed, clusters), false));
+            if one != other {
+                note(&format!(
+                    "note: seed {seed} ran twice with different outcomes, so a failure may not replay: {protocol} takes time \
+                     or randomness from elsewhere than `now` and `seed`, or walks a hash map (rule 1 of the contract)"
+                ));
+            }
+        }
+    }
+
+    /// Returns the first argument besides the seeds and their time, for a checker that takes no other.
+    pub(crate) fn further_argument(&self) -> Option<&'static str> {
+        let given = [
+            ("CONFIG", self.config.is_some()),
+            ("--trace", self.trace),
+            ("--shrink", self.shrink),
+            ("--history", self.history.is_some()),
+            ("--without", !self.without.is_empty()),
+            ("--reads", self.reads.is_some()),
+            ("--length", self.length.is_some()),
+            ("--jobs", self.jobs.is_some()),
+            ("--set", !self.overrides.is_empty()),
+        ];
+        given.into_iter().find_map(|(name, is_given)| is_given.then_some(name))
+    }
+
     /// Returns the protocols and clusters through which the seeds rotate.
     fn clusters(&self) -> Result<Vec<Checked>, String> {
         let Some(path) = &self.config else {
-            return Ok(vec![(self.protocol.unwrap_or(ProtocolName::ALL[0]), None)]);
+            return self.drawn(self.protocol.unwrap_or(ProtocolName::ALL[0]));
         };
         let spec = bundled::load(path, &self.overrides).map_err(|error| error.to_string())?;
         self.clusters_of(&spec.points()).map_err(|why| format!("{}: {why}", path.display()))
     }
 
+    /// Returns the settings of a protocol whose clusters the seeds draw.
+    fn drawn(&self, protocol: ProtocolName) -> Result<Vec<Checked>, String> {
+        let is_own = |set: &&String| {
+            let name = set.split('=').next().unwrap_or_default().trim();
+            let mut own = Spec::keys().iter().filter(|key| key.is_own && key.section == protocol.name());
+            own.any(|key| key.full() == name || key.coordinate == name)
+        };
+        if let Some(set) = self.overrides.iter().find(|set| !is_own(set)) {
+            return Err(format!("--set {set} needs a CONFIG: without one, only keys of [{protocol}] can be set"));
+        }
+        let spec = Spec::of_protocol(protocol, &self.overrides).map_err(|error| error.to_string())?;
+        Ok(spec.points().iter().map(|point| Checked::of(point, None)).collect())
+    }
+
     fn clusters_of(&self, points: &[Point]) -> Result<Vec<Checked>, String> {
         if points.iter().any(Point::has_transactions) {
-            return Err("the simulator runs no transactions; `quorumbench run --check` checks them".into());
+            return Err(format!("the simulator runs no transactions; `{} run --check` checks them", program::name()));
         }
         if let Some(groups) = points.iter().map(|point| point.cluster.groups).find(|&groups| groups > 1) {
             let why = "groups share nothing that could break, so that one is checked";
             return Err(format!("`cluster.groups` {groups}: {why}; say `--set groups=1`"));
         }
-        let mut clusters: Vec<_> = points.iter().map(|point| (point.cluster.protocol, Some(cluster(point)))).collect();
+        let mut clusters: Vec<_> = points.iter().map(|point| Checked::of(point, Some(Cluster::of(point)))).collect();
         clusters.dedup();
         if let Some(protocol) = self.protocol {
-            clusters.retain(|(name, _)| *name == protocol);
+            clusters.retain(|each| each.protocol == protocol);
         }
-        if clusters.iter().all(|&(name, _)| name == ProtocolName::Swim) && self.protocol.is_none() {
-            return Err("seeds draw their own groups of swim; say `--protocol swim` instead".into());
+        let draws_its_own = |each: &Checked| matches!(each.protocol.card().checker, Some(Checker::Own(_)));
+        if let Some(Checked { protocol, .. }) = clusters.first().filter(|_| clusters.iter().all(draws_its_own)) {
+            return Err(format!("seeds draw their own groups of {protocol}; say `--protocol {protocol}` instead"));
         }
-        clusters.retain(|(name, _)| name.has_log());
+        clusters.retain(|each| each.protocol.has_log());
+        if let Some(why) = clusters.iter().find_map(|each| each.protocol.card().missing()) {
+            return Err(why);
+        }
         if clusters.is_empty() {
             let which = self.protocol.map_or_else(
                 || "but floors, which survive no faults, or gossip, which orders nothing".into(),
@@ -218,10 +287,11 @@ impl SimArgs {
     /// Returns an error if a protocol lacks the mode of `--reads`, which the simulator would silently replace.
     fn unreadable(&self, clusters: &[Checked]) -> Option<String> {
         let mode = self.reads.filter(|mode| mode.beside_the_log().is_some())?;
-        clusters.iter().find_map(|&(protocol, _)| {
+        clusters.iter().find_map(|&Checked { protocol, .. }| {
             let reads = protocols::abilities(protocol)?.reads;
             let names: Vec<_> = reads.iter().map(|mode| mode.name()).collect();
-            let message = format!("--reads {mode}: {protocol} reads through the log, or: {}", names.join(", "));
+            let others = if names.is_empty() { " only".into() } else { format!(", or: {}", names.join(", ")) };
+            let message = format!("--reads {mode}: {protocol} reads through the log{others}");
             (!reads.contains(&mode)).then_some(message)
         })
     }
@@ -233,7 +303,7 @@ impl SimArgs {
 
     fn overrides(&self, seed: u64, clusters: &[Checked]) -> ScenarioOverrides {
         ScenarioOverrides {
-            cluster: pick(seed, clusters).1,
+            cluster: pick(seed, clusters).cluster,
             without: self.without.clone(),
             length: self.length,
             reads: self.reads,
@@ -258,10 +328,10 @@ impl SimArgs {
 
     /// Returns the command that runs this seed again.
     fn replay(&self, seed: u64, without: &[Fault], length: Option<u64>, clusters: &[Checked]) -> String {
-        let mut command = vec!["quorumbench sim".to_owned()];
+        let mut command = vec![format!("{} sim", quoted(program::command()))];
         command.extend(self.config.iter().map(|config| quoted(&config.display().to_string())));
         if self.config.is_none() || self.protocol.is_some() {
-            command.push(format!("--protocol {}", pick(seed, clusters).0));
+            command.push(format!("--protocol {}", pick(seed, clusters).protocol));
         }
         command.push(format!("--seed {seed}"));
         command.extend(self.overrides.iter().map(|set| format!("--set {}", quoted(set))));
@@ -280,25 +350,12 @@ fn quoted(word: &str) -> String {
 
 fn run(seed: u64, clusters: &[Checked], overrides: &ScenarioOverrides, trace: bool) -> Outcome {
     let print = trace.then(|| Box::new(|line: &str| say(&format!("{line}\n"))) as Print);
-    let (protocol, _) = pick(seed, clusters);
-    protocols::run(protocol, seed, overrides, print).expect("floors are refused before")
+    let Checked { protocol, settings, .. } = pick(seed, clusters);
+    protocols::run_with(*protocol, settings, seed, overrides, print).expect("floors are refused before")
 }
 
-fn pick(seed: u64, clusters: &[Checked]) -> Checked {
-    clusters[(seed % clusters.len() as u64) as usize]
-}
-
-fn cluster(point: &Point) -> Cluster {
-    Cluster {
-        replicas: point.cluster.replicas,
-        observers: point.cluster.observers,
-        window: point.batch.window,
-        commands: point.batch.commands,
-        payload: point.load.payload,
-        election_timeout_ns: point.cluster.election_timeout.as_nanos() as u64,
-        heartbeat_ns: point.cluster.heartbeat.as_nanos() as u64,
-        quorums: point.quorums(),
-    }
+fn pick(seed: u64, clusters: &[Checked]) -> &Checked {
+    &clusters[(seed % clusters.len() as u64) as usize]
 }
 
 /// Creates a file, and its folder.
@@ -314,7 +371,7 @@ fn write_history(file: File, history: &History) -> io::Result<()> {
 }
 
 /// Writes to standard output. Errors are ignored, since the reader may close it at any time.
-fn say(text: &str) {
+pub(crate) fn say(text: &str) {
     let _ = io::stdout().lock().write_all(harmless(text).as_bytes());
 }
 
@@ -357,7 +414,7 @@ mod tests {
 
     #[test]
     fn the_replay_command_asks_for_the_same_world() {
-        let clusters = [(ProtocolName::Raft, None)];
+        let clusters = [Checked { protocol: ProtocolName::Raft, settings: Settings::default(), cluster: None }];
         for command in [
             "quorumbench sim --protocol raft --seed 42",
             "quorumbench sim --protocol raft --seed 7 --without loss --without crash --length 12",

@@ -12,7 +12,8 @@
 //! In some seeds members are added and removed, and spare nodes join. The healed nodes then include a majority of every
 //! membership that may still count, and in a joint configuration a majority of each half.
 //!
-//! To be simulated, a protocol implements [`CheckedProtocol`], which is a few getters for the checkers. A simulated node has a
+//! Any protocol is judged by what it delivers. One that implements [`CheckedProtocol`], which is a few getters for the
+//! checkers, is held to the properties of its paper too. A simulated node has a
 //! virtual clock (which drifts and leaps), a virtual disk (whose syncs are slow, out of order, or fail, and which a crash
 //! may leave torn) and virtual links. Its code is the real one.
 //!
@@ -38,25 +39,33 @@ mod chaos;
 mod checked_protocol;
 mod client;
 mod clock;
+mod contract;
 mod crash_on_commit;
 mod machine;
 mod members;
+mod opaque;
 mod progress;
 mod replica;
 mod swarm;
+mod tap;
 mod trace;
+mod trial;
 mod world;
 
+pub(crate) use checked_protocol::Carried;
 #[doc(hidden)]
 #[deprecated(note = "it is called CheckedProtocol")]
 pub use checked_protocol::CheckedProtocol as Subject;
 pub use checked_protocol::{Abilities, CheckedProtocol, Membership, Paper, Promised, View, Vote};
 pub use checks::Violation;
 pub use client::{ClientOptions, Command, Operation};
+pub(crate) use opaque::Opaque;
+pub(crate) use protocols::Simulator;
 pub use runner::{Failure, Outcome, Print};
 #[doc(hidden)]
 pub use swarm::ScenarioOverrides as Wishes;
 pub use swarm::{Cluster, Scenario, ScenarioOverrides};
+pub(crate) use trial::try_out;
 pub use world::{PerMode, Stats, World};
 
 pub use crate::virtual_time::disk::DiskOptions;

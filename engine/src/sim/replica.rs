@@ -1,11 +1,13 @@
 //! Simulated replica: the [`Node`] that is measured, with a virtual clock and disk. It can crash and restart.
 
-use quorumbench_protocols::{Config, Malformed, Nanos, NodeId, Prng, Protocol, Slot};
+use quorumbench_protocols::{Config, Lsn, Malformed, Nanos, NodeId, Prng, Protocol, Settings, Slot};
 
-use super::checked_protocol::{CheckedProtocol, Membership, Tap, View};
+use super::checked_protocol::{CheckedProtocol, Membership, Paper, View};
 use super::clock::Clock;
+use super::contract::Contract;
 use super::machine::Watched;
 use super::swarm::Scenario;
+use super::tap::Tap;
 use crate::replica::node::{Node, SnapshotPolicy, Storage};
 use crate::virtual_time::disk::{Disk, Rotten};
 
@@ -15,6 +17,8 @@ pub(super) type Machinery<P> = Node<Tap<P>, Watched>;
 #[expect(clippy::struct_excessive_bools, reason = "independent flags")]
 pub(super) struct Replica<P> {
     pub(super) config: Config,
+    /// Settings of a protocol from elsewhere.
+    pub(super) guest: Option<Settings>,
     snapshots: SnapshotPolicy,
     /// True if snapshots and deliveries take several turns, as they do with a large map.
     has_small_steps: bool,
@@ -60,7 +64,7 @@ pub(super) enum Lost {
 pub(super) const MAX_WAITING: usize = 4096;
 
 impl<P: CheckedProtocol> Replica<P> {
-    pub(super) fn new(scenario: &Scenario, id: usize, root: &Prng) -> Self {
+    pub(super) fn new(scenario: &Scenario, id: usize, guest: Option<&Settings>, root: &Prng) -> Self {
         let cluster = &scenario.cluster;
         let config = Config {
             window: cluster.window,
@@ -83,6 +87,7 @@ impl<P: CheckedProtocol> Replica<P> {
         let protocol = Tap::new(&config, prng.fork(0).next_u64());
         let mut replica = Self {
             config,
+            guest: guest.cloned(),
             snapshots: SnapshotPolicy { slots: scenario.snapshot_slots, ..SnapshotPolicy::NEVER },
             has_small_steps: root.fork(25).below(3) == 0,
             node: None,
@@ -102,7 +107,7 @@ impl<P: CheckedProtocol> Replica<P> {
             sweeps: 0,
             rotten: false,
         };
-        replica.run(protocol);
+        replica.run(protocol, Lsn::ZERO);
         replica
     }
 
@@ -120,17 +125,28 @@ impl<P: CheckedProtocol> Replica<P> {
         self.incarnation += 1;
         (self.held_until, self.ready_planned, self.wake_at, self.turn_ns) = (Nanos::ZERO, false, Nanos::NEVER, 0);
         self.tail = (Slot::ZERO, None);
+        if P::PAPER == Paper::Unknown {
+            // Its terms count from the start of its process.
+            (self.term, self.led) = (0, 0);
+        }
     }
 
     /// Starts the replica again, from the records on its disk.
     pub(super) fn start(&mut self) -> Result<(), Lost> {
         let records = self.disk.read().map_err(|Rotten| Lost::Rotten)?;
         let seed = self.prng.fork(self.incarnation.into()).next_u64();
-        self.run(Tap::recover(&self.config, seed, records).map_err(Lost::Malformed)?);
+        let last = records.last().map_or(Lsn::ZERO, |record| record.lsn);
+        let protocol = Tap::recover(&self.config, seed, records).map_err(Lost::Malformed)?;
+        self.run(protocol, last);
         Ok(())
     }
 
-    fn run(&mut self, protocol: Tap<P>) {
+    /// Starts a node whose journal ends with the record `last`.
+    fn run(&mut self, mut protocol: Tap<P>, last: Lsn) {
+        if let Some(settings) = &self.guest {
+            protocol.protocol.configure(settings).expect("the protocol took these settings when they were read");
+            protocol.contract = Some(Contract::new(&self.config, P::FEATURES, last));
+        }
         let mut node: Node<_, Watched> =
             Node::with_storage(self.config.id, protocol, Storage::Deferred).with_snapshots(self.snapshots);
         if self.has_small_steps {

@@ -4,10 +4,14 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use quorumbench_protocols::quorum::Quorums;
+use quorumbench_protocols::{Feature, Settings};
+
 use super::checked_protocol::CheckedProtocol;
 use super::checks::{Violation, property};
+use super::fault::Fault;
 use super::history;
-use super::swarm::{Scenario, ScenarioOverrides};
+use super::swarm::{Cluster, Scenario, ScenarioOverrides};
 use super::world::{Stats, World};
 use crate::check::History;
 
@@ -40,13 +44,36 @@ pub struct Failure {
 
 /// Runs the world that `seed` draws.
 pub fn run<P: CheckedProtocol>(seed: u64, overrides: &ScenarioOverrides, print: Option<Print>) -> Outcome {
-    let scenario = Scenario::draw(seed, overrides, &P::ABILITIES);
-    let mut world = World::<P>::new(scenario.clone(), print);
+    run_as::<P>(seed, overrides, None, print)
+}
+
+/// Runs a world as [`run`] does. A guest, which is a protocol from elsewhere, gets its settings, meets only the faults that
+/// its features allow, and is held to the rules of the contract.
+pub(super) fn run_as<P: CheckedProtocol>(
+    seed: u64,
+    overrides: &ScenarioOverrides,
+    guest: Option<&Settings>,
+    print: Option<Print>,
+) -> Outcome {
+    let mut overrides = overrides.clone();
+    if guest.is_some() && !P::FEATURES.contains(&Feature::Transfer) {
+        overrides.without.push(Fault::Transfer);
+    }
+    if P::FEATURES.contains(&Feature::OrderedLinks) {
+        overrides.without.extend([Fault::Reordering, Fault::Duplication]);
+    }
+    let mut scenario = Scenario::draw(seed, &overrides, &P::ABILITIES);
+    if P::FEATURES.contains(&Feature::NeedsPeers) && scenario.cluster.voters() < 2 {
+        overrides.cluster =
+            Some(Cluster { replicas: 3, observers: 0, quorums: Quorums::majorities(3), ..scenario.cluster });
+        scenario = Scenario::draw(seed, &overrides, &P::ABILITIES);
+    }
+    let mut world = World::<P>::of(scenario.clone(), guest, print);
     // Protocols assert their own assumptions. A panic is therefore a finding like any other, with a seed to replay.
     let ended = catch_unwind(AssertUnwindSafe(|| world.run()));
     let violation = match ended {
         Ok(Ok(())) => None,
-        Ok(Err(violation)) => Some(violation),
+        Ok(Err(violation)) => Some(world.explained(violation)),
         Err(panic) => {
             let text = panic.downcast_ref::<String>().cloned();
             let text = text.or_else(|| panic.downcast_ref::<&str>().map(|&text| text.to_owned()));

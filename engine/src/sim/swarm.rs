@@ -10,7 +10,7 @@ use quorumbench_protocols::{NodeId, Prng};
 use super::checked_protocol::Abilities;
 use super::client::ClientOptions;
 use super::fault::{Fault, PerFault, Strength};
-use crate::spec::ReadsMode;
+use crate::spec::{Point, ReadsMode};
 use crate::virtual_time::disk::DiskOptions;
 use crate::virtual_time::network::LinkOptions;
 
@@ -109,6 +109,20 @@ const READS_DRAWN: &[ReadsMode] =
 const MS: u64 = 1_000_000;
 
 impl Cluster {
+    /// Returns the cluster of a point.
+    pub(super) fn of(point: &Point) -> Self {
+        Self {
+            replicas: point.cluster.replicas,
+            observers: point.cluster.observers,
+            window: point.batch.window,
+            commands: point.batch.commands,
+            payload: point.load.payload,
+            election_timeout_ns: point.cluster.election_timeout.as_nanos() as u64,
+            heartbeat_ns: point.cluster.heartbeat.as_nanos() as u64,
+            quorums: point.quorums(),
+        }
+    }
+
     /// Returns the number of voters, which are the first replicas.
     pub(super) const fn voters(&self) -> usize {
         self.replicas - self.observers

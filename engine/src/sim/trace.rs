@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use quorumbench_protocols::{Head, Lsn, Nanos, NodeId};
 
-use super::checked_protocol::{CheckedProtocol, View};
+use super::checked_protocol::{CheckedProtocol, Paper, View};
 use super::fault::Fault;
 use super::runner::Print;
 use crate::load::request::Request;
@@ -51,7 +51,7 @@ pub(super) enum What {
 /// Explanation of the lines, for reports.
 pub(super) const LEGEND: &str = "\
 legend: time in ms, node, what happened to it | role (F follower, P pre-candidate or prospective leader, C candidate, L leader,
-        O observer, ? looking for a leader),        t term, v vote, c committed, l last slot, - trimmed up to; clients have the ids after the replicas'";
+        O observer, ? looking for a leader), t term, v vote, c committed, l last slot, - trimmed up to; clients have the ids after the replicas'";
 
 /// Ring of the last events. A live trace also prints each event as it happens.
 pub(super) struct Trace {
@@ -114,14 +114,17 @@ fn text<P: CheckedProtocol>(line: &Line) -> String {
     };
     text.push_str(&what);
     if let Some(view) = &line.view {
-        let _ = write!(text, " | {}", state(view));
+        let _ = write!(text, " | {}", state::<P>(view));
     }
     text
 }
 
 /// Formats the state of a node in a few letters.
-pub(super) fn state(view: &View) -> String {
+pub(super) fn state<P: CheckedProtocol>(view: &View) -> String {
     let View { role, term, committed, last, trimmed, .. } = view;
+    if P::PAPER == Paper::Unknown {
+        return format!("{role} c{committed}");
+    }
     let vote = view.voted_for.map_or_else(|| "-".into(), |id| id.0.to_string());
     format!("{role} t{term} v{vote} c{committed} l{last} -{trimmed}")
 }

@@ -5,7 +5,7 @@
 //! clock or the machine's floating-point arithmetic, so a seed gives the same world on every machine.
 
 use quorumbench_protocols::mutant::Mutant;
-use quorumbench_protocols::{Frame, Head, Lsn, Nanos, NodeId, Payload, PeerSet, Prng, Transmit};
+use quorumbench_protocols::{Feature, Frame, Head, Lsn, Nanos, NodeId, Payload, PeerSet, Prng, Settings, Transmit};
 
 use super::checked_protocol::{CheckedProtocol, Paper};
 use super::checks::{Checks, Violation, property};
@@ -98,12 +98,17 @@ pub(super) enum Event {
 impl<P: CheckedProtocol> World<P> {
     /// Creates a world in which nothing has happened yet. `print` receives every event.
     pub fn new(scenario: Scenario, print: Option<Print>) -> Self {
+        Self::of(scenario, None, print)
+    }
+
+    /// Creates a world as [`new`](Self::new) does. A protocol from elsewhere is a `guest` with these settings.
+    pub(super) fn of(scenario: Scenario, guest: Option<&Settings>, print: Option<Print>) -> Self {
         let root = Prng::new(scenario.seed).fork(7);
         let (count, clients) = (scenario.nodes(), scenario.clients.count);
-        let replica = |id: usize| Replica::new(&scenario, id, &root);
+        let replica = |id: usize| Replica::new(&scenario, id, guest, &root);
+        let syncs_reads = P::PAPER == Paper::Zab || P::FEATURES.contains(&Feature::SyncedReads);
         let mode = scenario.clients.mode;
-        let anywhere =
-            scenario.follower_reads || mode == ReadsMode::Stale || mode == ReadsMode::Index && P::PAPER == Paper::Zab;
+        let anywhere = scenario.follower_reads || mode == ReadsMode::Stale || mode == ReadsMode::Index && syncs_reads;
         let client = |at: usize| {
             let id = NodeId((count + at) as u32);
             let client = Client::new(id, count, anywhere, scenario.clients.clone(), root.fork(300 + at as u64))
@@ -125,7 +130,8 @@ impl<P: CheckedProtocol> World<P> {
             replicas: (0..count).map(replica).collect(),
             clients: (0..clients).map(client).collect(),
             checks: Checks::new(P::PAPER, count, clients, scenario.cluster.quorums.phase2())
-                .with_voters(PeerSet::first(scenario.cluster.voters())),
+                .with_voters(PeerSet::first(scenario.cluster.voters()))
+                .with_features(P::FEATURES),
             trace: Trace::new(print),
             stats: Stats::default(),
             prng: root.fork(2),
@@ -197,7 +203,7 @@ impl<P: CheckedProtocol> World<P> {
             let state = match replica.view() {
                 None if replica.rotten => "down for ever: its journal is damaged".into(),
                 None => "down".into(),
-                Some(view) => state(&view),
+                Some(view) => state::<P>(&view),
             };
             let paused = if replica.is_up() && replica.held_until > self.now { ", paused" } else { "" };
             format!("n{id} {state}, delivered {}{paused}", self.checks.delivered(id))
@@ -208,6 +214,13 @@ impl<P: CheckedProtocol> World<P> {
     /// Returns the last events, one line each.
     pub fn last_events(&self) -> Vec<String> {
         self.trace.last::<P>()
+    }
+
+    /// Adds the rule of the contract that a guest has probably broken to a violation.
+    pub(super) fn explained(&self, violation: Violation) -> Violation {
+        let mut nodes = self.replicas.iter().filter_map(|replica| replica.node.as_ref());
+        let rule = nodes.find_map(|node| node.protocol().contract.as_ref()?.explain(&violation));
+        Violation { detail: [violation.detail].into_iter().chain(rule).collect::<Vec<_>>().join("; "), ..violation }
     }
 
     /// Processes the next event.
@@ -349,6 +362,10 @@ impl<P: CheckedProtocol> World<P> {
         let Some(node) = &mut replica.node else { return Ok(()) };
         let snapshots = node.stats().snapshots;
         node.turn(replica.clock.local(self.now));
+        if let Some(violation) = node.protocol_mut().breach() {
+            self.note(id, what);
+            return Err(violation);
+        }
         self.stats.injected[Fault::Snapshots] += node.stats().snapshots - snapshots;
         if replica.turn_ns > 0 {
             replica.held_until = self.now + replica.turn_ns;

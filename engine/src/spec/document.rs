@@ -5,7 +5,7 @@ use toml::de::{DeTable, DeValue};
 use super::error::{Complaint, Source, SpecError, brief, nearest};
 use super::fault;
 use super::key::Key;
-use super::keys::{self, TABLE};
+use super::keys::{self, point_keys};
 use super::links;
 use super::scalar::described;
 use super::tables::{self, List, Written};
@@ -87,7 +87,7 @@ fn unknown_section(name: &str) -> Complaint {
 /// The complaint about a value in place of a section. Suggests a key of the same name in another section.
 fn no_section(name: &str, value: &DeValue<'_>) -> Complaint {
     let complaint = Complaint::new(format!("`{name}` is a section, not {}", described(value)));
-    match TABLE.iter().find(|key| key.name == name) {
+    match point_keys().iter().find(|key| key.name == name) {
         Some(key) => complaint.help(format!("did you mean {key}?")),
         None => complaint.help(format!("write it as `[{name}]`; {}", keys_of(name))),
     }
@@ -98,7 +98,7 @@ pub(super) fn unknown_key(section: &str, name: &str) -> Complaint {
     let full = if section.is_empty() { brief(name) } else { format!("{}.{}", brief(section), brief(name)) };
     let complaint = Complaint::new(format!("unknown key `{full}`"));
     let here = keys::all().filter(|key| key.section == section).map(|key| key.name);
-    let anywhere = || TABLE.iter().map(|key| key.name);
+    let anywhere = || point_keys().iter().map(|key| key.name);
     if let Some(List { name, .. }) = LISTS.into_iter().find(|list| list.name == section) {
         return complaint.help(format!("{name} are written in the config, each below its own `[[{name}]]`"));
     }

@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use quorumbench_protocols::Head;
+use quorumbench_protocols::{Feature, Head, SettingError};
 use quorumbench_transports::peers::HELLO_PATIENCE_NS;
 
 use super::conflict::{Conflict, excluded};
@@ -13,7 +13,7 @@ use super::key::{BATCH_BYTES, Draft, Key, MAX_POINTS};
 use super::keys::{
     self, ARRIVAL, BASE_PORT, BIND, BYTES, CLIENT_DELAY, CLIENTS, DELAY, DISK_BANDWIDTH, DURABILITY, ELECTION_TIMEOUT,
     EMULATION, GROUPS, HEARTBEAT, KEYS, LOSS, MODE, OBSERVERS, PAYLOAD, PHASE1, PHASE2, PLACEMENT, PROPOSERS, PROTOCOL,
-    REORDER, REPLICAS, SYNC, TABLE, TRANSPORT, TURN,
+    REORDER, REPLICAS, SYNC, TRANSPORT, TURN, point_keys,
 };
 use super::leader;
 use super::links::lost_from_streams;
@@ -27,6 +27,7 @@ use super::tcp;
 use super::transactions;
 use super::units::{duration_text, size_text};
 use super::value::Value;
+use crate::text::joined;
 
 /// Expands the settings (parallel to the table) into all combinations, with later keys varying fastest.
 ///
@@ -34,7 +35,7 @@ use super::value::Value;
 /// more than [`MAX_POINTS`].
 pub(super) fn expand(settings: &[Vec<Value>]) -> Option<Vec<Draft>> {
     let mut drafts = vec![Draft::blank()];
-    for (&key, values) in TABLE.iter().zip(tcp::settled(settings).iter()) {
+    for (&key, values) in point_keys().iter().zip(tcp::settled(settings).iter()) {
         let default = key.default_value();
         let branches = drafts.into_iter().flat_map(|draft| branch(draft, key, values, default.as_ref()));
         drafts = branches.take(MAX_POINTS + 1).collect();
@@ -94,6 +95,7 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
         .or_else(|| packets_connect(point))
         .or_else(|| packets_have_addresses(point))
         .or_else(|| netem::conflict(point))
+        .or_else(|| protocol_accepts(point))
 }
 
 fn payload_fits(point: &Point) -> Option<Conflict> {
@@ -162,13 +164,33 @@ fn reads_exist(point: &Point) -> Option<Conflict> {
         Index | Lease if protocol.is_leaderless() => {
             ("which has no leader", format!("it can be \"{Log}\" or \"{Stale}\""))
         }
-        Lease if !protocol.has_leases() => {
-            ("which has no leases", format!("it can be \"{Log}\", \"{Index}\" or \"{Stale}\""))
-        }
+        Lease if !protocol.has_leases() => ("which has no leases", modes_of(protocol)),
+        Index | Stale if !mode.is_had_by(protocol) => ("which does not list such reads", modes_of(protocol)),
         _ => return None,
     };
     let message = format!("{MODE} \"{mode}\" with {PROTOCOL} \"{protocol}\", {why}");
     Some(Conflict { keys: [&MODE, &PROTOCOL], message, help })
+}
+
+fn modes_of(protocol: ProtocolName) -> String {
+    let modes = ReadsMode::ALL.iter().filter(|mode| mode.is_had_by(protocol));
+    format!("it can be {}", joined(&modes.map(|mode| format!("\"{mode}\"")).collect::<Vec<_>>(), "or"))
+}
+
+/// Refuses a cluster, or a value of its own keys, that a protocol from elsewhere does not take.
+fn protocol_accepts(point: &Point) -> Option<Conflict> {
+    let protocol = Some(point.cluster.protocol).filter(|protocol| protocol.is_guest())?;
+    if protocol.has(Feature::NeedsPeers) && protocol.card().builder.is_some() && point.voters_of(0).len() < 2 {
+        let message = format!("{PROTOCOL} \"{protocol}\" does not run with one voter");
+        return Some(Conflict { keys: [&REPLICAS, &PROTOCOL], message, help: "give it at least 2".into() });
+    }
+    let SettingError { name, reason, .. } = protocol.card().builder?.try_settings(point).err()?;
+    let key = point_keys().iter().find(|key| key.section == protocol.name() && key.name == name);
+    Some(Conflict {
+        keys: [key.unwrap_or(&&PROTOCOL), &PROTOCOL],
+        message: format!("`{protocol}.{name}` {reason}"),
+        help: format!("{protocol} refuses its settings"),
+    })
 }
 
 fn somebody_votes(point: &Point) -> Option<Conflict> {
@@ -334,7 +356,7 @@ fn packets_connect(point: &Point) -> Option<Conflict> {
 /// Finds a key that is set but has no effect at any point. An override may disable a key that the file sets and that had an
 /// effect there.
 pub(super) fn idle(settings: &[Vec<Value>], is_overridden: impl Fn(&Key) -> bool) -> Option<Conflict> {
-    TABLE.iter().zip(settings).find_map(|(&key, values)| {
+    point_keys().iter().zip(settings).find_map(|(&key, values)| {
         let rules = hindrance(key, settings)?;
         let decides = rules.last()?.key;
         let unset = key.default_value().is_some_and(|default| *values == [default]);
@@ -344,7 +366,8 @@ pub(super) fn idle(settings: &[Vec<Value>], is_overridden: impl Fn(&Key) -> bool
             let set = rules.iter().map(|rule| format!("{} to {}", rule.key, rule.allowed()));
             let [with, set] = [with.collect::<Vec<_>>().join(" and "), set.collect::<Vec<_>>().join(", or ")];
             // An override without a section means the first key of that name.
-            let namesake = TABLE.iter().find(|other| other.name == key.name && hindrance(other, settings).is_none());
+            let namesake =
+                point_keys().iter().find(|other| other.name == key.name && hindrance(other, settings).is_none());
             let meant = namesake.map_or_else(String::new, |other| format!("set {other} if you mean that, or "));
             Conflict {
                 keys: [key, decides],

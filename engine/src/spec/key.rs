@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::applies::Applies;
 use super::error::{Complaint, Source, SpecError};
+use super::names::ProtocolName;
 use super::point::{Point, Run, blank};
 use super::value::{Kind, Value};
 
@@ -28,6 +29,8 @@ pub struct Key {
     pub applies: Applies,
     /// Documentation, in one line.
     pub doc: &'static str,
+    /// True if the protocol that its section is named after has declared it.
+    pub(crate) is_own: bool,
     /// Stores a value in the field that the engine reads.
     pub(super) apply: fn(&mut Draft, &Value),
 }
@@ -38,6 +41,11 @@ impl Key {
         if self.section.is_empty() { self.name.to_owned() } else { format!("{}.{}", self.section, self.name) }
     }
 
+    /// Returns the type of the values. Unlike the field, it has the protocols that were registered as choices.
+    pub(crate) fn values(&self) -> Kind {
+        if self.kind == Kind::Choice(ProtocolName::CHOICES) { Kind::Choice(ProtocolName::choices()) } else { self.kind }
+    }
+
     /// Returns whether the key names nodes of a fault. Such a key takes a region or several ids too.
     pub(super) fn takes_several_nodes(&self) -> bool {
         matches!(self.kind, Kind::Target(_)) && self.axis
@@ -46,10 +54,13 @@ impl Key {
     /// Describes the key's values. The text completes "must be ...".
     pub(super) fn expects(&self) -> String {
         let several = if self.takes_several_nodes() { "; or a list of ids, or a region" } else { "" };
-        format!("{}{several}", self.kind)
+        format!("{}{several}", self.values())
     }
 
     pub(super) fn apply(&self, draft: &mut Draft, value: &Value) {
+        if self.is_own && draft.point.cluster.protocol.name() == self.section {
+            draft.point.settings = std::mem::take(&mut draft.point.settings).with(self.name, value.to_setting());
+        }
         (self.apply)(draft, value);
     }
 
@@ -120,6 +131,7 @@ pub(super) const fn key(name: &'static str, kind: Kind, default: &'static str) -
         axis: false,
         applies: Applies::Always,
         doc: "",
+        is_own: false,
         apply: |_, _| (),
     }
 }

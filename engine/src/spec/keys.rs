@@ -3,6 +3,7 @@
 //! To add a key, add a row and a field for it. Parsing, defaults, errors, coordinates, the written-out config and the
 //! documentation all follow the table, in its order.
 
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use serde_json::{Map, Value as Json};
@@ -13,8 +14,10 @@ use super::names::{
     ArrivalName, Cipher, CounterName, Durability, Emulation, EntryName, JitterDistribution, MachineName, Mover, Pin,
     Placement, ProtocolName, QuicCongestion, QuicStreams, ReadsMode, SnapshotBasis, TRANSPORTS, ThreadsName, Wait,
 };
+use super::own_keys::own_key;
 use super::point::{Arrival, Point};
 use super::value::{Kind, Value};
+use crate::registry;
 
 impl Key {
     /// Resolves a value that is left to the program, at a point whose earlier keys are set.
@@ -84,7 +87,7 @@ pub(super) static BY: Key = Key {
 
 /// All keys of a config, except those of its [lists](super::tables).
 pub(super) fn all() -> impl Iterator<Item = &'static Key> + Clone {
-    TABLE.iter().copied().chain([&TUNE, &FIGURES, &BY])
+    point_keys().iter().copied().chain([&TUNE, &FIGURES, &BY])
 }
 
 // A key must come after the keys that its `when` depends on.
@@ -321,21 +324,40 @@ pub(super) use replication::*;
 pub(super) use swim::*;
 pub(super) use transactions::*;
 
-/// All keys, section by section, which is also the order in which points vary.
-pub(super) static TABLE: &[&Key] = &{
-    let parts = [ROWS, transactions::ROWS, gossip::ROWS, replication::ROWS, swim::ROWS];
-    let mut table = [&NAME;
-        ROWS.len() + transactions::ROWS.len() + gossip::ROWS.len() + replication::ROWS.len() + swim::ROWS.len()];
-    let (mut part, mut first, mut index) = (0, 0, 0);
-    while index < table.len() {
-        if index == first + parts[part].len() {
-            (part, first) = (part + 1, index);
+/// Returns all keys of a point, section by section, which is also the order in which points vary.
+pub(super) fn point_keys() -> &'static [&'static Key] {
+    static KEYS: LazyLock<Vec<&Key>> = LazyLock::new(|| {
+        let mut keys = built_in();
+        for card in registry::cards() {
+            for setting in card.settings {
+                let is_free = !is_coordinate(setting.name, &keys);
+                keys.push(Box::leak(Box::new(own_key(card.name, setting, is_free))));
+            }
         }
-        table[index] = parts[part][index - first];
-        index += 1;
-    }
-    table
-};
+        keys
+    });
+    &KEYS
+}
+
+/// Returns the keys that no protocol declares for itself.
+fn built_in() -> Vec<&'static Key> {
+    [ROWS, transactions::ROWS, gossip::ROWS, replication::ROWS, swim::ROWS].concat()
+}
+
+/// Returns whether `name` means something else among a point's coordinates, or in an override.
+fn is_coordinate(name: &str, keys: &[&Key]) -> bool {
+    let is_key = keys.iter().any(|key| key.coordinate == name || key.section == name);
+    is_key || OTHER_COORDINATES.contains(&name) || is_top_level(name)
+}
+
+/// Coordinates that faults and results add, and the keys of a question.
+const OTHER_COORDINATES: [&str; 5] = ["case", "world", "led_by", "figures", "by"];
+
+/// Returns whether a config has a key or table of this name, whatever its protocols.
+pub(crate) fn is_top_level(name: &str) -> bool {
+    let is_named = |key: &&Key| if key.section.is_empty() { key.name == name } else { key.section == name };
+    built_in().iter().chain(&[&TUNE, &FIGURES]).any(is_named) || ["faults", "links"].contains(&name)
+}
 
 /// Names of the sections, in the table's order.
 pub(super) fn sections() -> Vec<&'static str> {
@@ -346,7 +368,7 @@ pub(super) fn sections() -> Vec<&'static str> {
 
 /// Index of a key in the table.
 pub(super) fn position(key: &Key) -> usize {
-    TABLE.iter().position(|each| each.coordinate == key.coordinate).expect("keys are made by the table")
+    point_keys().iter().position(|each| each.coordinate == key.coordinate).expect("keys are made by the table")
 }
 
 #[cfg(test)]
@@ -355,7 +377,7 @@ mod tests {
 
     #[test]
     fn coordinates_are_unique() {
-        for (index, key) in TABLE.iter().enumerate() {
+        for (index, key) in point_keys().iter().enumerate() {
             assert_eq!(position(key), index, "coordinates and overrides go by {}", key.coordinate);
             assert!(!key.doc.is_empty() && !key.doc.ends_with('.'), "{key}");
         }

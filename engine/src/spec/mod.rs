@@ -55,6 +55,7 @@ mod fault_kinds;
 mod names;
 mod network;
 mod point;
+mod protocol;
 mod regions;
 mod units;
 mod unordered;
@@ -63,6 +64,7 @@ mod value;
 // The type of a key, and the parsing of its values.
 mod applies;
 mod key;
+mod own_keys;
 mod scalar;
 mod tables;
 
@@ -103,7 +105,7 @@ use serde_json::{Map, Value as Json};
 use crate::figures::Needs;
 use crate::text::files::MAX_CONFIG;
 use error::{Complaint, Source};
-use keys::TABLE;
+use keys::point_keys;
 use tables::{List, Row};
 
 pub use applies::Applies;
@@ -113,6 +115,7 @@ pub(crate) use error::nearest;
 pub(crate) use fault::{fault_values, fewest_voters};
 pub use fault_kinds::{Fault, FaultKind, FaultName, Nodes, Ratio, Target};
 pub use key::Key;
+pub(crate) use keys::is_top_level;
 pub use names::{
     Acts, ArrivalName, Choice, Cipher, Durability, Emulation, EntryName, Exchange, ExperimentKind, Interest,
     JitterDistribution, Judging, MachineName, Mover, PartnerChoice, Pin, Placement, ProtocolName, Pulls,
@@ -121,9 +124,11 @@ pub use names::{
 pub(crate) use names::{CounterName, TRANSPORTS, ThreadsName};
 pub use names::{CrdtType, DeletionName, DigestName, SyncName, Topology};
 pub use network::{Link, LinkEnd, Network, Way};
+pub(crate) use own_keys::kind_of;
 pub use point::{
     Arrival, Batch, Cluster, Cost, FirstLeader, Load, Point, Reads, Run, Storage, Transactions, TransportOptions,
 };
+pub use protocol::RegisteredProtocol;
 pub(crate) use question::{MAX_FIGURES, Question, figure_help, is_of_question, without_question};
 pub use regions::Regions;
 pub use schema::config_schema;
@@ -164,6 +169,11 @@ impl Spec {
         parse::read(&document, &overrides, false)
     }
 
+    /// Returns the config of one protocol that has only these overrides.
+    pub(crate) fn of_protocol(protocol: ProtocolName, overrides: &[String]) -> Result<Self, SpecError> {
+        Self::parse(&format!("name = 'defaults'\ncluster.protocol = '{protocol}'"), "the defaults", overrides)
+    }
+
     /// Reads back the output of [`resolved`](Self::resolved), from this version or an earlier one. Errors call it `file`.
     pub fn from_resolved(resolved: &Json, file: &str) -> Result<Self, SpecError> {
         let text = resolved::to_toml(resolved);
@@ -172,7 +182,7 @@ impl Spec {
 
     /// All keys, in the order of a written-out config.
     pub fn keys() -> &'static [&'static Key] {
-        TABLE
+        point_keys()
     }
 
     /// The experiment's name, which is valid as part of a folder's name.
@@ -224,7 +234,7 @@ impl Spec {
     /// The axes listed in the config's `tune`, in its order, which [`tune`](crate::tune) may change. `run` treats them like
     /// any other axis.
     pub fn tuned(&self) -> Vec<&'static Key> {
-        let key = |name: &&str| TABLE.iter().copied().find(|key| key.coordinate == *name);
+        let key = |name: &&str| point_keys().iter().copied().find(|key| key.coordinate == *name);
         self.tuned.iter().filter_map(key).collect()
     }
 
@@ -243,7 +253,7 @@ impl Spec {
 
     /// Axes with more than one value, by their coordinate names. Axes that apply to no point are left out.
     pub fn varied(&self) -> Vec<&'static str> {
-        let lists = TABLE.iter().zip(&self.settings).filter(|(_, values)| values.len() > 1);
+        let lists = point_keys().iter().zip(&self.settings).filter(|(_, values)| values.len() > 1);
         let lists = lists.filter(|(key, _)| self.points.iter().any(|point| point.coordinate(key).is_some()));
         lists.map(|(key, _)| key.coordinate).chain(fault::varied(&self.faults)).collect()
     }
@@ -352,7 +362,7 @@ impl Spec {
             values => values.iter().map(Value::to_json).collect(),
         };
         let table = |section: &str| -> Map<String, Json> {
-            let keys = TABLE.iter().zip(&self.settings).filter(|(key, _)| key.section == section);
+            let keys = self.written().filter(|(key, _)| key.section == section);
             keys.map(|(key, values)| (key.name.to_owned(), json(values))).collect()
         };
         let mut root = table("");
@@ -371,7 +381,7 @@ impl Spec {
     pub fn to_toml(&self) -> String {
         let mut lines = Vec::new();
         let mut section = "";
-        for (key, values) in TABLE.iter().zip(&self.settings) {
+        for (key, values) in self.written() {
             if key.section != section {
                 section = key.section;
                 lines.push(format!("\n[{section}]"));
@@ -395,6 +405,12 @@ impl Spec {
             lines.extend(row.entries().map(|(key, _)| format!("{} = {}", key.name, table[key.name])));
         }
         lines.join("\n") + "\n"
+    }
+
+    /// Returns the keys with their values, except the own keys of protocols that the config does not name.
+    fn written(&self) -> impl Iterator<Item = (&'static Key, &Vec<Value>)> {
+        let is_named = |key: &Key| self.values(&keys::PROTOCOL).contains(&Value::Choice(key.section));
+        point_keys().iter().copied().zip(&self.settings).filter(move |(key, _)| !key.is_own || is_named(key))
     }
 
     /// The config's lists of tables, with the rows of each.

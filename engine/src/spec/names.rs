@@ -1,16 +1,16 @@
 //! Names that a config chooses between, each with one line on its purpose.
 
-use quorumbench_protocols::ReadMode;
 use quorumbench_protocols::commit::{Decider, Scheme, Termination, Work};
-use quorumbench_protocols::deltas::Propagation;
 pub use quorumbench_protocols::gossip::{Acts, Exchange, Interest, Judging, Pulls, Stop, Toss};
 pub use quorumbench_protocols::names::Choice;
 use quorumbench_protocols::swim::Targets;
+use quorumbench_protocols::{Feature, ReadMode};
 pub use quorumbench_transports::Wait;
 pub use quorumbench_transports::quic::{Cipher, Congestion as QuicCongestion, Streams as QuicStreams};
 pub use quorumbench_transports::shape::Distribution as JitterDistribution;
 use serde::{Deserialize, Serialize};
 
+pub use super::protocol::{ExperimentKind, ProtocolName};
 use super::value::{Value, from_value};
 
 /// Lets keys choose the variants of these enums by name.
@@ -21,7 +21,7 @@ macro_rules! choices {
 }
 
 choices!(Acts, Exchange, Interest, Judging, Pulls, Stop, Toss, Targets, Decider, Scheme, Termination, Work);
-choices!(Wait, Cipher, QuicCongestion, QuicStreams, JitterDistribution);
+choices!(ProtocolName, Wait, Cipher, QuicCongestion, QuicStreams, JitterDistribution);
 
 /// Declares an enum of names that keys choose between, and that can be stored in results.
 macro_rules! names {
@@ -35,141 +35,6 @@ macro_rules! names {
     };
 }
 pub(super) use names;
-
-names! {
-    /// Protocol under test.
-    ProtocolName {
-        Raft = "raft": "consensus: Raft, a leader replicates each batch to a majority",
-        MultiPaxos = "multipaxos": "consensus: Multi-Paxos, slots are decided in any order by any quorum",
-        Zab = "zab": "atomic broadcast: ZAB, as ZooKeeper has it: a primary proposes, a quorum acknowledges, a COMMIT follows",
-        Paxos = "paxos": "consensus: basic Paxos, every slot decided from scratch, any replica proposes",
-        Echo = "echo": "floor: one server answers each batch, no replication",
-        Star = "star": "floor: a fixed leader and one round trip to a majority, no faults survived",
-        Gossip = "gossip": "epidemics: an update spreads from node to node, by the rules in [gossip]",
-        Swim = "swim": "failure detection: SWIM, nodes ping each other and gossip who is down, by the rules in [swim]",
-        Crdt = "crdt": "replicated data types: replicas reconcile by states, deltas or operations, by the rules in [crdt]",
-        Database = "database": "anti-entropy: replicas of a database resolve differences, by the rules in [database]",
-        CrdtStore = "crdt-store": "eventual consistency: each replica answers alone, and sends its writes to all others",
-        GossipStore = "gossip-store": "eventual consistency: each replica answers alone, and swaps writes with a random partner each heartbeat",
-    }
-}
-
-/// Kind of experiment that a protocol takes part in.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ExperimentKind {
-    /// Clients send commands, and replicas order or merge them.
-    Commands,
-    /// An update spreads among nodes.
-    Epidemics,
-    /// Replicas are updated apart, and agree again.
-    Reconciliation,
-    /// Nodes crash, and the others find out.
-    Detection,
-}
-
-impl ProtocolName {
-    /// Returns the kind of experiment that the protocol takes part in.
-    pub const fn experiment(self) -> ExperimentKind {
-        match self {
-            Self::Gossip => ExperimentKind::Epidemics,
-            Self::Swim => ExperimentKind::Detection,
-            Self::Crdt | Self::Database => ExperimentKind::Reconciliation,
-            _ => ExperimentKind::Commands,
-        }
-    }
-
-    /// Returns whether this is a floor: not a protocol, but a baseline for protocols.
-    pub const fn is_floor(self) -> bool {
-        matches!(self, Self::Echo | Self::Star)
-    }
-
-    /// Returns whether this is gossip, which orders nothing. Its runs measure how fast an update spreads, at what cost, and
-    /// which nodes it misses.
-    pub const fn is_gossip(self) -> bool {
-        matches!(self.experiment(), ExperimentKind::Epidemics)
-    }
-
-    /// Returns whether many equal nodes share a few hosts, without clients: gossip and SWIM.
-    pub const fn shares_hosts(self) -> bool {
-        matches!(self, Self::Gossip | Self::Swim)
-    }
-
-    /// Returns whether replicas are updated separately and reconcile later, without an order. Runs measure the cost of
-    /// reaching agreement.
-    pub const fn reconciles(self) -> bool {
-        matches!(self.experiment(), ExperimentKind::Reconciliation)
-    }
-
-    /// Returns whether this orders commands; floors and stores count, as the baselines of protocols that do.
-    pub const fn orders(self) -> bool {
-        matches!(self.experiment(), ExperimentKind::Commands)
-    }
-
-    /// Returns whether this is a store: each replica answers its clients alone, and merges the others' writes later.
-    pub const fn merges(self) -> bool {
-        self.propagation().is_some()
-    }
-
-    /// Returns how a store's writes reach other replicas; `None` for other protocols.
-    pub const fn propagation(self) -> Option<Propagation> {
-        match self {
-            Self::CrdtStore => Some(Propagation::Broadcast),
-            Self::GossipStore => Some(Propagation::AntiEntropy),
-            _ => None,
-        }
-    }
-
-    /// Returns whether one replica leads the others.
-    pub(crate) const fn has_leader(self) -> bool {
-        self.orders() && !self.is_leaderless()
-    }
-
-    /// Returns whether the replicas elect their leader.
-    pub(super) const fn elects(self) -> bool {
-        self.has_leader() && self.has_log()
-    }
-
-    /// Returns whether replicas write a log that must outlive them.
-    pub const fn has_log(self) -> bool {
-        !self.is_floor() && self.orders() && !self.merges()
-    }
-
-    /// Returns whether every replica takes commands, without a leader.
-    pub const fn is_leaderless(self) -> bool {
-        matches!(self, Self::Paxos) || self.merges()
-    }
-
-    /// Returns whether the leader can transfer leadership on request.
-    pub const fn hands_over(self) -> bool {
-        matches!(self, Self::Raft | Self::MultiPaxos)
-    }
-
-    /// Returns whether replicas can be added and removed while the cluster runs.
-    pub const fn changes_members(self) -> bool {
-        matches!(self, Self::Raft)
-    }
-
-    /// Returns whether the protocol has two phases, whose quorums need not be majorities.
-    pub const fn has_quorums(self) -> bool {
-        matches!(self, Self::MultiPaxos)
-    }
-
-    /// Returns whether some replicas may receive everything and never vote.
-    pub const fn has_observers(self) -> bool {
-        matches!(self, Self::Raft | Self::MultiPaxos | Self::Zab)
-    }
-
-    /// Returns whether followers always answer linearizable reads, after asking the leader for the slot that they must have
-    /// reached.
-    pub const fn has_sync(self) -> bool {
-        matches!(self, Self::Zab)
-    }
-
-    /// Returns whether a leader may answer reads alone while it holds a lease.
-    pub const fn has_leases(self) -> bool {
-        matches!(self, Self::Raft | Self::MultiPaxos)
-    }
-}
 
 names! {
     /// Transport that carries frames between nodes.
@@ -319,6 +184,21 @@ impl ReadsMode {
             Self::Lease => Some(ReadMode::Lease),
             Self::Stale => Some(ReadMode::Stale),
         }
+    }
+
+    /// The feature that a protocol with a log needs for such reads.
+    pub(crate) const fn feature(self) -> Option<Feature> {
+        match self {
+            Self::Log => None,
+            Self::Index => Some(Feature::IndexReads),
+            Self::Lease => Some(Feature::LeaseReads),
+            Self::Stale => Some(Feature::StaleReads),
+        }
+    }
+
+    /// Returns whether the protocol can read in this way.
+    pub(super) fn is_had_by(self, protocol: ProtocolName) -> bool {
+        self == Self::Stale && protocol.merges() || self.feature().is_none_or(|feature| protocol.has(feature))
     }
 
     /// Returns whether any replica may answer.
@@ -478,7 +358,7 @@ mod tests {
 
     #[test]
     fn names_lead_back() {
-        for &protocol in ProtocolName::ALL {
+        for &protocol in ProtocolName::all() {
             assert_eq!(ProtocolName::named(protocol.name()), Some(protocol));
             assert_eq!(protocol.is_floor(), protocol.purpose().starts_with("floor: "));
         }

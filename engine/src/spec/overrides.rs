@@ -38,7 +38,7 @@ pub(super) fn read<'a>(source: &'a Source<'a>) -> Result<Written<'a>, SpecError>
     match DeValue::parse(text) {
         Ok(parsed) => Ok(shifted(Written::new(key, source, parsed.into_inner(), 0..text.len()), at.start)),
         Err(_) if !text.starts_with(['[', '{', '"', '\'']) => {
-            let may_be_list = key.axis || !keys::TABLE.iter().any(|each| std::ptr::eq(*each, key));
+            let may_be_list = key.axis || !keys::point_keys().iter().any(|each| std::ptr::eq(*each, key));
             if !text.contains(',') || !may_be_list || matches!(key.kind, Kind::Folder | Kind::Regions) {
                 return Ok(Written::new(key, source, DeValue::String(Cow::Borrowed(text)), at));
             }

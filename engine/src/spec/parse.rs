@@ -9,7 +9,7 @@ use super::error::{Complaint, Source, SpecError};
 use super::expand;
 use super::fault;
 use super::key::{Draft, Key, MAX_POINTS};
-use super::keys::{self, TABLE};
+use super::keys::{self, point_keys};
 use super::links;
 use super::names::CounterName;
 use super::overrides;
@@ -32,7 +32,7 @@ struct Given<'a> {
 
 /// Parses a config and its overrides. In a resolved one, overrides are already merged into the document.
 pub(super) fn read(document: &Source<'_>, overrides: &[Source<'_>], is_resolved: bool) -> Result<Spec, SpecError> {
-    let mut given: Vec<Option<Given<'_>>> = TABLE.iter().map(|_| None).collect();
+    let mut given: Vec<Option<Given<'_>>> = point_keys().iter().map(|_| None).collect();
     let overridden = overrides.iter().map(overrides::read);
     let Document { written, links, mut faults } = read_document(document)?;
     fault::assume_targets(&mut faults);
@@ -55,7 +55,7 @@ pub(super) fn read(document: &Source<'_>, overrides: &[Source<'_>], is_resolved:
         let place = keys::position(written.key);
         given[place] = Some(check(written)?);
     }
-    let settings = TABLE.iter().zip(&given).map(|(key, given)| match given {
+    let settings = point_keys().iter().zip(&given).map(|(key, given)| match given {
         Some(given) => Ok(given.values.clone()),
         None => key.default_value().map(|value| vec![value]).ok_or_else(|| missing(key, document)),
     });
@@ -70,7 +70,7 @@ pub(super) fn read(document: &Source<'_>, overrides: &[Source<'_>], is_resolved:
     }
     let drafts = validate(&settings, &given, [&links, &faults], document, is_resolved)?;
     let faults = faults.into_iter().map(|fault| fault.row).collect();
-    let lists = TABLE.iter().zip(&given).filter(|(_, given)| given.as_ref().is_some_and(|given| given.list));
+    let lists = point_keys().iter().zip(&given).filter(|(_, given)| given.as_ref().is_some_and(|given| given.list));
     let lists = lists.map(|(key, _)| key.coordinate).collect();
     // Overrides may have left no point with links; the tables are dropped then.
     let has_links = drafts.iter().any(|draft| !draft.point.network.links.is_empty());
@@ -160,11 +160,12 @@ fn conflicting(
 }
 
 fn too_many(settings: &[Vec<Value>], given: &[Option<Given<'_>>]) -> SpecError {
-    let lists = TABLE.iter().zip(settings).filter(|(_, values)| values.len() > 1);
+    let lists = point_keys().iter().zip(settings).filter(|(_, values)| values.len() > 1);
     let lists: Vec<_> = lists.map(|(key, values)| format!("{} {}", values.len(), key.name)).collect();
     let message = format!("more than {MAX_POINTS} points: {}", lists.join(" x "));
     let longest = given.iter().flatten().max_by_key(|given| given.values.len()).expect("defaults are one point");
-    let key = TABLE.iter().zip(given).find(|(_, each)| each.as_ref().is_some_and(|each| std::ptr::eq(each, longest)));
+    let key =
+        point_keys().iter().zip(given).find(|(_, each)| each.as_ref().is_some_and(|each| std::ptr::eq(each, longest)));
     let complaint = Complaint::new(message).help("shorten the lists, or make them several configs");
     longest.source.error(&longest.at, key.map(|(key, _)| key.full()), complaint)
 }

@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use quorumbench_protocols::Settings;
 use quorumbench_protocols::commit::Rules;
 use quorumbench_protocols::quorum::{self, Quorums};
 use serde::de::DeserializeOwned;
@@ -64,6 +65,9 @@ pub struct Point {
     /// Source of the counts of instructions.
     #[serde(default = "blank")]
     pub(crate) counter: CounterName,
+    /// Values of the protocol's own keys.
+    #[serde(default)]
+    pub(crate) settings: Settings,
     /// Most nodes of any point of the config that has logs on a disk; 0 without one.
     #[serde(default)]
     pub(super) most_nodes_with_logs: usize,

@@ -1,5 +1,6 @@
 //! The meaning of each [`Applies`], as rules on the values of other keys.
 
+use quorumbench_protocols::Feature;
 use quorumbench_protocols::commit::{Scheme, Work};
 
 use super::applies::Applies;
@@ -26,7 +27,8 @@ impl Key {
             .chain([orders])
             .collect();
         clauses.reverse();
-        clauses.into_iter().map(Applies::rules).filter(|any| !any.is_empty())
+        let owner = self.is_own.then(|| vec![Rule { key: &PROTOCOL, allows: Allows::Name(self.section) }]);
+        owner.into_iter().chain(clauses.into_iter().map(Applies::rules).filter(|any| !any.is_empty()))
     }
 
     /// Returns whether the key has an effect at this point, whose earlier keys are set.
@@ -143,7 +145,7 @@ impl Applies {
             Self::Led => (&PROTOCOL, |name| ProtocolName::named(name).is_some_and(ProtocolName::has_leader)),
             Self::Elected => (&PROTOCOL, |name| ProtocolName::named(name).is_some_and(ProtocolName::elects)),
             Self::LeaderReads => {
-                (&PROTOCOL, |name| ProtocolName::named(name).is_some_and(|each| each.elects() && !each.has_sync()))
+                (&PROTOCOL, |name| ProtocolName::named(name).is_some_and(|each| each.has(Feature::FollowerReads)))
             }
             Self::ConfirmedReads => (&MODE, |name| [ReadsMode::Index.name(), ReadsMode::Lease.name()].contains(&name)),
             Self::Observers => (&PROTOCOL, |name| ProtocolName::named(name).is_some_and(ProtocolName::has_observers)),
@@ -193,6 +195,8 @@ pub(super) struct Rule {
 enum Allows {
     /// Some of the names of a choice.
     Names(fn(&str) -> bool),
+    /// One name of a choice.
+    Name(&'static str),
     /// Any value but the default, which stands for none.
     MoreThanNothing,
     /// Any number, but not `unlimited`.
@@ -218,7 +222,8 @@ impl Rule {
     pub(super) fn allows(self, value: &Value) -> bool {
         match (self.allows, value) {
             (Allows::Names(allows), Value::Choice(name)) => allows(name),
-            (Allows::Names(_), _) => false,
+            (Allows::Name(allowed), Value::Choice(name)) => allowed == *name,
+            (Allows::Names(_) | Allows::Name(_), _) => false,
             (Allows::AboveZero, value) => *value != Value::Number(0.0),
             (Allows::Numbers, value) => *value != Value::Unlimited,
             (Allows::MoreThanNothing, value) => Some(value) != self.key.default_value().as_ref(),
@@ -227,9 +232,13 @@ impl Rule {
 
     /// Describes the allowed values, to complete "set it to ...".
     pub(super) fn allowed(self) -> String {
-        match self.key.kind {
+        match self.key.values() {
             Kind::Choice(choices) => {
-                let choices = choices.iter().map(|choice| Value::Choice(choice.name));
+                // Protocols from elsewhere differ between builds, and are suggested only for their own keys.
+                let is_guest = |name| ProtocolName::named(name).is_some_and(ProtocolName::is_guest);
+                let choices =
+                    choices.iter().filter(|choice| matches!(self.allows, Allows::Name(_)) || !is_guest(choice.name));
+                let choices = choices.map(|choice| Value::Choice(choice.name));
                 listed(&choices.filter(|value| self.allows(value)).collect::<Vec<_>>())
             }
             _ if matches!(self.allows, Allows::AboveZero) => "more than 0".into(),
@@ -246,11 +255,11 @@ pub(super) fn listed(values: &[Value]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use crate::spec::keys::{TABLE, position};
+    use crate::spec::keys::{point_keys, position};
 
     #[test]
     fn a_key_comes_after_the_keys_that_it_depends_on() {
-        for (index, key) in TABLE.iter().enumerate() {
+        for (index, key) in point_keys().iter().enumerate() {
             for rule in key.applies.rules() {
                 assert!(position(rule.key) < index && rule.key.axis, "{key}");
                 assert!(!rule.allowed().is_empty() && key.default.is_some(), "{key}");

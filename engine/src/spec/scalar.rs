@@ -27,7 +27,7 @@ impl Key {
 impl Value {
     /// Parses a written value of `key`. The complaint continues a sentence that begins with the key.
     pub(super) fn read(written: &DeValue<'_>, key: &Key) -> Result<Self, Complaint> {
-        let kind = key.kind;
+        let kind = key.values();
         let refused = || Complaint::new(format!("must be {}, not {}", key.expects(), described(written)));
         let value = match (kind, written) {
             (Kind::Label { max }, DeValue::String(text)) => label(text, max),

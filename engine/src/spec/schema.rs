@@ -4,7 +4,7 @@ use serde_json::{Map, Value as Json, json};
 
 use super::fault;
 use super::key::Key;
-use super::keys::{self, TABLE};
+use super::keys::{self, point_keys};
 use super::links;
 use super::value::Kind;
 use crate::figures::Figure;
@@ -12,9 +12,9 @@ use crate::figures::Figure;
 /// Returns a JSON Schema of a config with every key's documentation, default and allowed values. It is draft 7, which TOML
 /// editors support. Rules that involve several keys are left to the program.
 pub fn config_schema() -> Json {
-    let mut root = table("", TABLE);
+    let mut root = table("", point_keys());
     for section in keys::sections() {
-        root["properties"][section] = table(section, TABLE);
+        root["properties"][section] = table(section, point_keys());
     }
     for (list, about) in [
         (&links::LIST, "links that are other than [network] says; where two say the same, the later counts"),
@@ -23,7 +23,7 @@ pub fn config_schema() -> Json {
         let tables = json!({"type": "array", "items": table(list.name, list.keys)});
         root["properties"][list.name] = with(tables, "description", about);
     }
-    let axes = TABLE.iter().filter(|key| key.axis);
+    let axes = point_keys().iter().filter(|key| key.axis);
     let names: Vec<_> = axes.flat_map(|key| [key.full(), key.coordinate.to_owned()]).collect();
     let tuned = json!({"type": "array", "minItems": 1, "items": {"enum": names}});
     root["properties"]["tune"] = with(tuned, "description", keys::TUNE.doc);
@@ -47,8 +47,8 @@ fn table(section: &str, keys: &[&Key]) -> Json {
 
 fn property(key: &Key) -> Json {
     let ids = json!({"type": "array", "minItems": 1, "items": {"type": "integer", "minimum": 0}});
-    let several = json!({"anyOf": [scalar(key.kind), {"type": "string"}, ids]});
-    let scalar = if key.takes_several_nodes() { several } else { scalar(key.kind) };
+    let several = json!({"anyOf": [scalar(key.values()), {"type": "string"}, ids]});
+    let scalar = if key.takes_several_nodes() { several } else { scalar(key.values()) };
     let values =
         if key.axis { json!({"anyOf": [scalar, {"type": "array", "minItems": 1, "items": scalar}]}) } else { scalar };
     let about = if key.axis { format!("{}; a list makes it an axis", key.doc) } else { key.doc.to_owned() };

@@ -93,6 +93,11 @@ impl PartialEq for Row {
 }
 
 impl Row {
+    /// Returns whether the table only names a case, which so has no faults of its own.
+    pub(super) fn is_empty_case(&self) -> bool {
+        self.entries().map(|(key, _)| key.name).eq(["case"])
+    }
+
     /// Keys that are set, in the order in which they are written out.
     pub(super) fn entries(&self) -> impl Iterator<Item = (&'static Key, &[Value])> {
         let all = self.list.keys.iter().copied().zip(self.values.iter().map(Vec::as_slice));
@@ -211,7 +216,8 @@ impl List {
             written.check_length()?;
             given.set(&written, written.values()?);
         }
-        if let Some(key) = self.required.iter().find(|key| given.row.value(key).is_none()) {
+        if let Some(key) = self.required.iter().find(|key| given.row.value(key).is_none() && !given.row.is_empty_case())
+        {
             let complaint = Complaint::new(format!("{key} is missing: {}", key.doc));
             let example = key.default_value().expect("it is in range").to_toml();
             return Err(given.error(key, complaint.help(format!("for example `{} = {example}`", key.name))));

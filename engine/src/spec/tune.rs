@@ -2,7 +2,7 @@
 
 use super::error::{Complaint, SpecError, nearest};
 use super::key::Key;
-use super::keys::TABLE;
+use super::keys::point_keys;
 use super::tables::Written;
 use super::value::Value;
 
@@ -24,14 +24,14 @@ pub(super) fn read(written: Written<'_>) -> Result<Vec<&'static str>, SpecError>
 
 /// Finds an axis by its full name or its coordinate.
 pub(super) fn axis(name: &str) -> Result<&'static Key, Complaint> {
-    let key = TABLE.iter().copied().find(|key| key.full() == name || key.coordinate == name);
+    let key = point_keys().iter().copied().find(|key| key.full() == name || key.coordinate == name);
     match key {
         Some(key) if key.axis => Ok(key),
         Some(key) => Err(Complaint::new(format!("names {key}, which takes one value and is no axis"))),
         None => {
             let last = name.rsplit('.').next().unwrap_or(name);
             let complaint = Complaint::new(format!("names `{name}`, which is no key"));
-            let axes = || TABLE.iter().filter(|key| key.axis);
+            let axes = || point_keys().iter().filter(|key| key.axis);
             let near = nearest(last, axes().map(|key| key.name));
             Err(match axes().find(|key| Some(key.name) == near) {
                 Some(key) => complaint.help(format!("did you mean {key}?")),

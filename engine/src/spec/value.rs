@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use quorumbench_protocols::Setting;
 use quorumbench_protocols::names::Choice;
 use serde_json::Value as Json;
 
@@ -193,6 +194,17 @@ impl Value {
         match self {
             Self::Count(_) | Self::Number(_) | Self::Switch(_) => self.to_string(),
             _ => format!("\"{self}\""),
+        }
+    }
+
+    /// Converts the value of a protocol's own key.
+    pub(super) fn to_setting(&self) -> Setting {
+        match *self {
+            Self::Switch(is_on) => Setting::Switch(is_on),
+            Self::Count(count) | Self::Size(count) => Setting::Count(count),
+            Self::Number(number) => Setting::Number(number),
+            Self::Duration(duration) => Setting::Duration(duration),
+            _ => Setting::Text(self.to_string()),
         }
     }
 

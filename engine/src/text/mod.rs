@@ -2,6 +2,7 @@
 
 pub(crate) mod console;
 pub(crate) mod files;
+pub(crate) mod program;
 pub(crate) mod terminal;
 
 use serde_json::Value as Json;

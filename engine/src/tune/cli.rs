@@ -22,9 +22,11 @@ use crate::results::{self, StoreError};
 use crate::run::cli::check_origin;
 use crate::run::hosts::{HostsArgs, settle_tcp};
 use crate::run::{RunError, described, notes};
+use crate::sim;
 use crate::spec::Point;
 use crate::text::console::{Failure, exit, note, print, say, stop_on_signals, typed};
 use crate::text::files::MAX_RECORD;
+use crate::text::program;
 use crate::text::shortened;
 
 mod text;
@@ -135,6 +137,7 @@ impl TuneArgs {
         if let (_, Some(left_out)) = self.hosts.fitting(spec.clone()).map_err(Failure::usage)? {
             return Err(Failure::usage(left_out));
         }
+        sim::try_out(&spec.points()).map_err(Failure::usage)?;
         // Child processes run this very program, even if its file has been replaced since.
         cluster::set_program("/proc/self/exe");
         let _hosts = self.hosts.connect(std::slice::from_ref(spec), None, self.quiet)?;
@@ -275,7 +278,11 @@ impl Folder {
         say(error);
         // A journal that differs from the search would differ again after a resume.
         if !matches!(error, JournalError::Differs { .. }) {
-            note(&format!("what was measured is kept; to go on: quorumbench tune --resume {}", self.path.display()));
+            note(&format!(
+                "what was measured is kept; to go on: {} tune --resume {}",
+                program::command(),
+                self.path.display()
+            ));
         }
         Ok(exit::FAILED)
     }

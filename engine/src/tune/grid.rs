@@ -12,7 +12,7 @@ use crate::spec::{Key, Kind, Value};
 /// Fails if the key's values have no such order. The text says what to do instead, and completes a sentence that begins with
 /// the key.
 pub fn grid(key: &Key, base: &Value) -> Result<Vec<Value>, String> {
-    let values = match (key.kind, base) {
+    let values = match (key.values(), base) {
         (Kind::Count { min, max }, Value::Count(base)) => whole(*base, 1, min, max, Value::Count),
         (Kind::Size { min, max }, Value::Size(base)) => whole(*base, 64, min, max, Value::Size),
         (Kind::Duration { min, max }, Value::Duration(base)) => {

@@ -328,6 +328,7 @@ impl Protocol for MultiPaxos {
         Feature::Transfer,
         Feature::Observers,
         Feature::Quorums,
+        Feature::PartialLinks,
     ];
 
     fn new(config: &Config, seed: u64) -> Self {

@@ -346,7 +346,7 @@ impl Paxos {
 impl Protocol for Paxos {
     const LEADERLESS: bool = true;
     const SNAPSHOT_RECORD: Option<u8> = Some(SNAPSHOT);
-    const FEATURES: &'static [Feature] = &[Feature::StaleReads];
+    const FEATURES: &'static [Feature] = &[Feature::StaleReads, Feature::PartialLinks];
 
     fn new(config: &Config, seed: u64) -> Self {
         Self {

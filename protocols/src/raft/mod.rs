@@ -322,6 +322,7 @@ impl Protocol for Raft {
         Feature::Transfer,
         Feature::Members,
         Feature::Observers,
+        Feature::PartialLinks,
     ];
 
     fn new(config: &Config, seed: u64) -> Self {

@@ -261,7 +261,7 @@ impl Leader {
 impl Protocol for Zab {
     const SNAPSHOT_RECORD: Option<u8> = Some(message::SNAPSHOT);
     const FEATURES: &'static [Feature] =
-        &[Feature::IndexReads, Feature::StaleReads, Feature::SyncedReads, Feature::Observers];
+        &[Feature::IndexReads, Feature::StaleReads, Feature::SyncedReads, Feature::Observers, Feature::PartialLinks];
 
     fn new(config: &Config, seed: u64) -> Self {
         Self { replica: Replica::new(config, seed), state: State::Looking(Election::new()), reads: Reads::default() }

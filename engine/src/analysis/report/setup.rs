@@ -51,7 +51,8 @@ pub(super) fn host(runs: &[StoredRun]) -> Option<Section> {
         })
     };
     let hosts = side_by_side("Host and build", runs, &|manifest| manifest["host"].clone());
-    let tables = side_by_side("Run", runs, &typed).into_iter().chain(hosts).collect();
+    let guests = side_by_side("Protocols from elsewhere", runs, &|manifest| manifest["protocols"].clone());
+    let tables = side_by_side("Run", runs, &typed).into_iter().chain(guests).chain(hosts).collect();
     Section { tables, ..Section::new("host", "Host and build", &[]) }.unless_empty()
 }
 

@@ -38,7 +38,7 @@
 //! time, each with its number of commands. Results and applied commands are kept as 64-bit digests.
 
 use bytes::BytesMut;
-use quorumbench_protocols::{NodeId, Payload, PeerSet, quorum};
+use quorumbench_protocols::{Feature, NodeId, Payload, PeerSet, quorum};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -130,8 +130,13 @@ pub struct Verified {
 impl Claim {
     /// Returns the claim of a run of `point` in which clients saw at least `answered` commands answered.
     pub fn of(point: &Point, answered: u64) -> Self {
-        // Echo replicates nothing.
-        let quorum = if point.cluster.protocol == ProtocolName::Echo { 1 } else { point.quorums().phase2() };
+        let quorum = match point.cluster.protocol {
+            // Echo replicates nothing.
+            ProtocolName::Echo => 1,
+            // A trace cannot tell which batch such a record holds.
+            protocol if protocol.has(Feature::OwnRecords) => 0,
+            _ => point.quorums().phase2(),
+        };
         Self { answered, voters: point.voters(), quorum }
     }
 
@@ -140,7 +145,11 @@ impl Claim {
     pub fn under(self, faults: &[Fault], point: &Point) -> Self {
         let fewest = fewest_voters(point, faults);
         let voters = if point.cluster.spares > 0 { point.cluster.replicas } else { self.voters };
-        Self { voters, quorum: if fewest < point.voters() { quorum::majority(fewest) } else { self.quorum }, ..self }
+        Self {
+            voters,
+            quorum: if fewest < point.voters() && self.quorum > 0 { quorum::majority(fewest) } else { self.quorum },
+            ..self
+        }
     }
 }
 

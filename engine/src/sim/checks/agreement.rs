@@ -98,9 +98,22 @@ impl Agreement {
             return Err(Violation::new(property::DELIVERY_IN_ORDER, detail));
         }
         *delivered = slot;
+        if self.paper == Paper::Unknown {
+            // The first node that delivers a slot decides what was chosen.
+            *committed = slot;
+            if slot.0 as usize > self.chosen.len() {
+                self.chosen.push(Chosen {
+                    stamp: 0,
+                    committed_in: 0,
+                    kind: delivery.kind,
+                    body: delivery.body.clone(),
+                });
+            }
+        }
         let what = match self.chosen.get(slot.0 as usize - 1) {
             Some(_) if slot > *committed => "before it is committed there",
             Some(chosen) if chosen.kind == delivery.kind && same(&chosen.body, &delivery.body) => return Ok(()),
+            Some(_) if self.paper == Paper::Unknown => "with other content than it had when it was first delivered",
             Some(_) => "with a batch that was not chosen",
             None => "before it is chosen",
         };

@@ -16,6 +16,8 @@ use crate::sim::checked_protocol::has_majority;
 /// order", "linearizable reads" and "stale reads were once true".
 #[derive(Debug)]
 pub struct Ledger {
+    /// True if the records of the nodes show that a majority has stored a batch.
+    pub(super) sees_journals: bool,
     /// True if a client's batches must be chosen in the order in which it sent them.
     in_order: bool,
     /// Lowest client id.
@@ -123,6 +125,7 @@ impl Ledger {
             chosen: 0,
             acknowledged: 0,
             memberships: Vec::new(),
+            sees_journals: true,
         }
     }
 
@@ -220,7 +223,7 @@ impl Ledger {
     /// Returns whether these nodes are a majority of any membership so far; of a joint one, in both halves.
     fn are_quorum(&self, nodes: PeerSet) -> bool {
         let suffices = |members: &Membership| members.electorates().all(|voters| has_majority(voters, nodes));
-        self.memberships.is_empty() || self.memberships.iter().any(suffices)
+        !self.sees_journals || self.memberships.is_empty() || self.memberships.iter().any(suffices)
     }
 
     /// Checks the results that a client received for a batch.

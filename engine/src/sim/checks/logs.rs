@@ -202,7 +202,7 @@ impl Logs {
 }
 
 /// Returns whether two payloads are equal. Most share one buffer, so their pointers are compared first.
-pub(super) fn same(a: &Payload, b: &Payload) -> bool {
+pub(in crate::sim) fn same(a: &Payload, b: &Payload) -> bool {
     let (Payload::Whole(x), Payload::Whole(y)) = (a, b) else { return a == b };
     x.len() == y.len() && (x.as_ptr() == y.as_ptr() || x == y)
 }

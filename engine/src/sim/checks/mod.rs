@@ -26,7 +26,7 @@
 //! | primary integrity | a primary has every delivered transaction of earlier epochs | [`primary`] |
 //! | proposals leave no gap | a leader proposes every transaction to each follower, after all before it (section IV) | [`streams`] |
 //! | applied at most once | every batch of a client, however often it was sent | [`commands`] |
-//! | client order | a client's batches are chosen in the order in which it sent them, except those that it gave up; not checked where slots are decided one by one | [`commands`] |
+//! | client order | a client's batches are chosen in the order in which it sent them, except those that it gave up; checked for Raft and Zab | [`commands`] |
 //! | nothing acknowledged is lost | every answered batch is committed, and durable in the journals of a majority | [`commands`] |
 //! | replies do not contradict | a reply equals the map's answer at that place of the log | [`commands`] |
 //! | real-time order | a batch that was answered before another was sent comes before it | [`commands`] |
@@ -35,6 +35,7 @@
 //! | linearizability | some order of all operations explains all results of the clients | [`history`](super::history) |
 //! | linearizability is decided | the search ends within its limits; giving up is a failure | [`history`](super::history) |
 //! | correct nodes are well-formed | no node refuses another's frame, or its own records | the world |
+//! | contract of a protocol | a protocol from elsewhere keeps the numbered rules of `Protocol` | the node's wrapper |
 //! | no panic | a protocol's own assertions hold | the runner |
 //! | liveness | a healed majority answers everything, with one leader | the world |
 //!
@@ -44,7 +45,9 @@
 
 use std::collections::VecDeque;
 
-use quorumbench_protocols::{Delivery, DeliveryKind, Frame, Lsn, Nanos, NodeId, PeerSet, Record, Slot, Transmit};
+use quorumbench_protocols::{
+    Delivery, DeliveryKind, Feature, Frame, Lsn, Nanos, NodeId, PeerSet, Record, Slot, Transmit,
+};
 
 use super::checked_protocol::{CheckedProtocol, Membership, Paper, View};
 use crate::load::batch::BatchHead;
@@ -66,6 +69,7 @@ use commands::Ledger;
 pub use commands::{Applied, Given, Read};
 use elections::Elections;
 use logs::Logs;
+pub(super) use logs::same;
 use primary::Primaries;
 use streams::Streams;
 pub use violation::Violation;
@@ -81,6 +85,9 @@ pub struct Checks {
     primaries: Primaries,
     streams: Streams,
     ledger: Ledger,
+    /// Nodes that lead, and the number of times that one began to, in a protocol that shows no terms.
+    leads: Vec<bool>,
+    leaders: usize,
     /// Batches in each node's records that are not durable yet.
     unsynced: Vec<VecDeque<(Lsn, BatchHead)>>,
 }
@@ -97,7 +104,9 @@ impl Checks {
             primaries: Primaries::default(),
             streams: Streams::default(),
             agreement: Agreement::new(paper, replicas),
-            ledger: Ledger::new(replicas, clients, paper != Paper::Paxos),
+            ledger: Ledger::new(replicas, clients, matches!(paper, Paper::Raft | Paper::Zab)),
+            leads: vec![false; replicas],
+            leaders: 0,
             unsynced: vec![VecDeque::new(); replicas],
         }
     }
@@ -113,6 +122,13 @@ impl Checks {
         self
     }
 
+    /// Leaves out the check that a majority has stored each answered batch, if a protocol with these features does not show that.
+    #[must_use]
+    pub(super) fn with_features(mut self, features: &[Feature]) -> Self {
+        self.ledger.sees_journals = !features.contains(&Feature::OwnRecords) && !features.contains(&Feature::Quorums);
+        self
+    }
+
     /// Checks a node after its turn, with the slots that it delivered and the input that its state machine was given. Clears
     /// both vectors.
     pub fn after_turn<P: CheckedProtocol>(
@@ -123,12 +139,17 @@ impl Checks {
         given: &mut Vec<Given>,
     ) -> Result<(), Violation> {
         let view = protocol.view();
-        let read = |slot| Some((protocol.stamp(slot)?, protocol.entry(slot)));
-        self.logs.observe(node, &view, self.agreement.chosen(), read)?;
-        if view.committed != self.agreement.committed(node) {
-            self.agreement.on_commit(node, &view, &self.logs)?;
+        if self.paper != Paper::Unknown {
+            let read = |slot| Some((protocol.stamp(slot)?, protocol.entry(slot)));
+            self.logs.observe(node, &view, self.agreement.chosen(), read)?;
+            if view.committed != self.agreement.committed(node) {
+                self.agreement.on_commit(node, &view, &self.logs)?;
+            }
         }
         match self.paper {
+            Paper::Unknown => {
+                self.leaders += usize::from(!std::mem::replace(&mut self.leads[node], view.leads) && view.leads);
+            }
             Paper::Raft => self.elections.observe(node, &view, self.agreement.chosen(), &self.logs)?,
             Paper::Zab => {
                 self.elections.observe(node, &view, self.agreement.chosen(), &self.logs)?;
@@ -200,6 +221,9 @@ impl Checks {
 
     /// Records that everything a node has written is durable, so that others may rely on its promises from now on.
     pub fn on_promise(&mut self, node: usize, protocol: &impl CheckedProtocol) {
+        if self.paper == Paper::Unknown {
+            return;
+        }
         self.elections.on_promise(node, &protocol.view());
         self.acceptors.on_promise(node, protocol.promised());
     }
@@ -261,7 +285,7 @@ impl Checks {
 
     /// Returns the number of terms that had a leader.
     pub fn leaders(&self) -> usize {
-        self.elections.leaders()
+        self.elections.leaders() + self.leaders
     }
 }
 

@@ -58,3 +58,5 @@ pub const WELL_FORMED: &str = "correct nodes are well-formed";
 pub const LIVENESS: &str = "liveness";
 /// No code of a protocol panics.
 pub const NO_PANIC: &str = "no panic";
+/// A protocol from elsewhere keeps the numbered rules of [`Protocol`](quorumbench_protocols::Protocol).
+pub const CONTRACT: &str = "contract of a protocol";

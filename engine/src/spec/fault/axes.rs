@@ -28,7 +28,7 @@ pub(super) fn scenarios(rows: &[&Row], most: usize) -> Option<Vec<Scenario>> {
     let of_case = |case: Value| Scenario { coordinates: vec![(CASE.name, case)], rows: Vec::new() };
     let mut all: Vec<Scenario> = cases(rows).into_iter().map(of_case).collect();
     all.resize_with(all.len().max(1), Scenario::default);
-    for (index, &row) in rows.iter().enumerate() {
+    for (index, &row) in rows.iter().enumerate().filter(|(_, row)| !row.is_empty_case()) {
         let has_it = |scenario: &Scenario| row.value(&CASE).is_none_or(|case| scenario.coordinates[0].1 == *case);
         all.iter_mut()
             .filter(|scenario| has_it(scenario))
@@ -108,7 +108,8 @@ pub(in crate::spec) fn set<'a>(faults: &mut Vec<Given<'a>>, written: &Written<'a
         Some(number) => number == index + 1,
         None => faults.len() == 1 || faults[*index].row.value(key).is_some(),
     };
-    let meant: Vec<usize> = (0..faults.len()).filter(is_meant).collect();
+    let meant: Vec<usize> =
+        (0..faults.len()).filter(is_meant).filter(|&index| !faults[index].row.is_empty_case()).collect();
     if faults.is_empty() {
         return refused(Complaint::new("is of a fault, and the config has none").help("write a `[[faults]]` table"));
     }
@@ -122,7 +123,9 @@ pub(in crate::spec) fn set<'a>(faults: &mut Vec<Given<'a>>, written: &Written<'a
 
 /// Gives its default to each fault that takes a target and has none.
 pub(in crate::spec) fn assume_targets(faults: &mut [Given<'_>]) {
-    for Given { row, .. } in faults.iter_mut().filter(|fault| fault.row.value(&TARGET).is_none()) {
+    for Given { row, .. } in
+        faults.iter_mut().filter(|fault| fault.row.value(&TARGET).is_none() && !fault.row.is_empty_case())
+    {
         if row.values(&KIND).iter().all(|kind| kind.get::<FaultName>().takes_target()) {
             row.set(&TARGET, Vec::from_iter(TARGET.default_value()));
         }

@@ -6,15 +6,15 @@ use std::time::Instant;
 
 use quorumbench_protocols::mutant::Switch;
 
-use super::{SimArgs, say};
+use crate::sim::cli::{SimArgs, say};
 use crate::sim::{Violation, swim};
 use crate::text::console::{exit, fail};
 use crate::text::terminal::{line_width, wrap};
-use crate::text::thousands;
+use crate::text::{program, thousands};
 
 /// Checks `count` seeds from `first` on, up to the first that fails.
 pub(super) fn execute(args: &SimArgs, first: u64, count: u64) -> ExitCode {
-    if let Some(argument) = unsupported(args) {
+    if let Some(argument) = args.further_argument() {
         return fail(exit::USAGE, &format!("{argument}: swim takes only --seed, --seeds and --seconds"));
     }
     let begun = Instant::now();
@@ -28,7 +28,7 @@ pub(super) fn execute(args: &SimArgs, first: u64, count: u64) -> ExitCode {
             let width = line_width(io::stdout().is_terminal());
             let drawn = wrap(&format!("drawn     {}", outcome.settings.join(" ")), width, &" ".repeat(10));
             say(&format!("VIOLATED  {property}\n          {detail}\n{drawn}\n"));
-            say(&format!("replay    quorumbench sim --protocol swim --seed {seed}\n"));
+            say(&format!("replay    {} sim --protocol swim --seed {seed}\n", program::command()));
             return exit::FAILED.into();
         }
         seeds += 1;
@@ -43,19 +43,4 @@ pub(super) fn execute(args: &SimArgs, first: u64, count: u64) -> ExitCode {
     }
     eprintln!("no violation in {:.1} s", begun.elapsed().as_secs_f64());
     ExitCode::SUCCESS
-}
-
-/// Returns a given argument that only protocols with a log take.
-fn unsupported(args: &SimArgs) -> Option<&'static str> {
-    let given = [
-        ("CONFIG", args.config.is_some()),
-        ("--trace", args.trace),
-        ("--shrink", args.shrink),
-        ("--history", args.history.is_some()),
-        ("--without", !args.without.is_empty()),
-        ("--reads", args.reads.is_some()),
-        ("--length", args.length.is_some()),
-        ("--jobs", args.jobs.is_some()),
-    ];
-    given.into_iter().find_map(|(name, is_given)| is_given.then_some(name))
 }

@@ -1,0 +1,29 @@
+//! Consensus: protocols that order commands in a log, and the floors that they are compared with.
+#![expect(clippy::disallowed_types, reason = "only a protocol's family names it")]
+
+mod checked;
+
+use quorumbench_protocols::floors::{Echo, Star};
+use quorumbench_protocols::multipaxos::MultiPaxos;
+use quorumbench_protocols::paxos::Paxos;
+use quorumbench_protocols::raft::Raft;
+use quorumbench_protocols::zab::Zab;
+
+use super::Family;
+use crate::registry::Card;
+
+pub(super) static FAMILY: Family = Family { protocols: &[&RAFT, &MULTIPAXOS, &ZAB, &PAXOS, &ECHO, &STAR] };
+
+pub(crate) static RAFT: Card =
+    Card::checked::<Raft>("raft", "consensus: Raft, a leader replicates each batch to a majority");
+pub(crate) static MULTIPAXOS: Card =
+    Card::checked::<MultiPaxos>("multipaxos", "consensus: Multi-Paxos, slots are decided in any order by any quorum");
+pub(crate) static ZAB: Card = Card::checked::<Zab>(
+    "zab",
+    "atomic broadcast: ZAB, as ZooKeeper has it: a primary proposes, a quorum acknowledges, a COMMIT follows",
+);
+pub(crate) static PAXOS: Card =
+    Card::checked::<Paxos>("paxos", "consensus: basic Paxos, every slot decided from scratch, any replica proposes");
+pub(crate) static ECHO: Card = Card::floor::<Echo>("echo", "floor: one server answers each batch, no replication");
+pub(crate) static STAR: Card =
+    Card::floor::<Star>("star", "floor: a fixed leader and one round trip to a majority, no faults survived");

@@ -1,0 +1,38 @@
+//! Consensus libraries of other projects, each behind a cargo feature. Every build knows their names and keys.
+
+use super::Family;
+use crate::registry::{Card, OwnSetting};
+
+pub(super) static FAMILY: Family = Family { protocols: &[&RAFT_RS, &OMNIPAXOS, &OPENRAFT] };
+
+/// Describes a library: by its adapter, or as missing if its feature is off.
+macro_rules! library {
+    ($name:literal, $adapter:ident, $purpose:literal) => {{
+        #[cfg(feature = $name)]
+        let card = Card {
+            version: Some(quorumbench_libraries::$adapter::VERSION),
+            differences: Some(quorumbench_libraries::$adapter::DIFFERENCES),
+            ..Card::of::<quorumbench_libraries::$adapter>($name, $purpose)
+        };
+        // A config may ask anything of a missing library, so that the run says what is missing.
+        #[cfg(not(feature = $name))]
+        let card = Card {
+            features: quorumbench_protocols::Feature::ALL,
+            ..Card::new($name, $purpose, crate::registry::Role::Led)
+        };
+        card
+    }};
+}
+
+static RAFT_RS: Card = Card {
+    settings: &[OwnSetting {
+        name: "batch-append",
+        default: "true",
+        doc: "true to join the appends of a turn in one message",
+    }],
+    ..library!("raft-rs", RaftRs, "library: raft-rs, the Raft of TiKV; needs the feature libraries")
+};
+static OMNIPAXOS: Card =
+    library!("omnipaxos", OmniPaxos, "library: omnipaxos, Sequence Paxos; needs the feature libraries");
+static OPENRAFT: Card =
+    library!("openraft", OpenRaft, "library: openraft, the Raft of Databend; needs the feature libraries");

@@ -1,0 +1,30 @@
+//! Stores and CRDTs: replicas that are updated apart, and agree later.
+
+use quorumbench_protocols::deltas::Propagation;
+
+use super::Family;
+use crate::registry::{Card, Role};
+use crate::spec::ExperimentKind;
+
+pub(super) static FAMILY: Family = Family { protocols: &[&CRDT, &DATABASE, &CRDT_STORE, &GOSSIP_STORE] };
+
+pub(crate) static CRDT: Card = Card::new(
+    "crdt",
+    "replicated data types: replicas reconcile by states, deltas or operations, by the rules in [crdt]",
+    Role::Trials(ExperimentKind::Reconciliation),
+);
+pub(crate) static DATABASE: Card = Card::new(
+    "database",
+    "anti-entropy: replicas of a database resolve differences, by the rules in [database]",
+    Role::Trials(ExperimentKind::Reconciliation),
+);
+pub(crate) static CRDT_STORE: Card = Card::new(
+    "crdt-store",
+    "eventual consistency: each replica answers alone, and sends its writes to all others",
+    Role::Store(Propagation::Broadcast),
+);
+pub(crate) static GOSSIP_STORE: Card = Card::new(
+    "gossip-store",
+    "eventual consistency: each replica answers alone, and swaps writes with a random partner each heartbeat",
+    Role::Store(Propagation::AntiEntropy),
+);

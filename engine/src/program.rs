@@ -1,0 +1,159 @@
+//! A program with all of quorumbench's subcommands, and protocols of its own.
+
+use std::process::ExitCode;
+
+use quorumbench_protocols::Protocol;
+
+use crate::cli::Cli;
+use crate::registry::{self, Card, OwnSetting};
+use crate::sim::CheckedProtocol;
+use crate::spec::{is_top_level, kind_of};
+use crate::text::console::{exit, fail};
+use crate::text::program;
+
+/// A program with all of quorumbench's subcommands, which know its protocols besides the built-in ones.
+///
+/// ```no_run
+/// # use quorumbench::protocols::raft::Raft as MyRaft;
+/// #[global_allocator]
+/// static ALLOCATOR: quorumbench::Allocator = quorumbench::Allocator;
+///
+/// fn main() -> std::process::ExitCode {
+///     quorumbench::Program::new(env!("CARGO_PKG_NAME"), env!("CARGO_PKG_VERSION"))
+///         .protocol::<MyRaft>("my-raft", "consensus: mine")
+///         .setting("fan-out", "4", "followers that get each batch at once")
+///         .run()
+/// }
+/// ```
+///
+/// Processes and hosts run the same executable, so `main` must add the same protocols whenever it starts.
+#[derive(Debug)]
+#[non_exhaustive]
+#[must_use]
+pub struct Program {
+    name: &'static str,
+    version: &'static str,
+    cards: Vec<Card>,
+    /// The first mistake in the calls so far.
+    mistake: Option<String>,
+}
+
+impl Program {
+    /// Creates a program. Its help, its results and its lines to paste have this name and version.
+    pub fn new(name: &'static str, version: &'static str) -> Self {
+        Self { name, version, cards: Vec::new(), mistake: None }
+    }
+
+    /// Adds a protocol under a name for `cluster.protocol`, with one line on its purpose for `list`. The simulator judges it by
+    /// what it delivers.
+    pub fn protocol<P: Protocol + Send + 'static>(self, name: &'static str, purpose: &'static str) -> Self {
+        self.with(Card::of::<P>(name, purpose))
+    }
+
+    /// Adds a protocol as [`protocol`](Self::protocol) does. The simulator checks the properties of its paper too.
+    pub fn checked_protocol<P: CheckedProtocol>(self, name: &'static str, purpose: &'static str) -> Self {
+        self.with(Card::checked::<P>(name, purpose))
+    }
+
+    /// Declares a key of the protocol that was added last, in a table with that protocol's name. A list makes it an axis.
+    /// [`Protocol::configure`] receives the value.
+    ///
+    /// The form of the default decides the type: `true`, `4`, `0.5`, `10ms`, `64KiB`, or a word.
+    pub fn setting(mut self, name: &'static str, default: &'static str, doc: &'static str) -> Self {
+        let added = self.add_setting(OwnSetting { name, default, doc });
+        self.mistake = self.mistake.or(added.err().map(|why| format!("the setting {name:?} {why}")));
+        self
+    }
+
+    /// Reads the command line, runs its subcommand, and returns the exit code. That is 2, with a message, if a name is taken or
+    /// invalid.
+    pub fn run(self) -> ExitCode {
+        program::set(self.name, self.version);
+        if let Some(mistake) = self.mistake {
+            return fail(exit::USAGE, &mistake);
+        }
+        if !registry::add(&self.cards.leak().iter().collect::<Vec<_>>()) {
+            return fail(exit::USAGE, &"a config was read before `Program::run`, which must add its protocols first");
+        }
+        Cli::read().execute()
+    }
+
+    fn with(mut self, card: Card) -> Self {
+        let checked = self.check_name(card.name);
+        self.mistake = self.mistake.or(checked.err().map(|why| format!("the protocol's name {:?} {why}", card.name)));
+        self.cards.push(card);
+        self
+    }
+
+    fn check_name(&self, name: &str) -> Result<(), String> {
+        check_form(name)?;
+        // Configs may leave these characters out.
+        let folded = |name: &str| name.replace(['-', '_'], "");
+        let mut taken = registry::built_in().map(|card| card.name).chain(self.cards.iter().map(|card| card.name));
+        if let Some(other) = taken.find(|other| folded(other) == folded(name)) {
+            return Err(format!("is taken by the protocol {other}: each protocol needs a name of its own"));
+        }
+        if is_top_level(name) {
+            return Err(
+                "is taken by a key or table of configs: a protocol's settings are in a table of its name".into()
+            );
+        }
+        Ok(())
+    }
+
+    fn add_setting(&mut self, setting: OwnSetting) -> Result<(), String> {
+        let card = self.cards.last_mut().ok_or("belongs to no protocol: call `protocol` before `setting`")?;
+        check_form(setting.name)?;
+        if card.settings.iter().any(|each| each.name == setting.name) {
+            return Err(format!("is taken: {} has declared it already", card.name));
+        }
+        if kind_of(setting.default).is_none() {
+            return Err(format!(
+                "has the default {:?}: it must have the form of true, 4, 0.5, 10ms, 64KiB or one word",
+                setting.default
+            ));
+        }
+        card.settings = [card.settings, &[setting]].concat().leak();
+        Ok(())
+    }
+}
+
+/// Requires a name that is a key in TOML, and needs no quotes in a shell.
+fn check_form(name: &str) -> Result<(), String> {
+    let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || "-_".contains(c);
+    if name.len() <= MAX_NAME && name.starts_with(|c: char| c.is_ascii_lowercase()) && name.chars().all(is_allowed) {
+        return Ok(());
+    }
+    Err(format!("must begin with a small letter, and have at most {MAX_NAME} small letters, digits, `-` and `_`"))
+}
+
+const MAX_NAME: usize = 32;
+
+#[cfg(test)]
+#[expect(clippy::disallowed_types, reason = "a program adds some protocol")]
+mod tests {
+    use quorumbench_protocols::raft::Raft;
+
+    use super::*;
+
+    fn with(name: &'static str) -> Program {
+        Program::new("mine", "1").protocol::<Raft>(name, "")
+    }
+
+    #[test]
+    fn a_mistake_in_a_name_or_a_default_names_its_rule() {
+        for (program, rule) in [
+            (with("raft"), "is taken by the protocol raft"),
+            (with("multi-paxos"), "is taken by the protocol multipaxos"),
+            (with("a").protocol::<Raft>("a", ""), "is taken by the protocol a"),
+            (with("load"), "is taken by a key or table"),
+            (with("My Raft"), "must begin with a small letter"),
+            (with("a").setting("x", "1", "").setting("x", "2", ""), "has declared it already"),
+            (with("a").setting("x", "4 apples", ""), "must have the form of"),
+            (Program::new("mine", "1").setting("x", "1", ""), "call `protocol` before `setting`"),
+        ] {
+            assert!(program.mistake.as_ref().is_some_and(|mistake| mistake.contains(rule)), "{:?}", program.mistake);
+        }
+        assert_eq!(with("my-raft").setting("fan-out", "4", "").mistake, None);
+    }
+}

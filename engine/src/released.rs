@@ -1,0 +1,59 @@
+//! Released items that name a family. They do not grow: a new protocol is a card in its family.
+
+use serde::{Deserialize, Serialize};
+
+use crate::families::{consensus, gossip, stores, swim};
+use crate::registry::Card;
+use crate::spec::RegisteredProtocol;
+
+/// Declares the protocols that have a variant of their own, each with its card.
+macro_rules! protocol_names {
+    ($($(#[$doc:meta])* $variant:ident = $card:expr,)+) => {
+        /// Protocol under test.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+        pub enum ProtocolName {
+            $($(#[$doc])* $variant,)+
+            /// Any other protocol: a library, or one that a [`Program`](crate::Program) adds. [`named`](Self::named) finds it.
+            Registered(RegisteredProtocol),
+        }
+
+        impl ProtocolName {
+            /// The protocols that have a variant of their own. [`all`](Self::all) returns the others too.
+            pub const ALL: &'static [Self] = &[$(Self::$variant),+];
+
+            pub(crate) const fn card(self) -> &'static Card {
+                match self {
+                    $(Self::$variant => &$card,)+
+                    Self::Registered(protocol) => protocol.card,
+                }
+            }
+        }
+    };
+}
+
+protocol_names! {
+    /// Raft.
+    Raft = consensus::RAFT,
+    /// Multi-Paxos.
+    MultiPaxos = consensus::MULTIPAXOS,
+    /// ZAB.
+    Zab = consensus::ZAB,
+    /// Basic Paxos.
+    Paxos = consensus::PAXOS,
+    /// The floor without replication.
+    Echo = consensus::ECHO,
+    /// The floor with a fixed leader.
+    Star = consensus::STAR,
+    /// Epidemics.
+    Gossip = gossip::GOSSIP,
+    /// SWIM.
+    Swim = swim::SWIM,
+    /// Replicated data types.
+    Crdt = stores::CRDT,
+    /// Anti-entropy between databases.
+    Database = stores::DATABASE,
+    /// The store that broadcasts its writes.
+    CrdtStore = stores::CRDT_STORE,
+    /// The store that gossips its writes.
+    GossipStore = stores::GOSSIP_STORE,
+}

@@ -1,0 +1,181 @@
+//! Checks of the numbered rules of [`Protocol`](quorumbench_protocols::Protocol), on one node's input and output.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorumbench_protocols::{
+    Config, Delivery, DeliveryKind, Feature, Head, Input, Lsn, NodeId, Outbox, Payload, PeerSet, Record, Slot, Transmit,
+};
+
+use super::checks::{Violation, property, same};
+use crate::load::batch::BatchHead;
+use crate::spec::Batch;
+
+/// The state of the checks at a node since its last start.
+#[derive(Debug)]
+pub(super) struct Contract {
+    id: NodeId,
+    group: u16,
+    /// The nodes that it may send to.
+    peers: PeerSet,
+    last_record: Lsn,
+    delivered: Slot,
+    /// True once a record had a batch as its body.
+    has_recorded_batch: bool,
+    /// The batches that it took while it led, and has not delivered, by client and sequence.
+    submitted: BTreeMap<(u32, u64), Payload>,
+    unanswered_reads: BTreeSet<u64>,
+    /// The first broken rule.
+    pub(super) breach: Option<Violation>,
+}
+
+/// The lengths of an outbox's lists before a call.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Lengths {
+    transmits: usize,
+    records: usize,
+    pub(super) deliveries: usize,
+    reads: usize,
+}
+
+impl Lengths {
+    pub(super) fn of(out: &Outbox) -> Self {
+        let Outbox { transmits, records, deliveries, reads, .. } = out;
+        Self { transmits: transmits.len(), records: records.len(), deliveries: deliveries.len(), reads: reads.len() }
+    }
+}
+
+/// A broken rule: its number, and what the node did.
+type Breach = (u8, String);
+
+impl Contract {
+    pub(super) fn new(config: &Config, features: &[Feature], last_record: Lsn) -> Self {
+        let members = config.voters | config.observers;
+        let nodes = if features.contains(&Feature::Members) { PeerSet::first(PeerSet::CAPACITY) } else { members };
+        Self {
+            id: config.id,
+            group: config.group,
+            peers: nodes.without(config.id),
+            last_record,
+            delivered: Slot::ZERO,
+            has_recorded_batch: false,
+            submitted: BTreeMap::new(),
+            unanswered_reads: BTreeSet::new(),
+            breach: None,
+        }
+    }
+
+    pub(super) fn on_input(&mut self, input: Input<'_>) {
+        match input {
+            Input::Submit(batch) => self.submitted.extend(name_of(batch).map(|name| (name, batch.clone()))),
+            Input::Read { id, .. } => _ = self.unanswered_reads.insert(id),
+            _ => {}
+        }
+    }
+
+    /// Checks the output since `before`. After a breach it is removed, so that the driver does not fail on it first.
+    pub(super) fn on_output(&mut self, leader: Option<NodeId>, before: Lengths, out: &mut Outbox) {
+        if let Err((rule, what)) = self.check(before, out) {
+            let detail = format!("{} {what} (rule {rule} of the contract)", self.id);
+            self.breach.get_or_insert(Violation::new(property::CONTRACT, detail));
+        }
+        if self.breach.is_some() {
+            out.transmits.truncate(before.transmits);
+            out.records.truncate(before.records);
+            out.deliveries.truncate(before.deliveries);
+            out.reads.truncate(before.reads);
+        }
+        if leader != Some(self.id) {
+            self.submitted.clear();
+        }
+    }
+
+    /// Names a rule that only a later violation shows to be broken.
+    pub(super) fn explain(&self, violation: &Violation) -> Option<String> {
+        let id = self.id;
+        if violation.property == property::ACKNOWLEDGED_IS_KEPT
+            && self.delivered > Slot::ZERO
+            && !self.has_recorded_batch
+        {
+            return Some(format!(
+                "no record of {id} has a batch as its body (rule 6 of the contract): record it so, or list `Feature::OwnRecords`"
+            ));
+        }
+        if violation.property != property::LIVENESS {
+            return None;
+        }
+        if !self.unanswered_reads.is_empty() {
+            return Some(format!("{id} has not answered a read (rule 7 of the contract)"));
+        }
+        let (client, sequence) = self.submitted.keys().next()?;
+        Some(format!(
+            "{id} took batch {sequence} of client n{client}, still leads, and has not delivered it (rule 3 of the contract)"
+        ))
+    }
+
+    fn check(&mut self, before: Lengths, out: &Outbox) -> Result<(), Breach> {
+        out.transmits[before.transmits..].iter().try_for_each(|transmit| self.on_transmit(transmit))?;
+        out.records[before.records..].iter().try_for_each(|record| self.on_record(record))?;
+        out.deliveries[before.deliveries..].iter().try_for_each(|delivery| self.on_delivery(delivery))?;
+        match out.reads[before.reads..].iter().find(|answer| !self.unanswered_reads.remove(&answer.id)) {
+            Some(answer) => Err((7, format!("answers read {}, which is not open", answer.id))),
+            None => Ok(()),
+        }
+    }
+
+    fn on_transmit(&self, Transmit { to, head, body }: &Transmit) -> Result<(), Breach> {
+        let is_peer = |id: NodeId| (id.0 as usize) < PeerSet::CAPACITY && self.peers.contains(id);
+        let what = if head.kind >= Head::FIRST_FOREIGN_KIND {
+            format!("sends a message of kind {:#x}; a protocol's kinds are below 0x80", head.kind)
+        } else if (head.from, head.group) != (self.id, self.group) {
+            format!("sends a message from {} of group {}; its head must have the config's", head.from, head.group)
+        } else if head.body_len as usize != body.len() {
+            format!("sends {} bytes with a `body_len` of {}; `Outbox::transmit` sets it", body.len(), head.body_len)
+        } else if let Some(stranger) = to.iter().find(|&id| !is_peer(id)) {
+            format!("sends a message to {stranger}, which is not another replica")
+        } else {
+            return Ok(());
+        };
+        Err((4, what))
+    }
+
+    fn on_record(&mut self, Record { lsn, head, body }: &Record) -> Result<(), Breach> {
+        let expected = self.last_record + 1;
+        self.last_record = *lsn;
+        self.has_recorded_batch |= name_of(body).is_some();
+        let what = if *lsn != expected {
+            format!("gives a record the number {lsn} instead of {expected}")
+        } else if head.body_len as usize != body.len() {
+            format!("records {} bytes with a `body_len` of {}", body.len(), head.body_len)
+        } else if head.group != self.group {
+            format!("writes a record of group {}; its head must have the config's", head.group)
+        } else {
+            return Ok(());
+        };
+        Err((5, what))
+    }
+
+    fn on_delivery(&mut self, Delivery { slot, kind, body }: &Delivery) -> Result<(), Breach> {
+        let expected = self.delivered + 1;
+        self.delivered = *slot;
+        if *slot < expected || *slot > expected && *kind != DeliveryKind::Snapshot {
+            return Err((2, format!("delivers slot {slot} instead of slot {expected}")));
+        }
+        let is_unchanged = |submitted: Payload| same(&commands_of(&submitted), &commands_of(body));
+        if *kind != DeliveryKind::Batch
+            || name_of(body).is_some_and(|name| self.submitted.remove(&name).is_none_or(is_unchanged))
+        {
+            return Ok(());
+        }
+        Err((2, format!("delivers other bytes in slot {slot} than a client has submitted")))
+    }
+}
+
+/// Returns the client and the sequence of a batch.
+fn name_of(batch: &Payload) -> Option<(u32, u64)> {
+    BatchHead::read(batch).map(|head| (head.client, head.sequence))
+}
+
+/// Returns a batch without its head, which may change when a client sends it again.
+fn commands_of(batch: &Payload) -> Payload {
+    batch.slice(Batch::HEADER_BYTES, batch.len() - Batch::HEADER_BYTES)
+}

@@ -1,0 +1,38 @@
+//! A short simulation without faults, which tells whether a protocol from elsewhere can be measured.
+
+use super::checks::property;
+use super::fault::Fault;
+use super::protocols;
+use super::swarm::{Cluster, ScenarioOverrides};
+use crate::spec::{Point, ReadsMode};
+
+/// Duration of the simulation, in election timeouts.
+const LENGTH: u64 = 10;
+
+/// Refuses a library that this build lacks, and a protocol that breaks a rule of the contract at once.
+pub(crate) fn try_out(points: &[Point]) -> Result<(), String> {
+    let mut tried = Vec::new();
+    for point in points.iter().filter(|point| point.cluster.protocol.is_guest()) {
+        let protocol = point.cluster.protocol;
+        if let Some(why) = protocol.card().missing() {
+            return Err(why);
+        }
+        if tried.contains(&protocol) {
+            continue;
+        }
+        tried.push(protocol);
+        let overrides = ScenarioOverrides {
+            cluster: Some(Cluster { commands: 1, payload: 8, ..Cluster::of(point) }),
+            without: Fault::ALL.to_vec(),
+            length: Some(LENGTH),
+            reads: Some(ReadsMode::Log),
+            any_node: Some(false),
+            ..ScenarioOverrides::default()
+        };
+        let failure = protocols::run_with(protocol, &point.settings, 1, &overrides, None).and_then(|ran| ran.failure);
+        if let Some(failure) = failure.filter(|failure| failure.violation.property == property::CONTRACT) {
+            return Err(format!("{protocol} cannot be measured: {}", failure.violation.detail));
+        }
+    }
+    Ok(())
+}
