@@ -54,7 +54,17 @@ impl Links {
     }
 
     /// Sends a message to a peer, after those that were given before.
+    #[inline]
     pub(crate) fn send(&mut self, now: Nanos, to: NodeId, notes: Notes, message: Bytes, out: &mut Outbox) {
+        if message.len() <= MAX_IN_FLIGHT && self.by_id[to.0 as usize].waiting.is_empty() {
+            send_whole(&self.identity, to, notes, message, out);
+        } else {
+            self.enqueue(now, to, notes, message, out);
+        }
+    }
+
+    #[cold]
+    fn enqueue(&mut self, now: Nanos, to: NodeId, notes: Notes, message: Bytes, out: &mut Outbox) {
         let link = &mut self.by_id[to.0 as usize];
         if !link.waiting.is_empty() && now.saturating_since(link.outgoing.acknowledged_at) > self.patience {
             link.waiting.clear();
@@ -67,6 +77,7 @@ impl Links {
     }
 
     /// Takes a peer's frame. Returns the message that it holds or completes.
+    #[inline]
     pub(crate) fn receive(
         &mut self,
         now: Nanos,
@@ -75,12 +86,26 @@ impl Links {
         out: &mut Outbox,
     ) -> Result<Option<(Notes, Bytes)>, Malformed> {
         self.identity.check_sender(head)?;
+        if head.kind == WHOLE {
+            return Ok(Some(([head.words[0], head.words[1]], contiguous(body))));
+        }
+        self.receive_part(now, head, &body, out)
+    }
+
+    /// Takes a part of a message, or the answer to one.
+    #[cold]
+    fn receive_part(
+        &mut self,
+        now: Nanos,
+        head: &Head,
+        body: &Payload,
+        out: &mut Outbox,
+    ) -> Result<Option<(Notes, Bytes)>, Malformed> {
         let link = &mut self.by_id[head.from.0 as usize];
         let [first, second, began, offset, total, _] = head.words;
         match head.kind {
-            WHOLE => Ok(Some(([first, second], contiguous(body)))),
             PART => {
-                if !link.incoming.take(began, offset, &body) {
+                if !link.incoming.take(began, offset, body) {
                     return Ok(None);
                 }
                 let received = link.incoming.bytes.len() as u64;
@@ -111,7 +136,7 @@ impl Link {
     fn send_waiting(&mut self, identity: &Identity, to: NodeId, out: &mut Outbox) {
         while let Some(([first, second], message)) = self.waiting.pop_front() {
             if message.len() <= MAX_IN_FLIGHT {
-                out.transmit(Recipients::One(to), identity.head(WHOLE, [first, second, 0, 0, 0, 0]), message.into());
+                send_whole(identity, to, [first, second], message, out);
                 continue;
             }
             let Outgoing { began, sent, acknowledged, acknowledged_at } = &mut self.outgoing;
@@ -147,6 +172,11 @@ impl Incoming {
         part.pieces().iter().for_each(|piece| self.bytes.extend_from_slice(piece));
         true
     }
+}
+
+#[inline]
+fn send_whole(identity: &Identity, to: NodeId, [first, second]: Notes, message: Bytes, out: &mut Outbox) {
+    out.transmit(Recipients::One(to), identity.head(WHOLE, [first, second, 0, 0, 0, 0]), message.into());
 }
 
 /// Returns a node's id in a library, where ids begin at 1.

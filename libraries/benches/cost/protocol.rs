@@ -16,7 +16,8 @@ pub(crate) fn start<P: Protocol + 'static>() -> Box<dyn Cluster> {
         let out = Outbox { merges_records: true, ..Outbox::default() };
         Node { protocol: P::new(&config, id as u64), out, batches: Counter(0) }
     };
-    let mut trio = Trio { nodes: std::array::from_fn(node), wires: Default::default(), now: Nanos::ZERO };
+    let wires = std::array::from_fn(|_| BytesMut::with_capacity(CHUNK_BYTES));
+    let mut trio = Trio { nodes: std::array::from_fn(node), wires, now: Nanos::ZERO };
     // The election takes less than a second.
     for _ in 0..1000 {
         trio.now += 1_000_000;
@@ -98,3 +99,6 @@ impl Deliver for Counter {
         self.0 += u64::from(kind == DeliveryKind::Batch);
     }
 }
+
+/// The size of the buffers that frames are copied into. A full one is replaced, as in a transport.
+const CHUNK_BYTES: usize = 64 << 10;

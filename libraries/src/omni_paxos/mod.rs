@@ -24,7 +24,7 @@ use quorumbench_protocols::{
 use self::entry::Batch;
 use self::session::Session;
 use self::store::{Change, SharedStore, Store};
-use crate::adapter::contiguous;
+use crate::adapter::{Journal, contiguous};
 use crate::history::flush_halves;
 use crate::links::{Links, library_id, node_id};
 use crate::ticker::{FirstElection, Ticker};
@@ -35,6 +35,11 @@ use crate::ticker::{FirstElection, Ticker};
 pub struct OmniPaxos {
     paxos: omnipaxos::OmniPaxos<Batch, SharedStore>,
     store: SharedStore,
+    journal: Journal,
+    /// Set if the library was called since the last flush.
+    has_news: bool,
+    /// Set while records wait for their release.
+    is_releasing: bool,
     links: Links,
     /// By node id.
     sessions: Vec<Session>,
@@ -58,10 +63,8 @@ impl OmniPaxos {
     /// The differences from quorumbench's Raft, for a row of results.
     pub const DIFFERENCES: &str =
         "postcard copies each batch at both ends; the leader syncs before it sends; elections take 2 to 3 timeouts";
-    /// The smallest cluster that the library accepts. [`Protocol::new`] panics for a smaller one.
-    pub const MIN_REPLICAS: usize = 2;
 
-    fn start(config: &Config, store: Store, is_new: bool) -> Self {
+    fn start(config: &Config, store: Store, journal: Journal, is_new: bool) -> Self {
         let ticks = config.election_timeout.0.div_ceil(config.heartbeat.0.max(1)).max(1);
         let nodes = config.voters.iter().map(library_id).collect();
         let cluster = ClusterConfig { configuration_id: CONFIGURATION, nodes, flexible_quorum: None };
@@ -77,6 +80,9 @@ impl OmniPaxos {
         Self {
             paxos: cluster.build_for_server(server, store.clone()).expect("omnipaxos needs at least two replicas"),
             store,
+            journal,
+            has_news: true,
+            is_releasing: false,
             links: Links::new(config),
             sessions: vec![Session::default(); PeerSet::CAPACITY],
             ticker: Ticker::new(config, (config.election_timeout.0 / ticks).max(1), is_new),
@@ -93,6 +99,7 @@ impl OmniPaxos {
         if self.ticker.tick(now).is_none() {
             return;
         }
+        self.has_news = true;
         let has_promised = self.paxos.get_current_leader().is_some();
         match self.ticker.first_election() {
             FirstElection::StandAside { .. } if !has_promised => {}
@@ -102,7 +109,7 @@ impl OmniPaxos {
     }
 
     fn on_durable(&mut self, now: Nanos, lsn: Lsn, out: &mut Outbox) {
-        self.store.lock().journal.on_durable(lsn);
+        self.journal.on_durable(lsn);
         while self.held.front().is_some_and(|(record, _)| *record <= lsn) {
             let Some((_, message)) = self.held.pop_front() else { break };
             self.send(now, &message, out);
@@ -117,7 +124,8 @@ impl OmniPaxos {
         self.paxos.snapshot(Some(slot.0 as usize), true).expect("a delivered slot is decided");
         let mut store = self.store.lock();
         store.note(Change::Snapshot);
-        store.record(out);
+        store.record(&mut self.journal, out);
+        self.is_releasing = true;
     }
 
     /// Appends the submitted batches. They take the way of forwarded ones, because `append` takes only one at a time.
@@ -134,6 +142,7 @@ impl OmniPaxos {
         let pid = self.paxos.get_pid();
         let message = PaxosMessage { from: pid, to: pid, msg: PaxosMsg::ProposalForward(batches) };
         self.paxos.handle_incoming(Message::SequencePaxos(message));
+        self.has_news = true;
         // Trimming costs a message to each follower.
         if self.untrimmed.slots >= MAX_UNTRIMMED.slots || self.untrimmed.bytes >= MAX_UNTRIMMED.bytes {
             self.untrimmed = LogSize::default();
@@ -156,14 +165,15 @@ impl OmniPaxos {
 
 impl Protocol for OmniPaxos {
     const SNAPSHOT_RECORD: Option<u8> = Some(store::SNAPSHOT);
-    const FEATURES: &'static [Feature] = &[Feature::StaleReads, Feature::OrderedLinks];
+    const FEATURES: &'static [Feature] =
+        &[Feature::StaleReads, Feature::PartialLinks, Feature::NeedsPeers, Feature::OrderedLinks];
 
     fn new(config: &Config, _seed: u64) -> Self {
-        Self::start(config, Store::new(config), true)
+        Self::start(config, Store::new(config), Journal::default(), true)
     }
 
     fn recover(config: &Config, _seed: u64, records: &[Record]) -> Result<Self, Malformed> {
-        Ok(Self::start(config, Store::recover(config, records)?, false))
+        Ok(Self::start(config, Store::recover(config, records)?, Journal::after(records), false))
     }
 
     fn step(&mut self, now: Nanos, input: Input<'_>, out: &mut Outbox) -> Result<(), Malformed> {
@@ -195,6 +205,7 @@ impl Protocol for OmniPaxos {
             self.paxos.reconnected(library_id(head.from));
         }
         self.paxos.handle_incoming(message);
+        self.has_news = true;
         Ok(())
     }
 
@@ -212,11 +223,11 @@ impl Protocol for OmniPaxos {
 
     fn begin_flush(&mut self, now: Nanos, out: &mut Outbox) {
         self.propose();
-        let journal = {
-            let mut store = self.store.lock();
-            store.record(out);
-            store.journal
-        };
+        if !self.has_news {
+            return;
+        }
+        self.store.lock().record(&mut self.journal, out);
+        let journal = self.journal;
         let mut outgoing = std::mem::take(&mut self.outgoing);
         self.paxos.take_outgoing_messages(&mut outgoing);
         for message in outgoing.drain(..) {
@@ -230,15 +241,20 @@ impl Protocol for OmniPaxos {
     }
 
     fn end_flush(&mut self, out: &mut Outbox, machine: &mut impl Deliver) {
-        let Store { history, journal, decided, .. } = &mut *self.store.lock();
+        if !std::mem::take(&mut self.has_news) && !self.is_releasing {
+            return;
+        }
+        let Store { history, decided, .. } = &mut *self.store.lock();
         history.deliver(*decided, machine);
-        history.trim(history.snapshot_slot(), journal, out);
+        history.trim(history.snapshot_slot(), &self.journal, out);
+        self.is_releasing = history.cut.is_some();
         self.kept = history.log.size();
     }
 
     fn connection(&mut self, _now: Nanos, peer: NodeId, up: bool, _out: &mut Outbox) {
         if self.links.has_peer(peer) && std::mem::replace(&mut self.sessions[peer.0 as usize].is_closed, !up) && up {
             self.paxos.reconnected(library_id(peer));
+            self.has_news = true;
         }
     }
 

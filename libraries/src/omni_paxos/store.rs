@@ -31,7 +31,6 @@ pub(super) struct Store {
     /// The last slot that the library takes for trimmed. The log keeps it until it is delivered and nobody needs it.
     compacted: Slot,
     pub(super) history: History,
-    pub(super) journal: Journal,
     /// The slot up to which the records equal the log.
     recorded: Slot,
     unrecorded: Change,
@@ -65,14 +64,13 @@ impl Store {
             decided: Slot::ZERO,
             compacted: Slot::ZERO,
             history: History::default(),
-            journal: Journal::default(),
             recorded: Slot::ZERO,
             unrecorded: Change::Append,
         }
     }
 
     pub(super) fn recover(config: &Config, records: &[Record]) -> Result<Self, Malformed> {
-        let mut store = Self { journal: Journal::after(records), ..Self::new(config) };
+        let mut store = Self::new(config);
         for (at, record) in records.iter().enumerate() {
             store.replay(record, &records[..at]).map_err(|what| Malformed { kind: record.head.kind, what })?;
         }
@@ -120,25 +118,25 @@ impl Store {
     }
 
     /// Queues the records of all changes since the last call.
-    pub(super) fn record(&mut self, out: &mut Outbox) {
+    pub(super) fn record(&mut self, journal: &mut Journal, out: &mut Outbox) {
         let change = std::mem::replace(&mut self.unrecorded, Change::Append);
-        let before = self.journal.last;
+        let before = journal.last;
         if let (Change::Snapshot, Some(snapshot)) = (change, &self.history.snapshot) {
             self.recorded = snapshot.slot;
-            self.journal.record(self.identity.head(SNAPSHOT, [0; 6]), || snapshot.body.clone(), out);
+            journal.record(self.identity.head(SNAPSHOT, [0; 6]), || snapshot.body.clone(), out);
         }
         let kind = if change == Change::Append { ENTRY } else { STAGED };
         for (slot, entry) in self.history.after(self.recorded) {
             let head = self.identity.head(kind, [slot.0 - 1, self.decided.0, 0, 0, 0, 0]);
-            self.journal.record(head, || entry.body.clone(), out);
+            journal.record(head, || entry.body.clone(), out);
         }
         if change != Change::Append {
-            let staged = self.journal.last.saturating_since(before);
+            let staged = journal.last.saturating_since(before);
             let words = [self.recorded.0, self.decided.0, pack(self.promise), pack(self.accepted_round), staged, 0];
-            self.journal.record(self.identity.head(COMMIT, words), || Payload::EMPTY, out);
+            journal.record(self.identity.head(COMMIT, words), || Payload::EMPTY, out);
         }
         if change == Change::Snapshot {
-            self.history.cut = Some(Cut { from: before + 1, until: self.journal.last });
+            self.history.cut = Some(Cut { from: before + 1, until: journal.last });
         }
         self.recorded = self.history.log.last();
     }

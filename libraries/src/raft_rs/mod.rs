@@ -133,7 +133,7 @@ impl RaftRs {
         while self.writes.front().is_some_and(|write| write.last <= lsn) {
             let Some(Write { number, messages, .. }) = self.writes.pop_front() else { break };
             self.node.on_persist_ready(number);
-            self.send(now, messages, out);
+            self.send(now, &messages, out);
         }
     }
 
@@ -172,14 +172,14 @@ impl RaftRs {
             messages: ready.take_persisted_messages(),
         });
         self.node.advance_append_async(ready);
-        self.send(now, messages, out);
+        self.send(now, &messages, out);
         // A `Ready` without records waits only for earlier ones.
         self.on_durable(now, journal.durable, out);
     }
 
-    fn send(&mut self, now: Nanos, messages: Vec<Message>, out: &mut Outbox) {
+    fn send(&mut self, now: Nanos, messages: &[Message], out: &mut Outbox) {
         let notes = [self.node.store().history.agreed.0, 0];
-        for message in messages.into_iter().filter(|message| !is_misnumbered(message)) {
+        for message in messages.iter().filter(|message| !is_misnumbered(message)) {
             let encoded = message.write_to_bytes().expect("a message has no required fields");
             self.links.send(now, node_id(message.to), notes, encoded.into(), out);
             if message.msg_type == MessageType::MsgSnapshot {
@@ -205,7 +205,8 @@ impl RaftRs {
 
 impl Protocol for RaftRs {
     const SNAPSHOT_RECORD: Option<u8> = Some(store::SNAPSHOT);
-    const FEATURES: &'static [Feature] = &[Feature::IndexReads, Feature::StaleReads, Feature::Transfer];
+    const FEATURES: &'static [Feature] =
+        &[Feature::IndexReads, Feature::StaleReads, Feature::Transfer, Feature::PartialLinks];
 
     fn new(config: &Config, seed: u64) -> Self {
         Self::start(config, seed, Store::new(config), true)
