@@ -5,7 +5,7 @@ use serde_json::Value as Json;
 use super::compare::statistics::{Design, least_observations, median, median_interval};
 use super::lists::bounds;
 use super::points::Point;
-use crate::figures::{Combine, Family, Figure, Scale};
+use crate::figures::{Combine, Figure, ResultKind, Scale};
 use crate::results::PointResult;
 use crate::results::warnings::{PERCENTILES, is_mostly_lag, samples_needed};
 
@@ -111,7 +111,7 @@ pub(crate) fn quantile(figure: Figure) -> Option<f64> {
 
 /// Returns the 95 % interval of a mean over enough trials.
 fn trials_interval(figure: Figure, line: &Json) -> Option<[f64; 2]> {
-    line[Family::of(line).key]["trials"].as_u64().filter(|&trials| trials as usize >= fewest_repetitions())?;
+    line[ResultKind::of(line).key]["trials"].as_u64().filter(|&trials| trials as usize >= fewest_repetitions())?;
     let (mean, half) = figure.of(line).zip(figure.half_interval(line))?;
     let most = if figure.scale == Scale::Share { 1.0 } else { f64::INFINITY };
     Some([(mean - half).max(0.0), (mean + half).min(most)])

@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde_json::Value as Json;
 
 use super::lists::{distinct, grouped};
-use crate::figures::{COMMANDS, FAMILIES, Family};
+use crate::figures::{COMMANDS, RESULT_KINDS, ResultKind};
 use crate::measure::Effect;
 use crate::results::{Coordinates, PointResult, StoredRun, WORLD, code_of, voids, warnings_of};
 use crate::spec::{ProtocolName, Spec, duration_ns, fault_values, size_bytes};
@@ -22,7 +22,7 @@ pub(super) const LOAD: [&str; 2] = ["rate", "outstanding"];
 /// The points of one family.
 #[derive(Debug)]
 pub(super) struct Group {
-    pub(super) family: &'static Family,
+    pub(super) family: &'static ResultKind,
     /// Axes that vary, in the order of a config.
     pub(super) axes: Vec<Varied>,
     /// Points, sorted by the axes and their values.
@@ -68,14 +68,14 @@ pub struct BadLine {
 
 /// Groups the lines of these runs. Each family has a group, which may be empty.
 pub(super) fn groups(runs: &[StoredRun]) -> Result<Vec<Group>, BadLine> {
-    FAMILIES.into_iter().map(|family| Group::of(runs, family)).collect()
+    RESULT_KINDS.iter().copied().map(|family| Group::of(runs, family)).collect()
 }
 
 impl Group {
-    fn of(runs: &[StoredRun], family: &'static Family) -> Result<Self, BadLine> {
+    fn of(runs: &[StoredRun], family: &'static ResultKind) -> Result<Self, BadLine> {
         let mut points = Vec::new();
         for (index, (run, name)) in runs.iter().zip(run_names(runs)).enumerate() {
-            for (at, lines) in run.points.iter().filter(|(_, lines)| Family::of(&lines[0]).key == family.key) {
+            for (at, lines) in run.points.iter().filter(|(_, lines)| ResultKind::of(&lines[0]).key == family.key) {
                 let mut at = at.clone();
                 at.extend((runs.len() > 1).then(|| (RUN.to_owned(), name.clone())));
                 let point = Point { at, repetitions: lines.len(), run: index, ..Point::default() };

@@ -5,14 +5,14 @@ pub(crate) mod gossip;
 mod libraries;
 pub(crate) mod stores;
 pub(crate) mod swim;
+pub(crate) mod transactions;
 
-use crate::registry::Card;
+use crate::registry::Family;
 
-/// Protocols that belong together.
-#[derive(Debug)]
-pub(crate) struct Family {
-    pub(crate) protocols: &'static [&'static Card],
-}
+/// All families, in the order of their keys and figures. Configs and exports have that order, so a new family comes last.
+pub(crate) const FAMILIES: &[&Family] =
+    &[&consensus::FAMILY, &libraries::FAMILY, &transactions::FAMILY, &gossip::FAMILY, &stores::FAMILY, &swim::FAMILY];
 
-pub(crate) static FAMILIES: &[&Family] =
-    &[&consensus::FAMILY, &libraries::FAMILY, &gossip::FAMILY, &swim::FAMILY, &stores::FAMILY];
+/// The families in the order in which `quorumbench list` names their protocols and configs.
+pub(crate) const LISTED: &[&Family] =
+    &[&consensus::FAMILY, &libraries::FAMILY, &transactions::FAMILY, &gossip::FAMILY, &swim::FAMILY, &stores::FAMILY];

@@ -1,53 +1,51 @@
-//! Figures of clients that send commands: consensus, stores and transactions, with and without faults.
+//! Figures of clients that send commands, with and without faults.
 
 use serde_json::Value as Json;
 
-use super::family::{Family, Needs, Table};
 use super::figure::Scale::{Bytes, Number, PerSecond, Percent, Share, Time, Times};
 use super::figure::{Figure, ON_REQUEST, less, more};
+use super::kind::{Needs, ResultKind, Table};
+use crate::registry::{self, flattened};
 
-pub(crate) const COMMANDS: Family = Family {
+pub(crate) const COMMANDS: ResultKind = ResultKind {
     key: "completed_per_s",
     main: &["no-service", "change", "throughput", "p50", "staleness", "p99"],
     progress: &["throughput", "p50", "p99"],
     goal: "throughput",
     delay: "p99",
-    tables: &[
-        Table { section: "costs", title: "Results", legend: "", needs: Needs::Commands, figures: RESULTS },
-        Table {
-            section: "costs",
-            title: "Instructions for a command",
-            legend: "in user space. Nodes are counted in virtual time, without transports, disks and faults; another program as a whole",
-            needs: Needs::Counting,
-            figures: INSTRUCTIONS,
-        },
-        transactions("Each command is a transaction. Its later times, and theory for an idle cluster", TIMES),
-        transactions("Log records and messages of a transaction, and theory without retries", RECORDS),
-        transactions("First attempts that met a lock, and retries of a transaction", CONFLICTS),
-        transactions("Transactions that were delayed or went wrong", MISHAPS),
-        Table {
-            section: "timeline",
-            title: "On the small side of a split",
-            legend: "stale: an upper bound, the time from the other side's first acknowledged write to this side's last read",
-            needs: Needs::Split,
-            figures: SMALL_SIDE,
-        },
-        Table { section: "timeline", title: "On its large side", legend: "", needs: Needs::Split, figures: LARGE_SIDE },
-        Table {
-            section: "timeline",
-            title: "After each fault",
-            legend: "no service: the longest wait of a client for its writes, or its reads, of one group. Other times count \
-                     from the fault; caught up, from its end or from when a member was added. unknown, resent and lost count \
-                     commands",
-            needs: Needs::Faults,
-            figures: FAULTS,
-        },
-    ],
+    tables: flattened!(Table, [FIRST_TABLES, registry::TABLES, FAULT_TABLES]),
 };
 
-const fn transactions(title: &'static str, figures: &'static [Figure]) -> Table {
-    Table { section: "transactions", title, legend: "", needs: Needs::Transactions, figures }
-}
+const FIRST_TABLES: &[Table] = &[
+    Table { section: "costs", title: "Results", legend: "", needs: Needs::Commands, figures: RESULTS },
+    Table {
+        section: "costs",
+        title: "Instructions for a command",
+        legend: "in user space. Nodes are counted in virtual time, without transports, disks and faults; another program as a whole",
+        needs: Needs::Counting,
+        figures: INSTRUCTIONS,
+    },
+];
+
+const FAULT_TABLES: &[Table] = &[
+    Table {
+        section: "timeline",
+        title: "On the small side of a split",
+        legend: "stale: an upper bound, the time from the other side's first acknowledged write to this side's last read",
+        needs: Needs::Split,
+        figures: SMALL_SIDE,
+    },
+    Table { section: "timeline", title: "On its large side", legend: "", needs: Needs::Split, figures: LARGE_SIDE },
+    Table {
+        section: "timeline",
+        title: "After each fault",
+        legend: "no service: the longest wait of a client for its writes, or its reads, of one group. Other times count \
+                     from the fault; caught up, from its end or from when a member was added. unknown, resent and lost count \
+                     commands",
+        needs: Needs::Faults,
+        figures: FAULTS,
+    },
+];
 
 #[rustfmt::skip]
 const RESULTS: &[Figure] = &[
@@ -105,49 +103,6 @@ const INSTRUCTIONS: &[Figure] = &[
 const fn instructions(name: &'static str, place: &'static str, definition: &'static str) -> Figure {
     less(name, place, Number, definition).rank(0).compared().only_with("run.instructions")
 }
-
-#[rustfmt::skip]
-const TIMES: &[Figure] = &[
-    less("settled", "/transactions/settled_ns/p50", Time, "median time until all participants have finished")
-        .rank(0).theory("/transactions/theory/settled_ns"),
-    less("held", "/transactions/held_ns/p50", Time, "median time for which accounts are locked")
-        .rank(0).theory("/transactions/theory/held_ns"),
-];
-
-#[rustfmt::skip]
-const RECORDS: &[Figure] = &[
-    less("records", "/transactions/per_user/records", Number, "log records of a transaction")
-        .rank(0).theory("/transactions/theory/records"),
-    less("awaited-records", "/transactions/per_user/awaited_records", Number, "log records that a user waits for")
-        .rank(0).theory("/transactions/theory/awaited_records"),
-    less("transaction-messages", "/transactions/per_user/messages", Number, "commands and replies of a transaction")
-        .rank(0).theory("/transactions/theory/messages"),
-];
-
-#[rustfmt::skip]
-const CONFLICTS: &[Figure] = &[
-    less("refused", "/transactions/per_user/refused", Share, "first attempts that met a lock")
-        .rank(0).theory("/transactions/theory/refused").unless_zero(),
-    less("retries", "/transactions/per_user/retries", Number, "attempts of a transaction after its first")
-        .rank(0).unless_zero(),
-];
-
-#[rustfmt::skip]
-const MISHAPS: &[Figure] = &[
-    less("in-doubt", "/transactions/in_doubt", Number, "transactions that another client found undecided")
-        .rank(0).unless_zero(),
-    less("longest-doubt", "/transactions/longest_doubt_ns", Time, "highest age of a transaction in doubt").rank(1).at_worst(),
-    less("blocked", "/transactions/counts/blocked", Number, "users who waited long for locked accounts").rank(2).unless_zero(),
-    less("timeouts", "/transactions/counts/timeouts", Number, "attempts that lacked a vote for too long").rank(3).unless_zero(),
-    less("rollbacks", "/transactions/counts/rollbacks", Number, "attempts that the application rolled back")
-        .rank(4).unless_zero(),
-    less("unsettled", "/transactions/unsettled", Number, "transactions that never settled").rank(0).summed().unless_zero(),
-    less("split", "/transactions/split", Number, "transactions that committed at one participant and aborted at another")
-        .rank(0).summed().unless_zero(),
-    more("audits", "/transactions/counts/audits", Number, "audits that committed").rank(1).summed().unless_zero(),
-    less("anomalies", "/transactions/counts/anomalies", Number, "audits that saw a transfer half done")
-        .rank(0).summed().shown_if("/transactions/counts/audits"),
-];
 
 #[rustfmt::skip]
 const FAULTS: &[Figure] = &[

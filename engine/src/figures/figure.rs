@@ -114,7 +114,7 @@ impl Combine {
 }
 
 /// Creates a figure of which less is better.
-pub(super) const fn less(name: &'static str, place: &'static str, scale: Scale, definition: &'static str) -> Figure {
+pub(crate) const fn less(name: &'static str, place: &'static str, scale: Scale, definition: &'static str) -> Figure {
     Figure {
         name,
         more_is_better: false,
@@ -139,52 +139,52 @@ pub(super) const fn less(name: &'static str, place: &'static str, scale: Scale, 
 }
 
 /// Creates a figure of which more is better.
-pub(super) const fn more(name: &'static str, place: &'static str, scale: Scale, definition: &'static str) -> Figure {
+pub(crate) const fn more(name: &'static str, place: &'static str, scale: Scale, definition: &'static str) -> Figure {
     Figure { more_is_better: true, ..less(name, place, scale, definition) }
 }
 
 impl Figure {
-    pub(super) const fn rank(self, rank: u8) -> Self {
+    pub(crate) const fn rank(self, rank: u8) -> Self {
         Self { rank, ..self }
     }
 
-    pub(super) const fn compared(self) -> Self {
+    pub(crate) const fn compared(self) -> Self {
         Self { by_default: true, ..self }
     }
 
-    pub(super) const fn or_larger(self, place: &'static str) -> Self {
+    pub(crate) const fn or_larger(self, place: &'static str) -> Self {
         Self { second_place: Some(place), ..self }
     }
 
-    pub(super) const fn summed(self) -> Self {
+    pub(crate) const fn summed(self) -> Self {
         Self { combine: Combine::Sum, ..self }
     }
 
-    pub(super) const fn at_worst(self) -> Self {
+    pub(crate) const fn at_worst(self) -> Self {
         Self { combine: Combine::Worst, ..self }
     }
 
-    pub(super) const fn theory(self, place: &'static str) -> Self {
+    pub(crate) const fn theory(self, place: &'static str) -> Self {
         Self { theory: Some(place), ..self }
     }
 
-    pub(super) const fn shown_if(self, place: &'static str) -> Self {
+    pub(crate) const fn shown_if(self, place: &'static str) -> Self {
         Self { shown_if: Some(place), ..self }
     }
 
-    pub(super) const fn unless_zero(self) -> Self {
+    pub(crate) const fn unless_zero(self) -> Self {
         self.shown_if(self.place)
     }
 
-    pub(super) const fn doubted_if(self, place: &'static str) -> Self {
+    pub(crate) const fn doubted_if(self, place: &'static str) -> Self {
         Self { doubted_if: Some(place), ..self }
     }
 
-    pub(super) const fn awaited(self, is_awaited: fn(&Json, usize) -> bool) -> Self {
+    pub(crate) const fn awaited(self, is_awaited: fn(&Json, usize) -> bool) -> Self {
         Self { is_awaited, ..self }
     }
 
-    pub(super) const fn only_with(self, option: &'static str) -> Self {
+    pub(crate) const fn only_with(self, option: &'static str) -> Self {
         Self { option, ..self }
     }
 

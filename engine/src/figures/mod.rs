@@ -5,23 +5,24 @@ use std::fmt::Write as _;
 
 use serde_json::{Value as Json, json};
 
+use crate::registry::{self, flattened};
+
 mod commands;
-mod family;
 mod figure;
-mod trials;
+mod kind;
 
 pub(crate) use commands::COMMANDS;
-pub(crate) use family::{Family, Needs, Table};
-pub(crate) use figure::{Combine, IN_REPORTS, Scale, void};
+pub(crate) use figure::{Combine, IN_REPORTS, ON_REQUEST, Scale, less, more, void};
 pub use figure::{Figure, Unit};
+pub(crate) use kind::{Needs, ResultKind, Table};
 
-/// All families, in the order of their tables.
-pub(crate) const FAMILIES: [&Family; 4] = [&COMMANDS, &trials::EPIDEMICS, &trials::CONVERGENCES, &trials::DETECTIONS];
+/// All kinds of results, in the order of their tables.
+pub(crate) const RESULT_KINDS: &[&ResultKind] = flattened!(&ResultKind, [&[&COMMANDS], registry::RESULT_KINDS]);
 
-impl Family {
-    /// Returns the family of a result line.
+impl ResultKind {
+    /// Returns the kind of a result line.
     pub(crate) fn of(line: &Json) -> &'static Self {
-        FAMILIES.into_iter().find(|family| line.get(family.key).is_some()).unwrap_or(&COMMANDS)
+        RESULT_KINDS.iter().copied().find(|kind| line.get(kind.key).is_some()).unwrap_or(&COMMANDS)
     }
 }
 
@@ -50,7 +51,7 @@ impl Figure {
     }
 
     pub(crate) fn all() -> impl Iterator<Item = Self> {
-        FAMILIES.into_iter().flat_map(Family::figures)
+        RESULT_KINDS.iter().copied().flat_map(ResultKind::figures)
     }
 
     /// Returns the figures, with the instructions of each role after those of all: a change in one role is small in the sum.
@@ -64,7 +65,7 @@ impl Figure {
 
     /// Returns what a point must have for this figure.
     pub(crate) fn needs(self) -> Needs {
-        let mut tables = FAMILIES.into_iter().flat_map(|family| family.tables);
+        let mut tables = RESULT_KINDS.iter().copied().flat_map(|kind| kind.tables);
         tables.find(|table| table.figures.contains(&self)).expect("each figure is in a table").needs
     }
 }
@@ -88,7 +89,7 @@ pub(crate) fn described_figures(lines: &[Json]) -> Json {
 pub(crate) fn list() -> String {
     let width = Figure::all().map(|figure| figure.name.len()).max().unwrap_or_default() + 1;
     let mut text = String::new();
-    let tables: Vec<&Table> = FAMILIES.into_iter().flat_map(|family| family.tables).collect();
+    let tables: Vec<&Table> = RESULT_KINDS.iter().copied().flat_map(|kind| kind.tables).collect();
     for alike in tables.chunk_by(|a, b| a.needs == b.needs) {
         let _ = writeln!(text, "With {}:", alike[0].needs.text());
         for figure in alike.iter().flat_map(|table| table.figures) {
@@ -105,9 +106,9 @@ pub(crate) fn list() -> String {
 
 /// Returns a figure by its index in all tables.
 const fn nth(mut index: usize) -> Option<Figure> {
-    let mut families: &[&Family] = &FAMILIES;
-    while let [family, later_families @ ..] = families {
-        let mut tables = family.tables;
+    let mut kinds: &[&ResultKind] = RESULT_KINDS;
+    while let [kind, later_kinds @ ..] = kinds {
+        let mut tables = kind.tables;
         while let [table, later_tables @ ..] = tables {
             if index < table.figures.len() {
                 return Some(table.figures[index]);
@@ -115,7 +116,7 @@ const fn nth(mut index: usize) -> Option<Figure> {
             index -= table.figures.len();
             tables = later_tables;
         }
-        families = later_families;
+        kinds = later_kinds;
     }
     None
 }
@@ -142,10 +143,10 @@ mod tests {
     }
 
     #[test]
-    fn families_name_their_own_figures() {
-        for family in FAMILIES {
-            for name in family.main.iter().chain(family.progress).chain([&family.goal, &family.delay]) {
-                assert!(family.figures().any(|figure| figure.name == *name), "{name}");
+    fn kinds_name_their_own_figures() {
+        for kind in RESULT_KINDS {
+            for name in kind.main.iter().chain(kind.progress).chain([&kind.goal, &kind.delay]) {
+                assert!(kind.figures().any(|figure| figure.name == *name), "{name}");
             }
         }
     }

@@ -9,7 +9,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use crate::cluster::Phase;
-use crate::figures::{Family, Figure, Unit};
+use crate::figures::{Figure, ResultKind, Unit};
 use crate::measure::live::{Gauge, Live};
 use crate::results::{ConvergenceResult, DetectionResult, EpidemicResult, PointResult};
 use crate::text::console::{note, shown};
@@ -272,7 +272,7 @@ fn figures_text(result: &impl Serialize) -> String {
         let (title, value) = (figure.title(), figure.short_text(figure.of(&line)?));
         Some(if figure.unit == Unit::PerSecond { format!("{value} {title}") } else { format!("{title} {value}") })
     };
-    let figures: Vec<String> = Family::of(&line).progress.iter().filter_map(text).collect();
+    let figures: Vec<String> = ResultKind::of(&line).progress.iter().filter_map(text).collect();
     figures.join(", ")
 }
 

@@ -1,14 +1,30 @@
-//! The protocols of this program: those of the built-in families, and those that a [`Program`](crate::Program) adds.
+//! The built-in families, and the protocols of this program: theirs, and those that a [`Program`](crate::Program) adds.
 //!
 //! Every layer may import this folder, because released functions such as `Spec::parse` take no registry as an argument.
 
 use std::sync::OnceLock;
 
 mod card;
+mod family;
+pub(crate) mod lists;
 
 pub(crate) use card::{Card, Checker, OwnSetting, Role};
+pub(crate) use family::{Family, Requirement};
+pub(crate) use lists::flattened;
 
-use crate::families::FAMILIES;
+use crate::families::{FAMILIES, LISTED};
+use crate::figures::{ResultKind, Table};
+use lists::gathered;
+
+/// The tables that families add to the results of commands.
+pub(crate) const TABLES: &[Table] = gathered!(Table, FAMILIES.tables);
+/// The kinds of results that families have of their own.
+pub(crate) const RESULT_KINDS: &[&ResultKind] = gathered!(&ResultKind, FAMILIES.results);
+
+/// Returns the built-in families.
+pub(crate) fn families() -> impl Iterator<Item = &'static Family> {
+    FAMILIES.iter().copied()
+}
 
 static CARDS: OnceLock<Vec<&'static Card>> = OnceLock::new();
 
@@ -19,7 +35,7 @@ pub(crate) fn cards() -> &'static [&'static Card] {
 
 /// Returns the cards of the built-in families.
 pub(crate) fn built_in() -> impl Iterator<Item = &'static Card> {
-    FAMILIES.iter().flat_map(|family| family.protocols).copied()
+    LISTED.iter().flat_map(|family| family.protocols).copied()
 }
 
 /// Adds the cards of a program. Returns `false` if the registry is in use already.

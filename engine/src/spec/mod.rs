@@ -265,13 +265,9 @@ impl Spec {
             match needs {
                 Needs::Commands => kind == ExperimentKind::Commands,
                 Needs::Counting => point.counter != CounterName::Off,
-                Needs::Transactions => kind == ExperimentKind::Commands && point.cluster.machine == MachineName::Bank,
                 Needs::Faults => !faults.is_empty(),
                 Needs::Split => faults.iter().any(|fault| matches!(fault.kind, FaultKind::Split { .. })),
-                Needs::Gossip => kind == ExperimentKind::Epidemics,
-                Needs::Newcomers => kind == ExperimentKind::Epidemics && point.gossip.newcomers > 0,
-                Needs::Detection => kind == ExperimentKind::Detection,
-                Needs::Reconciliation => kind == ExperimentKind::Reconciliation,
+                Needs::Own(requirement) => (requirement.is_met)(point),
             }
         })
     }

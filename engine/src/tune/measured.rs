@@ -9,7 +9,7 @@ use super::journal::run_folder;
 use super::slo::{OWN_NAMES, Slo, Verdict};
 use super::space::Space;
 use super::{Bench, Load, Observation, Trial};
-use crate::figures::{Family, Figure};
+use crate::figures::{Figure, ResultKind};
 use crate::results::{PointResult, warnings_of};
 use crate::run::{self, Experiment, NoObserver, RunError};
 use crate::spec::SpecError;
@@ -89,7 +89,7 @@ fn line(step: usize, trial: &Trial, seen: &Observation, verdict: &Verdict) -> St
 
 /// Returns every figure of a stored line, and under their names in a search the goal and its delay.
 fn observed(line: &Json, point: Option<&PointResult>) -> Observation {
-    let family = Family::of(line);
+    let family = ResultKind::of(line);
     let own = OWN_NAMES
         .into_iter()
         .chain([("traffic", family.goal), ("rounds_mean", family.delay)])

@@ -7,7 +7,7 @@ use super::words::{capitalized, coordinate};
 use crate::analysis::estimate::Estimate;
 use crate::analysis::lists::{distinct, grouped};
 use crate::analysis::points::{Group, LED_BY, LOAD, Point, Varied, value_text};
-use crate::figures::{Family, Figure};
+use crate::figures::{Figure, ResultKind};
 use crate::results::{Coordinates, WORLD};
 use crate::spec::{MAX_FIGURES, Question};
 use crate::text::joined;
@@ -65,7 +65,7 @@ impl<'a> Cells<'a> {
 
 /// The roles of the axes in a part of a run.
 pub(super) struct Layout<'a> {
-    family: &'static Family,
+    family: &'static ResultKind,
     part: String,
     points: Vec<&'a Point>,
     axes: Vec<&'a Varied>,

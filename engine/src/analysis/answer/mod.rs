@@ -20,7 +20,7 @@ mod cells;
 mod faults;
 mod remarks;
 mod sentences;
-mod troubles;
+pub(crate) mod troubles;
 mod winner;
 mod words;
 

@@ -9,11 +9,12 @@ use crate::analysis::points::{Group, Point};
 use crate::cluster::{Stall, StallCause};
 use crate::figures::{Combine, Figure, void};
 use crate::measure::Effect;
+use crate::registry;
 use crate::results::{PointResult, WORLD, code_of, warnings_of};
 use crate::text::thousands;
 
 /// A kind of trouble.
-struct Trouble {
+pub(crate) struct Trouble {
     source: Source,
     /// A few words for the cells whose figures it spoils.
     mark: &'static str,
@@ -23,7 +24,7 @@ struct Trouble {
 }
 
 /// The place where a trouble shows.
-enum Source {
+pub(crate) enum Source {
     /// A figure above zero, and the place of the count that it is a part of.
     Figure(&'static str, Option<&'static str>),
     /// A warning by its code, and the words before its text.
@@ -36,7 +37,7 @@ enum Source {
 
 /// The comparisons that a trouble keeps its point from winning.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Spoils {
+pub(crate) enum Spoils {
     Nothing,
     /// Comparisons with a rival that has less than half as much of the trouble.
     UnlessShared,
@@ -44,29 +45,34 @@ pub(super) enum Spoils {
 }
 
 /// A trouble in one repetition.
-pub(super) struct Found {
+pub(crate) struct Found {
     /// A measure by which the worst is chosen; `None` if there is none.
-    pub(super) size: Option<f64>,
-    pub(super) text: String,
+    pub(crate) size: Option<f64>,
+    pub(crate) text: String,
 }
 
 /// The mark of a cell whose whole row has no winner.
 pub(super) const DISTURBED: &str = "disturbed";
 const GENERATOR: &str = "limited by the generator";
 
-const fn told(source: Source) -> Trouble {
+pub(crate) const fn told(source: Source) -> Trouble {
     Trouble { source, mark: "", spoils: Spoils::Nothing, spares: "" }
 }
 
-const fn harm(figure: &'static str, whole: Option<&'static str>, mark: &'static str) -> Trouble {
+pub(crate) const fn harm(figure: &'static str, whole: Option<&'static str>, mark: &'static str) -> Trouble {
     Trouble { source: Source::Figure(figure, whole), mark, spoils: Spoils::UnlessShared, spares: figure }
 }
 
-const fn spoiler(source: Source, mark: &'static str, spoils: Spoils) -> Trouble {
+pub(crate) const fn spoiler(source: Source, mark: &'static str, spoils: Spoils) -> Trouble {
     Trouble { mark, spoils, ..told(source) }
 }
 
-/// All kinds of trouble, the gravest first.
+/// Returns all kinds of trouble, the gravest first.
+fn troubles() -> impl Iterator<Item = &'static Trouble> {
+    TROUBLES.iter().chain(registry::families().flat_map(|family| family.troubles)).chain(DOUBTS)
+}
+
+/// Troubles of commands, which come before those that families add.
 const TROUBLES: &[Trouble] = &[
     spoiler(Source::Commands(faults::no_majority), "lost the majority", Spoils::UnlessShared),
     told(Source::Commands(faults::outage)),
@@ -90,12 +96,10 @@ const TROUBLES: &[Trouble] = &[
     spoiler(Source::Warning("replica_behind", ""), "ran without a replica", Spoils::All),
     spoiler(Source::Warning("shared_hosts", ""), "with replicas that share a host", Spoils::UnlessShared),
     spoiler(Source::Warning("local_client", ""), "with a client beside its replica", Spoils::UnlessShared),
-    harm("residue", None, "missed nodes"),
-    harm("false-deaths", None, "declared running nodes dead"),
-    harm("resurrected", None, "brought deleted items back"),
-    spoiler(Source::Line(no_agreement), "did not always agree", Spoils::UnlessShared),
-    told(Source::Line(unknown_crashes)),
-    told(Source::Warning("split_view", "")),
+];
+
+/// Troubles of the machine and of the measurement, which come last.
+const DOUBTS: &[Trouble] = &[
     spoiler(Source::Warning("busy_machine", "The machine was disturbed: "), DISTURBED, Spoils::All),
     spoiler(Source::Warning("late_rounds", "The machine was too slow: "), DISTURBED, Spoils::All),
     spoiler(Source::Warning("stalled_hosts", "The machine was disturbed: "), DISTURBED, Spoils::All),
@@ -137,12 +141,12 @@ pub(super) fn sentences(group: &Group) -> Vec<String> {
         let spared = spared.map(|place| format!("; not at {place}")).unwrap_or_default();
         Some(format!("{}{place}{spared}.", capitalized(&worst.text)))
     };
-    TROUBLES.iter().filter_map(sentence).collect()
+    troubles().filter_map(sentence).collect()
 }
 
 /// Returns the marks of a point's troubles that may spoil a figure, each with its size.
 pub(super) fn spoiling(point: &Point, figure: Figure) -> Vec<(&'static str, Spoils, f64)> {
-    let troubles = TROUBLES.iter().filter(|trouble| trouble.spoils != Spoils::Nothing && trouble.spares != figure.name);
+    let troubles = troubles().filter(|trouble| trouble.spoils != Spoils::Nothing && trouble.spares != figure.name);
     let mut marks: Vec<_> = troubles
         .filter_map(|trouble| Some((trouble.mark, trouble.spoils, trouble.in_point(point)?.0.weight())))
         .collect();
@@ -161,7 +165,7 @@ pub(super) fn is_served(point: &Point) -> bool {
     let is_of_service = |trouble: &&Trouble| {
         !matches!(trouble.source, Source::Warning(..) | Source::Stall(_)) && trouble.mark != GENERATOR
     };
-    TROUBLES.iter().filter(is_of_service).all(|trouble| trouble.in_point(point).is_none())
+    troubles().filter(is_of_service).all(|trouble| trouble.in_point(point).is_none())
 }
 
 impl Trouble {
@@ -238,18 +242,6 @@ fn stored_stall(line: &Json, cause: StallCause) -> Option<Stall> {
 
 fn no_result(line: &Json) -> Option<Found> {
     void(line).map(|why| Found { size: None, text: why.to_owned() })
-}
-
-fn no_agreement(line: &Json) -> Option<Found> {
-    let (trials, agreed) = line["convergence"]["trials"].as_f64().zip(line["convergence"]["settled"].as_f64())?;
-    let text = format!("replicas agreed in only {agreed} of {trials} trials");
-    (0.0 < agreed && agreed < trials).then_some(Found { size: Some(trials - agreed), text })
-}
-
-fn unknown_crashes(line: &Json) -> Option<Found> {
-    let (unknown, all) = line["detection"]["unfinished"].as_f64().zip(line["detection"]["crashes"].as_f64())?;
-    let text = format!("crashes that not all knew of after swim.periods_after: {unknown} of {all}");
-    (unknown > 0.0).then_some(Found { size: Some(unknown / all), text })
 }
 
 fn is_warned(result: &PointResult, code: &str) -> bool {

@@ -6,7 +6,7 @@ use super::words::{self, described, label};
 use crate::analysis::compare::{Design, Verdict, judge};
 use crate::analysis::estimate::{Estimate, fewest_repetitions};
 use crate::analysis::lists::grouped;
-use crate::figures::{Family, Figure, Unit};
+use crate::figures::{Figure, ResultKind, Unit};
 use crate::text::joined;
 
 /// Smallest difference that makes a winner, as in `compare`. Computed figures have no noise of the machine.
@@ -93,7 +93,7 @@ fn outcome(cells: &Cells<'_>, row: &Row<'_>) -> Option<Outcome> {
     } else if figure.unit != Unit::Number && !is_computed && rivals.iter().any(|(cell, _)| cell.point.is_virtual()) {
         return undecided("no winner between measured and computed times".into());
     } else if !are_trials && !figure.is_counted() && repetitions < needed {
-        let trials = best.point.lines[0][Family::of(&best.point.lines[0]).key]["trials"].as_u64();
+        let trials = best.point.lines[0][ResultKind::of(&best.point.lines[0]).key]["trials"].as_u64();
         let few = trials.filter(|&trials| repetitions == 1 && trials < needed as u64);
         let (count, noun) = few.map_or((repetitions, "repetition"), |trials| (trials as usize, "trial"));
         let count = if count == 1 { format!("one {noun}") } else { format!("{count} {noun}s") };

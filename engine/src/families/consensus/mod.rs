@@ -9,10 +9,10 @@ use quorumbench_protocols::paxos::Paxos;
 use quorumbench_protocols::raft::Raft;
 use quorumbench_protocols::zab::Zab;
 
-use super::Family;
-use crate::registry::Card;
+use crate::registry::{Card, Family};
 
-pub(super) static FAMILY: Family = Family { protocols: &[&RAFT, &MULTIPAXOS, &ZAB, &PAXOS, &ECHO, &STAR] };
+pub(super) static FAMILY: Family =
+    Family { protocols: &[&RAFT, &MULTIPAXOS, &ZAB, &PAXOS, &ECHO, &STAR], ..Family::EMPTY };
 
 pub(crate) static RAFT: Card =
     Card::checked::<Raft>("raft", "consensus: Raft, a leader replicates each batch to a majority");

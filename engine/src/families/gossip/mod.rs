@@ -1,10 +1,13 @@
 //! Gossip: an update spreads from node to node.
 
-use super::Family;
-use crate::registry::{Card, Role};
+mod figures;
+mod troubles;
+
+use crate::registry::{Card, Family, Role};
 use crate::spec::ExperimentKind;
 
-pub(super) static FAMILY: Family = Family { protocols: &[&GOSSIP] };
+pub(super) static FAMILY: Family =
+    Family { protocols: &[&GOSSIP], results: &[&figures::EPIDEMICS], troubles: troubles::TROUBLES, ..Family::EMPTY };
 
 pub(crate) static GOSSIP: Card = Card::new(
     "gossip",

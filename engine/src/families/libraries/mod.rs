@@ -1,9 +1,8 @@
 //! Consensus libraries of other projects, each behind a cargo feature. Every build knows their names and keys.
 
-use super::Family;
-use crate::registry::{Card, OwnSetting};
+use crate::registry::{Card, Family, OwnSetting};
 
-pub(super) static FAMILY: Family = Family { protocols: &[&RAFT_RS, &OMNIPAXOS, &OPENRAFT] };
+pub(super) static FAMILY: Family = Family { protocols: &[&RAFT_RS, &OMNIPAXOS, &OPENRAFT], ..Family::EMPTY };
 
 /// Describes a library: by its adapter, or as missing if its feature is off.
 macro_rules! library {

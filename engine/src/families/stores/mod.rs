@@ -1,12 +1,19 @@
 //! Stores and CRDTs: replicas that are updated apart, and agree later.
 
+mod figures;
+mod troubles;
+
 use quorumbench_protocols::deltas::Propagation;
 
-use super::Family;
-use crate::registry::{Card, Role};
+use crate::registry::{Card, Family, Role};
 use crate::spec::ExperimentKind;
 
-pub(super) static FAMILY: Family = Family { protocols: &[&CRDT, &DATABASE, &CRDT_STORE, &GOSSIP_STORE] };
+pub(super) static FAMILY: Family = Family {
+    protocols: &[&CRDT, &DATABASE, &CRDT_STORE, &GOSSIP_STORE],
+    results: &[&figures::CONVERGENCES],
+    troubles: troubles::TROUBLES,
+    ..Family::EMPTY
+};
 
 pub(crate) static CRDT: Card = Card::new(
     "crdt",

@@ -1,12 +1,14 @@
 //! SWIM: nodes crash, and the others find out.
 
 mod check;
+mod figures;
+mod troubles;
 
-use super::Family;
-use crate::registry::{Card, Checker, Role};
+use crate::registry::{Card, Checker, Family, Role};
 use crate::spec::ExperimentKind;
 
-pub(super) static FAMILY: Family = Family { protocols: &[&SWIM] };
+pub(super) static FAMILY: Family =
+    Family { protocols: &[&SWIM], results: &[&figures::DETECTIONS], troubles: troubles::TROUBLES, ..Family::EMPTY };
 
 pub(crate) static SWIM: Card = Card {
     checker: Some(Checker::Own(check::execute)),

@@ -1,11 +1,12 @@
-//! Families of experiments, and the tables in which their figures are shown.
+//! Kinds of results, and the tables in which their figures are shown.
 
 use super::figure::Figure;
+use crate::registry::Requirement;
 
 /// The experiments whose results have the same figures.
 #[derive(Debug)]
-pub(crate) struct Family {
-    /// The key that only this family's result lines have. Where there are trials, it holds their number.
+pub(crate) struct ResultKind {
+    /// The key that only result lines of this kind have. Where there are trials, it holds their number.
     pub(crate) key: &'static str,
     /// Figures for a config without a question, the most telling first.
     pub(crate) main: &'static [&'static str],
@@ -19,7 +20,7 @@ pub(crate) struct Family {
 }
 
 /// Figures that stand side by side.
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) struct Table {
     /// The section of the report.
     pub(crate) section: &'static str,
@@ -35,13 +36,10 @@ pub(crate) struct Table {
 pub(crate) enum Needs {
     Commands,
     Counting,
-    Transactions,
     Faults,
     Split,
-    Gossip,
-    Newcomers,
-    Detection,
-    Reconciliation,
+    /// The requirement of a family.
+    Own(&'static Requirement),
 }
 
 impl Needs {
@@ -50,18 +48,14 @@ impl Needs {
         match self {
             Self::Commands => "a protocol that answers commands",
             Self::Counting => "run.instructions",
-            Self::Transactions => "cluster.machine \"bank\"",
             Self::Faults => "[[faults]]",
             Self::Split => "a fault of the kind \"split\"",
-            Self::Gossip => "cluster.protocol \"gossip\"",
-            Self::Newcomers => "gossip.newcomers",
-            Self::Detection => "cluster.protocol \"swim\"",
-            Self::Reconciliation => "cluster.protocol \"crdt\" or \"database\"",
+            Self::Own(requirement) => requirement.text,
         }
     }
 }
 
-impl Family {
+impl ResultKind {
     /// Returns the figures of all tables.
     pub(crate) fn figures(&self) -> impl Iterator<Item = Figure> + use<> {
         self.tables.iter().flat_map(|table| table.figures).copied()

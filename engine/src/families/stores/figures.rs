@@ -1,0 +1,48 @@
+//! Figures of replicas that reconcile.
+
+use crate::figures::Scale::{Bytes, Number, Share};
+use crate::figures::{Figure, Needs, ResultKind, Table, less, more};
+use crate::registry::Requirement;
+
+pub(super) const CONVERGENCES: ResultKind = ResultKind {
+    key: "convergence",
+    main: &["resurrected", "bytes-per-update", "rounds-to-agree"],
+    progress: &["rounds-to-agree", "bytes-per-update"],
+    goal: "bytes-per-update",
+    delay: "rounds-to-agree",
+    tables: &[Table {
+        section: "convergence",
+        title: "Replicas that reconcile, means over the trials",
+        legend: "Bytes are what all replicas sent for an update. \u{b1} is half of a 95 % interval",
+        needs: Needs::Own(&RECONCILES),
+        figures: CONVERGENCE,
+    }],
+};
+
+const RECONCILES: Requirement = Requirement {
+    text: "cluster.protocol \"crdt\" or \"database\"",
+    is_met: |point| point.cluster.protocol.reconciles(),
+};
+
+#[rustfmt::skip]
+const CONVERGENCE: &[Figure] = &[
+    less("bytes-per-update", "/convergence/bytes/all/mean", Bytes, "bytes sent for an update until all agreed")
+        .rank(0).compared(),
+    less("payload-bytes", "/convergence/bytes/payload/mean", Bytes, "bytes of values sent for an update").rank(4),
+    less("metadata-bytes", "/convergence/bytes/metadata/mean", Bytes, "bytes of metadata sent for an update").rank(3),
+    less("digest-bytes", "/convergence/bytes/digest/mean", Bytes, "bytes of digests sent for an update").rank(5),
+    less("rounds-to-agree", "/convergence/rounds/mean", Number, "rounds from the last update until all agreed")
+        .rank(0).compared(),
+    less("elements-per-update", "/convergence/elements/mean", Number, "entries or operations sent for an update").rank(11),
+    less("letters-per-update", "/convergence/letters/mean", Number, "messages sent for an update").rank(12),
+    less("merged-per-update", "/convergence/merged/mean", Number, "entries or operations merged for an update").rank(13),
+    less("redundant-receipts", "/convergence/redundancy/mean", Number, "receipts of known updates for each new one").rank(6),
+    less("heal-rounds", "/convergence/catch_up/rounds/mean", Number, "rounds until all agreed after a partition").rank(2),
+    less("heal-bytes", "/convergence/catch_up/bytes/mean", Bytes, "bytes sent until all agreed after a partition").rank(7),
+    less("join-rounds", "/convergence/join/rounds/mean", Number, "rounds until a new replica agreed").rank(8),
+    less("join-bytes", "/convergence/join/bytes/mean", Bytes, "bytes to and from a new replica").rank(9),
+    less("whole", "/convergence/database/whole/mean", Share, "contacts that sent the whole database").rank(10),
+    less("certificates", "/convergence/database/certificates/mean", Number, "death certificates that a replica kept").rank(14),
+    less("resurrected", "/convergence/database/resurrected/mean", Share, "deleted items that came back").rank(1),
+    more("agreed-trials", "/convergence/settled", Number, "trials in which all replicas agreed in the end"),
+];

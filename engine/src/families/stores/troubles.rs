@@ -1,0 +1,16 @@
+//! Troubles of replicas that reconcile, which every answer names.
+
+use serde_json::Value as Json;
+
+use crate::analysis::answer::troubles::{Found, Source, Spoils, Trouble, harm, spoiler};
+
+pub(super) const TROUBLES: &[Trouble] = &[
+    harm("resurrected", None, "brought deleted items back"),
+    spoiler(Source::Line(no_agreement), "did not always agree", Spoils::UnlessShared),
+];
+
+fn no_agreement(line: &Json) -> Option<Found> {
+    let (trials, agreed) = line["convergence"]["trials"].as_f64().zip(line["convergence"]["settled"].as_f64())?;
+    let text = format!("replicas agreed in only {agreed} of {trials} trials");
+    (0.0 < agreed && agreed < trials).then_some(Found { size: Some(trials - agreed), text })
+}
