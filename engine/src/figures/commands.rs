@@ -7,13 +7,24 @@ use super::figure::{Figure, ON_REQUEST, less, more};
 use super::kind::{Needs, ResultKind, Table};
 use crate::registry::{self, flattened};
 
+/// The version of a line of `points.jsonl`.
+pub const POINT_SCHEMA: &str = "quorumbench.point/1";
+
 pub(crate) const COMMANDS: ResultKind = ResultKind {
     key: "completed_per_s",
+    schema: POINT_SCHEMA,
+    subject: "commands",
+    benchmark: "Commit",
+    void,
     main: &["no-service", "change", "throughput", "p50", "staleness", "p99"],
     progress: &["throughput", "p50", "p99"],
+    history: &["throughput", "p99", "no-service", "instructions"],
     goal: "throughput",
     delay: "p99",
     tables: flattened!(Table, [FIRST_TABLES, registry::TABLES, FAULT_TABLES]),
+    title: "Results and costs",
+    curve: None,
+    growth: None,
 };
 
 const FIRST_TABLES: &[Table] = &[
@@ -152,6 +163,14 @@ const LARGE_SIDE: &[Figure] = &[
     less("large-uncommitted", "/faults/*/split/large/uncommitted", Number, "commands that the large side only logged").rank(3),
     less("large-rolled-back", "/faults/*/split/large/rolled_back", Number, "commands rolled back on the large side").rank(0),
 ];
+
+fn void(line: &Json) -> Option<&'static str> {
+    let is_zero = |pointer: &str| line.pointer(pointer).and_then(Json::as_f64) == Some(0.0);
+    if is_zero("/completed_per_s") {
+        return Some("nothing was answered");
+    }
+    is_zero("/response_ns/count").then_some("none of the commands due in the window was answered")
+}
 
 /// Returns whether nothing was answered from a fault to the end of the run.
 fn ended_service(line: &Json, fault: usize) -> bool {

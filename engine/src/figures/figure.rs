@@ -2,6 +2,7 @@
 
 use serde_json::Value as Json;
 
+use super::void;
 use crate::text::{NONE, bytes_text, share_text, thousands, three_digits, time_text};
 
 /// A figure of stored results, with its name, its place and its unit.
@@ -309,17 +310,3 @@ impl PartialEq for Figure {
 }
 
 impl Eq for Figure {}
-
-/// Returns the reason if a line has no valid result.
-pub(crate) fn void(line: &Json) -> Option<&'static str> {
-    let is_zero = |pointer: &str| line.pointer(pointer).and_then(Json::as_f64) == Some(0.0);
-    let is_null = |pointer: &str| line.pointer(pointer).is_some_and(Json::is_null);
-    match line {
-        _ if is_zero("/completed_per_s") => Some("nothing was answered"),
-        _ if is_zero("/response_ns/count") => Some("none of the commands due in the window was answered"),
-        _ if is_null("/epidemic/rounds_last/mean") => Some("no node was reached"),
-        _ if is_null("/detection/all_know") => Some("no crash became known to all"),
-        _ if is_zero("/convergence/settled") => Some("replicas never agreed"),
-        _ => None,
-    }
-}

@@ -1,5 +1,7 @@
 //! Kinds of results, and the tables in which their figures are shown.
 
+use serde_json::Value as Json;
+
 use super::figure::Figure;
 use crate::registry::Requirement;
 
@@ -8,15 +10,53 @@ use crate::registry::Requirement;
 pub(crate) struct ResultKind {
     /// The key that only result lines of this kind have. Where there are trials, it holds their number.
     pub(crate) key: &'static str,
+    /// The version of its lines.
+    pub(crate) schema: &'static str,
+    /// Its experiments, in the words of help texts.
+    pub(crate) subject: &'static str,
+    /// The name of its benchmarks in an export for benchstat.
+    pub(crate) benchmark: &'static str,
+    /// Returns the reason if a line has no valid result.
+    pub(crate) void: fn(&Json) -> Option<&'static str>,
     /// Figures for a config without a question, the most telling first.
     pub(crate) main: &'static [&'static str],
     /// Figures that the progress of a run shows.
     pub(crate) progress: &'static [&'static str],
+    /// Figures that `history` draws by default.
+    pub(crate) history: &'static [&'static str],
     /// The figure that `tune` optimises.
     pub(crate) goal: &'static str,
     /// The figure that `tune` weighs against it.
     pub(crate) delay: &'static str,
     pub(crate) tables: &'static [Table],
+    /// The title of the report's section with these tables.
+    pub(crate) title: &'static str,
+    pub(crate) curve: Option<Curve>,
+    pub(crate) growth: Option<Growth>,
+}
+
+/// A chart of a share of the nodes that grows step by step.
+#[derive(Debug)]
+pub(crate) struct Curve {
+    pub(crate) id: &'static str,
+    pub(crate) title: &'static str,
+    /// Place in a line, as a JSON pointer (RFC 6901).
+    pub(crate) pointer: &'static str,
+    pub(crate) step: &'static str,
+    pub(crate) text: &'static str,
+    /// True if the tables follow this chart, instead of those of commands.
+    pub(crate) has_tables: bool,
+}
+
+/// A chart of a figure by the number of nodes, beside its theory.
+#[derive(Debug)]
+pub(crate) struct Growth {
+    /// The name of the figure, which is also the id of the chart.
+    pub(crate) figure: &'static str,
+    pub(crate) title: &'static str,
+    /// The label of the vertical axis.
+    pub(crate) label: &'static str,
+    pub(crate) text: &'static str,
 }
 
 /// Figures that stand side by side.

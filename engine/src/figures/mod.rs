@@ -12,9 +12,10 @@ mod figure;
 mod kind;
 
 pub(crate) use commands::COMMANDS;
-pub(crate) use figure::{Combine, IN_REPORTS, ON_REQUEST, Scale, less, more, void};
+pub use commands::POINT_SCHEMA;
+pub(crate) use figure::{Combine, IN_REPORTS, ON_REQUEST, Scale, less, more};
 pub use figure::{Figure, Unit};
-pub(crate) use kind::{Needs, ResultKind, Table};
+pub(crate) use kind::{Curve, Growth, Needs, ResultKind, Table};
 
 /// All kinds of results, in the order of their tables.
 pub(crate) const RESULT_KINDS: &[&ResultKind] = flattened!(&ResultKind, [&[&COMMANDS], registry::RESULT_KINDS]);
@@ -68,6 +69,11 @@ impl Figure {
         let mut tables = RESULT_KINDS.iter().copied().flat_map(|kind| kind.tables);
         tables.find(|table| table.figures.contains(&self)).expect("each figure is in a table").needs
     }
+}
+
+/// Returns the reason if a line has no valid result.
+pub(crate) fn void(line: &Json) -> Option<&'static str> {
+    (ResultKind::of(line).void)(line)
 }
 
 /// Describes the figures that any of these lines has, for a manifest.
@@ -145,7 +151,7 @@ mod tests {
     #[test]
     fn kinds_name_their_own_figures() {
         for kind in RESULT_KINDS {
-            for name in kind.main.iter().chain(kind.progress).chain([&kind.goal, &kind.delay]) {
+            for name in kind.main.iter().chain(kind.progress).chain(kind.history).chain([&kind.goal, &kind.delay]) {
                 assert!(kind.figures().any(|figure| figure.name == *name), "{name}");
             }
         }

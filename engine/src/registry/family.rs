@@ -10,13 +10,15 @@ pub(crate) struct Family {
     pub(crate) protocols: &'static [&'static Card],
     /// Figures that it adds to the results of commands.
     pub(crate) tables: &'static [Table],
+    /// The title of the report's section with these tables.
+    pub(crate) title: &'static str,
     /// Kinds of result lines that only it has, with their figures.
     pub(crate) results: &'static [&'static ResultKind],
     pub(crate) troubles: &'static [Trouble],
 }
 
 impl Family {
-    pub(crate) const EMPTY: Self = Self { protocols: &[], tables: &[], results: &[], troubles: &[] };
+    pub(crate) const EMPTY: Self = Self { protocols: &[], tables: &[], title: "", results: &[], troubles: &[] };
 }
 
 /// A protocol or setting that a point needs to have a family's figures.

@@ -25,9 +25,7 @@ pub(crate) use line::{HostsLine, PointLine, Steps};
 pub(crate) use machines::Machines;
 pub use percentiles::Percentiles;
 pub(crate) use point::{BUSY_MACHINE, REPLICA_BEHIND, axis_text, code_of, voiding_codes, voids, warnings_of};
-pub use point::{
-    Cost, EventLine, FaultLine, Floor, Histograms, Leaders, Link, POINT_SCHEMA, Packets, PointResult, Polling, Storage,
-};
+pub use point::{Cost, EventLine, FaultLine, Floor, Histograms, Leaders, Link, Packets, PointResult, Polling, Storage};
 pub use store::{Ending, RunDir, StoreError};
 pub(crate) use store::{replace, replace_record, stamped_folder, write_manifest};
 pub use stored::{Coordinates, ReadError, SIDES, StoredRun};
@@ -35,6 +33,8 @@ pub(crate) use stored::{
     THREADS, WORLD, counter_of, default_of, may_be_run, named, read_lines, read_manifest, runs_in, shared_unasked,
 };
 pub use transactions::{PerUser, TransactionResult, TransactionTheory};
+
+pub use crate::figures::POINT_SCHEMA;
 
 /// The version of `run --json`.
 pub const RUN_SCHEMA: &str = "quorumbench.run/1";

@@ -6,14 +6,13 @@ use serde_json::{Map, Value as Json};
 
 #[cfg(doc)]
 use super::EpidemicResult;
+#[cfg(doc)]
+use super::POINT_SCHEMA;
 use super::{Percentiles, TransactionResult, percentiles};
 use crate::cluster::{LinkCounts, LinkLine, Memory, SplitReport, VotersUp};
 use crate::host::Interference;
 use crate::spec::{Mover, ProtocolName};
 use crate::text::json_text;
-
-/// The version of a line of `points.jsonl`.
-pub const POINT_SCHEMA: &str = "quorumbench.point/1";
 
 /// A line of `points.jsonl`: one repetition of one point. Points of gossip have [`EpidemicResult`]s instead.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Map, Value as Json};
 
-use super::{CONVERGENCE_SCHEMA, DETECTION_SCHEMA, EPIDEMIC_SCHEMA, POINT_SCHEMA};
+use crate::figures::{POINT_SCHEMA, RESULT_KINDS};
 use crate::host::fingerprint::{KERNEL, differences, fingerprint_of};
 use crate::spec::{Spec, ThreadsName};
 use crate::text::files::{MAX_RECORD, is_absent};
@@ -290,9 +290,9 @@ pub(crate) const WORLD: &str = "world";
 
 fn coordinates(line: &Json) -> Result<Coordinates, String> {
     let schema = line.get("schema").and_then(Json::as_str).unwrap_or("none");
-    let known = [POINT_SCHEMA, EPIDEMIC_SCHEMA, CONVERGENCE_SCHEMA, DETECTION_SCHEMA];
-    if !known.contains(&schema) {
-        return Err(format!("schema {schema}: this program knows {}", known.join(", ")));
+    let known = RESULT_KINDS.iter().map(|kind| kind.schema);
+    if known.clone().all(|known| known != schema) {
+        return Err(format!("schema {schema}: this program knows {}", known.collect::<Vec<_>>().join(", ")));
     }
     let (Some(Json::Object(axes)), Some(world)) = (line.get("axes"), line.get(WORLD)) else {
         return Err("a result without its axes or its world".into());

@@ -112,6 +112,7 @@ pub use applies::Applies;
 pub use distribution::Keys;
 pub use error::SpecError;
 pub(crate) use error::nearest;
+pub(crate) use estimate::protocols_with_trials;
 pub(crate) use fault::{fault_values, fewest_voters};
 pub use fault_kinds::{Fault, FaultKind, FaultName, Nodes, Ratio, Target};
 pub use key::Key;

@@ -24,6 +24,7 @@ use crate::run::hosts::{HostsArgs, settle_tcp};
 use crate::run::{RunError, described, notes};
 use crate::sim;
 use crate::spec::Point;
+use crate::spec::protocols_with_trials;
 use crate::text::console::{Failure, exit, note, print, say, stop_on_signals, typed};
 use crate::text::files::MAX_RECORD;
 use crate::text::program;
@@ -43,8 +44,7 @@ pub(crate) struct TuneArgs {
     /// The experiment: one point, and `tune = ["batch.commands", ...]` for what may change
     #[arg(value_name = "CONFIG", required_unless_present = "resume", conflicts_with = "resume")]
     config: Option<PathBuf>,
-    /// The goal: max-throughput, or min-traffic of gossip, swim, crdt and database
-    #[arg(long, value_name = "GOAL", value_parser = goal, required_unless_present = "resume", conflicts_with = "resume")]
+    #[arg(long, value_name = "GOAL", help = goal_help(), value_parser = goal, required_unless_present = "resume", conflicts_with = "resume")]
     goal: Option<Goal>,
     #[arg(long, value_name = "SLO", help = SLO_HELP, required_unless_present = "resume", conflicts_with = "resume")]
     slo: Option<String>,
@@ -79,6 +79,10 @@ pub(crate) struct TuneArgs {
 
 const SLO_HELP: &str =
     "The limits to keep, such as 'p99<5ms,no-service<2s', on any figure of `quorumbench list figures`";
+
+fn goal_help() -> String {
+    format!("The goal: max-throughput, or min-traffic of {}", protocols_with_trials())
+}
 
 const EXAMPLES: &str = "\
 Examples:

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::grid::grid;
 use super::slo::Slo;
 use super::{Goal, Load, Plan, Settings, Trial};
-use crate::spec::{Arrival, ExperimentKind, FaultName, Key, Kind, Point, Spec, SpecError, Value, duration_text};
+use crate::spec::{Arrival, FaultName, Key, Kind, Point, Spec, SpecError, Value, duration_text, protocols_with_trials};
 
 /// A config with tuned keys.
 #[derive(Clone, Debug)]
@@ -91,7 +91,7 @@ impl Space {
             candidates: self.candidates.clone(),
             full: match goal {
                 Goal::MaxThroughput => run.duration.as_secs_f64(),
-                Goal::MinTraffic => self.trials().1 as f64,
+                Goal::MinTraffic => self.point().trials().1 as f64,
             },
             repetitions: run.repetitions.max(MIN_REPETITIONS),
             seed: run.seed,
@@ -103,7 +103,7 @@ impl Space {
         let mut sets: Vec<String> = trial.settings.overrides().collect();
         sets.extend([format!("run.seed={}", trial.seed), "run.repetitions=1".into()]);
         match trial.load {
-            Load::Epidemics { trials } => sets.push(format!("{}={trials}", self.trials().0)),
+            Load::Epidemics { trials } => sets.push(format!("{}={trials}", self.point().trials().0.full())),
             Load::Closed => sets.extend(self.steady_load().into_iter().chain(["load.arrival=closed".into()])),
             Load::Open { rate } => {
                 let arrival = self.point().load.arrival;
@@ -153,16 +153,6 @@ impl Space {
         all
     }
 
-    /// Returns the key for the number of trials, and its value.
-    fn trials(&self) -> (&'static str, usize) {
-        let point = self.point();
-        match point.cluster.protocol.experiment() {
-            ExperimentKind::Detection => ("swim.trials", point.swim.trials),
-            ExperimentKind::Reconciliation => ("replication.trials", point.replication.trials),
-            ExperimentKind::Commands | ExperimentKind::Epidemics => ("gossip.trials", point.gossip.trials),
-        }
-    }
-
     fn point(&self) -> Point {
         self.spec.points().swap_remove(0)
     }
@@ -186,8 +176,8 @@ fn check(spec: &Spec, tuned: &[&'static Key], overrides: &[String], goal: Goal) 
     let points = spec.points();
     let protocol = points[0].cluster.protocol;
     let (fits, other) = match goal {
-        Goal::MaxThroughput => (protocol.orders(), "commands, which only protocols that order have"),
-        Goal::MinTraffic => (!protocol.orders(), "trials, which only gossip, swim, crdt and database have"),
+        Goal::MaxThroughput => (protocol.orders(), "commands, which only protocols that order have".into()),
+        Goal::MinTraffic => (!protocol.orders(), format!("trials, which only {} have", protocols_with_trials())),
     };
     if !fits {
         return Err(format!("the goal {goal} is about {other}: cluster.protocol is \"{protocol}\""));

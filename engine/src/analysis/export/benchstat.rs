@@ -2,10 +2,9 @@
 
 use std::fmt::Write as _;
 
-use serde_json::Value as Json;
-
 use super::document::{Document, Labels, percent_encoded};
 use crate::analysis::compare::{Metric, Unit};
+use crate::figures::ResultKind;
 use crate::results::StoredRun;
 
 /// Returns a line for each point and repetition, after the properties of the host by which benchstat groups.
@@ -28,21 +27,17 @@ pub(super) fn benchstat(run: &StoredRun, metrics: &[Metric]) -> Vec<Document> {
             if !values.is_empty() {
                 // benchstat takes a dash and digits at the end for the number of cores, so they must be there.
                 let (name, cores) = (labels.joined(run, point, word), host("cores"));
-                let _ = writeln!(text, "Benchmark{}/{name}-{cores} {count} {}", kind(line), values.join(" "));
+                let _ = writeln!(
+                    text,
+                    "Benchmark{}/{name}-{cores} {count} {}",
+                    ResultKind::of(line).benchmark,
+                    values.join(" ")
+                );
                 any = true;
             }
         }
     }
     if any { vec![Document::new("bench.txt", text)] } else { Vec::new() }
-}
-
-fn kind(line: &Json) -> &'static str {
-    match line.get("schema").and_then(Json::as_str) {
-        Some(crate::results::EPIDEMIC_SCHEMA) => "Epidemic",
-        Some(crate::results::CONVERGENCE_SCHEMA) => "Convergence",
-        Some(crate::results::DETECTION_SCHEMA) => "Detection",
-        _ => "Commit",
-    }
 }
 
 fn unit(metric: Metric) -> String {

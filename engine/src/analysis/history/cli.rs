@@ -11,7 +11,9 @@ use crate::analysis::compare::Metric;
 use crate::analysis::compare::cli::metric;
 use crate::analysis::compare::statistics::median;
 use crate::analysis::lists::bounds;
+use crate::figures::RESULT_KINDS;
 use crate::text::console::{Failure, print};
+use crate::text::joined;
 
 /// The version of `history --json`.
 pub const HISTORY_SCHEMA: &str = "quorumbench.history/1";
@@ -23,9 +25,7 @@ pub(crate) struct HistoryArgs {
     /// The folder that contains the runs' folders
     #[arg(value_name = "DIR", default_value = "results")]
     folder: PathBuf,
-    /// A metric to draw; may be given several times [default: throughput, p99, no-service and instructions for commands; rounds and
-    /// traffic for gossip; bytes-per-update for crdt and database; all-know for SWIM]
-    #[arg(long = "metric", value_name = "METRIC", value_parser = metric)]
+    #[arg(long = "metric", value_name = "METRIC", value_parser = metric, help = metric_help())]
     metrics: Vec<Metric>,
     /// Significance level: the probability that one test mistakes noise for a change
     #[arg(long, value_name = "P", default_value_t = 0.01, value_parser = chance)]
@@ -48,12 +48,15 @@ A run is one value: the median over its repetitions, or the sum of a count such 
 it splits the series where the two parts differ most, and tests that split against 1,000 random permutations. Where
 repetitions agree on a count of instructions, each step of more than 1 % is a change.";
 
-const BY_DEFAULT: [&str; 8] =
-    ["throughput", "p99", "no-service", "instructions", "rounds", "traffic", "bytes-per-update", "all-know"];
+fn metric_help() -> String {
+    let defaults = RESULT_KINDS.iter().map(|kind| format!("{} for {}", joined(kind.history, "and"), kind.subject));
+    format!("A metric to draw; may be given several times [default: {}]", defaults.collect::<Vec<_>>().join("; "))
+}
 
 impl HistoryArgs {
     pub(crate) fn execute(&self) -> Result<u8, Failure> {
-        let by_default = || BY_DEFAULT.iter().filter_map(|name| Metric::named(name)).collect();
+        let by_default =
+            || RESULT_KINDS.iter().flat_map(|kind| kind.history).filter_map(|name| Metric::named(name)).collect();
         let metrics = if self.metrics.is_empty() { by_default() } else { self.metrics.clone() };
         let metrics = Metric::with_roles(&metrics);
         let folder = self.folder.display();

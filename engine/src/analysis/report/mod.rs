@@ -17,7 +17,6 @@ mod axis;
 mod bars;
 pub mod cli;
 pub mod document;
-mod gossip;
 mod grids;
 mod latency;
 mod material;
@@ -27,13 +26,14 @@ mod setup;
 mod svg;
 mod tables;
 mod timeline;
+mod trials;
 
 pub use super::points::BadLine;
-use super::points::groups;
+use super::points::{Group, groups};
 use document::Document;
 
-/// First parts of the ids of figures: the ids of sections that have figures.
-const FIGURES: [&str; 7] = ["answer", "crash", "latency", "percentiles", "timeline", "coverage", "rounds"];
+/// First parts of the ids of figures: the ids of sections that have figures, except those of trials.
+const FIGURES: [&str; 4] = ["answer", "latency", "percentiles", "timeline"];
 
 /// Report of one or several runs, as a page and as SVGs.
 #[derive(Clone, Debug)]
@@ -50,35 +50,29 @@ impl Report {
     /// [`BadLine`] if a result line does not match its schema.
     pub fn of(runs: &[StoredRun]) -> Result<Self, BadLine> {
         let groups = groups(runs)?;
-        let [commands, epidemics, convergences, detections] = &groups[..] else {
-            unreachable!("a group for each family")
-        };
+        let (commands, of_trials) = groups.split_first().expect("commands have a group");
         let asked: Vec<_> = runs.iter().flat_map(|run| Question::in_resolved(&run.manifest["spec"]).figures).collect();
         let has_faults = commands.results().any(|result| !result.faults.is_empty());
         let mut notes = Vec::new();
         let course = timeline::section(runs, commands, &asked, &mut notes);
         let (course_of_fault, course) = if has_faults { (course, None) } else { (None, course) };
-        let sections = [
+        let mut sections = vec![
             bars::section(runs, &groups),
             course_of_fault,
             latency::section(commands),
             percentiles::section(commands),
             course,
             grids::matrix(commands),
-            gossip::coverage(epidemics, &gossip::UPDATE),
-            gossip::coverage(detections, &gossip::CRASH),
-            tables::section(detections, &asked, "detection", "Failure detection"),
-            gossip::rounds(epidemics),
-            grids::heatmaps(&groups),
-            tables::section(commands, &asked, "transactions", "Transactions"),
-            tables::section(commands, &asked, "costs", "Results and costs"),
-            tables::section(epidemics, &asked, "epidemics", "Epidemics"),
-            tables::section(convergences, &asked, "convergence", "Bytes until replicas agree"),
-            setup::warnings(&groups),
-            setup::config(runs),
-            setup::host(runs),
-            setup::doctor(runs),
         ];
+        let is_early = |group: &&Group| group.family.curve.as_ref().is_some_and(|curve| curve.has_tables);
+        sections.extend(of_trials.iter().map(trials::coverage));
+        sections.extend(of_trials.iter().filter(is_early).map(|group| tables::first_section(group, &asked)));
+        sections.extend(of_trials.iter().map(trials::growth));
+        sections.push(grids::heatmaps(&groups));
+        sections.extend(tables::of_families(commands, &asked));
+        let others = groups.iter().filter(|group| !is_early(group));
+        sections.extend(others.map(|group| tables::first_section(group, &asked)));
+        sections.extend([setup::warnings(&groups), setup::config(runs), setup::host(runs), setup::doctor(runs)]);
         Ok(Self { document: answer::document(runs, &groups, sections.into_iter().flatten().collect())?, notes })
     }
 
@@ -110,7 +104,7 @@ impl Report {
     /// Returns true if some report could use `name` for a chart.
     pub(crate) fn is_name_of_chart(name: &str) -> bool {
         let mut parts = name.split('-');
-        let figure = parts.next().is_some_and(|figure| FIGURES.contains(&figure));
+        let figure = parts.next().is_some_and(|figure| FIGURES.contains(&figure) || trials::is_chart(figure));
         let numbers: Vec<&str> = parts.collect();
         let is_number = |part: &&str| part.parse::<u32>().is_ok_and(|number| number.to_string() == **part);
         figure && (1..=2).contains(&numbers.len()) && numbers.iter().all(is_number)

@@ -4,9 +4,20 @@ use super::document::{Cell, Column, Row, Section, Table, Unit};
 use crate::analysis::points::{Group, Point};
 use crate::analysis::rows::{self, columns, rows};
 use crate::figures::{self, Figure, IN_REPORTS};
+use crate::registry;
+
+/// Returns the section of a group's first table.
+pub(super) fn first_section(group: &Group, asked: &[Figure]) -> Option<Section> {
+    section(group, asked, group.family.tables[0].section, group.family.title)
+}
+
+/// Returns a section for each family that adds tables to those of commands.
+pub(super) fn of_families(commands: &Group, asked: &[Figure]) -> impl Iterator<Item = Option<Section>> {
+    registry::families().map(move |family| section(commands, asked, family.tables.first()?.section, family.title))
+}
 
 /// Returns a section with the tables that name it.
-pub(super) fn section(group: &Group, asked: &[Figure], id: &'static str, title: &'static str) -> Option<Section> {
+fn section(group: &Group, asked: &[Figure], id: &'static str, title: &'static str) -> Option<Section> {
     let text = "Medians over the repetitions; counts of harm are sums. `~` marks a percentile that has too few samples behind \
                 it. `quorumbench list figures` defines each column.";
     Section { tables: of_section(group, asked, id), ..Section::new(id, title, &[text]) }.unless_empty()

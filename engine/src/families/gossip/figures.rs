@@ -1,13 +1,19 @@
 //! Figures of epidemics.
 
 use crate::figures::Scale::{Bytes, Number, Share, Time};
-use crate::figures::{Figure, Needs, ON_REQUEST, ResultKind, Table, less, more};
+use crate::figures::{Curve, Figure, Growth, Needs, ON_REQUEST, ResultKind, Table, less, more};
 use crate::registry::Requirement;
+use crate::results::EPIDEMIC_SCHEMA;
 
 pub(super) const EPIDEMICS: ResultKind = ResultKind {
     key: "epidemic",
+    schema: EPIDEMIC_SCHEMA,
+    subject: "gossip",
+    benchmark: "Epidemic",
+    void: |line| line.pointer("/epidemic/rounds_last/mean")?.is_null().then_some("no node was reached"),
     main: &["newcomers-told", "newcomer-wait", "residue", "rounds", "traffic"],
     progress: &["rounds", "residue", "traffic"],
+    history: &["rounds", "traffic"],
     goal: "traffic",
     delay: "rounds",
     tables: &[
@@ -27,6 +33,21 @@ pub(super) const EPIDEMICS: ResultKind = ResultKind {
             figures: NEWCOMERS,
         },
     ],
+    title: "Epidemics",
+    curve: Some(Curve {
+        id: "coverage",
+        title: "Coverage by round",
+        pointer: "/epidemic/curve",
+        step: "round",
+        text: "The share of nodes that have the update after each round",
+        has_tables: false,
+    }),
+    growth: Some(Growth {
+        figure: "rounds",
+        title: "Rounds by number of nodes",
+        label: "rounds until the last arrival",
+        text: "Until the last node is reached that ever is",
+    }),
 };
 
 const GOSSIPS: Requirement =

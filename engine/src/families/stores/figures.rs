@@ -3,11 +3,17 @@
 use crate::figures::Scale::{Bytes, Number, Share};
 use crate::figures::{Figure, Needs, ResultKind, Table, less, more};
 use crate::registry::Requirement;
+use crate::results::CONVERGENCE_SCHEMA;
 
 pub(super) const CONVERGENCES: ResultKind = ResultKind {
     key: "convergence",
+    schema: CONVERGENCE_SCHEMA,
+    subject: "crdt and database",
+    benchmark: "Convergence",
+    void: |line| (line["convergence"]["settled"].as_f64()? == 0.0).then_some("replicas never agreed"),
     main: &["resurrected", "bytes-per-update", "rounds-to-agree"],
     progress: &["rounds-to-agree", "bytes-per-update"],
+    history: &["bytes-per-update"],
     goal: "bytes-per-update",
     delay: "rounds-to-agree",
     tables: &[Table {
@@ -17,6 +23,9 @@ pub(super) const CONVERGENCES: ResultKind = ResultKind {
         needs: Needs::Own(&RECONCILES),
         figures: CONVERGENCE,
     }],
+    title: "Bytes until replicas agree",
+    curve: None,
+    growth: None,
 };
 
 const RECONCILES: Requirement = Requirement {

@@ -1,14 +1,20 @@
 //! Figures of failure detection.
 
 use crate::figures::Scale::{Bytes, Number, Share, Time};
-use crate::figures::{Figure, Needs, ResultKind, Table, less};
+use crate::figures::{Curve, Figure, Needs, ResultKind, Table, less};
 use crate::registry::Requirement;
+use crate::results::DETECTION_SCHEMA;
 use crate::spec::ProtocolName;
 
 pub(super) const DETECTIONS: ResultKind = ResultKind {
     key: "detection",
+    schema: DETECTION_SCHEMA,
+    subject: "SWIM",
+    benchmark: "Detection",
+    void: |line| line.pointer("/detection/all_know")?.is_null().then_some("no crash became known to all"),
     main: &["false-deaths", "all-know", "false-alarms", "first-detection", "messages-per-period"],
     progress: &["first-detection", "all-know", "messages-per-period"],
+    history: &["all-know"],
     goal: "messages-per-period",
     delay: "all-know",
     tables: &[Table {
@@ -19,6 +25,16 @@ pub(super) const DETECTIONS: ResultKind = ResultKind {
         needs: Needs::Own(&DETECTS),
         figures: DETECTION,
     }],
+    title: "Failure detection",
+    curve: Some(Curve {
+        id: "crash",
+        title: "Members that know of a crash",
+        pointer: "/detection/curve",
+        step: "periods since the crash",
+        text: "The share of the remaining members that hold a crashed node to be dead after each period",
+        has_tables: true,
+    }),
+    growth: None,
 };
 
 const DETECTS: Requirement =

@@ -4,4 +4,4 @@ mod figures;
 
 use crate::registry::Family;
 
-pub(super) static FAMILY: Family = Family { tables: figures::TABLES, ..Family::EMPTY };
+pub(super) static FAMILY: Family = Family { tables: figures::TABLES, title: "Transactions", ..Family::EMPTY };

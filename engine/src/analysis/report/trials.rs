@@ -1,44 +1,26 @@
-//! Charts of gossip: coverage by round, and rounds by number of nodes.
+//! Charts of trials: a share of the nodes step by step, and a figure by number of nodes.
 
 use serde_json::Value as Json;
 
 use super::document::{Axis, Chart, Dot, Figure, Key, Section, Series, Unit};
 use super::material::{divide, lines};
 use crate::analysis::points::{Group, Point, Varied};
-use crate::figures;
+use crate::figures::{self, Growth, RESULT_KINDS};
 use crate::results::WORLD;
 
 /// Axis for the number of nodes.
 const NODES: &str = "nodes";
 
-/// A share of the nodes that grows step by step.
-pub(super) struct Curve {
-    id: &'static str,
-    title: &'static str,
-    /// Place in a line, as a JSON pointer (RFC 6901).
-    pointer: &'static str,
-    step: &'static str,
-    text: &'static str,
+/// Returns whether some kind of result has a chart with this id.
+pub(super) fn is_chart(id: &str) -> bool {
+    let curves = RESULT_KINDS.iter().filter_map(|kind| Some(kind.curve.as_ref()?.id));
+    let growths = RESULT_KINDS.iter().filter_map(|kind| Some(kind.growth.as_ref()?.figure));
+    curves.chain(growths).any(|chart| chart == id)
 }
 
-pub(super) const UPDATE: Curve = Curve {
-    id: "coverage",
-    title: "Coverage by round",
-    pointer: "/epidemic/curve",
-    step: "round",
-    text: "The share of nodes that have the update after each round",
-};
-
-pub(super) const CRASH: Curve = Curve {
-    id: "crash",
-    title: "Members that know of a crash",
-    pointer: "/detection/curve",
-    step: "periods since the crash",
-    text: "The share of the remaining members that hold a crashed node to be dead after each period",
-};
-
 /// Charts the share of nodes that know of an update or a crash, over time.
-pub(super) fn coverage(group: &Group, of: &Curve) -> Option<Section> {
+pub(super) fn coverage(group: &Group) -> Option<Section> {
+    let of = group.family.curve.as_ref()?;
     let (together, apart) = divide(&group.axes_but(&[]), &[WORLD]);
     let figure = |(index, (title, points)): (usize, (String, Vec<&Point>))| {
         let (legend, lines) = lines(&points, &together);
@@ -76,26 +58,35 @@ fn curve(key: usize, point: &Point, pointer: &str) -> Series {
     Series { key, dense: true, dots: (0..rounds).filter_map(dot).collect() }
 }
 
-/// Charts the rounds until the last arrival, with those that theory predicts.
-pub(super) fn rounds(group: &Group) -> Option<Section> {
+/// Charts a figure by number of nodes, with the values that theory predicts.
+pub(super) fn growth(group: &Group) -> Option<Section> {
+    let of = group.family.growth.as_ref()?;
     group.axis(NODES)?;
     let (together, apart) = divide(&group.axes_but(&[NODES]), &[WORLD]);
     let figure =
-        |(index, (title, points)): (usize, (String, Vec<&Point>))| rounds_figure(index, title, &points, &together);
+        |(index, (title, points)): (usize, (String, Vec<&Point>))| growth_figure(of, index, title, &points, &together);
     let figures = group.apart(&apart).into_iter().enumerate().map(figure).collect();
-    let text = "Until the last node is reached that ever is: the mean over the trials with its interval, and the median over \
-                several repetitions. Dashed: what the literature says, where it says it.";
-    Section { figures, ..Section::new("rounds", "Rounds by number of nodes", &[text]) }.unless_empty()
+    let text = format!(
+        "{}: the mean over the trials with its interval, and the median over several repetitions. Dashed: what the \
+         literature says, where it says it.",
+        of.text
+    );
+    Section { figures, ..Section::new(of.figure, of.title, &[&text]) }.unless_empty()
 }
 
-fn rounds_figure(index: usize, title: String, points: &[&Point], together: &[&Varied]) -> Figure {
+fn growth_figure(growth: &Growth, index: usize, title: String, points: &[&Point], together: &[&Varied]) -> Figure {
+    let figure = figures::Figure::known(growth.figure);
     let (mut legend, lines) = lines(points, together);
     let mut series: Vec<Series> = Vec::new();
     for (key, line) in lines.iter().enumerate() {
-        series.push(Series { key, dense: false, dots: line.iter().filter_map(|point| measured(point)).collect() });
+        series.push(Series {
+            key,
+            dense: false,
+            dots: line.iter().filter_map(|point| measured(point, figure)).collect(),
+        });
     }
     for (of, line) in lines.iter().enumerate() {
-        let dots: Vec<Dot> = line.iter().filter_map(|point| in_theory(point)).collect();
+        let dots: Vec<Dot> = line.iter().filter_map(|point| in_theory(point, figure)).collect();
         if !dots.is_empty() {
             let name = &legend[of].name;
             let name = if name.is_empty() { "theory".into() } else { format!("{name}: theory") };
@@ -106,20 +97,19 @@ fn rounds_figure(index: usize, title: String, points: &[&Point], together: &[&Va
     let dots = || series.iter().flat_map(|series| &series.dots);
     let x = Axis::log("nodes", Unit::Number, dots().map(|dot| dot.x));
     let tops = dots().map(|dot| dot.y_range.map_or(dot.y, |range| range[1]));
-    let y = Axis::fitting("rounds until the last arrival", Unit::Number, &tops.collect::<Vec<_>>());
-    let chart = Chart { title: "Rounds by number of nodes".into(), x, y, series, marks: Vec::new() };
-    Figure { id: format!("rounds-{}", index + 1), title: titled(title), legend, charts: vec![chart] }
+    let y = Axis::fitting(growth.label, Unit::Number, &tops.collect::<Vec<_>>());
+    let chart = Chart { title: growth.title.into(), x, y, series, marks: Vec::new() };
+    Figure { id: format!("{}-{}", growth.figure, index + 1), title: titled(title), legend, charts: vec![chart] }
 }
 
 fn nodes(point: &Point) -> Option<f64> {
     point.axis(NODES).parse().ok()
 }
 
-fn measured(point: &Point) -> Option<Dot> {
-    let rounds = figures::Figure::known("rounds");
-    Some(Dot { y_range: point.estimate(rounds)?.interval, ..Dot::of(nodes(point)?, &point.each(rounds))? })
+fn measured(point: &Point, figure: figures::Figure) -> Option<Dot> {
+    Some(Dot { y_range: point.estimate(figure)?.interval, ..Dot::of(nodes(point)?, &point.each(figure))? })
 }
 
-fn in_theory(point: &Point) -> Option<Dot> {
-    Some(Dot { x: nodes(point)?, y: point.theory(figures::Figure::known("rounds"))?, ..Dot::default() })
+fn in_theory(point: &Point, figure: figures::Figure) -> Option<Dot> {
+    Some(Dot { x: nodes(point)?, y: point.theory(figure)?, ..Dot::default() })
 }
