@@ -14,7 +14,7 @@ pub(crate) fn start<P: Protocol + 'static>() -> Box<dyn Cluster> {
     let node = |id: usize| {
         let config = Config { first_leader: Some(NodeId(0)), window: 128, ..Config::new(NodeId(id as u32), 3) };
         let out = Outbox { merges_records: true, ..Outbox::default() };
-        Node { protocol: P::new(&config, id as u64), out, batches: Counter(0) }
+        Node { protocol: P::new(&config, id as u64), out, machine: Counter::default() }
     };
     let wires = std::array::from_fn(|_| BytesMut::with_capacity(CHUNK_BYTES));
     let mut trio = Trio { nodes: std::array::from_fn(node), wires, now: Nanos::ZERO };
@@ -37,10 +37,14 @@ struct Trio<P> {
 struct Node<P> {
     protocol: P,
     out: Outbox,
-    batches: Counter,
+    machine: Counter,
 }
 
-struct Counter(u64);
+#[derive(Default)]
+struct Counter {
+    batches: u64,
+    last: Slot,
+}
 
 impl<P: Protocol> Cluster for Trio<P> {
     fn turn(&mut self, batch: &Bytes, count: usize) {
@@ -62,7 +66,7 @@ impl<P: Protocol> Cluster for Trio<P> {
     }
 
     fn delivered(&self) -> [u64; 3] {
-        self.nodes.each_ref().map(|node| node.batches.0)
+        self.nodes.each_ref().map(|node| node.machine.batches)
     }
 }
 
@@ -85,7 +89,11 @@ impl<P: Protocol> Node<P> {
                 self.protocol.step(now, Input::Durable(lsn), &mut self.out).expect("a confirmation is valid");
             }
             self.protocol.begin_flush(now, &mut self.out);
-            self.protocol.end_flush(&mut self.out, &mut self.batches);
+            self.protocol.end_flush(&mut self.out, &mut self.machine);
+            if self.protocol.wants_snapshot() {
+                let snapshot = Input::Snapshot { slot: self.machine.last, body: &Bytes::from_static(b"s").into() };
+                self.protocol.step(now, snapshot, &mut self.out).expect("a snapshot is valid");
+            }
             if self.out.records.is_empty() {
                 return;
             }
@@ -94,9 +102,10 @@ impl<P: Protocol> Node<P> {
 }
 
 impl Deliver for Counter {
-    fn deliver(&mut self, _: Slot, kind: DeliveryKind, body: &Payload) {
+    fn deliver(&mut self, slot: Slot, kind: DeliveryKind, body: &Payload) {
         black_box(body);
-        self.0 += u64::from(kind == DeliveryKind::Batch);
+        self.last = slot;
+        self.batches += u64::from(kind == DeliveryKind::Batch);
     }
 }
 
