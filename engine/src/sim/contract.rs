@@ -179,3 +179,6 @@ fn name_of(batch: &Payload) -> Option<(u32, u64)> {
 fn commands_of(batch: &Payload) -> Payload {
     batch.slice(Batch::HEADER_BYTES, batch.len() - Batch::HEADER_BYTES)
 }
+
+#[cfg(test)]
+mod tests;
