@@ -83,6 +83,7 @@ fn arithmetic(protocol: ProtocolName) -> Arithmetic {
         | ProtocolName::Swim
         | ProtocolName::Crdt
         | ProtocolName::Database => unreachable!("it orders nothing"),
+        ProtocolName::Registered(_) => unreachable!("it is none of `ProtocolName::ALL`"),
     }
 }
 
