@@ -4,5 +4,7 @@
 mod cluster;
 #[cfg(any(feature = "omnipaxos", feature = "raft-rs"))]
 mod contract;
+#[cfg(feature = "cost")]
+mod omni_paxos;
 #[cfg(feature = "raft-rs")]
 mod raft_rs;

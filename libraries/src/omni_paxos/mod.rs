@@ -13,6 +13,7 @@ use std::collections::VecDeque;
 use std::fmt;
 
 use omnipaxos::messages::Message;
+use omnipaxos::messages::ballot_leader_election::{BLEMessage, HeartbeatMsg, HeartbeatReply};
 use omnipaxos::messages::sequence_paxos::{PaxosMessage, PaxosMsg};
 use omnipaxos::{ClusterConfig, ServerConfig};
 use postcard::ser_flavors::Size;
@@ -44,6 +45,10 @@ pub struct OmniPaxos {
     /// By node id.
     sessions: Vec<Session>,
     ticker: Ticker,
+    /// Ticks in a round of the election.
+    round: u64,
+    /// Ticks since this node last led or followed.
+    leaderless: u64,
     window: usize,
     /// The batches submitted since the last flush.
     proposals: Vec<Batch>,
@@ -86,6 +91,8 @@ impl OmniPaxos {
             links: Links::new(config),
             sessions: vec![Session::default(); PeerSet::CAPACITY],
             ticker: Ticker::new(config, (config.election_timeout.0 / ticks).max(1), is_new),
+            round: ticks,
+            leaderless: 0,
             window: config.window,
             proposals: Vec::new(),
             outgoing: Vec::new(),
@@ -100,11 +107,25 @@ impl OmniPaxos {
             return;
         }
         self.has_news = true;
+        self.leaderless = if self.leader().is_some() { 0 } else { self.leaderless + 1 };
         let has_promised = self.paxos.get_current_leader().is_some();
         match self.ticker.first_election() {
             FirstElection::StandAside { .. } if !has_promised => {}
             FirstElection::Campaign if !has_promised => self.paxos.try_become_leader(),
             _ => self.paxos.tick(),
+        }
+    }
+
+    /// Campaigns if this node has long been without a leader, while a peer leads with a ballot below this node's promise.
+    ///
+    /// That happens if a candidate crashes before a majority has its ballot. The library leaves those that have promised it out for
+    /// ever: they cannot follow the leader, and do not replace one that the others are content with.
+    #[cold]
+    fn on_heartbeat(&mut self, reply: &HeartbeatReply) {
+        let is_outbid = reply.happy && reply.ballot == reply.leader && reply.leader < self.paxos.get_promise();
+        if is_outbid && self.leaderless >= MAX_LEADERLESS_ROUNDS * self.round && self.leader().is_none() {
+            self.leaderless = 0;
+            self.paxos.try_become_leader();
         }
     }
 
@@ -204,6 +225,9 @@ impl Protocol for OmniPaxos {
         if self.sessions[head.from.0 as usize].on_receive(notes) {
             self.paxos.reconnected(library_id(head.from));
         }
+        if let Message::BLE(BLEMessage { msg: HeartbeatMsg::Reply(reply), .. }) = &message {
+            self.on_heartbeat(reply);
+        }
         self.paxos.handle_incoming(message);
         self.has_news = true;
         Ok(())
@@ -297,5 +321,7 @@ impl fmt::Debug for OmniPaxos {
 
 /// The library's number for the cluster's only membership.
 const CONFIGURATION: u32 = 1;
+/// Rounds of the election after which a node that an old promise keeps from following campaigns.
+const MAX_LEADERLESS_ROUNDS: u64 = 4;
 /// The growth of the log after which its leader trims it.
 const MAX_UNTRIMMED: LogSize = LogSize { slots: 128, bytes: 256 << 10 };
