@@ -37,8 +37,8 @@ pub(super) struct Client {
     is_pipelined: bool,
     max_entries_in_flight: usize,
     chunk: usize,
-    /// The pause before each attempt, once several have failed.
-    backoff: Duration,
+    heartbeat: Duration,
+    election_timeout: Duration,
 }
 
 impl Client {
@@ -49,7 +49,8 @@ impl Client {
             is_pipelined: true,
             max_entries_in_flight: MAX_WINDOWS_IN_FLIGHT * config.window,
             chunk: config.chunk.max(1),
-            backoff: Duration::from_nanos(config.heartbeat.0),
+            heartbeat: Duration::from_nanos(config.heartbeat.0),
+            election_timeout: Duration::from_nanos(config.election_timeout.0),
         }
     }
 
@@ -179,8 +180,12 @@ impl RaftNetworkV2<Types> for Client {
         Ok(response)
     }
 
+    /// Returns the pauses between attempts once several have failed. A leader without a majority pauses long enough for an
+    /// election, because its requests may still arrive and keep the followers from holding one.
     fn backoff(&self) -> Option<Backoff> {
-        Some(Backoff::new(std::iter::repeat(self.backoff)))
+        let Self { shared, heartbeat, election_timeout, .. } = self.clone();
+        let pause = move || if shared.lock().has_lease { heartbeat } else { 3 * election_timeout };
+        Some(Backoff::new(std::iter::repeat_with(pause)))
     }
 }
 

@@ -148,11 +148,16 @@ impl OpenRaft {
         let leads = elected == Some(self.identity.id) && now < lease_end;
         let in_flight = store.last().index.saturating_sub(store.applied.index) as usize;
         let takes_batches = leads && self.handed_over != Some(store.vote);
-        let next_timer = self.executor.next_timer();
+        let mut deadline = self.executor.next_timer().min(if leads { lease_end } else { Instant::NEVER });
+        if leads && !state.has_lease {
+            enqueue(self.raft.trigger().reset_backoff([]));
+            deadline = now;
+        }
+        state.has_lease = leads;
         self.status = Status {
             leader: elected.filter(|&leader| leads || leader != self.identity.id),
             room: if takes_batches { self.window.saturating_sub(in_flight) } else { 0 },
-            deadline: self.executor.nanos(if leads { next_timer.min(lease_end) } else { next_timer }),
+            deadline: self.executor.nanos(deadline),
             kept: store.size(),
             // A newer snapshot would purge the entries that the receiver of the last one needs next.
             wants_snapshot: state.snapshots_in_transit == 0 && is_snapshot_due(store),
@@ -162,7 +167,8 @@ impl OpenRaft {
 
 impl Protocol for OpenRaft {
     const SNAPSHOT_RECORD: Option<u8> = Some(store::SNAPSHOT);
-    const FEATURES: &'static [Feature] = &[Feature::IndexReads, Feature::StaleReads, Feature::Transfer];
+    const FEATURES: &'static [Feature] =
+        &[Feature::IndexReads, Feature::StaleReads, Feature::Transfer, Feature::PartialLinks];
 
     fn new(config: &Config, seed: u64) -> Self {
         let mut node = Self::recover(config, seed, &[]).expect("no record is malformed");
@@ -292,6 +298,8 @@ fn settings(config: &Config) -> openraft::Config {
         election_timeout_max: 2 * election_timeout_min,
         install_snapshot_timeout: election_timeout_min,
         enable_pre_vote: Some(true),
+        // The least that openraft allows: a lease and the longest timeout.
+        quorum_loss_probe_interval: Some(4 * election_timeout_min),
         // The documentation warns against it where the state machine and the commit index are not durable.
         enable_leader_restore: Some(false),
         snapshot_policy: SnapshotPolicy::Never,

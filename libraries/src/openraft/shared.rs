@@ -20,7 +20,15 @@ impl Shared {
     pub(super) fn new(identity: Identity, store: Store) -> Self {
         let last_call = CallId { incarnation: store.journal.last.0, number: 0 };
         let out = Outbox::default();
-        let state = NodeState { identity, store, out, calls: BTreeMap::new(), last_call, snapshots_in_transit: 0 };
+        let state = NodeState {
+            identity,
+            store,
+            out,
+            calls: BTreeMap::new(),
+            last_call,
+            snapshots_in_transit: 0,
+            has_lease: false,
+        };
         Self(Arc::new(Mutex::new(state)))
     }
 
@@ -53,6 +61,8 @@ pub(super) struct NodeState {
     last_call: CallId,
     /// Snapshots that a follower is receiving from this node.
     pub(super) snapshots_in_transit: usize,
+    /// Set while this node leads, and a majority answers it.
+    pub(super) has_lease: bool,
 }
 
 impl NodeState {

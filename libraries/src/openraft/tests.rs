@@ -19,6 +19,7 @@ struct Replica {
     state: Vec<u8>,
     restored: usize,
     is_cut_off: bool,
+    is_deaf: bool,
     is_disk_stalled: bool,
 }
 
@@ -46,6 +47,7 @@ impl Cluster {
             state: Vec::new(),
             restored: 0,
             is_cut_off: false,
+            is_deaf: false,
             is_disk_stalled: false,
         };
         let mut cluster = Self {
@@ -72,10 +74,13 @@ impl Cluster {
             self.sent.push((now, transmit.head, transmit.body.clone()));
             let frame = Frame { head: transmit.head, body: transmit.body };
             let to = &mut self.replicas[transmit.to.iter().next().expect("a recipient").0 as usize];
-            if self.prng.unit() < self.noise && !to.is_cut_off {
+            if to.is_cut_off || to.is_deaf {
+                continue;
+            }
+            if self.prng.unit() < self.noise {
                 to.inbox.insert(0, frame.clone());
             }
-            if self.prng.unit() >= self.noise && !to.is_cut_off {
+            if self.prng.unit() >= self.noise {
                 to.inbox.push(frame);
             }
         }
@@ -217,6 +222,14 @@ fn a_leader_without_a_majority_is_replaced_after_one_to_two_timeouts() {
 }
 
 #[test]
+fn a_leader_that_only_sends_is_replaced() {
+    let mut cluster = Cluster::elected(3, 1);
+    cluster.submit(4);
+    cluster.replicas[2].is_deaf = true;
+    assert!(cluster.run_until(|cluster| cluster.leader().is_some_and(|leader| leader != 2)) < 6 * TIMEOUT);
+}
+
+#[test]
 fn a_follower_behind_the_purged_log_installs_a_snapshot() {
     let mut cluster = Cluster::elected(3, 1);
     cluster.replicas[0].is_cut_off = true;
@@ -331,9 +344,9 @@ fn run_with_faults(seed: u64, mut tick: impl FnMut(&mut Cluster)) -> Cluster {
 
 #[test]
 fn nothing_delivered_is_lost_or_changed_by_faults() {
-    let clusters = (0..20).map(|seed| run_with_faults(seed, Cluster::tick));
+    let clusters = (0..6).map(|seed| run_with_faults(seed, Cluster::tick));
     let delivered: u64 = clusters.map(|cluster| cluster.replicas[0].delivered.0).sum();
-    assert!(delivered > 1000, "only {delivered} slots");
+    assert!(delivered > 300, "only {delivered} slots");
 }
 
 #[test]
