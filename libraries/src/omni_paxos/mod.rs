@@ -18,8 +18,8 @@ use omnipaxos::messages::sequence_paxos::{PaxosMessage, PaxosMsg};
 use omnipaxos::{ClusterConfig, ServerConfig};
 use postcard::ser_flavors::Size;
 use quorumbench_protocols::{
-    Config, Deliver, Feature, Head, Input, LogSize, Lsn, Malformed, Nanos, NodeId, Outbox, Payload, PeerSet, Protocol,
-    ReadAnswer, ReadMode, ReadOutcome, Record, Refusal, Slot,
+    Config, Deliver, Feature, Head, Input, LogSize, Lsn, Malformed, Nanos, NodeId, Outbox, Payload, PeerSet, Prng,
+    Protocol, ReadAnswer, ReadMode, ReadOutcome, Record, Refusal, Slot,
 };
 
 use self::entry::Batch;
@@ -47,6 +47,8 @@ pub struct OmniPaxos {
     ticker: Ticker,
     /// Ticks in a round of the election.
     round: u64,
+    /// Ticks to leave out at first. Otherwise the rounds of nodes that start together would end at the same times in every run.
+    stagger: u64,
     /// Ticks since this node last led or followed.
     leaderless: u64,
     window: usize,
@@ -69,7 +71,7 @@ impl OmniPaxos {
     pub const DIFFERENCES: &str =
         "postcard copies each batch at both ends; the leader syncs before it sends; elections take 2 to 3 timeouts";
 
-    fn start(config: &Config, store: Store, journal: Journal, is_new: bool) -> Self {
+    fn start(config: &Config, seed: u64, store: Store, journal: Journal, is_new: bool) -> Self {
         let ticks = config.election_timeout.0.div_ceil(config.heartbeat.0.max(1)).max(1);
         let nodes = config.voters.iter().map(library_id).collect();
         let cluster = ClusterConfig { configuration_id: CONFIGURATION, nodes, flexible_quorum: None };
@@ -92,6 +94,7 @@ impl OmniPaxos {
             sessions: vec![Session::default(); PeerSet::CAPACITY],
             ticker: Ticker::new(config, (config.election_timeout.0 / ticks).max(1), is_new),
             round: ticks,
+            stagger: Prng::new(seed).below(ticks),
             leaderless: 0,
             window: config.window,
             proposals: Vec::new(),
@@ -112,6 +115,7 @@ impl OmniPaxos {
         match self.ticker.first_election() {
             FirstElection::StandAside { .. } if !has_promised => {}
             FirstElection::Campaign if !has_promised => self.paxos.try_become_leader(),
+            _ if self.stagger > 0 => self.stagger -= 1,
             _ => self.paxos.tick(),
         }
     }
@@ -189,12 +193,12 @@ impl Protocol for OmniPaxos {
     const FEATURES: &'static [Feature] =
         &[Feature::StaleReads, Feature::PartialLinks, Feature::NeedsPeers, Feature::OrderedLinks];
 
-    fn new(config: &Config, _seed: u64) -> Self {
-        Self::start(config, Store::new(config), Journal::default(), true)
+    fn new(config: &Config, seed: u64) -> Self {
+        Self::start(config, seed, Store::new(config), Journal::default(), true)
     }
 
-    fn recover(config: &Config, _seed: u64, records: &[Record]) -> Result<Self, Malformed> {
-        Ok(Self::start(config, Store::recover(config, records)?, Journal::after(records), false))
+    fn recover(config: &Config, seed: u64, records: &[Record]) -> Result<Self, Malformed> {
+        Ok(Self::start(config, seed, Store::recover(config, records)?, Journal::after(records), false))
     }
 
     fn step(&mut self, now: Nanos, input: Input<'_>, out: &mut Outbox) -> Result<(), Malformed> {
