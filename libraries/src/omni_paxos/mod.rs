@@ -226,7 +226,10 @@ impl Protocol for OmniPaxos {
         if (message.get_sender(), message.get_receiver()) != (library_id(head.from), self.paxos.get_pid()) {
             return Err(malformed("a message that is not from its sender to this node"));
         }
-        if self.sessions[head.from.0 as usize].on_receive(notes) {
+        // The library ignores a second synchronization, and would notice that only with the leader's next entry.
+        let is_ignored = matches!(message, Message::SequencePaxos(PaxosMessage { msg: PaxosMsg::AcceptSync(_), .. }))
+            && self.leader() == Some(head.from);
+        if self.sessions[head.from.0 as usize].on_receive(notes) || is_ignored {
             self.paxos.reconnected(library_id(head.from));
         }
         if let Message::BLE(BLEMessage { msg: HeartbeatMsg::Reply(reply), .. }) = &message {
