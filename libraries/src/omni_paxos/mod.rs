@@ -91,7 +91,7 @@ impl OmniPaxos {
             has_news: true,
             is_releasing: false,
             links: Links::new(config),
-            sessions: vec![Session::default(); PeerSet::CAPACITY],
+            sessions: vec![Session::new(!is_new); PeerSet::CAPACITY],
             ticker: Ticker::new(config, (config.election_timeout.0 / ticks).max(1), is_new),
             round: ticks,
             stagger: Prng::new(seed).below(ticks),

@@ -13,11 +13,15 @@ pub(super) struct Session {
     gaps: u64,
     /// The notes of the peer's last message.
     last: Option<Notes>,
-    /// Set while the transport has no connection to the peer.
+    /// Set while the transport has no connection to the peer, as after a restart.
     pub(super) is_closed: bool,
 }
 
 impl Session {
+    pub(super) fn new(is_closed: bool) -> Self {
+        Self { is_closed, ..Self::default() }
+    }
+
     /// Returns the notes of the next message: its number, and the gaps that this node has seen.
     pub(super) fn on_send(&mut self) -> Notes {
         self.sent += 1;
