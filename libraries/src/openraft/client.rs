@@ -10,7 +10,7 @@ use futures_channel::mpsc::UnboundedReceiver;
 use futures_util::future::{self, BoxFuture, Either};
 use futures_util::stream::BoxStream;
 use futures_util::{FutureExt, Stream, StreamExt};
-use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError};
+use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{Backoff, RPCOption, stream_append_sequential};
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
@@ -140,7 +140,7 @@ impl RaftNetworkV2<Types> for Client {
             replies,
             in_flight: VecDeque::new(),
             entries_in_flight: 0,
-            patience: option.soft_ttl(),
+            patience: option.soft_ttl().max(self.election_timeout / 2),
             timeout: None,
         };
         future::ok(pipeline.boxed()).boxed()
@@ -180,7 +180,7 @@ impl RaftNetworkV2<Types> for Client {
         Ok(response)
     }
 
-    /// Returns the pauses between attempts once several have failed. A leader without a majority pauses long enough for an
+    /// Returns the pauses between attempts. A leader without a majority pauses long enough for an
     /// election, because its requests may still arrive and keep the followers from holding one.
     fn backoff(&self) -> Option<Backoff> {
         let Self { shared, heartbeat, election_timeout, .. } = self.clone();
@@ -200,7 +200,8 @@ struct Pipeline<'a, S> {
     /// The entries in each unanswered request. One without entries counts as one.
     in_flight: VecDeque<usize>,
     entries_in_flight: usize,
-    /// The longest wait for the next response.
+    /// The longest wait for the next response. openraft suggests less than a heartbeat, but then it would send everything again
+    /// whenever TCP retransmits or a disk stalls.
     patience: Duration,
     timeout: Option<Sleep>,
 }
@@ -215,7 +216,7 @@ impl<S: Stream<Item = AppendEntriesRequest<Types>> + Unpin> Pipeline<'_, S> {
             }
             self.entries_in_flight -= self.in_flight.drain(..=(sequence - oldest) as usize).sum::<usize>();
             self.timeout = None;
-            return Some(if let Reply::Append(response) = reply { Ok(response) } else { Err(no_reply()) });
+            return Some(if let Reply::Append(response) = reply { Ok(response) } else { Err(broken()) });
         }
         None
     }
@@ -269,8 +270,14 @@ impl Drop for InTransit<'_> {
     }
 }
 
+/// Returns an error after which openraft backs off.
 fn no_reply() -> RPCError<Types> {
-    NetworkError::from_string("no reply").into()
+    Unreachable::from_string("no reply").into()
+}
+
+/// Returns an error after which openraft tries again at once.
+fn broken() -> RPCError<Types> {
+    NetworkError::from_string("a request was lost").into()
 }
 
 /// Limit on a follower's unacknowledged entries, as in [`Config::window`].

@@ -230,6 +230,20 @@ fn a_leader_that_only_sends_is_replaced() {
 }
 
 #[test]
+fn a_stall_of_two_heartbeats_sends_no_entry_again() {
+    let mut cluster = Cluster::elected(3, 1);
+    cluster.run_for(TIMEOUT);
+    cluster.sent.clear();
+    cluster.replicas[0].is_disk_stalled = true;
+    cluster.submit(1);
+    cluster.run_for(TIMEOUT / 3);
+    let requests = cluster.sent.iter().filter(|(_, head, _)| head.kind == REQUEST);
+    let has_entries =
+        |body| matches!(decode(REQUEST, &contiguous(body)), Ok(Request::Append(append)) if !append.entries.is_empty());
+    assert_eq!(requests.filter(|(_, _, body)| has_entries(body.clone())).count(), 2, "one for each follower");
+}
+
+#[test]
 fn a_follower_behind_the_purged_log_installs_a_snapshot() {
     let mut cluster = Cluster::elected(3, 1);
     cluster.replicas[0].is_cut_off = true;
