@@ -153,7 +153,7 @@ fn noise(commands: u64) -> f64 {
 pub(super) fn without_protocol(point: &Point) -> String {
     let mut axes = point.axes();
     axes.remove("protocol");
-    for key in Spec::keys().iter().filter(|key| key.applies.asks_the_protocol()) {
+    for key in Spec::keys().iter().filter(|key| key.asks_the_protocol()) {
         axes.remove(key.coordinate);
     }
     serde_json::Value::Object(axes).to_string()

@@ -1,9 +1,9 @@
 //! Conditions on other keys, under which a key has an effect.
 
-/// Condition under which a key has an effect. Elsewhere its values make no points, and it keeps its default.
+/// Name of a condition under which a key has an effect. Elsewhere its values make no points, and it keeps its default.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Applies {
-    /// Wherever the section applies.
+    /// Wherever the section applies, or under a condition that has no name here.
     Always,
     /// With a protocol that orders commands.
     Ordered,
@@ -165,4 +165,44 @@ pub enum Applies {
     ThreePhase,
     /// With transfers over several participants.
     Crossing,
+}
+
+impl Applies {
+    /// Returns whether the condition depends on the protocol, directly or through other keys.
+    pub fn asks_the_protocol(self) -> bool {
+        !matches!(
+            self,
+            Self::Always
+                | Self::Hosts
+                | Self::Imagined
+                | Self::Grown
+                | Self::OpenLoop
+                | Self::ClosedLoop
+                | Self::Kv
+                | Self::Sockets
+                | Self::Tcp
+                | Self::Quic
+                | Self::Streams
+                | Self::ManyGroups
+                | Self::Uring
+                | Self::Threads
+                | Self::Sim
+                | Self::Emulable
+                | Self::Emulated
+                | Self::Links
+                | Self::Ways
+                | Self::Packets
+                | Self::Jitter
+                | Self::Loss
+                | Self::Reorder
+                | Self::ConfirmedReads
+                | Self::Bank
+                | Self::Locks
+                | Self::TimedVotes
+                | Self::TwoPhase
+                | Self::Xa
+                | Self::ThreePhase
+                | Self::Crossing
+        )
+    }
 }

@@ -19,11 +19,12 @@ pub(crate) fn protocols_with_trials() -> String {
 impl Point {
     /// Returns the key for the number of trials, and its value.
     pub(crate) fn trials(&self) -> (&'static Key, usize) {
-        match self.cluster.protocol.experiment() {
-            ExperimentKind::Detection => (&keys::SWIM_TRIALS, self.swim.trials),
-            ExperimentKind::Reconciliation => (&keys::REPLICATION_TRIALS, self.replication.trials),
-            ExperimentKind::Commands | ExperimentKind::Epidemics => (&keys::TRIALS, self.gossip.trials),
-        }
+        let key = match self.cluster.protocol.experiment() {
+            ExperimentKind::Detection => &keys::SWIM_TRIALS,
+            ExperimentKind::Reconciliation => &keys::REPLICATION_TRIALS,
+            ExperimentKind::Commands | ExperimentKind::Epidemics => &keys::TRIALS,
+        };
+        (key, self.get(key))
     }
 
     /// Estimates the time that all trials take on one core; `None` for protocols that order commands, which run for a set

@@ -6,6 +6,7 @@ use std::time::Duration;
 use quorumbench_protocols::{Feature, Head, SettingError};
 use quorumbench_transports::peers::HELLO_PATIENCE_NS;
 
+use super::condition::Rule;
 use super::conflict::{Conflict, excluded};
 use super::copies;
 use super::gossip;
@@ -21,7 +22,7 @@ use super::names::{Durability, Emulation, MachineName, Placement, ProtocolName, 
 use super::netem;
 use super::point::{Batch, Point};
 use super::replication;
-use super::rules::{Rule, listed};
+use super::rules::listed;
 use super::swim;
 use super::tcp;
 use super::transactions;
@@ -63,6 +64,9 @@ fn branch<'a>(
         }
         let mut draft = draft.clone();
         key.apply(&mut draft, &settled);
+        if key.is_of_family && Some(&settled) != default {
+            draft.point.family_values.push((key.coordinate.into(), settled.to_toml()));
+        }
         if key.axis && applies {
             draft.point.add_coordinate(key, value.clone());
         }

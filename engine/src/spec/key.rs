@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use super::applies::Applies;
+use super::condition::{Allows, Condition, when};
 use super::error::{Complaint, Source, SpecError};
 use super::names::ProtocolName;
 use super::point::{Point, Run, blank};
@@ -12,6 +13,7 @@ use super::value::{Kind, Value};
 
 /// A key of the config.
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a property of its own")]
 pub struct Key {
     /// Section of the config; empty for top-level keys.
     pub section: &'static str,
@@ -25,12 +27,17 @@ pub struct Key {
     pub default: Option<&'static str>,
     /// Allows a list of values, which makes the key an axis of the experiment.
     pub axis: bool,
-    /// Condition under which the key has an effect.
+    /// Name of the condition under which the key has an effect.
     pub applies: Applies,
     /// Documentation, in one line.
     pub doc: &'static str,
     /// True if the protocol that its section is named after has declared it.
     pub(crate) is_own: bool,
+    /// True if a family has declared it, so that [`Point::get`] finds its value.
+    pub(crate) is_of_family: bool,
+    /// True if only protocols that order commands have it, whatever its condition.
+    pub(crate) needs_commands: bool,
+    pub(crate) condition: Option<Condition>,
     /// Stores a value in the field that the engine reads.
     pub(super) apply: fn(&mut Draft, &Value),
 }
@@ -64,8 +71,34 @@ impl Key {
         (self.apply)(draft, value);
     }
 
-    pub(super) const fn when(self, applies: Applies) -> Self {
+    /// Gives the key an effect only where the earlier `key` has one of these values.
+    pub(crate) const fn when(self, key: &'static Self, allows: Allows) -> Self {
+        self.only(when(key, allows))
+    }
+
+    /// Gives the key an effect only under a condition that has several rules, or that keys share.
+    pub(crate) const fn only(self, condition: Condition) -> Self {
+        Self { applies: condition.name, condition: Some(condition), ..self }
+    }
+
+    /// Sets the name that [`applies`](Self::applies) has had for the condition. A new condition has none.
+    pub(crate) const fn released_as(self, applies: Applies) -> Self {
         Self { applies, ..self }
+    }
+
+    /// Lets protocols that run trials have the key too.
+    pub(super) const fn without_commands(self) -> Self {
+        Self { needs_commands: false, ..self }
+    }
+
+    /// Marks a key of a family whose clients send commands.
+    pub(crate) const fn of_family(self) -> Self {
+        Self { is_of_family: true, ..self }
+    }
+
+    /// Marks a key of a family that runs trials.
+    pub(crate) const fn of_trials(self) -> Self {
+        self.of_family().without_commands()
     }
 
     pub(super) const fn known_as(self, coordinate: &'static str) -> Self {
@@ -132,6 +165,9 @@ pub(super) const fn key(name: &'static str, kind: Kind, default: &'static str) -
         applies: Applies::Always,
         doc: "",
         is_own: false,
+        is_of_family: false,
+        needs_commands: true,
+        condition: None,
         apply: |_, _| (),
     }
 }
@@ -153,14 +189,15 @@ pub(super) const fn size(min: u64, max: u64) -> Kind {
     Kind::Size { min, max }
 }
 
-/// Declares the keys and collects them in `ROWS`. A row has the description for users, the key, and the point's field.
+/// Declares the keys and collects them in `ROWS`. First comes a function that marks each key, such as [`Key::of_family`]. A row
+/// has the description for users, the key, and the point's field if it has one.
 macro_rules! table {
-    ($($section:literal { $(#[doc = $doc:literal] $id:ident = $key:expr $(=> $($field:ident).+)?;)+ })+) => {
+    ($mark:path; $($section:literal { $(#[doc = $doc:literal] $id:ident = $key:expr $(=> $($field:ident).+)?;)+ })+) => {
         $($(pub(in crate::spec) static $id: Key = Key {
             section: $section,
             doc: $doc.trim_ascii_start(),
             $(apply: |to, value| to.point.$($field).+ = value.get(),)?
-            ..$key
+            ..$mark($key)
         };)+)+
         /// All keys of this table, section by section.
         pub(super) const ROWS: &[&Key] = &[$($(&$id),+),+];

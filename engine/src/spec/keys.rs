@@ -8,7 +8,12 @@ use std::time::Duration;
 
 use serde_json::{Map, Value as Json};
 
-use super::applies::Applies;
+use super::conditions::{
+    WITH_CLIENT_LINKS, WITH_CLOSED_LOOP, WITH_DISK, WITH_ELECTIONS, WITH_GROUPS, WITH_HOSTS, WITH_JITTER, WITH_KV,
+    WITH_LEADER, WITH_LEADER_READS, WITH_LOG, WITH_LOSS, WITH_NODE_LINKS, WITH_OBSERVERS, WITH_OPEN_LOOP, WITH_PACKETS,
+    WITH_PROPOSERS, WITH_QUIC, WITH_QUORUMS, WITH_REAL_LINKS, WITH_REAL_TIME, WITH_REORDER, WITH_SOCKETS, WITH_STREAMS,
+    WITH_SYNCS, WITH_TCP, WITH_TRIALS, WITH_URING, WITH_VIRTUAL_TIME,
+};
 use super::key::{BATCH_BYTES, DAY, HOUR, Key, MINUTE, SECOND, axis, count, duration, key, size, table};
 use super::names::{
     ArrivalName, Cipher, CounterName, Durability, Emulation, EntryName, JitterDistribution, MachineName, Mover, Pin,
@@ -90,48 +95,50 @@ pub(super) fn all() -> impl Iterator<Item = &'static Key> + Clone {
     point_keys().iter().copied().chain([&TUNE, &FIGURES, &BY])
 }
 
-// A key must come after the keys that its `when` depends on.
+// A key must come after the keys that its condition depends on.
 table! {
+    std::convert::identity;
     "" {
         /// the experiment's name, part of its results' folder
-        NAME = key("name", Kind::Label { max: 64 }, "").required().applied_by(|to, value| to.name = value.get());
+        NAME = key("name", Kind::Label { max: 64 }, "").required().without_commands()
+            .applied_by(|to, value| to.name = value.get());
     }
     "cluster" {
         /// the protocol
-        PROTOCOL = axis("protocol", Kind::Choice(ProtocolName::CHOICES), "raft") => cluster.protocol;
+        PROTOCOL = axis("protocol", Kind::Choice(ProtocolName::CHOICES), "raft").without_commands() => cluster.protocol;
         /// the number of replicas in the cluster, observers included
         REPLICAS = axis("replicas", count(1, 63), "3") => cluster.replicas;
         /// nodes that gossip
-        NODES = axis("nodes", count(2, 100_000_000), "1000").when(Applies::Unordered) => cluster.nodes;
+        NODES = axis("nodes", count(2, 100_000_000), "1000").only(WITH_TRIALS).without_commands() => cluster.nodes;
         /// observers: the last replicas, which receive everything and never vote
-        OBSERVERS = axis("observers", count(0, 62), "0").when(Applies::Observers) => cluster.observers;
+        OBSERVERS = axis("observers", count(0, 62), "0").only(WITH_OBSERVERS) => cluster.observers;
         /// the first leader, by its id or region; auto for replica 0, and in turn for several groups
-        LEADER = axis("leader", Kind::Leader, "auto").when(Applies::Led) => cluster.leader;
+        LEADER = axis("leader", Kind::Leader, "auto").only(WITH_LEADER) => cluster.leader;
         /// the route of a client's commands to the leader
-        ENTRY = axis("entry", Kind::Choice(EntryName::CHOICES), "leader").when(Applies::Elected) => cluster.entry;
+        ENTRY = axis("entry", Kind::Choice(EntryName::CHOICES), "leader").only(WITH_ELECTIONS) => cluster.entry;
         /// consensus groups over the same nodes and connections
         GROUPS = axis("groups", count(1, MAX_GROUPS), "1") => cluster.groups;
         /// replicas of each group, placed in turn over all replicas; 0 for all
-        COPIES = axis("copies", count(0, 63), "0").when(Applies::ManyGroups) => cluster.copies;
+        COPIES = axis("copies", count(0, 63), "0").only(WITH_GROUPS) => cluster.copies;
         /// the transport between nodes
-        TRANSPORT = axis("transport", Kind::Choice(TRANSPORTS), "tcp") => cluster.transport;
+        TRANSPORT = axis("transport", Kind::Choice(TRANSPORTS), "tcp").without_commands() => cluster.transport;
         /// threads that nodes share, each with an endpoint of the transport; 0 for as many as cores, and at least 2
-        HOSTS = axis("hosts", count(0, 63), "0").when(Applies::Hosts) => cluster.hosts;
+        HOSTS = axis("hosts", count(0, 63), "0").only(WITH_HOSTS).without_commands() => cluster.hosts;
         /// the state machine that commands are applied to
         MACHINE = axis("machine", Kind::Choice(MachineName::CHOICES), "null") => cluster.machine;
         /// how nodes wait for input; CPU time per command excludes the polling that block does before it sleeps
-        WAIT = axis("wait", Kind::Choice(Wait::CHOICES), "block").when(Applies::Threads) => cluster.wait;
+        WAIT = axis("wait", Kind::Choice(Wait::CHOICES), "block").only(WITH_REAL_TIME) => cluster.wait;
         /// the cores that nodes run on
-        PIN = axis("pin", Kind::Choice(Pin::CHOICES), "auto").when(Applies::Threads) => cluster.pin;
+        PIN = axis("pin", Kind::Choice(Pin::CHOICES), "auto").only(WITH_REAL_TIME) => cluster.pin;
         /// a thread for each node, or one for each core
-        THREADS = axis("threads", Kind::Choice(ThreadsName::CHOICES), "own").when(Applies::Threads) => threads;
+        THREADS = axis("threads", Kind::Choice(ThreadsName::CHOICES), "own").only(WITH_REAL_TIME) => threads;
         /// threads of one process, or a process for each node
         PLACEMENT = axis("placement", Kind::Choice(Placement::CHOICES), "threads")
-            .when(Applies::Sockets) => cluster.placement;
+            .only(WITH_SOCKETS) => cluster.placement;
         /// the address that replicas listen on
-        BIND = key("bind", Kind::Address, "127.0.0.1").when(Applies::Sockets) => cluster.bind;
+        BIND = key("bind", Kind::Address, "127.0.0.1").only(WITH_SOCKETS) => cluster.bind;
         /// replica i listens on base_port + i; 0 for ports of the system's choice
-        BASE_PORT = key("base_port", count(0, 65535), "0").when(Applies::Sockets) => cluster.base_port;
+        BASE_PORT = key("base_port", count(0, 65535), "0").only(WITH_SOCKETS) => cluster.base_port;
         /// the shortest silence after which a follower stands for election
         ELECTION_TIMEOUT = axis("election_timeout", duration(Duration::from_millis(1), HOUR), "300ms")
             => cluster.election_timeout;
@@ -144,9 +151,9 @@ table! {
         /// the slots and bytes that count towards the next snapshot
         SNAPSHOT_BASIS = axis("snapshot_basis", Kind::Choice(SnapshotBasis::CHOICES), "auto") => cluster.snapshot_basis;
         /// replicas that propose; clients are spread over them
-        PROPOSERS = axis("proposers", count(1, 63), "1").when(Applies::Leaderless) => cluster.proposers;
+        PROPOSERS = axis("proposers", count(1, 63), "1").only(WITH_PROPOSERS) => cluster.proposers;
         /// the mean pause of a proposer that was overtaken; with 0us proposers may compete for ever
-        BACKOFF = axis("backoff", duration(Duration::ZERO, MINUTE), "1ms").when(Applies::Leaderless) => cluster.backoff;
+        BACKOFF = axis("backoff", duration(Duration::ZERO, MINUTE), "1ms").only(WITH_PROPOSERS) => cluster.backoff;
     }
     "batch" {
         /// most commands in a slot
@@ -163,19 +170,19 @@ table! {
         ARRIVAL = axis("arrival", Kind::Choice(ArrivalName::CHOICES), "poisson")
             .applied_by(|to, value| to.point.load.arrival = Arrival::unset(value.get()));
         /// commands a second that are offered
-        RATE = axis("rate", Kind::Number { min: 0.001, max: 1e9 }, "10_000").when(Applies::OpenLoop)
+        RATE = axis("rate", Kind::Number { min: 0.001, max: 1e9 }, "10_000").only(WITH_OPEN_LOOP)
             .applied_by(|to, value| to.point.load.arrival.set_rate(value.get()));
         /// commands in flight, over all clients
-        OUTSTANDING = axis("outstanding", count(1, IN_FLIGHT), "1024").when(Applies::ClosedLoop)
+        OUTSTANDING = axis("outstanding", count(1, IN_FLIGHT), "1024").only(WITH_CLOSED_LOOP)
             .applied_by(|to, value| to.point.load.arrival.set_outstanding(value.count()));
         /// client threads
         CLIENTS = axis("clients", count(1, 64), "1") => load.clients;
         /// bytes of a command's value
         PAYLOAD = axis("payload", size(0, BATCH_BYTES), "16B") => load.payload;
         /// the share of commands that read
-        READS = axis("reads", Kind::Number { min: 0.0, max: 1.0 }, "0.0").when(Applies::Kv) => load.reads;
+        READS = axis("reads", Kind::Number { min: 0.0, max: 1.0 }, "0.0").only(WITH_KV) => load.reads;
         /// the keys that commands touch
-        KEYS = axis("keys", Kind::Keys, "uniform:1e6").when(Applies::Kv) => load.keys;
+        KEYS = axis("keys", Kind::Keys, "uniform:1e6").only(WITH_KV) => load.keys;
         /// time without an answer after which a client sends a command again
         RESEND = axis("resend", duration(Duration::from_millis(1), HOUR), "1s") => load.resend;
         /// time after which a client gives a command up, and its user sees an error; 0us for never
@@ -183,19 +190,19 @@ table! {
             .applied_by(|to, value| to.point.load.timeout = Some(value.duration()).filter(|limit| !limit.is_zero()));
         /// most commands in flight; those due beyond it are sent late, and counted
         IN_FLIGHT_LIMIT = axis("in_flight_limit", count(1, IN_FLIGHT), "65536")
-            .when(Applies::OpenLoop) => load.in_flight_limit;
+            .only(WITH_OPEN_LOOP) => load.in_flight_limit;
     }
     "reads" {
         /// how reads are answered; if they bypass the log, a batch has only reads or only writes
-        MODE = axis("mode", Kind::Choice(ReadsMode::CHOICES), "log").when(Applies::Kv) => reads.mode;
+        MODE = axis("mode", Kind::Choice(ReadsMode::CHOICES), "log").only(WITH_KV) => reads.mode;
         /// true if followers and observers answer linearizable reads too, after asking the leader, as under zab
-        FOLLOWERS = axis("followers", Kind::Switch, "false").when(Applies::LeaderReads) => reads.followers;
+        FOLLOWERS = axis("followers", Kind::Switch, "false").only(WITH_LEADER_READS) => reads.followers;
     }
     "quorum" {
         /// replicas that must promise before one may lead; phase1 and phase2 together exceed the number of replicas
-        PHASE1 = axis("phase1", Kind::Quorum { max: 63 }, "majority").when(Applies::Quorums) => quorum.phase1;
+        PHASE1 = axis("phase1", Kind::Quorum { max: 63 }, "majority").only(WITH_QUORUMS) => quorum.phase1;
         /// replicas that must accept a slot, the leader included
-        PHASE2 = axis("phase2", Kind::Quorum { max: 63 }, "majority").when(Applies::Quorums) => quorum.phase2;
+        PHASE2 = axis("phase2", Kind::Quorum { max: 63 }, "majority").only(WITH_QUORUMS) => quorum.phase2;
     }
     "run" {
         /// duration of the load before the measurement
@@ -210,108 +217,113 @@ table! {
         /// the source of the figures of instructions, which are counted in virtual time; auto if the question names one
         INSTRUCTIONS = key("instructions", Kind::Choice(CounterName::CHOICES), "off") => counter;
         /// runs of each point, each on a fresh cluster
-        REPETITIONS = key("repetitions", count(1, 1000), "1")
+        REPETITIONS = key("repetitions", count(1, 1000), "1").without_commands()
             .applied_by(|to, value| to.run.repetitions = value.count());
         /// the seed of all randomness
-        SEED = key("seed", count(0, i64::MAX as u64), "1").applied_by(|to, value| to.run.seed = value.get());
+        SEED = key("seed", count(0, i64::MAX as u64), "1").without_commands()
+            .applied_by(|to, value| to.run.seed = value.get());
     }
     "storage" {
         /// where a command is stored before it is acknowledged
         DURABILITY = axis("durability", Kind::Choice(Durability::CHOICES), "none")
-            .when(Applies::Log) => storage.durability;
+            .only(WITH_LOG) => storage.durability;
         /// the folder that logs are written to while a point runs; auto for the run's own
-        PATH = axis("path", Kind::Folder, "auto").when(Applies::Disk) => storage.path;
+        PATH = axis("path", Kind::Folder, "auto").only(WITH_DISK) => storage.path;
         /// true to write logs past the kernel's cache, with O_DIRECT
-        DIRECT = axis("direct", Kind::Switch, "false").when(Applies::Synced) => storage.direct;
+        DIRECT = axis("direct", Kind::Switch, "false").only(WITH_SYNCS) => storage.direct;
         /// the longest wait for more records before a write
         STORAGE_LINGER = axis("linger", duration(Duration::ZERO, SECOND), "0us").known_as("storage_linger")
-            .when(Applies::Disk) => storage.linger;
+            .only(WITH_DISK) => storage.linger;
         /// bytes of records that are written without waiting for more
-        MAX_BATCH = axis("max_batch", size(1, BATCH_BYTES), "1MiB").when(Applies::Disk) => storage.max_batch;
+        MAX_BATCH = axis("max_batch", size(1, BATCH_BYTES), "1MiB").only(WITH_DISK) => storage.max_batch;
         /// most writes of one log under way at once
         WRITES = axis("in_flight", count(1, 64), "4").known_as("storage_in_flight")
-            .when(Applies::Disk) => storage.in_flight;
+            .only(WITH_DISK) => storage.in_flight;
         /// bytes of one file of a log, laid out in advance
-        SEGMENT = axis("segment", size(64 << 10, 1 << 32), "64MiB").when(Applies::Disk) => storage.segment;
+        SEGMENT = axis("segment", size(64 << 10, 1 << 32), "64MiB").only(WITH_DISK) => storage.segment;
     }
     "transport" {
         /// the congestion control of TCP sockets; auto for cubic where this user may set it, else the system's own
         CONGESTION = key("congestion", Kind::Label { max: 15 }, "auto")
-            .when(Applies::Tcp) => transport_options.congestion;
+            .only(WITH_TCP) => transport_options.congestion;
         /// frames from this size on are sent with SEND_ZC
         ZERO_COPY_THRESHOLD = axis("zero_copy_threshold", Kind::SizeOrOff { min: 1, max: BATCH_BYTES }, "off")
-            .when(Applies::Uring) => transport_options.zero_copy_threshold;
+            .only(WITH_URING) => transport_options.zero_copy_threshold;
         /// payloads below this size are copied next to their heads
         GATHER_THRESHOLD = axis("gather_threshold", size(0, BATCH_BYTES), "1KiB")
-            .when(Applies::Sockets) => transport_options.gather_threshold;
+            .only(WITH_SOCKETS) => transport_options.gather_threshold;
         /// the cipher of all packets
         CIPHER = axis("cipher", Kind::Choice(Cipher::CHOICES), "aes-128-gcm")
-            .when(Applies::Quic) => transport_options.cipher;
+            .only(WITH_QUIC) => transport_options.cipher;
         /// the largest datagram that is tried; 1452 B is what an Ethernet carries
-        MTU = axis("mtu", size(1200, 65_507), "32700B").when(Applies::Quic) => transport_options.mtu;
+        MTU = axis("mtu", size(1200, 65_507), "32700B").only(WITH_QUIC) => transport_options.mtu;
         /// bytes under way to one peer: no less than the path's rate times its round trip
         QUIC_WINDOW = axis("window", size(64 << 10, 1 << 30), "4MiB").known_as("quic_window")
-            .when(Applies::Quic) => transport_options.window;
+            .only(WITH_QUIC) => transport_options.window;
         /// the congestion control of QUIC
         QUIC_CONGESTION = axis("quic_congestion", Kind::Choice(QuicCongestion::CHOICES), "cubic")
-            .when(Applies::Quic) => transport_options.quic_congestion;
+            .only(WITH_QUIC) => transport_options.quic_congestion;
         /// packets received that trigger an immediate acknowledgement
-        ACK_EVERY = axis("ack_every", count(1, 1000), "10").when(Applies::Quic) => transport_options.ack_every;
+        ACK_EVERY = axis("ack_every", count(1, 1000), "10").only(WITH_QUIC) => transport_options.ack_every;
         /// the frames that share a stream of QUIC: a lost one delays the others of its stream
         STREAMS = axis("streams", Kind::Choice(QuicStreams::CHOICES), "peer")
-            .when(Applies::Streams) => transport_options.streams;
+            .only(WITH_STREAMS) => transport_options.streams;
         /// silence after which a connection is lost; keep-alives are sent after a quarter of it
         IDLE_TIMEOUT = axis("idle_timeout", duration(Duration::from_millis(10), HOUR), "10s")
-            .when(Applies::Quic) => transport_options.idle_timeout;
+            .only(WITH_QUIC) => transport_options.idle_timeout;
     }
     "network" {
         /// the emulation of slow or lossy links over a real transport
         EMULATION = axis("emulation", Kind::Choice(Emulation::CHOICES), "none")
-            .when(Applies::Emulable) => network.emulation;
+            .only(WITH_REAL_LINKS).without_commands() => network.emulation;
         /// the mover of emulated packets
-        MOVER = axis("mover", Kind::Choice(Mover::CHOICES), "tun").when(Applies::Packets) => network.mover;
+        MOVER = axis("mover", Kind::Choice(Mover::CHOICES), "tun").only(WITH_PACKETS) => network.mover;
         /// the longest packet, IP header included
         NETWORK_MTU = axis("mtu", size(1280, 65_535), "1500B").known_as("network_mtu")
-            .when(Applies::Packets) => network.mtu;
+            .only(WITH_PACKETS) => network.mtu;
         /// one-way delay between two replicas, or two nodes that gossip, within a region
-        DELAY = axis("delay", duration(Duration::ZERO, MINUTE), "50us").when(Applies::Ways) => network.usual.delay;
+        DELAY = axis("delay", duration(Duration::ZERO, MINUTE), "50us")
+            .only(WITH_NODE_LINKS).without_commands() => network.usual.delay;
         /// one-way delay between a client and a replica, within a region
         CLIENT_DELAY = axis("client_delay", duration(Duration::ZERO, MINUTE), "50us")
-            .when(Applies::Links) => network.client_delay;
+            .only(WITH_CLIENT_LINKS) => network.client_delay;
         /// mean of an additional random delay, which keeps the order
-        JITTER = axis("jitter", duration(Duration::ZERO, MINUTE), "0us").when(Applies::Ways) => network.usual.jitter;
+        JITTER = axis("jitter", duration(Duration::ZERO, MINUTE), "0us")
+            .only(WITH_NODE_LINKS).without_commands() => network.usual.jitter;
         /// the distribution of the jitter
         JITTER_DISTRIBUTION = axis("jitter_distribution", Kind::Choice(JitterDistribution::CHOICES), "exponential")
-            .when(Applies::Jitter) => network.usual.jitter_distribution;
+            .only(WITH_JITTER).without_commands() => network.usual.jitter_distribution;
         /// share of lost packets; for gossip, of messages
-        LOSS = axis("loss", Kind::Number { min: 0.0, max: 0.9 }, "0.0").when(Applies::Ways) => network.usual.loss;
+        LOSS = axis("loss", Kind::Number { min: 0.0, max: 0.9 }, "0.0")
+            .only(WITH_NODE_LINKS).without_commands() => network.usual.loss;
         /// length of loss bursts, as a multiple of their length under independent losses (Gilbert's model)
         LOSS_BURST = axis("loss_burst", Kind::Number { min: 1.0, max: 1e6 }, "1.0")
-            .when(Applies::Loss) => network.usual.loss_burst;
+            .only(WITH_LOSS) => network.usual.loss_burst;
         /// share of packets that later ones overtake; for gossip, of messages
         REORDER = axis("reorder", Kind::Number { min: 0.0, max: 0.9 }, "0.0")
-            .when(Applies::Ways) => network.usual.reorder;
+            .only(WITH_NODE_LINKS).without_commands() => network.usual.reorder;
         /// additional delay of packets that are overtaken
         REORDER_DELAY = axis("reorder_delay", duration(Duration::from_micros(1), MINUTE), "1ms")
-            .when(Applies::Reorder) => network.usual.reorder_delay;
+            .only(WITH_REORDER).without_commands() => network.usual.reorder_delay;
         /// bytes a second over each link
         BANDWIDTH = axis("bandwidth", Kind::SizeOrOff { min: 1, max: 1 << 50 }, "off")
-            .when(Applies::Ways) => network.usual.bandwidth;
+            .only(WITH_NODE_LINKS).without_commands() => network.usual.bandwidth;
         /// regions, and the round-trip times between them; replicas, or nodes, are placed in turn, clients in the first
-        ROUND_TRIPS = axis("round_trips", Kind::Regions, "off").when(Applies::Ways) => network.round_trips;
+        ROUND_TRIPS = axis("round_trips", Kind::Regions, "off")
+            .only(WITH_NODE_LINKS).without_commands() => network.round_trips;
     }
     "cost" {
         /// virtual CPU time of a turn: waking up and the system calls of a batch of inputs
-        TURN = axis("turn", duration(Duration::ZERO, SECOND), "5us").when(Applies::Sim) => cost.turn;
+        TURN = axis("turn", duration(Duration::ZERO, SECOND), "5us").only(WITH_VIRTUAL_TIME) => cost.turn;
         /// virtual CPU time of a frame, received or sent
-        FRAME = axis("frame", duration(Duration::ZERO, SECOND), "150ns").when(Applies::Sim) => cost.frame;
+        FRAME = axis("frame", duration(Duration::ZERO, SECOND), "150ns").only(WITH_VIRTUAL_TIME) => cost.frame;
         /// virtual CPU time of 1024 bytes, received or sent
-        KIB = axis("kib", duration(Duration::ZERO, SECOND), "200ns").when(Applies::Sim) => cost.kib;
+        KIB = axis("kib", duration(Duration::ZERO, SECOND), "200ns").only(WITH_VIRTUAL_TIME) => cost.kib;
         /// virtual time of a disk's sync; one at a time, and what is written meanwhile shares the next; 0us for none
-        SYNC = axis("sync", duration(Duration::ZERO, MINUTE), "0us").when(Applies::Sim) => cost.sync;
+        SYNC = axis("sync", duration(Duration::ZERO, MINUTE), "0us").only(WITH_VIRTUAL_TIME) => cost.sync;
         /// bytes a second that a disk takes: a sync's bytes add to its time
         DISK_BANDWIDTH = axis("disk_bandwidth", Kind::SizeOrOff { min: 1, max: 1 << 50 }, "off")
-            .when(Applies::Sim) => cost.disk_bandwidth;
+            .only(WITH_VIRTUAL_TIME) => cost.disk_bandwidth;
     }
 }
 

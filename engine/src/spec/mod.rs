@@ -63,12 +63,14 @@ mod value;
 
 // The type of a key, and the parsing of its values.
 mod applies;
+mod condition;
 mod key;
 mod own_keys;
 mod scalar;
 mod tables;
 
 // The table of keys, and the rules under which each has an effect.
+mod conditions;
 mod keys;
 mod rules;
 mod tcp;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use toml::de::DeValue;
 
-use super::applies::Applies;
+use super::conditions::WITH_COMMANDS;
 use super::key::{DAY, Key, axis, count, duration, size};
 use super::scalar::scalar;
 use super::value::{EXACT, Kind, Value};
@@ -15,7 +15,7 @@ pub(super) fn own_key(protocol: &'static str, setting: &OwnSetting, is_free: boo
     let OwnSetting { name, default, doc } = *setting;
     let kind = kind_of(default).expect("a default is checked when it is registered");
     let coordinate = if is_free { name } else { format!("{protocol}_{name}").leak() };
-    Key { section: protocol, coordinate, doc, is_own: true, ..axis(name, kind, default).when(Applies::Ordered) }
+    Key { section: protocol, coordinate, doc, is_own: true, ..axis(name, kind, default).only(WITH_COMMANDS) }
 }
 
 /// Returns the type that a default stands for; `None` if it has none that a key can take.

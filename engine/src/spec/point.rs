@@ -68,6 +68,9 @@ pub struct Point {
     /// Values of the protocol's own keys.
     #[serde(default)]
     pub(crate) settings: Settings,
+    /// Values of the families' keys that differ from their defaults: each key's coordinate, and the value as TOML.
+    #[serde(default)]
+    pub(super) family_values: Vec<(String, String)>,
     /// Most nodes of any point of the config that has logs on a disk; 0 without one.
     #[serde(default)]
     pub(super) most_nodes_with_logs: usize,
@@ -485,6 +488,16 @@ pub(super) fn blank<T: DeserializeOwned>() -> T {
 mod tests {
     use super::*;
     use crate::spec::Spec;
+
+    #[test]
+    fn a_process_gets_the_values_of_a_familys_keys() {
+        let set = ["machine=bank", "groups=2", "retry=[1ms,1.5s]"].map(String::from);
+        let spec = Spec::parse("name = 'x'", "x", &set).unwrap_or_else(|error| panic!("{error}"));
+        let retry = Spec::keys().iter().find(|key| key.coordinate == "retry").expect("a key of transactions");
+        let there = |point: &Point| postcard::from_bytes::<Point>(&postcard::to_allocvec(point).expect("written"));
+        let values: Vec<Duration> = spec.points().iter().map(|point| there(point).expect("read").get(retry)).collect();
+        assert_eq!(values, [Duration::from_millis(1), Duration::from_millis(1500)]);
+    }
 
     #[test]
     fn a_point_goes_to_a_process_as_it_is() {

@@ -13,14 +13,25 @@ use toml::de::DeValue;
 use super::distribution::Keys;
 use super::error::{Complaint, brief, nearest};
 use super::key::Key;
+use super::point::Point;
 use super::regions::Regions;
 use super::units::{self, BadAmount, Unit};
-use super::value::{AUTO, EXACT, Kind, MAJORITY, MAX_PATH, OFF, UNLIMITED, Value};
+use super::value::{AUTO, EXACT, FromValue, Kind, MAJORITY, MAX_PATH, OFF, UNLIMITED, Value};
 
 impl Key {
     /// Returns the default; `None` for a required key.
     pub fn default_value(&self) -> Option<Value> {
         Some(Value::read(&scalar(self.default?), self).expect("the table's defaults are in range"))
+    }
+}
+
+impl Point {
+    /// Returns the value of a family's key, which therefore needs no field. The value is parsed at each call.
+    pub(crate) fn get<T: FromValue>(&self, key: &Key) -> T {
+        assert!(key.is_of_family, "{key} is read from its field");
+        let stored = self.family_values.iter().find(|(coordinate, _)| coordinate == key.coordinate);
+        let text = stored.map(|(_, text)| text.as_str()).or(key.default).expect("a family's key has a default");
+        Value::read(&scalar(text), key).expect("a value reads back").get()
     }
 }
 

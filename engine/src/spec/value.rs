@@ -209,7 +209,7 @@ impl Value {
     }
 
     /// Converts to the type of a field. Panics on a value of another kind, which is a bug in the table of keys.
-    pub(super) fn get<T: FromValue>(&self) -> T {
+    pub(crate) fn get<T: FromValue>(&self) -> T {
         T::from_value(self).unwrap_or_else(|| unreachable!("{self:?} is no {}", type_name::<T>()))
     }
 
@@ -223,7 +223,7 @@ impl Value {
 }
 
 /// The type of a field that a key sets.
-pub(super) trait FromValue: Sized {
+pub(crate) trait FromValue: Sized {
     /// Returns `None` for a value of another kind.
     fn from_value(value: &Value) -> Option<Self>;
 }

@@ -1,0 +1,62 @@
+//! Conditions on other keys, under which a key has an effect. Elsewhere its values make no points, and it keeps its default.
+
+use super::applies::Applies;
+use super::key::Key;
+
+/// One or two rules, of which at least one must hold.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Condition {
+    rule: Rule,
+    alternative: Option<Rule>,
+    /// A wider condition that must hold too.
+    pub(super) outer: Option<&'static Self>,
+    pub(super) name: Applies,
+}
+
+/// A condition on the value of another key.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Rule {
+    /// The other key: an axis in an earlier row.
+    pub(super) key: &'static Key,
+    pub(super) allows: Allows,
+}
+
+/// Values that satisfy a rule.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Allows {
+    /// Some of the names of a choice.
+    Names(fn(&str) -> bool),
+    /// One name of a choice.
+    Name(&'static str),
+    /// Any value but the default, which stands for none.
+    AboveDefault,
+    /// Any number, but not `unlimited`.
+    Numbers,
+    /// Any share but zero.
+    AboveZero,
+}
+
+/// Creates the condition that `key` has one of these values.
+pub(crate) const fn when(key: &'static Key, allows: Allows) -> Condition {
+    Condition { rule: Rule { key, allows }, alternative: None, outer: None, name: Applies::Always }
+}
+
+impl Condition {
+    pub(crate) const fn or(self, key: &'static Key, allows: Allows) -> Self {
+        assert!(self.alternative.is_none(), "a condition has at most two rules");
+        Self { alternative: Some(Rule { key, allows }), ..self }
+    }
+
+    pub(crate) const fn within(self, outer: &'static Self) -> Self {
+        Self { outer: Some(outer), ..self }
+    }
+
+    /// Gives the condition the name that [`Key::applies`] has had for it. A new condition has none.
+    pub(crate) const fn released_as(self, name: Applies) -> Self {
+        Self { name, ..self }
+    }
+
+    pub(super) fn rules(self) -> impl Iterator<Item = Rule> {
+        std::iter::once(self.rule).chain(self.alternative)
+    }
+}

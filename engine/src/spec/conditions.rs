@@ -1,0 +1,101 @@
+//! Conditions that the keys of all families may have.
+
+use quorumbench_protocols::Feature;
+
+use super::applies::Applies;
+use super::condition::Allows::{AboveDefault, Name, Names};
+use super::condition::{Condition, when};
+use super::keys::{ARRIVAL, DURABILITY, EMULATION, GROUPS, JITTER, LOSS, MACHINE, MODE, PROTOCOL, REORDER, TRANSPORT};
+use super::names::{
+    ArrivalName, Durability, Emulation, MachineName, ProtocolName, ReadsMode, TransportName, transport_named,
+};
+
+pub(crate) const WITH_COMMANDS: Condition =
+    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::orders)))
+        .released_as(Applies::Ordered);
+pub(crate) const WITH_TRIALS: Condition =
+    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(|each| !each.orders())))
+        .released_as(Applies::Unordered);
+const WITH_SHARED_HOSTS: Condition =
+    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::shares_hosts)));
+pub(crate) const WITH_PROPOSERS: Condition =
+    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(|each| each.is_leaderless() && each.has_log())))
+        .released_as(Applies::Leaderless);
+pub(crate) const WITH_LEADER: Condition =
+    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::has_leader)))
+        .released_as(Applies::Led);
+pub(crate) const WITH_ELECTIONS: Condition =
+    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::elects)))
+        .released_as(Applies::Elected);
+pub(crate) const WITH_OBSERVERS: Condition =
+    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::has_observers)))
+        .released_as(Applies::Observers);
+pub(crate) const WITH_QUORUMS: Condition =
+    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::has_quorums)))
+        .released_as(Applies::Quorums);
+pub(crate) const WITH_LOG: Condition =
+    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::has_log)))
+        .released_as(Applies::Log);
+pub(crate) const WITH_DISK: Condition =
+    when(&DURABILITY, Names(|name| name != Durability::None.name())).released_as(Applies::Disk);
+pub(crate) const WITH_SYNCS: Condition = when(&DURABILITY, Name(Durability::Fsync.name())).released_as(Applies::Synced);
+pub(crate) const WITH_GROUPS: Condition = when(&GROUPS, AboveDefault).released_as(Applies::ManyGroups);
+pub(crate) const WITH_OPEN_LOOP: Condition =
+    when(&ARRIVAL, Names(|name| name != ArrivalName::Closed.name())).released_as(Applies::OpenLoop);
+pub(crate) const WITH_CLOSED_LOOP: Condition =
+    when(&ARRIVAL, Name(ArrivalName::Closed.name())).released_as(Applies::ClosedLoop);
+pub(crate) const WITH_KV: Condition = when(&MACHINE, Name(MachineName::Kv.name())).released_as(Applies::Kv);
+const WITH_CONFIRMED_READS: Condition =
+    when(&MODE, Names(|name| [ReadsMode::Index.name(), ReadsMode::Lease.name()].contains(&name)));
+pub(crate) const WITH_LEADER_READS: Condition =
+    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(|each| each.has(Feature::FollowerReads))))
+        .within(&WITH_CONFIRMED_READS)
+        .released_as(Applies::LeaderReads);
+pub(crate) const WITH_SOCKETS: Condition =
+    when(&TRANSPORT, Names(|name| transport_named(name).is_some_and(TransportName::has_sockets)))
+        .released_as(Applies::Sockets);
+pub(crate) const WITH_TCP: Condition =
+    when(&TRANSPORT, Names(|name| transport_named(name).is_some_and(TransportName::is_tcp))).released_as(Applies::Tcp);
+pub(crate) const WITH_QUIC: Condition = when(&TRANSPORT, Name(TransportName::Quic.name())).released_as(Applies::Quic);
+pub(crate) const WITH_STREAMS: Condition =
+    when(&TRANSPORT, Name(TransportName::Quic.name())).within(&WITH_GROUPS).released_as(Applies::Streams);
+pub(crate) const WITH_URING: Condition =
+    when(&TRANSPORT, Names(|name| transport_named(name) == Some(TransportName::Uring))).released_as(Applies::Uring);
+pub(crate) const WITH_REAL_TIME: Condition =
+    when(&TRANSPORT, Names(|name| transport_named(name).is_some_and(TransportName::is_real)))
+        .released_as(Applies::Threads);
+pub(crate) const WITH_HOSTS: Condition =
+    when(&TRANSPORT, Names(|name| transport_named(name).is_some_and(TransportName::is_real)))
+        .within(&WITH_SHARED_HOSTS)
+        .released_as(Applies::Hosts);
+pub(crate) const WITH_VIRTUAL_TIME: Condition =
+    when(&TRANSPORT, Name(TransportName::Sim.name())).released_as(Applies::Sim);
+const WITH_MESSAGES: Condition =
+    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(|each| each.orders() || each.shares_hosts())));
+pub(crate) const WITH_REAL_LINKS: Condition =
+    when(&TRANSPORT, Names(|name| transport_named(name).is_some_and(TransportName::is_real)))
+        .within(&WITH_MESSAGES)
+        .released_as(Applies::Emulable);
+pub(crate) const WITH_PACKETS: Condition =
+    when(&EMULATION, Name(Emulation::Packets.name())).released_as(Applies::Packets);
+pub(crate) const WITH_CLIENT_LINKS: Condition = when(&TRANSPORT, Name(TransportName::Sim.name()))
+    .or(&EMULATION, Names(|name| name != Emulation::None.name()))
+    .released_as(Applies::Links);
+const WITH_LINK_MODELS: Condition =
+    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(has_virtual_links)))
+        .or(&EMULATION, Names(|name| name != Emulation::None.name()))
+        .within(&WITH_MESSAGES);
+pub(crate) const WITH_NODE_LINKS: Condition = when(&TRANSPORT, Name(TransportName::Sim.name()))
+    .or(&EMULATION, Names(|name| name != Emulation::None.name()))
+    .within(&WITH_LINK_MODELS)
+    .released_as(Applies::Ways);
+pub(crate) const WITH_JITTER: Condition =
+    when(&JITTER, AboveDefault).within(&WITH_MESSAGES).released_as(Applies::Jitter);
+pub(crate) const WITH_LOSS: Condition = when(&LOSS, AboveDefault).released_as(Applies::Loss);
+pub(crate) const WITH_REORDER: Condition =
+    when(&REORDER, AboveDefault).within(&WITH_MESSAGES).released_as(Applies::Reorder);
+
+/// Returns whether the protocol's nodes have links in virtual time.
+fn has_virtual_links(protocol: ProtocolName) -> bool {
+    protocol.orders() || protocol == ProtocolName::Swim
+}
