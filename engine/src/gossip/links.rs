@@ -15,7 +15,7 @@ use crate::virtual_time::queue::Queue;
 
 /// Links from a host's nodes to all nodes.
 #[derive(Debug)]
-pub(super) struct Links {
+pub(crate) struct Links {
     /// Link model of each ordered pair of regions.
     models: Vec<LinkModel>,
     regions: usize,
@@ -34,13 +34,13 @@ pub(super) struct Links {
 
 /// Counts of the frames sent over links.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Passed {
+pub(crate) struct Passed {
     /// Frames sent, with those that did not arrive.
-    pub(super) frames: u64,
+    pub(crate) frames: u64,
     /// Frames lost by the link models.
-    pub(super) lost: u64,
+    pub(crate) lost: u64,
     /// Frames dropped for lack of room.
-    pub(super) full: u64,
+    pub(crate) full: u64,
 }
 
 /// Most frames that a host holds, and most bytes of them. Frames beyond that are dropped.
@@ -52,7 +52,7 @@ const FEW_LINKS: usize = 1 << 10;
 
 impl Links {
     /// Creates the links of a host, with all their randomness from `seed`; `None` on a real transport without emulation.
-    pub(super) fn of(point: &Point, seed: u64) -> Option<Self> {
+    pub(crate) fn of(point: &Point, seed: u64) -> Option<Self> {
         let regions = point.regions();
         // Two nodes per region also cover the links within a region.
         let between = |(from, to)| point.link_model(from, regions + to);
@@ -72,7 +72,7 @@ impl Links {
     }
 
     /// Sends a frame over its link. Returns whether it will arrive.
-    pub(super) fn take(&mut self, now: Nanos, frame: Frame) -> bool {
+    pub(crate) fn take(&mut self, now: Nanos, frame: Frame) -> bool {
         let bytes = bytes(&frame);
         self.passed.frames += 1;
         if self.held_frames >= MAX_FRAMES || self.held_bytes + bytes > MAX_BYTES {
@@ -104,12 +104,12 @@ impl Links {
     }
 
     /// Returns when the next frame arrives.
-    pub(super) fn next_at(&self) -> Nanos {
+    pub(crate) fn next_at(&self) -> Nanos {
         self.held.next_at().unwrap_or(Nanos::NEVER)
     }
 
     /// Takes the next frame that has arrived by `until`, and records how late that is at `now`.
-    pub(super) fn arrived(&mut self, until: Nanos, now: Nanos) -> Option<Frame> {
+    pub(crate) fn arrived(&mut self, until: Nanos, now: Nanos) -> Option<Frame> {
         let (at, frame) = self.held.pop_due(until)?;
         self.held_frames -= 1;
         self.held_bytes -= bytes(&frame);
@@ -118,7 +118,7 @@ impl Links {
     }
 
     /// Drops all frames under way. Returns the counts since the last call.
-    pub(super) fn clear(&mut self) -> Passed {
+    pub(crate) fn clear(&mut self) -> Passed {
         self.open.clear();
         self.held = Queue::new();
         (self.held_frames, self.held_bytes) = (0, 0);
@@ -126,7 +126,7 @@ impl Links {
     }
 
     /// Returns how much later than due frames left their links.
-    pub(super) fn into_lateness(self) -> Histogram<u64> {
+    pub(crate) fn into_lateness(self) -> Histogram<u64> {
         self.lateness
     }
 }
@@ -136,7 +136,7 @@ fn bytes(frame: &Frame) -> usize {
 }
 
 impl Passed {
-    pub(super) fn plus(self, other: Self) -> Self {
+    pub(crate) fn plus(self, other: Self) -> Self {
         Self { frames: self.frames + other.frames, lost: self.lost + other.lost, full: self.full + other.full }
     }
 }

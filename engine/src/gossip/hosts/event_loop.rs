@@ -7,10 +7,10 @@ use quorumbench_protocols::{Frame, Nanos};
 use quorumbench_transports::Transport;
 
 use super::greeting;
-use super::stage::{LOOK_NS, Stage};
+use super::stage::{Hosted, LOOK_NS, Stage};
 
 /// A host's work between two waits. It never blocks, and its clock is an argument.
-pub(super) trait Handler {
+pub(crate) trait Handler {
     /// Handles the frames in `inbox` and all events that are due, after a wait that was to end at `due`.
     fn handle(
         &mut self,
@@ -36,7 +36,7 @@ pub(super) trait Handler {
 pub(super) fn run(
     id: u32,
     mut handler: impl Handler,
-    stage: &Stage,
+    stage: &Stage<impl Hosted>,
     transport: &mut dyn Transport,
 ) -> io::Result<Histogram<u64>> {
     greeting::greet(id, stage, transport)?;

@@ -5,13 +5,13 @@ use std::io;
 use quorumbench_protocols::{Head, NodeId, Payload, Recipients, Transmit};
 use quorumbench_transports::Transport;
 
-use super::stage::{LOOK_NS, Stage};
+use super::stage::{Hosted, LOOK_NS, Stage};
 
 /// Kind of a greeting's frame.
-pub(super) const GREETING: u8 = Head::FIRST_FOREIGN_KIND + 0x10;
+pub(crate) const GREETING: u8 = Head::FIRST_FOREIGN_KIND + 0x10;
 
 /// Greets the other hosts in the name of host `id` until each has answered, and is therefore connected.
-pub(super) fn greet(id: u32, stage: &Stage, transport: &mut dyn Transport) -> io::Result<()> {
+pub(super) fn greet(id: u32, stage: &Stage<impl Hosted>, transport: &mut dyn Transport) -> io::Result<()> {
     let mut inbox = Vec::new();
     let mut silent: Vec<_> = (0..stage.hosts as u32).filter(|&host| host != id).map(NodeId).collect();
     while !(stage.control.stopped() || silent.is_empty()) {
@@ -25,7 +25,7 @@ pub(super) fn greet(id: u32, stage: &Stage, transport: &mut dyn Transport) -> io
 }
 
 /// Returns the answer of host `id` to a greeting, if that asks for one.
-pub(super) fn answer(id: u32, head: &Head) -> Option<Transmit> {
+pub(crate) fn answer(id: u32, head: &Head) -> Option<Transmit> {
     (head.words[0] > 0).then(|| greeting(id, head.from, false))
 }
 

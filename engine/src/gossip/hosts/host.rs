@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 use std::io;
-use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use bytes::Bytes;
 use hdrhistogram::Histogram;
@@ -11,20 +11,47 @@ use quorumbench_protocols::gossip::{Config, Gossip as Node};
 use quorumbench_protocols::{Frame, Head, Input, Nanos, NodeId, Outbox, Payload, Prng, Recipients, Transmit};
 use quorumbench_transports::{Counters, Transport};
 
-use super::event_loop::Handler;
-use super::greeting::{self, GREETING};
-use super::stage::{News, Plan, Record, Stage};
+use super::progress::{News, Progress};
+use crate::cluster::DriveError;
 use crate::gossip::epidemic::{Rules, Updates, refusal};
+use crate::gossip::hosts::{GREETING, Handler, Plan, Record, Stage, answer_greeting, conduct};
 use crate::gossip::links::Links;
-use crate::gossip::population::Members;
+use crate::gossip::population::{Members, Tally, Trial, TrialProgress};
 use crate::measure::histogram;
+use crate::results::{Epidemic, Real, Theory};
 use crate::spec::Point;
 use crate::virtual_time::queue::Queue;
 
-pub(super) struct Host {
+/// Runs the trials of a point that gossips on a real transport. All randomness but that of timing comes from `seed`.
+///
+/// `progress` receives the progress every few milliseconds, on the calling thread.
+///
+/// # Errors
+/// [`DriveError`]; no thread and no socket is left behind.
+pub fn measure(
+    point: &Point,
+    seed: u64,
+    interrupted: &AtomicBool,
+    progress: &mut dyn FnMut(TrialProgress),
+) -> Result<(Epidemic, Real), DriveError> {
+    let mut tally = Tally::new(point.cluster.nodes, &point.gossip);
+    let real = conduct::<Progress>(point, seed, point.gossip.trials, interrupted, &mut |index, record| {
+        if let Some(record) = record {
+            tally.add(index, &record.observed);
+        } else {
+            progress(TrialProgress { finished: index, split: tally.split() });
+        }
+    })?;
+    let epidemic = tally.epidemic();
+    // No published theory covers links with latency.
+    let theory = if real.link.is_some() { Theory::default() } else { epidemic.theory };
+    Ok((Epidemic { last_ns: real.last_ns.mean, theory, ..epidemic }, real))
+}
+
+pub(super) struct Host<'a> {
     id: u32,
-    point: Arc<Point>,
-    stage: Arc<Stage>,
+    point: &'a Point,
+    stage: &'a Stage<Progress>,
     rules: Rules,
     /// Nodes that are up, and the views of each: the same on all hosts.
     overlay: Members,
@@ -55,7 +82,7 @@ struct Running {
     prng: Prng,
     before: Counters,
     updates: Updates,
-    record: Record,
+    record: Record<Trial>,
 }
 
 impl Running {
@@ -71,12 +98,12 @@ const CHURN: u64 = u64::MAX;
 /// Random stream for the links; differs from every trial's number.
 const LINKS: u64 = u64::MAX;
 
-impl Host {
+impl<'a> Host<'a> {
     /// Creates a host. All randomness of its links comes from `seed`.
-    pub(super) fn new(id: u32, point: Arc<Point>, stage: Arc<Stage>, seed: u64) -> Self {
+    pub(super) fn new(id: u32, point: &'a Point, stage: &'a Stage<Progress>, seed: u64) -> Self {
         Self {
             id,
-            links: Links::of(&point, Prng::new(seed).fork(LINKS).fork(id.into()).next_u64()),
+            links: Links::of(point, Prng::new(seed).fork(LINKS).fork(id.into()).next_u64()),
             rules: Rules::new(point.cluster.nodes, &point.gossip),
             overlay: Members::new(point.cluster.nodes, &point.gossip),
             point,
@@ -118,7 +145,7 @@ impl Host {
         self.number = plan.number;
         self.here.clear();
         let last_cycle = (self.overlay.last_cycle() as f64 * self.point.stretch()) as u64;
-        self.stage.end_by(plan.first_cycle.later(last_cycle.saturating_mul(interval)));
+        self.stage.family.end_by(plan.first_cycle.later(last_cycle.saturating_mul(interval)));
         let (churn, prng) = (prng.fork(CHURN), prng.fork(self.id.into()));
         let (first_cycle, record) = (plan.first_cycle, Record::default());
         self.trial = Some(Running { first_cycle, members, turns, cycle: 0, churn, prng, before, updates, record });
@@ -142,7 +169,7 @@ impl Host {
         let Some(mut running) = self.trial.take() else { return };
         running.record.passed = self.links.as_mut().map(Links::clear).unwrap_or_default();
         running.record.counters = counters.since(running.before);
-        running.record.trial = running.updates.trial(&running.members, &self.overlay);
+        running.record.observed = running.updates.trial(&running.members, &self.overlay);
         // Unreported changes belong to the trial that is over.
         self.news = News::default();
         self.stage.record(running.record);
@@ -180,8 +207,8 @@ impl Host {
             // The clock gives the round, as for arrivals: otherwise a late host would record a crash before the node learnt
             // the update.
             let round = (seen.saturating_since(running.first_cycle) / interval + 1).max(running.cycle);
-            running.updates.lost(round, |number| node.knows(number), |update| self.stage.learn(update, -1));
-            self.stage.rise(-1);
+            running.updates.lost(round, |number| node.knows(number), |update| self.stage.family.learn(update, -1));
+            self.stage.family.rise(-1);
             self.news.activity.spreading -= i32::from(node.spreads());
             node.restart(now, running.prng.next_u64());
         }
@@ -192,7 +219,7 @@ impl Host {
             if node.deadline() < Nanos::NEVER {
                 running.turns.push(node.deadline(), index);
             }
-            self.stage.rise(1);
+            self.stage.family.rise(1);
         }
         for (index, node) in (0..).zip(&mut running.members) {
             self.overlay.view(index * hosts + id).into_iter().for_each(|view| node.set_peers(view));
@@ -202,7 +229,7 @@ impl Host {
     /// Handles a frame from the transport, and all that follows from it within the host.
     fn hear(&mut self, now: Nanos, mut frame: Frame) {
         if frame.head.kind == GREETING {
-            return self.transmits.extend(greeting::answer(self.id, &frame.head));
+            return self.transmits.extend(answer_greeting(self.id, &frame.head));
         }
         if tells(&frame.head) {
             self.news.activity.under_way -= i32::from(self.is_in(&frame.head));
@@ -217,7 +244,7 @@ impl Host {
 
     /// Returns `now`, or the last moment of the trial if that is earlier.
     fn until(&self, now: Nanos) -> Nanos {
-        now.min(Nanos(self.stage.ends_at().0.saturating_sub(1)))
+        now.min(Nanos(self.stage.family.ends_at().0.saturating_sub(1)))
     }
 
     /// Forwards the frames that have left the emulated links, within the host or to another.
@@ -288,7 +315,7 @@ impl Host {
         }
         self.news.activity.spreading += i32::from(node.spreads()) - i32::from(spread);
         for delivery in self.out.deliveries.drain(..) {
-            running.updates.index(delivery.slot).into_iter().for_each(|update| self.stage.learn(update, 1));
+            running.updates.index(delivery.slot).into_iter().for_each(|update| self.stage.family.learn(update, 1));
             if matches!(input, Input::Submit(_)) {
                 self.news.begun += 1;
                 continue;
@@ -331,7 +358,7 @@ impl Host {
     }
 }
 
-impl Handler for Host {
+impl Handler for Host<'_> {
     fn handle(
         &mut self,
         clock: &impl Fn() -> Nanos,
@@ -340,7 +367,7 @@ impl Handler for Host {
         transport: &mut dyn Transport,
     ) -> io::Result<()> {
         let woke = clock();
-        self.stage.heartbeat(self.id, woke);
+        self.stage.family.heartbeat(self.id, woke);
         self.count_stall(woke, due);
         // The frames may be of a trial that began during the wait.
         if let Some(plan) = self.stage.next(self.number) {
@@ -352,10 +379,10 @@ impl Handler for Host {
         }
         self.arrivals(clock());
         self.turns(clock());
-        self.stage.tell(std::mem::take(&mut self.news));
+        self.stage.family.tell(std::mem::take(&mut self.news));
         transport.send(&mut self.transmits)?;
         let now = clock();
-        if now >= self.stage.ends_at() {
+        if now >= self.stage.family.ends_at() {
             self.end(now, transport.counters());
         }
         Ok(())
@@ -366,7 +393,7 @@ impl Handler for Host {
         let turn = running.turns.next_at().unwrap_or(Nanos::NEVER);
         let cycle = if self.overlay.has_churn() { running.next_cycle(self.interval()) } else { Nanos::NEVER };
         let arrival = self.links.as_ref().map_or(Nanos::NEVER, Links::next_at);
-        turn.min(cycle).min(arrival).min(self.stage.ends_at())
+        turn.min(cycle).min(arrival).min(self.stage.family.ends_at())
     }
 
     fn into_lateness(self) -> Histogram<u64> {

@@ -1,14 +1,15 @@
-//! Gossip on real transports: each host is one thread with one transport endpoint and many nodes.
+//! Trials on real transports: each host is one thread with one transport endpoint and many nodes.
 //!
 //! Node i lives on host i mod `cluster.hosts`. Frames to nodes of other hosts go over the transport, in the host's name;
 //! frames within a host are handed over in memory and counted apart. The conductor starts one trial after the other: each
 //! host creates new nodes with new randomness, and their first cycle begins at one time of the shared clock. Emulated links
-//! run between nodes, wherever these live: a frame is held before it goes either way. A trial is over at the end of the
-//! cycle in which nothing more can happen. Nodes that detect failures live on the same hosts, for a fixed number of periods.
+//! run between nodes, wherever these live: a frame is held before it goes either way. The family, which is [`Hosted`],
+//! provides the nodes, and decides when a trial is over.
 
 mod event_loop;
 mod greeting;
 mod host;
+mod progress;
 mod stage;
 mod swim;
 #[cfg(test)]
@@ -22,93 +23,42 @@ use std::time::Duration;
 
 use hdrhistogram::Histogram;
 use quorumbench_protocols::Prng;
-use quorumbench_transports::{Clock, Transport};
+use quorumbench_transports::Clock;
 
-use self::host::Host;
-use self::stage::{Record, Stage};
-use self::swim::SwimHost;
 use crate::cluster::control::Control;
 use crate::cluster::endpoint::{self, NodeEndpoint};
 use crate::cluster::{DriveError, PATIENCE, loops, tcp_congestion};
 use crate::gossip::links::Passed;
-use crate::gossip::population::{Tally, TrialProgress};
-use crate::gossip::swim::Tally as SwimTally;
 use crate::host::process_cpu_ns;
 use crate::host::{CoreTimes, Root, core_ids};
 use crate::measure::histogram;
 use crate::packets::Network;
 use crate::process::ports::ReservedPort;
-use crate::results::{Epidemic, NodeLinks, Percentiles, Real, Spread, Theory, encode_histogram};
+use crate::results::{NodeLinks, Percentiles, Real, Spread, encode_histogram};
 use crate::spec::{Emulation, Point};
+
+pub(crate) use event_loop::Handler;
+pub(crate) use greeting::{GREETING, answer as answer_greeting};
+pub use host::measure;
+pub(crate) use stage::{Hosted, LOOK_NS, Plan, Record, Stage, lock};
+pub(crate) use swim::detect;
 
 /// Interval at which the conductor polls the hosts.
 const TICK: Duration = Duration::from_millis(2);
 
-/// Runs the trials of a point that gossips on a real transport. All randomness but that of timing comes from `seed`.
-///
-/// `progress` receives the progress every few milliseconds, on the calling thread.
-///
-/// # Errors
-/// [`DriveError`]; no thread and no socket is left behind.
-pub fn measure(
-    point: &Point,
-    seed: u64,
-    interrupted: &AtomicBool,
-    progress: &mut dyn FnMut(TrialProgress),
-) -> Result<(Epidemic, Real), DriveError> {
-    let mut tally = Tally::new(point.cluster.nodes, &point.gossip);
-    let real = conduct(point, seed, point.gossip.trials, EPIDEMIC, interrupted, &mut |index, stage, record| {
-        if let Some(record) = record {
-            tally.add(index, &record.trial);
-        } else {
-            progress(TrialProgress { finished: index, split: tally.split() });
-            stage.look(stage.control.clock().now());
-        }
-    })?;
-    let epidemic = tally.epidemic();
-    // No published theory covers links with latency.
-    let theory = if real.link.is_some() { Theory::default() } else { epidemic.theory };
-    Ok((Epidemic { last_ns: real.last_ns.mean, theory, ..epidemic }, real))
-}
-
-/// Runs the trials of a point that detects failures on a real transport, like [`measure`].
-pub(crate) fn detect<'a>(
-    point: &'a Point,
-    seed: u64,
-    interrupted: &AtomicBool,
-    progress: &mut dyn FnMut(usize),
-) -> Result<(SwimTally<'a>, Real), DriveError> {
-    let mut tally = SwimTally::new(point);
-    let real = conduct(point, seed, point.swim.trials, SWIM, interrupted, &mut |index, _, record| match record {
-        Some(record) => tally.add(&std::mem::take(&mut record.observed)),
-        None => progress(index),
-    })?;
-    Ok((tally, real))
-}
-
-/// The loop of the host with an id, given the point's seed. Returns how much later than due frames left the emulated links.
-type Body = fn(u32, Arc<Point>, Arc<Stage>, u64, &mut dyn Transport) -> io::Result<Histogram<u64>>;
-
-const EPIDEMIC: Body = |id, point, stage, seed, transport| {
-    event_loop::run(id, Host::new(id, point, stage.clone(), seed), &stage, transport)
-};
-const SWIM: Body =
-    |id, point, stage, _, transport| event_loop::run(id, SwimHost::new(id, &point, &stage), &stage, transport);
-
 /// Starts the hosts, and one trial after the other. `watch` receives a trial's index every few milliseconds while it runs,
 /// and once with its record.
-fn conduct(
+pub(crate) fn conduct<F: Hosted>(
     point: &Point,
     seed: u64,
     trials: usize,
-    body: Body,
     interrupted: &AtomicBool,
-    watch: &mut impl FnMut(usize, &Stage, Option<&mut Record>),
+    watch: &mut impl FnMut(usize, Option<&Record<F::Observed>>),
 ) -> Result<Real, DriveError> {
-    let point = &as_cluster(point);
+    let point = &as_cluster::<F>(point);
     let tcp_congestion = tcp_congestion(point)?;
     let control = Control::new(Clock::start());
-    let mut hosts = Hosts::start(point, seed, body, &control)?;
+    let mut hosts = HostThreads::<F>::start(point, seed, &control)?;
     let mut records = Vec::new();
     hosts.wait(interrupted, &mut |stage| stage.greeted() == point.cluster.replicas)?;
     let (root, cores) = (Root::default(), core_ids());
@@ -116,12 +66,13 @@ fn conduct(
     for index in 0..trials {
         hosts.stage.begin(control.clock().now(), index as u64 + 1, Prng::new(seed).fork(index as u64));
         hosts.wait(interrupted, &mut |stage| {
-            watch(index, stage, None);
+            watch(index, None);
+            stage.family.look(control.clock().now());
             stage.recorded() == point.cluster.replicas
         })?;
-        let mut record = hosts.stage.take();
-        watch(index, &hosts.stage, Some(&mut record));
-        records.push(record);
+        let record = hosts.stage.take();
+        watch(index, Some(&record));
+        records.push(Record { observed: F::Observed::default(), ..record });
     }
     let own_cpu_ns = process_cpu_ns() - cpu_before;
     let interference = CoreTimes::read(&root, &cores).since(&cores_before, own_cpu_ns);
@@ -130,7 +81,7 @@ fn conduct(
 }
 
 /// Converts the point to the form that the cluster's code expects: one replica per host, and no clients.
-fn as_cluster(point: &Point) -> Point {
+fn as_cluster<F: Hosted>(point: &Point) -> Point {
     let mut point = point.clone();
     let most = point.cluster.nodes.min(MAX_HOSTS);
     point.cluster.replicas = match point.cluster.hosts {
@@ -138,18 +89,17 @@ fn as_cluster(point: &Point) -> Point {
         hosts => hosts,
     };
     point.load.clients = 0;
-    // A digest takes eight bytes per rumor.
-    point.batch.bytes = point.gossip.payload.max(8 * point.gossip.rumors);
+    point.batch.bytes = F::max_body(&point);
     point
 }
 
 /// Most hosts by default; with more, threads wait for each other more than for messages.
 const MAX_HOSTS: usize = 63;
 
-fn real(point: &Point, records: &[Record], lateness: &Histogram<u64>) -> Real {
+fn real<T>(point: &Point, records: &[Record<T>], lateness: &Histogram<u64>) -> Real {
     let nodes = point.cluster.nodes as f64;
-    let over = |of: &dyn Fn(&Record) -> f64| Spread::of(records.iter().map(of).collect()).expect("there is a trial");
-    let sum = |of: &dyn Fn(&Record) -> u64| records.iter().map(of).sum::<u64>();
+    let over = |of: &dyn Fn(&Record<T>) -> f64| Spread::of(records.iter().map(of).collect()).expect("there is a trial");
+    let sum = |of: &dyn Fn(&Record<T>) -> u64| records.iter().map(of).sum::<u64>();
     let travelled = sum(&|record| record.counters.sent_frames + record.counters.dropped_frames);
     let passed = records.iter().map(|record| record.passed).fold(Passed::default(), Passed::plus);
     let handed_over = sum(&|record| record.handed_over);
@@ -178,15 +128,15 @@ fn real(point: &Point, records: &[Record], lateness: &Histogram<u64>) -> Real {
 }
 
 /// Threads of all hosts. Dropping it ends them.
-struct Hosts {
-    stage: Arc<Stage>,
+struct HostThreads<F: Hosted> {
+    stage: Arc<Stage<F>>,
     control: Control,
     threads: Vec<JoinHandle<io::Result<Histogram<u64>>>>,
     _ports: Vec<ReservedPort>,
 }
 
-impl Hosts {
-    fn start(point: &Point, seed: u64, body: Body, control: &Control) -> Result<Self, DriveError> {
+impl<F: Hosted> HostThreads<F> {
+    fn start(point: &Point, seed: u64, control: &Control) -> Result<Self, DriveError> {
         let failed = |source| DriveError::Transport { node: point.cluster.transport.name().into(), source };
         let network = Network::of(point, 0, control.clock())?;
         let (ports, endpoints) =
@@ -194,8 +144,11 @@ impl Hosts {
         let stage = Arc::new(Stage::new(point, control));
         let cores = core_ids();
         let start = |(id, (endpoint, _)): (usize, NodeEndpoint)| {
-            let (stage, rules) = (stage.clone(), Arc::new(point.clone()));
-            let body = move || body(id as u32, rules, stage, seed, &mut *endpoint.join()?);
+            let (stage, point) = (stage.clone(), point.clone());
+            let body = move || {
+                let mut transport = endpoint.join()?;
+                event_loop::run(id as u32, F::host(id as u32, &point, &stage, seed), &stage, &mut *transport)
+            };
             loops::spawn(format!("host {id}"), Some(cores[id % cores.len()]), body)
         };
         let threads = endpoints.into_iter().enumerate().map(start).collect();
@@ -203,7 +156,7 @@ impl Hosts {
     }
 
     /// Waits until `done` returns true, polling it every few milliseconds.
-    fn wait(&mut self, interrupted: &AtomicBool, done: &mut dyn FnMut(&Stage) -> bool) -> Result<(), DriveError> {
+    fn wait(&mut self, interrupted: &AtomicBool, done: &mut dyn FnMut(&Stage<F>) -> bool) -> Result<(), DriveError> {
         while !done(&self.stage) {
             if interrupted.load(Ordering::Relaxed) {
                 return Err(DriveError::Interrupted);
@@ -230,7 +183,7 @@ impl Hosts {
     }
 }
 
-impl Drop for Hosts {
+impl<F: Hosted> Drop for HostThreads<F> {
     fn drop(&mut self) {
         self.control.stop();
         // Errors of the threads are ignored, because the caller already reports an earlier one.

@@ -1,102 +1,98 @@
-//! State that the hosts share with the conductor, the thread that starts trials: the current trial, its progress, and
-//! its end.
+//! State that the hosts share with the conductor, the thread that starts trials: the current trial, and its records.
 
-use std::sync::atomic::{AtomicI64, AtomicIsize, AtomicU64, AtomicUsize, Ordering};
+use std::fmt::Debug;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use quorumbench_protocols::{Nanos, Prng};
 use quorumbench_transports::Counters;
 
+use super::event_loop::Handler;
 use crate::cluster::control::Control;
-use crate::gossip::epidemic::together;
 use crate::gossip::links::Passed;
-use crate::gossip::population::Trial;
-use crate::gossip::swim::Observed;
-use crate::spec::{Gossip, Point, TransportName};
+use crate::spec::Point;
+
+/// A family's part in trials on hosts. Its value is shared by all hosts and the conductor.
+pub(crate) trait Hosted: Send + Sync + Sized + 'static {
+    /// The figures that a host's nodes give for a trial.
+    type Observed: Debug + Default + Send;
+
+    fn new(point: &Point) -> Self;
+
+    /// Creates host `id` on its thread, given the point's seed.
+    fn host<'a>(id: u32, point: &'a Point, stage: &'a Stage<Self>, seed: u64) -> impl Handler;
+
+    /// Combines the figures of two hosts.
+    fn together(one: &Self::Observed, other: &Self::Observed) -> Self::Observed;
+
+    /// Returns the most bytes of a frame's body, if that may exceed the transport's default.
+    fn max_body(_: &Point) -> usize {
+        0
+    }
+
+    /// Returns the time that each node adds to the preparation of a trial, beyond its creation.
+    fn extra_node_ns(&self) -> u64 {
+        0
+    }
+
+    /// Prepares a trial, before any host sees its plan.
+    fn begin(&self, _first_cycle: Nanos) {}
+
+    /// Looks at the running trial. The conductor calls it every few milliseconds.
+    fn look(&self, _now: Nanos) {}
+}
 
 /// State shared by the hosts and the conductor.
-#[derive(Debug)]
-pub(super) struct Stage {
-    pub(super) control: Control,
-    pub(super) hosts: usize,
+pub(crate) struct Stage<F: Hosted> {
+    pub(crate) family: F,
+    pub(crate) control: Control,
+    pub(crate) hosts: usize,
     nodes: usize,
-    gossip: Gossip,
-    interval: u64,
-    /// An update counts as lost once all hosts have run for longer than this, and than a cycle, without its arrival.
-    patience_ns: u64,
     plan: Mutex<Option<Plan>>,
     /// Number of the plan, readable without the lock.
     number: AtomicU64,
-    /// Time at which the trial ends; no node has a turn in it from then on.
-    ends_at: AtomicU64,
-    /// Time at which the trial ends at the latest.
-    latest: AtomicU64,
     /// Hosts that have heard from all others.
     greeted: AtomicUsize,
-    /// Sum of the activity that hosts have reported, packed into one number: a reader who sees that a message has arrived
-    /// also sees that its receiver spreads it.
-    activity: AtomicI64,
-    /// Updates that have begun.
-    begun: AtomicUsize,
-    /// Nodes that are up.
-    alive: AtomicIsize,
-    /// Number of nodes that are up and know each update.
-    known: Vec<AtomicIsize>,
-    /// Time at which each host last woke.
-    heartbeats: Vec<AtomicU64>,
-    awaited: Mutex<Awaited>,
-    records: Mutex<Vec<Record>>,
-}
-
-/// The conductor's wait for messages under way, as of its last look.
-#[derive(Debug, Default)]
-struct Awaited {
-    under_way: i32,
-    /// Time for which all hosts have run while `under_way` was constant and no node spread anything.
-    waited_ns: u64,
-    oldest_heartbeat: u64,
+    records: Mutex<Vec<Record<F::Observed>>>,
 }
 
 /// A trial for the hosts to run.
 #[derive(Clone, Debug)]
-pub(super) struct Plan {
+pub(crate) struct Plan {
     /// Counted from 1.
-    pub(super) number: u64,
-    pub(super) first_cycle: Nanos,
-    pub(super) prng: Prng,
+    pub(crate) number: u64,
+    pub(crate) first_cycle: Nanos,
+    pub(crate) prng: Prng,
 }
 
 /// Figures of one trial, recorded by a host.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Record {
-    pub(super) trial: Trial,
-    /// Observations of failure detection; empty in an epidemic.
-    pub(super) observed: Observed,
+pub(crate) struct Record<T> {
+    pub(crate) observed: T,
     /// Arrival of the last update, from the start of the first cycle.
-    pub(super) last_ns: u64,
+    pub(crate) last_ns: u64,
     /// Counters of the transport.
-    pub(super) counters: Counters,
+    pub(crate) counters: Counters,
     /// Counts of the emulated links; zero without emulation.
-    pub(super) passed: Passed,
+    pub(crate) passed: Passed,
     /// Frames between nodes of the same host.
-    pub(super) handed_over: u64,
-    pub(super) turns: u64,
+    pub(crate) handed_over: u64,
+    pub(crate) turns: u64,
     /// Turns that began more than half a cycle late.
-    pub(super) late_turns: u64,
+    pub(crate) late_turns: u64,
     /// Wake-ups of the host more than half a cycle late.
-    pub(super) stalls: u64,
+    pub(crate) stalls: u64,
     /// Frames that arrived after the end of their trial.
-    pub(super) strays: u64,
+    pub(crate) strays: u64,
     /// Frames that no node can have sent.
-    pub(super) malformed: u64,
+    pub(crate) malformed: u64,
 }
 
-impl Record {
+impl<T> Record<T> {
     /// Combines the figures of two hosts.
-    fn plus(&self, other: &Self) -> Self {
+    fn plus(&self, other: &Self, together: fn(&T, &T) -> T) -> Self {
         Self {
-            trial: together(&self.trial, &other.trial),
-            observed: self.observed.plus(&other.observed),
+            observed: together(&self.observed, &other.observed),
             last_ns: self.last_ns.max(other.last_ns),
             counters: self.counters.plus(other.counters),
             passed: self.passed.plus(other.passed),
@@ -110,222 +106,62 @@ impl Record {
     }
 }
 
-/// Changes that a host has not reported yet.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct News {
-    pub(super) activity: Activity,
-    /// Updates that have begun.
-    pub(super) begun: usize,
-}
-
-/// Counts that keep a trial going, or changes of them.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Activity {
-    /// Nodes that spread an update, and frames held by links that carry an update or say where one is.
-    pub(super) spreading: i32,
-    /// Frames from one host to another that carry an update or say where one is, and have not arrived yet.
-    pub(super) under_way: i32,
-}
-
-impl Activity {
-    /// Packs both counts into one number. Adding two such numbers adds their counts.
-    fn pack(self) -> i64 {
-        (i64::from(self.spreading) << 32) + i64::from(self.under_way)
-    }
-
-    fn unpack(sum: i64) -> Self {
-        let under_way = sum as i32;
-        Self { spreading: ((sum - i64::from(under_way)) >> 32) as i32, under_way }
-    }
-}
-
 /// Longest time, in nanoseconds, until a host looks at the plan again.
-pub(super) const LOOK_NS: u64 = 4_000_000;
+pub(crate) const LOOK_NS: u64 = 4_000_000;
 /// Time between planning a trial and its first cycle; [`NODE_NS`] is added for the creation of each node.
 const LEAD_NS: u64 = 4 * LOOK_NS;
 const NODE_NS: u64 = 2_000;
-/// Time added for the view of each node; every host builds all views.
-const VIEW_NS: u64 = 60_000;
-/// Least time after which an update in a QUIC datagram counts as lost.
-const DATAGRAM_PATIENCE_NS: u64 = 100_000_000;
-/// The same over transports that lose nothing unless they are full. There a late update means that its receiver stands still.
-const PATIENCE_NS: u64 = 2_000_000_000;
-/// Most time between two heartbeats that counts as running. For the rest of a longer gap, a host stood still.
-const MAX_HEARTBEAT_GAP_NS: u64 = 4 * LOOK_NS;
 
-impl Stage {
-    pub(super) fn new(point: &Point, control: &Control) -> Self {
+impl<F: Hosted> Stage<F> {
+    pub(crate) fn new(point: &Point, control: &Control) -> Self {
         Self {
+            family: F::new(point),
             control: control.clone(),
             hosts: point.cluster.replicas,
             nodes: point.cluster.nodes,
-            gossip: point.gossip.clone(),
-            patience_ns: if point.cluster.transport == TransportName::Quic {
-                DATAGRAM_PATIENCE_NS
-            } else {
-                PATIENCE_NS
-            },
-            interval: point.gossip.interval.as_nanos() as u64,
             plan: Mutex::new(None),
             number: AtomicU64::new(0),
-            ends_at: AtomicU64::new(u64::MAX),
-            latest: AtomicU64::new(u64::MAX),
             greeted: AtomicUsize::new(0),
-            activity: AtomicI64::new(0),
-            begun: AtomicUsize::new(0),
-            alive: AtomicIsize::new(0),
-            known: (0..point.gossip.rumors).map(|_| AtomicIsize::new(0)).collect(),
-            heartbeats: (0..point.cluster.replicas).map(|_| AtomicU64::new(0)).collect(),
-            awaited: Mutex::default(),
             records: Mutex::new(Vec::new()),
         }
     }
 
     /// Plans a trial, which the hosts then begin.
-    pub(super) fn begin(&self, now: Nanos, number: u64, prng: Prng) {
-        let node_ns = if self.gossip.is_partial() { NODE_NS + VIEW_NS } else { NODE_NS };
-        let first_cycle = now + (LEAD_NS + node_ns * self.nodes as u64);
-        self.activity.store(0, Ordering::Relaxed);
-        self.begun.store(0, Ordering::Relaxed);
-        self.alive.store((self.nodes - self.gossip.newcomers).cast_signed(), Ordering::Relaxed);
-        self.known.iter().for_each(|known| known.store(0, Ordering::Relaxed));
-        self.ends_at.store(u64::MAX, Ordering::Relaxed);
-        self.latest.store(u64::MAX, Ordering::Relaxed);
-        *lock(&self.awaited) = Awaited::default();
+    pub(crate) fn begin(&self, now: Nanos, number: u64, prng: Prng) {
+        let first_cycle = now + (LEAD_NS + (NODE_NS + self.family.extra_node_ns()) * self.nodes as u64);
+        self.family.begin(first_cycle);
         *lock(&self.plan) = Some(Plan { number, first_cycle, prng });
         self.number.store(number, Ordering::Release);
     }
 
     /// Returns the current trial, unless its number is `number`.
-    pub(super) fn next(&self, number: u64) -> Option<Plan> {
+    pub(crate) fn next(&self, number: u64) -> Option<Plan> {
         if self.number.load(Ordering::Acquire) == number { None } else { lock(&self.plan).clone() }
     }
 
-    /// Adds the changes on a host. Hosts call it before they send the messages that it counts as under way: a trial never
-    /// seems over too early.
-    pub(super) fn tell(&self, news: News) {
-        self.activity.fetch_add(news.activity.pack(), Ordering::Release);
-        // Added last: a reader who sees that all updates have begun also sees the nodes that spread them.
-        if news.begun > 0 {
-            self.begun.fetch_add(news.begun, Ordering::Release);
-        }
-    }
-
-    /// Records that `host` runs at `now`.
-    pub(super) fn heartbeat(&self, host: u32, now: Nanos) {
-        self.heartbeats[host as usize].store(now.0, Ordering::Relaxed);
-    }
-
-    /// Changes the number of nodes that are up and know this update.
-    pub(super) fn learn(&self, update: usize, nodes: isize) {
-        self.known[update].fetch_add(nodes, Ordering::Release);
-    }
-
-    /// Changes the number of nodes that are up. For a node that crashes, [`Self::learn`] comes first.
-    pub(super) fn rise(&self, nodes: isize) {
-        self.alive.fetch_add(nodes, Ordering::Release);
-    }
-
-    /// Returns whether each update is known by all nodes that are up, or by none while the trial `is_quiet`.
-    fn are_settled(&self, is_quiet: bool) -> bool {
-        // The order matters: a crash lowers `known` before `alive`, so a crashed node never counts in place of one that is
-        // up.
-        let alive = self.alive.load(Ordering::Acquire);
-        self.known
-            .iter()
-            .map(|known| known.load(Ordering::Acquire))
-            .all(|known| known == alive || is_quiet && known == 0)
-    }
-
-    /// Sets the time at which the trial ends at the latest.
-    pub(super) fn end_by(&self, latest: Nanos) {
-        self.latest.store(latest.0, Ordering::Release);
-    }
-
-    /// Ends the trial with the current cycle if nothing more can happen in it.
-    pub(super) fn look(&self, now: Nanos) {
-        if self.ends_at.load(Ordering::Relaxed) == u64::MAX && self.is_over() {
-            let first = lock(&self.plan).as_ref().map_or(Nanos::ZERO, |plan| plan.first_cycle);
-            let cycles = now.saturating_since(first) / self.interval + 1;
-            self.ends_at.store(first.0 + cycles * self.interval, Ordering::Release);
-        }
-    }
-
-    /// Returns whether the epidemic is over: every node knows all updates, or, in styles where nodes stop, no update will be
-    /// sent any more.
-    fn is_over(&self) -> bool {
-        let awaits_newcomers =
-            self.gossip.newcomers > 0 && self.alive.load(Ordering::Acquire) < self.nodes.cast_signed();
-        if awaits_newcomers || self.begun.load(Ordering::Acquire) < self.known.len() {
-            return false;
-        }
-        let is_quiet = self.is_quiet();
-        if self.gossip.has_digests() {
-            // While nodes join, some never know the updates. Rumors beside anti-entropy must have died out too.
-            self.gossip.join == 0.0 && (is_quiet || self.gossip.anti_entropy_every == 0) && self.are_settled(is_quiet)
-        } else {
-            is_quiet
-        }
-    }
-
-    /// Returns whether no node spreads anything, and all messages under way have arrived or count as lost.
-    fn is_quiet(&self) -> bool {
-        let heartbeats = self.heartbeats.iter().map(|heartbeat| heartbeat.load(Ordering::Relaxed));
-        let oldest_heartbeat = heartbeats.min().expect("there is a host");
-        let Activity { spreading, under_way } = Activity::unpack(self.activity.load(Ordering::Acquire));
-        let mut awaited = lock(&self.awaited);
-        let ran_ns = (oldest_heartbeat - awaited.oldest_heartbeat).min(MAX_HEARTBEAT_GAP_NS);
-        let waited_ns = if awaited.under_way != under_way || spreading > 0 { 0 } else { awaited.waited_ns + ran_ns };
-        *awaited = Awaited { under_way, waited_ns, oldest_heartbeat };
-        spreading <= 0 && (under_way == 0 || waited_ns > self.interval.max(self.patience_ns))
-    }
-
-    pub(super) fn ends_at(&self) -> Nanos {
-        Nanos(self.ends_at.load(Ordering::Acquire).min(self.latest.load(Ordering::Acquire)))
-    }
-
-    pub(super) fn greet(&self) {
+    pub(crate) fn greet(&self) {
         self.greeted.fetch_add(1, Ordering::Release);
     }
 
-    pub(super) fn greeted(&self) -> usize {
+    pub(crate) fn greeted(&self) -> usize {
         self.greeted.load(Ordering::Acquire)
     }
 
-    pub(super) fn record(&self, record: Record) {
+    pub(crate) fn record(&self, record: Record<F::Observed>) {
         lock(&self.records).push(record);
     }
 
     /// Returns how many hosts have handed in their records.
-    pub(super) fn recorded(&self) -> usize {
+    pub(crate) fn recorded(&self) -> usize {
         lock(&self.records).len()
     }
 
     /// Takes the records of all hosts, combined into one.
-    pub(super) fn take(&self) -> Record {
-        lock(&self.records).drain(..).reduce(|sum, record| sum.plus(&record)).expect("there is a host")
+    pub(crate) fn take(&self) -> Record<F::Observed> {
+        lock(&self.records).drain(..).reduce(|sum, record| sum.plus(&record, F::together)).expect("there is a host")
     }
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::Activity;
-
-    #[test]
-    fn activity_is_in_a_number_what_it_is() {
-        let all: Vec<_> = [-70_000, -1, 0, 1, 3_000_000]
-            .into_iter()
-            .flat_map(|spreading| [-5, 0, 7, i32::MAX].map(|under_way| Activity { spreading, under_way }))
-            .collect();
-        assert!(all.iter().all(|&activity| Activity::unpack(activity.pack()) == activity));
-        let more = Activity { spreading: -3, under_way: -2 };
-        for Activity { spreading, under_way } in all {
-            let sum = Activity { spreading, under_way }.pack() + more.pack();
-            assert_eq!(Activity::unpack(sum), Activity { spreading: spreading - 3, under_way: under_way - 2 });
-        }
-    }
 }

@@ -1,6 +1,7 @@
 //! A host whose nodes detect failures: it gives them the clock and the transport.
 
 use std::io;
+use std::sync::atomic::AtomicBool;
 
 use bytes::Bytes;
 use hdrhistogram::Histogram;
@@ -9,17 +10,52 @@ use quorumbench_protocols::mutant::Switch;
 use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Recipients, Transmit};
 use quorumbench_transports::{Counters, Transport};
 
-use super::event_loop::Handler;
-use super::greeting::{self, GREETING};
-use super::stage::{Plan, Record, Stage};
-use crate::gossip::swim::{Nodes, Share};
+use crate::cluster::DriveError;
+use crate::gossip::hosts::{GREETING, Handler, Hosted, Plan, Record, Stage, answer_greeting, conduct};
+use crate::gossip::swim::{Nodes, Observed, Share, Tally};
 use crate::measure::histogram;
+use crate::results::Real;
 use crate::spec::Point;
 
-pub(super) struct SwimHost<'a> {
+/// Runs the trials of a point that detects failures on a real transport. `progress` receives the finished trials.
+pub(crate) fn detect<'a>(
+    point: &'a Point,
+    seed: u64,
+    interrupted: &AtomicBool,
+    progress: &mut dyn FnMut(usize),
+) -> Result<(Tally<'a>, Real), DriveError> {
+    let mut tally = Tally::new(point);
+    let real =
+        conduct::<FailureDetection>(point, seed, point.swim.trials, interrupted, &mut |index, record| match record {
+            Some(record) => tally.add(&record.observed),
+            None => progress(index),
+        })?;
+    Ok((tally, real))
+}
+
+/// Trials of failure detection. They last a fixed number of periods, so their hosts share nothing.
+pub(super) struct FailureDetection;
+
+impl Hosted for FailureDetection {
+    type Observed = Observed;
+
+    fn new(_: &Point) -> Self {
+        Self
+    }
+
+    fn host<'a>(id: u32, point: &'a Point, stage: &'a Stage<Self>, _: u64) -> impl Handler {
+        SwimHost::new(id, point, stage)
+    }
+
+    fn together(one: &Observed, other: &Observed) -> Observed {
+        one.plus(other)
+    }
+}
+
+struct SwimHost<'a> {
     id: u32,
     point: &'a Point,
-    stage: &'a Stage,
+    stage: &'a Stage<FailureDetection>,
     trial: Option<SwimTrial<'a>>,
     /// Number of the last trial that this host took part in.
     number: u64,
@@ -33,11 +69,11 @@ pub(super) struct SwimHost<'a> {
 struct SwimTrial<'a> {
     nodes: Nodes<'a>,
     before: Counters,
-    record: Record,
+    record: Record<Observed>,
 }
 
 impl<'a> SwimHost<'a> {
-    pub(super) fn new(id: u32, point: &'a Point, stage: &'a Stage) -> Self {
+    fn new(id: u32, point: &'a Point, stage: &'a Stage<FailureDetection>) -> Self {
         Self {
             id,
             point,
@@ -102,7 +138,7 @@ impl Handler for SwimHost<'_> {
     ) -> io::Result<()> {
         for frame in inbox.drain(..) {
             if frame.head.kind == GREETING {
-                self.transmits.extend(greeting::answer(self.id, &frame.head));
+                self.transmits.extend(answer_greeting(self.id, &frame.head));
             } else {
                 self.arrived.push(frame);
             }

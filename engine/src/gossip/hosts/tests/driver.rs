@@ -3,7 +3,6 @@
 use std::cell::Cell;
 use std::io;
 use std::ops::Range;
-use std::sync::Arc;
 
 use hdrhistogram::Histogram;
 use quorumbench_protocols::{Frame, Head, Nanos, Prng, Recipients, Transmit};
@@ -12,15 +11,9 @@ use quorumbench_transports::{Clock, Counters, Transport};
 
 use super::{MS, SEED};
 use crate::cluster::control::Control;
-use crate::gossip::hosts::event_loop::Handler;
-use crate::gossip::hosts::host::Host;
-use crate::gossip::hosts::stage::{Record, Stage};
-use crate::gossip::hosts::swim::SwimHost;
-use crate::gossip::hosts::{TICK, as_cluster, real};
-use crate::gossip::population::Tally;
-use crate::gossip::swim::Tally as SwimTally;
+use crate::gossip::hosts::{Handler, Hosted, Record, Stage, TICK, as_cluster, real};
 use crate::measure::histogram;
-use crate::results::{Detection, Epidemic, Real};
+use crate::results::Real;
 use crate::spec::Point;
 use crate::virtual_time::queue::Queue;
 
@@ -43,42 +36,21 @@ impl Default for Conditions {
 }
 
 /// Results of all trials of a point.
-pub(super) struct Trials {
-    point: Point,
-    pub(super) records: Vec<Record>,
+pub(super) struct Trials<F: Hosted> {
+    pub(super) point: Point,
+    pub(super) records: Vec<Record<F::Observed>>,
     lateness: Vec<Histogram<u64>>,
     pub(super) ended_at: Nanos,
     pub(super) clock_readings: u64,
 }
 
-impl Trials {
-    pub(super) fn of_epidemic(point: &Point, conditions: &Conditions) -> Self {
-        let point = Arc::new(as_cluster(point));
-        let stage = Arc::new(stage(&point));
-        let host = |id| Host::new(id, point.clone(), stage.clone(), SEED);
-        let mut driver = Driver::new(&stage, conditions, host);
-        let records = (0..point.gossip.trials as u64).map(|index| driver.trial(index, Stage::look)).collect();
+impl<F: Hosted> Trials<F> {
+    pub(super) fn run(point: &Point, conditions: &Conditions) -> Self {
+        let point = as_cluster::<F>(point);
+        let stage = stage::<F>(&point);
+        let mut driver = Driver::new(&stage, conditions, |id| F::host(id, &point, &stage, SEED));
+        let records = (0..point.trials().1 as u64).map(|index| driver.trial(index)).collect();
         driver.finish(&point, records)
-    }
-
-    pub(super) fn of_swim(point: &Point, conditions: &Conditions) -> Self {
-        let point = as_cluster(point);
-        let stage = stage(&point);
-        let mut driver = Driver::new(&stage, conditions, |id| SwimHost::new(id, &point, &stage));
-        let records = (0..point.swim.trials as u64).map(|index| driver.trial(index, |_, _| ())).collect();
-        driver.finish(&point, records)
-    }
-
-    pub(super) fn epidemic(&self) -> Epidemic {
-        let mut tally = Tally::new(self.point.cluster.nodes, &self.point.gossip);
-        self.records.iter().enumerate().for_each(|(index, record)| tally.add(index, &record.trial));
-        tally.epidemic()
-    }
-
-    pub(super) fn detection(&self) -> Detection {
-        let mut tally = SwimTally::new(&self.point);
-        self.records.iter().for_each(|record| tally.add(&record.observed));
-        tally.detection()
     }
 
     pub(super) fn real(&self) -> Real {
@@ -89,18 +61,18 @@ impl Trials {
 }
 
 /// Returns when the first trial of a point has its first cycle.
-pub(super) fn first_cycle(point: &Point) -> Nanos {
-    let stage = stage(point);
+pub(super) fn first_cycle<F: Hosted>(point: &Point) -> Nanos {
+    let stage = stage::<F>(point);
     stage.begin(Nanos::ZERO, 1, Prng::new(SEED));
     stage.next(0).expect("a trial is planned").first_cycle
 }
 
-fn stage(point: &Point) -> Stage {
+fn stage<F: Hosted>(point: &Point) -> Stage<F> {
     Stage::new(point, &Control::new(Clock::start()))
 }
 
-struct Driver<'a, H> {
-    stage: &'a Stage,
+struct Driver<'a, F: Hosted, H> {
+    stage: &'a Stage<F>,
     conditions: &'a Conditions,
     clock: TestClock,
     threads: Vec<HostThread<H>>,
@@ -114,8 +86,8 @@ struct HostThread<H> {
     transport: TestTransport,
 }
 
-impl<'a, H: Handler> Driver<'a, H> {
-    fn new(stage: &'a Stage, conditions: &'a Conditions, host: impl Fn(u32) -> H) -> Self {
+impl<'a, F: Hosted, H: Handler> Driver<'a, F, H> {
+    fn new(stage: &'a Stage<F>, conditions: &'a Conditions, host: impl Fn(u32) -> H) -> Self {
         let thread = |handler| HostThread {
             handler,
             due: Nanos::ZERO,
@@ -126,8 +98,8 @@ impl<'a, H: Handler> Driver<'a, H> {
         Self { stage, conditions, clock, threads: (0..stage.hosts as u32).map(host).map(thread).collect() }
     }
 
-    /// Runs a trial, and calls `watch` at each tick of the conductor. Of all threads that are due, the conductor runs first.
-    fn trial(&mut self, index: u64, watch: fn(&Stage, Nanos)) -> Record {
+    /// Runs a trial. Of all threads that are due, the conductor runs first.
+    fn trial(&mut self, index: u64) -> Record<F::Observed> {
         let mut tick = self.clock.read();
         let limit = tick + MAX_TRIAL_NS;
         self.stage.begin(tick, index + 1, Prng::new(SEED).fork(index));
@@ -137,7 +109,7 @@ impl<'a, H: Handler> Driver<'a, H> {
             let now = self.clock.advance_to(tick.min(wakes_at));
             assert!(now < limit, "trial {index} does not end");
             if tick <= now {
-                watch(self.stage, self.clock.read());
+                self.stage.family.look(self.clock.read());
                 tick = self.clock.now.get() + TICK.as_nanos() as u64;
             } else {
                 self.wake(id);
@@ -168,7 +140,7 @@ impl<'a, H: Handler> Driver<'a, H> {
         }
     }
 
-    fn finish(self, point: &Point, records: Vec<Record>) -> Trials {
+    fn finish(self, point: &Point, records: Vec<Record<F::Observed>>) -> Trials<F> {
         Trials {
             point: point.clone(),
             records,

@@ -7,6 +7,8 @@ use quorumbench_protocols::Nanos;
 use super::driver::{Conditions, STALL_NS, Trials, first_cycle};
 use super::{MS, parse};
 use crate::gossip::epidemic::epidemic;
+use crate::gossip::hosts::progress::Progress;
+use crate::gossip::population::Tally;
 use crate::results::Epidemic;
 use crate::results::warnings::of_epidemic;
 use crate::spec::Point;
@@ -20,14 +22,22 @@ fn point(cluster: &str, network: &str, gossip: &str) -> Point {
     ))
 }
 
-fn run(point: &Point) -> Trials {
-    Trials::of_epidemic(point, &Conditions::default())
+impl Trials<Progress> {
+    fn epidemic(&self) -> Epidemic {
+        let mut tally = Tally::new(self.point.cluster.nodes, &self.point.gossip);
+        self.records.iter().enumerate().for_each(|(index, record)| tally.add(index, &record.observed));
+        tally.epidemic()
+    }
+}
+
+fn run(point: &Point) -> Trials<Progress> {
+    Trials::<Progress>::run(point, &Conditions::default())
 }
 
 /// Runs a point once for each reading of the clock, with the whole process stalled before that reading.
-fn with_each_stall(point: &Point, conditions: &Conditions) -> impl Iterator<Item = (u64, Trials)> {
-    (0..Trials::of_epidemic(point, conditions).clock_readings).map(move |reading| {
-        (reading, Trials::of_epidemic(point, &Conditions { process_stall: Some(reading), ..conditions.clone() }))
+fn with_each_stall(point: &Point, conditions: &Conditions) -> impl Iterator<Item = (u64, Trials<Progress>)> {
+    (0..Trials::<Progress>::run(point, conditions).clock_readings).map(move |reading| {
+        (reading, Trials::<Progress>::run(point, &Conditions { process_stall: Some(reading), ..conditions.clone() }))
     })
 }
 
@@ -41,7 +51,7 @@ fn push_pull_reaches_150_nodes_in_about_seven_rounds() {
     assert!((6.0..8.0).contains(&epidemic.rounds_last.mean), "log3 n + log2 ln n is 7: {epidemic:?}");
     assert!((0.62..0.72).contains(&real.travelled), "two of three nodes are elsewhere: {real:?}");
     for record in &trials.records {
-        assert_eq!(record.turns, 150 * record.trial.last(), "a trial ends with the round of the last arrival");
+        assert_eq!(record.turns, 150 * record.observed.last(), "a trial ends with the round of the last arrival");
     }
 }
 
@@ -96,14 +106,14 @@ fn a_node_that_joins_has_its_turns() {
     // By pull, a node only gets the update in a turn of its own.
     let gossip = "style = 'anti-entropy', exchange = 'pull', newcomers = 3, newcomers_after = 2, trials = 1";
     let record = run(&point("transport = 'mem', nodes = 12, hosts = 2", "", gossip)).records.remove(0);
-    assert_eq!((record.trial.reached(), record.turns), (12, 12 * record.trial.last() - 3 * 2));
+    assert_eq!((record.observed.reached(), record.turns), (12, 12 * record.observed.last() - 3 * 2));
 }
 
 #[test]
 fn a_contact_with_a_crashed_node_ends_and_the_next_begins() {
     let gossip = "style = 'anti-entropy', exchange = 'push-pull', fanout = 3, crash = 0.2, trials = 3";
     for record in run(&point("transport = 'mem', nodes = 30, hosts = 2", "", gossip)).records {
-        assert!(record.trial.down > 0 && record.trial.contacts == 3 * record.turns, "{record:?}");
+        assert!(record.observed.down > 0 && record.observed.contacts == 3 * record.turns, "{record:?}");
     }
 }
 
@@ -126,20 +136,20 @@ fn a_frame_leaves_its_link_when_it_is_due() {
     let link = trials.real().link.expect("shaped links");
     assert_eq!((link.frames, link.late_ns.count, link.late_ns.max), (87, 87, 0));
     // The origin has its turn in the first 10 ms.
-    assert!(trials.records.iter().all(|record| record.trial.arrivals == [0, 0, 29]), "{:?}", trials.records);
+    assert!(trials.records.iter().all(|record| record.observed.arrivals == [0, 0, 29]), "{:?}", trials.records);
 }
 
 #[test]
 fn turns_and_wake_ups_are_late_after_half_a_cycle() {
     let point = point("transport = 'mem', nodes = 60, hosts = 2", "", "style = 'anti-entropy', trials = 1");
-    let start = first_cycle(&point);
+    let start = first_cycle::<Progress>(&point);
     // The host's 30 nodes have their turns from 20 to 30 ms, and from 40 to 50 ms.
     for (from_ms, until_ms, late_turns, stalls, warning) in
         [(20, 30, 0, 0, None), (20, 40, 30, 1, Some("late_rounds")), (31, 47, 0, 1, Some("stalled_hosts"))]
     {
         let host_stall = start + from_ms * MS..start + until_ms * MS;
         let trials =
-            Trials::of_epidemic(&point, &Conditions { stalled_hosts: 1..2, host_stall, ..Conditions::default() });
+            Trials::<Progress>::run(&point, &Conditions { stalled_hosts: 1..2, host_stall, ..Conditions::default() });
         let real = trials.real();
         assert_eq!((real.late_turns, real.stalls, trials.epidemic().residue.max), (late_turns, stalls, 0.0));
         let warnings: Vec<_> = of_epidemic(Some(&real)).iter().map(ToString::to_string).collect();
@@ -151,11 +161,12 @@ fn turns_and_wake_ups_are_late_after_half_a_cycle() {
 #[test]
 fn a_host_that_begins_a_trial_late_counts_a_stall() {
     let point = point("transport = 'mem', nodes = 10, hosts = 2", "", "style = 'direct-mail', trials = 1");
-    let host_stall = Nanos::ZERO..first_cycle(&point) + 100 * MS;
-    let trials = Trials::of_epidemic(&point, &Conditions { stalled_hosts: 0..1, host_stall, ..Conditions::default() });
+    let host_stall = Nanos::ZERO..first_cycle::<Progress>(&point) + 100 * MS;
+    let trials =
+        Trials::<Progress>::run(&point, &Conditions { stalled_hosts: 0..1, host_stall, ..Conditions::default() });
     let record = &trials.records[0];
-    assert!(record.trial.last() > 5, "the origin got its update five rounds late: {record:?}");
-    assert_eq!((record.trial.reached(), record.late_turns, record.stalls), (10, 0, 1));
+    assert!(record.observed.last() > 5, "the origin got its update five rounds late: {record:?}");
+    assert_eq!((record.observed.reached(), record.late_turns, record.stalls), (10, 0, 1));
 }
 
 #[test]
@@ -163,11 +174,11 @@ fn a_trial_waits_for_a_stalled_host() {
     for transport in ["mem", "quic"] {
         let cluster = format!("transport = '{transport}', nodes = 10, hosts = 2");
         let point = point(&cluster, "", "style = 'direct-mail', trials = 1");
-        let start = first_cycle(&point);
+        let start = first_cycle::<Progress>(&point);
         let conditions =
             Conditions { stalled_hosts: 1..2, host_stall: start..start + STALL_NS, ..Conditions::default() };
-        let trials = Trials::of_epidemic(&point, &conditions);
-        assert_eq!(trials.records[0].trial.reached(), 10, "{transport}");
+        let trials = Trials::<Progress>::run(&point, &conditions);
+        assert_eq!(trials.records[0].observed.reached(), 10, "{transport}");
         // The updates arrive in the first cycle after the stall, and the trial ends with that cycle.
         assert_eq!(trials.ended_at, start + STALL_NS + 20 * MS, "{transport}");
     }
@@ -182,7 +193,7 @@ fn a_stall_of_the_process_at_any_moment_loses_no_update() {
     let conditions = Conditions { trip_ns: Some(5 * MS), ..Conditions::default() };
     for (reading, trials) in with_each_stall(&point, &conditions) {
         let record = &trials.records[0];
-        assert_eq!((record.trial.reached(), record.trial.sent, record.strays), (2, 2, 0), "reading {reading}");
+        assert_eq!((record.observed.reached(), record.observed.sent, record.strays), (2, 2, 0), "reading {reading}");
     }
 }
 
@@ -190,7 +201,7 @@ fn a_stall_of_the_process_at_any_moment_loses_no_update() {
 fn a_stall_of_the_process_at_any_moment_records_no_crash_before_the_arrival() {
     let gossip = "style = 'anti-entropy', exchange = 'push-pull', crash = 0.15, trials = 1";
     let point = point("transport = 'mem', nodes = 6, hosts = 2", "", gossip);
-    assert!(run(&point).records[0].trial.last() > 0, "the origin lives long enough to send");
+    assert!(run(&point).records[0].observed.last() > 0, "the origin lives long enough to send");
     for (reading, trials) in with_each_stall(&point, &Conditions::default()) {
         let curve = trials.epidemic().curve;
         assert!(curve.iter().all(|share| (0.0..=1.0).contains(share)), "reading {reading}: {curve:?}");
@@ -202,9 +213,9 @@ fn a_lost_update_is_given_up_after_2_s_or_100_ms_over_quic() {
     for (transport, patience_ns) in [("mem", 2_000 * MS), ("quic", 100 * MS)] {
         let cluster = format!("transport = '{transport}', nodes = 10, hosts = 2");
         let point = point(&cluster, "", "style = 'direct-mail', trials = 1");
-        let trials = Trials::of_epidemic(&point, &Conditions { trip_ns: None, ..Conditions::default() });
-        assert_eq!(trials.records[0].trial.reached(), 5, "{transport}: the nodes of the origin's host");
-        let took_ns = trials.ended_at.saturating_since(first_cycle(&point));
+        let trials = Trials::<Progress>::run(&point, &Conditions { trip_ns: None, ..Conditions::default() });
+        assert_eq!(trials.records[0].observed.reached(), 5, "{transport}: the nodes of the origin's host");
+        let took_ns = trials.ended_at.saturating_since(first_cycle::<Progress>(&point));
         assert!((patience_ns..=patience_ns + 40 * MS).contains(&took_ns), "{transport}: {took_ns}");
     }
 }

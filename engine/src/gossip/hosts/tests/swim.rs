@@ -8,8 +8,10 @@ use quorumbench_testing::PATIENCE;
 use super::driver::{Conditions, Trials, first_cycle};
 use super::{MS, SEED, parse};
 use crate::cluster::DriveError;
-use crate::gossip::hosts::{SWIM, conduct};
+use crate::gossip::hosts::conduct;
+use crate::gossip::hosts::swim::FailureDetection;
 use crate::gossip::swim::{Tally, in_virtual_time};
+use crate::results::Detection;
 use crate::spec::Point;
 
 /// Returns a point of eight nodes with periods of 30 ms, one of which crashes after the second period.
@@ -20,9 +22,17 @@ fn point(cluster: &str, network: &str) -> Point {
     ))
 }
 
+impl Trials<FailureDetection> {
+    fn detection(&self) -> Detection {
+        let mut tally = Tally::new(&self.point);
+        self.records.iter().for_each(|record| tally.add(&record.observed));
+        tally.detection()
+    }
+}
+
 #[test]
 fn hosts_detect_a_crash_when_virtual_time_does() {
-    let trials = Trials::of_swim(&point("transport = 'mem', hosts = 3", ""), &Conditions::default());
+    let trials = Trials::<FailureDetection>::run(&point("transport = 'mem', hosts = 3", ""), &Conditions::default());
     let seen = trials.detection();
     // A node's choices follow from the seed and its id, wherever it lives.
     let computed = point("transport = 'sim'", "");
@@ -38,7 +48,7 @@ fn hosts_detect_a_crash_when_virtual_time_does() {
 #[test]
 fn all_learn_of_a_crash_over_lossy_links() {
     let point = point("transport = 'mem', hosts = 3", "emulation = 'shape', delay = '1ms', loss = 0.01");
-    let trials = Trials::of_swim(&point, &Conditions::default());
+    let trials = Trials::<FailureDetection>::run(&point, &Conditions::default());
     let detection = trials.detection();
     assert!(detection.all_know.is_some() && detection.unfinished == 0, "{detection:?}");
     assert!(detection.false_alarms.mean < 0.01, "indirect pings make up for a loss: {detection:?}");
@@ -52,10 +62,10 @@ fn all_learn_of_a_crash_over_lossy_links() {
 fn timeouts_and_wake_ups_are_late_after_half_a_period() {
     let point = point("transport = 'mem', hosts = 2", "");
     // The host's four nodes begin their second period here.
-    let from = first_cycle(&point) + 30 * MS;
+    let from = first_cycle::<FailureDetection>(&point) + 30 * MS;
     for (stall_ns, late_turns, stalls) in [(15 * MS, 0, 0), (15 * MS + 1, 4, 1)] {
         let conditions = Conditions { stalled_hosts: 1..2, host_stall: from..from + stall_ns, ..Conditions::default() };
-        let real = Trials::of_swim(&point, &conditions).real();
+        let real = Trials::<FailureDetection>::run(&point, &conditions).real();
         assert_eq!((real.late_turns, real.stalls), (late_turns, stalls), "{stall_ns} ns");
     }
 }
@@ -70,7 +80,7 @@ fn nodes_understand_each_other_over_real_transports() {
         ));
         let has_answered = AtomicBool::new(false);
         let begin = Instant::now();
-        let ended = conduct(&point, SEED, usize::MAX, SWIM, &has_answered, &mut |_, _, record| {
+        let ended = conduct::<FailureDetection>(&point, SEED, usize::MAX, &has_answered, &mut |_, record| {
             assert!(begin.elapsed() < PATIENCE, "{transport}: no answer within {PATIENCE:?}");
             let Some(record) = record else { return };
             assert_eq!((record.malformed, record.counters.malformed, record.handed_over), (0, 0, 0), "{transport}");
