@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::fmt::Write as _;
 use std::path::Path;
 
+use crate::registry;
 use crate::spec::{
     ArrivalName, Emulation, MachineName, ProtocolName, Spec, SpecError, TRANSPORTS, nearest, question, read_text,
 };
@@ -109,19 +110,19 @@ const EXTENSION: &str = ".toml";
 /// Most names that an error suggests.
 const MAX_NAMES: usize = 4;
 
-macro_rules! bundled {
+/// The bundled configs.
+pub const CONFIGS: &[BundledConfig] = registry::CONFIGS;
+
+/// Includes the configs of `bench-configs/` that have these names.
+macro_rules! configs {
     ($($name:literal)+) => {
-        /// The bundled configs.
-        pub const CONFIGS: &[BundledConfig] = &[$(BundledConfig {
+        &[$($crate::bundled::BundledConfig {
             path: concat!("bench-configs/", $name, ".toml"),
-            text: include_str!(concat!("../bench-configs/", $name, ".toml")),
-        }),+];
+            text: include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/bench-configs/", $name, ".toml")),
+        }),+]
     };
 }
-
-bundled! {
-    "quickstart" "peak" "compare-protocols" "libraries" "batch-sweep" "window-sweep" "payload-sweep" "cluster-size" "groups" "head-of-line" "reads" "follower-reads" "forwarding" "transports" "placement" "durability" "failover" "slow-follower" "split-brain" "minority" "client-timeout" "lost-majority" "partial-partition" "lose-a-zone" "rolling-restart" "members" "smoke" "virtual-disk" "wan-three-regions" "wan-five-regions" "wan" "shaped-links" "uneven-links" "lossy-link" "paxos-duel" "atomic-commit" "coordinator-dies" "hot-accounts" "regression" "instructions" "tune-raft" "tune-gossip" "gossip-demers" "gossip-fanout" "gossip-real" "gossip-far" "gossip-scale" "gossip-loss-churn" "gossip-latency" "gossip-broadcast-trees" "gossip-newcomers" "swim" "swim-false-alarms" "swim-real" "gossip-digests" "gossip-deletion" "crdt" "replicas-that-merge"
-}
+pub(crate) use configs;
 
 /// Returns the text that `quorumbench list` prints.
 pub fn list() -> String {

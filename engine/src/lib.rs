@@ -20,16 +20,15 @@
 //! | [`cluster`] | one point, run: threads, processes, virtual time, links, faults |
 //! | [`results`] | stored results, and warnings about their validity |
 //! | [`progress`] | display of a running experiment: bar, full screen, Prometheus |
-//! | [`gossip`] | epidemics: millions of nodes in memory, in virtual time, or over transports; failure detection |
+//! | `trials` | parts that trials among many nodes share: hosts on real transports, links, limits |
 //! | [`sim`] | the simulator: seeded faults, and checks of every safety property |
-//! | [`crdt`] | replicas that reconcile |
 //! | [`analysis`] | interpretation of results: answer, tables, report, comparison, history, exports |
 //! | [`run`] | an experiment: every point in a fair order, each stored at once |
 //! | [`tune`] | a search over settings |
-//! | `families` | the built-in protocols, a folder for each family |
+//! | `families` | a folder for each family, with its protocols, keys, figures, runs and configs; [`gossip`] and [`crdt`] are parts |
 //!
-//! The exception is `registry`, from which every folder reads the protocols of the families, and those that a [`Program`]
-//! adds.
+//! The exceptions are `registry`, from which every folder reads the families and the protocols that a [`Program`] adds, and
+//! `released`, which keeps the public names of their types.
 //!
 //! The path of a command:
 //!
@@ -96,9 +95,8 @@ pub mod results;
 
 pub mod progress;
 
-pub mod crdt;
-pub mod gossip;
 pub mod sim;
+mod trials;
 
 pub mod analysis;
 pub mod run;
@@ -117,6 +115,7 @@ pub use mimalloc::MiMalloc as Allocator;
 pub use program::Program;
 /// The contract that a protocol implements, and the built-in protocols.
 pub use quorumbench_protocols as protocols;
+pub use released::{crdt, gossip};
 
 // Former paths of these modules, for programs that still use them.
 pub use analysis::{compare, export, history, report, summary};

@@ -86,7 +86,7 @@ fn every_bundled_config_asks_a_question_first() {
 }
 
 /// The folders and files of `engine/src`, lowest layer first. `lib.rs` describes each of them.
-const ROOMS: [&str; 28] = [
+const ROOMS: [&str; 27] = [
     "text",
     "figures",
     "spec",
@@ -104,9 +104,8 @@ const ROOMS: [&str; 28] = [
     "cluster",
     "results",
     "progress",
-    "gossip",
+    "trials",
     "sim",
-    "crdt",
     "analysis",
     "run",
     "tune",

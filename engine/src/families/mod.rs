@@ -14,5 +14,12 @@ pub(crate) const FAMILIES: &[&Family] =
     &[&consensus::FAMILY, &libraries::FAMILY, &transactions::FAMILY, &gossip::FAMILY, &stores::FAMILY, &swim::FAMILY];
 
 /// The families in the order in which `quorumbench list` names their protocols and configs.
-pub(crate) const LISTED: &[&Family] =
-    &[&consensus::FAMILY, &libraries::FAMILY, &transactions::FAMILY, &gossip::FAMILY, &swim::FAMILY, &stores::FAMILY];
+pub(crate) const LISTED: &[&Family] = &[
+    &consensus::FAMILY,
+    &libraries::FAMILY,
+    &transactions::FAMILY,
+    &consensus::TOOLS,
+    &gossip::FAMILY,
+    &swim::FAMILY,
+    &stores::FAMILY,
+];

@@ -1,13 +1,26 @@
 //! The description of a family: all that it adds to the engine.
 
+use std::time::Duration;
+
 use super::Card;
 use crate::analysis::answer::troubles::Trouble;
+use crate::bundled::BundledConfig;
 use crate::figures::{ResultKind, Table};
-use crate::spec::Point;
+use crate::run::runner::Runner;
+use crate::spec::conflict::Conflict;
+use crate::spec::{Key, Point};
 
 /// Protocols or workloads that belong together. A family names what it has, and takes the rest from [`EMPTY`](Self::EMPTY).
 pub(crate) struct Family {
     pub(crate) protocols: &'static [&'static Card],
+    /// Its sections of the config, declared by `table!`.
+    pub(crate) keys: &'static [&'static Key],
+    /// Finds settings that exclude each other. It is asked about the points of all families.
+    pub(crate) conflict: fn(&Point) -> Option<Conflict>,
+    /// Returns its own way to run a point; `None` where clients send commands to a cluster, or the point is not its own.
+    pub(crate) runner: fn(&Point) -> Option<&'static dyn Runner>,
+    pub(crate) trials: Option<Trials>,
+    pub(crate) configs: &'static [BundledConfig],
     /// Figures that it adds to the results of commands.
     pub(crate) tables: &'static [Table],
     /// The title of the report's section with these tables.
@@ -18,7 +31,30 @@ pub(crate) struct Family {
 }
 
 impl Family {
-    pub(crate) const EMPTY: Self = Self { protocols: &[], tables: &[], title: "", results: &[], troubles: &[] };
+    pub(crate) const EMPTY: Self = Self {
+        protocols: &[],
+        keys: &[],
+        conflict: |_| None,
+        runner: |_| None,
+        trials: None,
+        configs: &[],
+        tables: &[],
+        title: "",
+        results: &[],
+        troubles: &[],
+    };
+}
+
+/// The trials of those protocols of a family that order no commands.
+pub(crate) struct Trials {
+    /// The key for the number of trials.
+    pub(crate) count: &'static Key,
+    /// Estimates the time that all trials of a point take on one core.
+    pub(crate) estimate: fn(&Point) -> Duration,
+    /// The help for a config that has `[[faults]]`.
+    pub(crate) faults: &'static str,
+    /// True if `[network]` describes the links between nodes in virtual time too.
+    pub(crate) has_virtual_links: bool,
 }
 
 /// A protocol or setting that a point needs to have a family's figures.

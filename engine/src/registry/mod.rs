@@ -9,17 +9,20 @@ mod family;
 pub(crate) mod lists;
 
 pub(crate) use card::{Card, Checker, OwnSetting, Role};
-pub(crate) use family::{Family, Requirement};
+pub(crate) use family::{Family, Requirement, Trials};
 pub(crate) use lists::flattened;
 
+use crate::bundled::BundledConfig;
 use crate::families::{FAMILIES, LISTED};
 use crate::figures::{ResultKind, Table};
+use crate::spec::ProtocolName;
 use lists::gathered;
 
 /// The tables that families add to the results of commands.
 pub(crate) const TABLES: &[Table] = gathered!(Table, FAMILIES.tables);
 /// The kinds of results that families have of their own.
 pub(crate) const RESULT_KINDS: &[&ResultKind] = gathered!(&ResultKind, FAMILIES.results);
+pub(crate) const CONFIGS: &[BundledConfig] = gathered!(BundledConfig, LISTED.configs);
 
 /// Returns the built-in families.
 pub(crate) fn families() -> impl Iterator<Item = &'static Family> {
@@ -27,6 +30,12 @@ pub(crate) fn families() -> impl Iterator<Item = &'static Family> {
 }
 
 static CARDS: OnceLock<Vec<&'static Card>> = OnceLock::new();
+
+/// Returns the trials of a protocol; `None` if it orders commands.
+pub(crate) fn trials_of(protocol: ProtocolName) -> Option<&'static Trials> {
+    let has_it = |family: &&Family| family.protocols.iter().any(|card| card.name == protocol.name());
+    families().find(has_it).filter(|_| !protocol.orders())?.trials.as_ref()
+}
 
 /// Returns the cards of all protocols. From the first call on, none can be added.
 pub(crate) fn cards() -> &'static [&'static Card] {

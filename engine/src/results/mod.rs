@@ -3,27 +3,22 @@
 //! Results include the data behind every shown figure: full histograms next to percentiles, counts next to rates, and
 //! the host's description.
 
-mod convergence;
-mod detection;
 mod encode;
-mod epidemic;
 mod line;
 mod machines;
 mod percentiles;
 mod point;
 pub(crate) mod store;
 mod stored;
-mod transactions;
+mod trials;
 pub mod warnings;
 
-pub use convergence::{CONVERGENCE_SCHEMA, Convergence, ConvergenceResult, Parts, Remainder, Restored};
-pub use detection::{DETECTION_SCHEMA, Detection, DetectionResult};
 pub use encode::{decode_histogram, encode_histogram};
 pub(crate) use encode::{log_head, log_line};
-pub use epidemic::{EPIDEMIC_SCHEMA, Epidemic, EpidemicResult, Newcomers, NodeLinks, Real, Spread, Theory};
 pub(crate) use line::{HostsLine, PointLine, Steps};
 pub(crate) use machines::Machines;
 pub use percentiles::Percentiles;
+pub(crate) use percentiles::number_or_nan;
 pub(crate) use point::{BUSY_MACHINE, REPLICA_BEHIND, axis_text, code_of, voiding_codes, voids, warnings_of};
 pub use point::{Cost, EventLine, FaultLine, Floor, Histograms, Leaders, Link, Packets, PointResult, Polling, Storage};
 pub use store::{Ending, RunDir, StoreError};
@@ -32,9 +27,10 @@ pub use stored::{Coordinates, ReadError, SIDES, StoredRun};
 pub(crate) use stored::{
     THREADS, WORLD, counter_of, default_of, may_be_run, named, read_lines, read_manifest, runs_in, shared_unasked,
 };
-pub use transactions::{PerUser, TransactionResult, TransactionTheory};
+pub use trials::{NodeLinks, Real, Spread};
 
 pub use crate::figures::POINT_SCHEMA;
+pub use crate::released::results::*;
 
 /// The version of `run --json`.
 pub const RUN_SCHEMA: &str = "quorumbench.run/1";

@@ -153,7 +153,7 @@ pub enum RunError {
 }
 
 impl RunError {
-    pub(super) fn of_point(label: &str, source: DriveError) -> Self {
+    pub(crate) fn of_point(label: &str, source: DriveError) -> Self {
         match source {
             DriveError::Interrupted => Self::Interrupted,
             source => Self::Drive { label: label.into(), source },

@@ -26,21 +26,21 @@ pub struct Experiment<'a> {
 
 /// Repetition of a point, with its seed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct PointRun {
-    pub(super) point: usize,
-    pub(super) repetition: usize,
-    pub(super) seed: u64,
+pub(crate) struct PointRun {
+    pub(crate) point: usize,
+    pub(crate) repetition: usize,
+    pub(crate) seed: u64,
 }
 
 /// Repetition of a point, with all that is needed to measure and store it.
-pub(super) struct Job<'a> {
-    pub(super) experiment: &'a Experiment<'a>,
-    pub(super) point: &'a Point,
-    pub(super) point_run: PointRun,
-    pub(super) label: &'a str,
-    pub(super) interrupted: &'a AtomicBool,
-    pub(super) observer: &'a mut dyn Observer,
-    pub(super) dir: &'a mut RunDir,
-    pub(super) finished: &'a mut Finished,
-    pub(super) references: &'a mut References,
+pub(crate) struct Job<'a> {
+    pub(crate) experiment: &'a Experiment<'a>,
+    pub(crate) point: &'a Point,
+    pub(crate) point_run: PointRun,
+    pub(crate) label: &'a str,
+    pub(crate) interrupted: &'a AtomicBool,
+    pub(crate) observer: &'a mut dyn Observer,
+    pub(crate) dir: &'a mut RunDir,
+    pub(crate) finished: &'a mut Finished,
+    pub(crate) references: &'a mut References,
 }

@@ -22,17 +22,18 @@ use crate::spec::{CounterName, Emulation, Mover, Placement, Point, ProtocolName,
 use crate::text::{json_text, program, shortened};
 
 pub(crate) mod cli;
+mod commands;
 pub(crate) mod external;
 mod figures;
-mod finished;
+pub(crate) mod finished;
 pub(crate) mod hosts;
-mod job;
-mod kinds;
+pub(crate) mod job;
 mod notes;
 mod output;
 mod placed;
-mod references;
+pub(crate) mod references;
 mod resume;
+pub(crate) mod runner;
 mod settings;
 mod stalls;
 
@@ -150,7 +151,7 @@ impl Sweep<'_> {
         let Self { experiment, points, dir, finished, references, .. } = self;
         let point = &points[point_run.point];
         let job = Job { experiment, point, point_run, label, interrupted, observer, dir, finished, references };
-        kinds::of(point).run(job)?;
+        commands::runner_of(point).run(job)?;
         Ok(dir.progress(finished.count())?)
     }
 

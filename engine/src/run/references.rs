@@ -15,7 +15,7 @@ use crate::spec::{Durability, FirstLeader, Point, ProtocolName, Spec};
 
 /// Reference measurements, made once and stored with each point.
 #[derive(Debug, Default)]
-pub(super) struct References {
+pub(crate) struct References {
     /// Floors by protocol, repetition, and the coordinates they share with the points that are compared with them; with
     /// the first leader of each.
     floors: BTreeMap<(ProtocolName, usize, String), Vec<(FirstLeader, Figures)>>,

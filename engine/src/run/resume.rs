@@ -9,7 +9,8 @@ use std::time::SystemTime;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
-use super::{Experiment, Finished, Observer, PointRun, References, ResumeError, Sweep, described, kinds, plan, watch};
+use super::commands::runner_of;
+use super::{Experiment, Finished, Observer, PointRun, References, ResumeError, Sweep, described, plan, watch};
 use crate::analysis::compare::INTERLEAVED;
 use crate::host::doctor::{doubts, findings_of};
 use crate::host::fingerprint::differences_to;
@@ -132,7 +133,7 @@ impl StoppedRun {
                 ));
             };
             let point = &points[point_run.point];
-            let restored = kinds::of(point).restore(point, line, &mut finished, &mut references);
+            let restored = runner_of(point).restore(point, line, &mut finished, &mut references);
             restored.map_err(|error| wrong(error.to_string()))?;
         }
         plan.retain(|point_run| missing.contains_key(&point_run.seed));

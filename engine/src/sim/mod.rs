@@ -33,7 +33,6 @@ pub mod protocols;
 pub mod report;
 pub mod runner;
 pub mod shrink;
-pub mod swim;
 
 mod chaos;
 mod checked_protocol;
@@ -68,6 +67,7 @@ pub use swarm::{Cluster, Scenario, ScenarioOverrides};
 pub(crate) use trial::try_out;
 pub use world::{PerMode, Stats, World};
 
+pub use crate::released::sim::*;
 pub use crate::virtual_time::disk::DiskOptions;
 use crate::virtual_time::fault;
 pub use crate::virtual_time::fault::{Fault, Injected, PerFault, Strength};

@@ -1,7 +1,7 @@
 //! Conditions on other keys, under which a key has an effect. Elsewhere its values make no points, and it keeps its default.
 
-use super::applies::Applies;
 use super::key::Key;
+use crate::released::Applies;
 
 /// One or two rules, of which at least one must hold.
 #[derive(Clone, Copy, Debug)]

@@ -2,13 +2,14 @@
 
 use quorumbench_protocols::Feature;
 
-use super::applies::Applies;
 use super::condition::Allows::{AboveDefault, Name, Names};
 use super::condition::{Condition, when};
 use super::keys::{ARRIVAL, DURABILITY, EMULATION, GROUPS, JITTER, LOSS, MACHINE, MODE, PROTOCOL, REORDER, TRANSPORT};
 use super::names::{
     ArrivalName, Durability, Emulation, MachineName, ProtocolName, ReadsMode, TransportName, transport_named,
 };
+use crate::registry;
+use crate::released::Applies;
 
 pub(crate) const WITH_COMMANDS: Condition =
     when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::orders)))
@@ -97,5 +98,5 @@ pub(crate) const WITH_REORDER: Condition =
 
 /// Returns whether the protocol's nodes have links in virtual time.
 fn has_virtual_links(protocol: ProtocolName) -> bool {
-    protocol.orders() || protocol == ProtocolName::Swim
+    protocol.orders() || registry::trials_of(protocol).is_some_and(|trials| trials.has_virtual_links)
 }

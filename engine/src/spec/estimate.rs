@@ -3,11 +3,9 @@
 use std::time::Duration;
 
 use super::key::Key;
-use super::keys;
-use super::names::{ExperimentKind, ProtocolName};
+use super::names::ProtocolName;
 use super::point::Point;
-use super::replication;
-use super::swim;
+use crate::registry;
 use crate::text::joined;
 
 /// Lists the protocols that run trials instead of commands.
@@ -17,25 +15,15 @@ pub(crate) fn protocols_with_trials() -> String {
 }
 
 impl Point {
-    /// Returns the key for the number of trials, and its value.
+    /// Returns the key for the number of trials, and its value. The protocol must run trials.
     pub(crate) fn trials(&self) -> (&'static Key, usize) {
-        let key = match self.cluster.protocol.experiment() {
-            ExperimentKind::Detection => &keys::SWIM_TRIALS,
-            ExperimentKind::Reconciliation => &keys::REPLICATION_TRIALS,
-            ExperimentKind::Commands | ExperimentKind::Epidemics => &keys::TRIALS,
-        };
+        let key = registry::trials_of(self.cluster.protocol).expect("the protocol runs trials").count;
         (key, self.get(key))
     }
 
     /// Estimates the time that all trials take on one core; `None` for protocols that order commands, which run for a set
     /// time.
     pub fn estimate(&self) -> Option<Duration> {
-        let protocol = self.cluster.protocol;
-        let trials = match protocol {
-            ProtocolName::Swim => swim::estimate(self),
-            _ if protocol.is_gossip() => self.gossip.takes(self),
-            _ => replication::estimate(self),
-        };
-        (!protocol.orders()).then_some(trials)
+        registry::trials_of(self.cluster.protocol).map(|trials| (trials.estimate)(self))
     }
 }

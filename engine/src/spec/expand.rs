@@ -9,7 +9,6 @@ use quorumbench_transports::peers::HELLO_PATIENCE_NS;
 use super::condition::Rule;
 use super::conflict::{Conflict, excluded};
 use super::copies;
-use super::gossip;
 use super::key::{BATCH_BYTES, Draft, Key, MAX_POINTS};
 use super::keys::{
     self, ARRIVAL, BASE_PORT, BIND, BYTES, CLIENT_DELAY, CLIENTS, DELAY, DISK_BANDWIDTH, DURABILITY, ELECTION_TIMEOUT,
@@ -21,13 +20,11 @@ use super::links::lost_from_streams;
 use super::names::{Durability, Emulation, MachineName, Placement, ProtocolName, ReadsMode, TransportName};
 use super::netem;
 use super::point::{Batch, Point};
-use super::replication;
 use super::rules::listed;
-use super::swim;
 use super::tcp;
-use super::transactions;
 use super::units::{duration_text, size_text};
 use super::value::Value;
+use crate::registry;
 use crate::text::joined;
 
 /// Expands the settings (parallel to the table) into all combinations, with later keys varying fastest.
@@ -77,10 +74,8 @@ fn branch<'a>(
 
 /// Finds two settings of a point that exclude each other.
 pub(super) fn conflict(point: &Point) -> Option<Conflict> {
-    gossip::conflict(point)
-        .or_else(|| swim::conflict(point))
-        .or_else(|| replication::conflict(point))
-        .or_else(|| transactions::conflict(point))
+    registry::families()
+        .find_map(|family| (family.conflict)(point))
         .or_else(|| copies::conflict(point))
         .or_else(|| payload_fits(point))
         .or_else(|| heartbeat_in_time(point))

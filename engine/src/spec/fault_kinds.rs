@@ -6,7 +6,6 @@ use quorumbench_protocols::PeerSet;
 use serde::{Deserialize, Serialize};
 
 use super::names::names;
-use super::value::{Value, from_value};
 
 /// A fault to inject during the measurement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

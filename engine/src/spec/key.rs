@@ -4,12 +4,12 @@ use std::fmt;
 use std::ops::Range;
 use std::time::Duration;
 
-use super::applies::Applies;
 use super::condition::{Allows, Condition, when};
 use super::error::{Complaint, Source, SpecError};
 use super::names::ProtocolName;
 use super::point::{Point, Run, blank};
 use super::value::{Kind, Value};
+use crate::released::Applies;
 
 /// A key of the config.
 #[derive(Debug)]
@@ -39,7 +39,7 @@ pub struct Key {
     pub(crate) needs_commands: bool,
     pub(crate) condition: Option<Condition>,
     /// Stores a value in the field that the engine reads.
-    pub(super) apply: fn(&mut Draft, &Value),
+    pub(crate) apply: fn(&mut Draft, &Value),
 }
 
 impl Key {
@@ -101,12 +101,12 @@ impl Key {
         self.of_family().without_commands()
     }
 
-    pub(super) const fn known_as(self, coordinate: &'static str) -> Self {
+    pub(crate) const fn known_as(self, coordinate: &'static str) -> Self {
         Self { coordinate, ..self }
     }
 
     /// Sets the function that stores a value, where that is not one field of the point.
-    pub(super) const fn applied_by(self, apply: fn(&mut Draft, &Value)) -> Self {
+    pub(crate) const fn applied_by(self, apply: fn(&mut Draft, &Value)) -> Self {
         Self { apply, ..self }
     }
 
@@ -141,10 +141,10 @@ impl Source<'_> {
 
 /// State that the keys are applied to, in the table's order.
 #[derive(Clone, Debug)]
-pub(super) struct Draft {
-    pub(super) name: String,
-    pub(super) run: Run,
-    pub(super) point: Point,
+pub(crate) struct Draft {
+    pub(crate) name: String,
+    pub(crate) run: Run,
+    pub(crate) point: Point,
 }
 
 impl Draft {
@@ -154,7 +154,7 @@ impl Draft {
 }
 
 /// Creates a key that takes one value.
-pub(super) const fn key(name: &'static str, kind: Kind, default: &'static str) -> Key {
+pub(crate) const fn key(name: &'static str, kind: Kind, default: &'static str) -> Key {
     Key {
         section: "",
         name,
@@ -173,19 +173,19 @@ pub(super) const fn key(name: &'static str, kind: Kind, default: &'static str) -
 }
 
 /// Creates a key that may have a list of values.
-pub(super) const fn axis(name: &'static str, kind: Kind, default: &'static str) -> Key {
+pub(crate) const fn axis(name: &'static str, kind: Kind, default: &'static str) -> Key {
     Key { axis: true, ..key(name, kind, default) }
 }
 
-pub(super) const fn count(min: u64, max: u64) -> Kind {
+pub(crate) const fn count(min: u64, max: u64) -> Kind {
     Kind::Count { min, max }
 }
 
-pub(super) const fn duration(min: Duration, max: Duration) -> Kind {
+pub(crate) const fn duration(min: Duration, max: Duration) -> Kind {
     Kind::Duration { min, max }
 }
 
-pub(super) const fn size(min: u64, max: u64) -> Kind {
+pub(crate) const fn size(min: u64, max: u64) -> Kind {
     Kind::Size { min, max }
 }
 
@@ -193,7 +193,7 @@ pub(super) const fn size(min: u64, max: u64) -> Kind {
 /// has the description for users, the key, and the point's field if it has one.
 macro_rules! table {
     ($mark:path; $($section:literal { $(#[doc = $doc:literal] $id:ident = $key:expr $(=> $($field:ident).+)?;)+ })+) => {
-        $($(pub(in crate::spec) static $id: Key = Key {
+        $($(pub(crate) static $id: Key = Key {
             section: $section,
             doc: $doc.trim_ascii_start(),
             $(apply: |to, value| to.point.$($field).+ = value.get(),)?
@@ -203,15 +203,15 @@ macro_rules! table {
         pub(super) const ROWS: &[&Key] = &[$($(&$id),+),+];
     };
 }
-pub(super) use table;
+pub(crate) use table;
 
 /// Most points of an experiment. A longer expansion is probably a mistake in a list.
 pub(super) const MAX_POINTS: usize = 10_000;
 
 /// Largest batch in bytes: far above any useful size, and small enough that a full window fits in memory.
-pub(super) const BATCH_BYTES: u64 = 64 << 20;
+pub(crate) const BATCH_BYTES: u64 = 64 << 20;
 
-pub(super) const SECOND: Duration = Duration::from_secs(1);
-pub(super) const MINUTE: Duration = Duration::from_secs(60);
-pub(super) const HOUR: Duration = Duration::from_secs(60 * 60);
-pub(super) const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+pub(crate) const SECOND: Duration = Duration::from_secs(1);
+pub(crate) const MINUTE: Duration = Duration::from_secs(60);
+pub(crate) const HOUR: Duration = Duration::from_secs(60 * 60);
+pub(crate) const DAY: Duration = Duration::from_secs(24 * 60 * 60);

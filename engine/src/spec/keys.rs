@@ -1,7 +1,7 @@
 //! The table of keys. It defines each key's name, kind, range, default, documentation and field of a [`Point`] in one place.
 //!
-//! To add a key, add a row and a field for it. Parsing, defaults, errors, coordinates, the written-out config and the
-//! documentation all follow the table, in its order.
+//! To add a key, add a row and a field for it; a family has a table of its own. Parsing, defaults, errors, coordinates, the
+//! written-out config and the documentation all follow the tables, in their order.
 
 use std::sync::LazyLock;
 use std::time::Duration;
@@ -327,15 +327,6 @@ table! {
     }
 }
 
-mod gossip;
-mod replication;
-mod swim;
-mod transactions;
-pub(super) use gossip::*;
-pub(super) use replication::*;
-pub(super) use swim::*;
-pub(super) use transactions::*;
-
 /// Returns all keys of a point, section by section, which is also the order in which points vary.
 pub(super) fn point_keys() -> &'static [&'static Key] {
     static KEYS: LazyLock<Vec<&Key>> = LazyLock::new(|| {
@@ -353,7 +344,7 @@ pub(super) fn point_keys() -> &'static [&'static Key] {
 
 /// Returns the keys that no protocol declares for itself.
 fn built_in() -> Vec<&'static Key> {
-    [ROWS, transactions::ROWS, gossip::ROWS, replication::ROWS, swim::ROWS].concat()
+    ROWS.iter().chain(registry::families().flat_map(|family| family.keys)).copied().collect()
 }
 
 /// Returns whether `name` means something else among a point's coordinates, or in an override.

@@ -52,42 +52,36 @@ mod any_path;
 mod distribution;
 mod error;
 mod fault_kinds;
-mod names;
+pub(crate) mod names;
 mod network;
 mod point;
 mod protocol;
 mod regions;
 mod units;
-mod unordered;
-mod value;
+pub(crate) mod value;
 
 // The type of a key, and the parsing of its values.
-mod applies;
-mod condition;
-mod key;
+pub(crate) mod condition;
+pub(crate) mod key;
 mod own_keys;
 mod scalar;
 mod tables;
 
 // The table of keys, and the rules under which each has an effect.
-mod conditions;
-mod keys;
+pub(crate) mod conditions;
+pub(crate) mod keys;
 mod rules;
 mod tcp;
 
 // Properties derived from a point, and checks that name its keys.
-mod conflict;
+pub(crate) mod conflict;
 mod copies;
 mod estimate;
 mod fault;
-mod gossip;
 mod leader;
 mod links;
 mod netem;
-mod replication;
-mod swim;
 mod threads;
-mod transactions;
 
 // Whole configs: expansion, parsing and schema.
 mod document;
@@ -110,7 +104,6 @@ use error::{Complaint, Source};
 use keys::point_keys;
 use tables::{List, Row};
 
-pub use applies::Applies;
 pub use distribution::Keys;
 pub use error::SpecError;
 pub(crate) use error::nearest;
@@ -120,25 +113,23 @@ pub use fault_kinds::{Fault, FaultKind, FaultName, Nodes, Ratio, Target};
 pub use key::Key;
 pub(crate) use keys::is_top_level;
 pub use names::{
-    Acts, ArrivalName, Choice, Cipher, Durability, Emulation, EntryName, Exchange, ExperimentKind, Interest,
-    JitterDistribution, Judging, MachineName, Mover, PartnerChoice, Pin, Placement, ProtocolName, Pulls,
-    QuicCongestion, QuicStreams, ReadsMode, Rounds, SnapshotBasis, Stop, Style, Toss, TransportName, View, Wait,
+    ArrivalName, Choice, Cipher, Durability, Emulation, EntryName, ExperimentKind, JitterDistribution, MachineName,
+    Mover, Pin, Placement, ProtocolName, QuicCongestion, QuicStreams, ReadsMode, Rounds, SnapshotBasis, TransportName,
+    Wait,
 };
 pub(crate) use names::{CounterName, TRANSPORTS, ThreadsName};
-pub use names::{CrdtType, DeletionName, DigestName, SyncName, Topology};
 pub use network::{Link, LinkEnd, Network, Way};
 pub(crate) use own_keys::kind_of;
-pub use point::{
-    Arrival, Batch, Cluster, Cost, FirstLeader, Load, Point, Reads, Run, Storage, Transactions, TransportOptions,
-};
+pub use point::{Arrival, Batch, Cluster, Cost, FirstLeader, Load, Point, Reads, Run, Storage, TransportOptions};
 pub use protocol::RegisteredProtocol;
 pub(crate) use question::{MAX_FIGURES, Question, figure_help, is_of_question, without_question};
 pub use regions::Regions;
 pub use schema::config_schema;
 pub(crate) use units::{duration_ns, size_bytes};
 pub use units::{duration_text, size_text};
-pub use unordered::{Crdt, Database, Gossip, Replication, Swim};
 pub use value::{Kind, Value};
+
+pub use crate::released::spec::*;
 
 /// An experiment: a value or a list of values for every key.
 #[derive(Clone, Debug, PartialEq)]

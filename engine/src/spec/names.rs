@@ -1,26 +1,21 @@
 //! Names that a config chooses between, each with one line on its purpose.
 
-use quorumbench_protocols::commit::{Decider, Scheme, Termination, Work};
-pub use quorumbench_protocols::gossip::{Acts, Exchange, Interest, Judging, Pulls, Stop, Toss};
 pub use quorumbench_protocols::names::Choice;
-use quorumbench_protocols::swim::Targets;
 use quorumbench_protocols::{Feature, ReadMode};
 pub use quorumbench_transports::Wait;
 pub use quorumbench_transports::quic::{Cipher, Congestion as QuicCongestion, Streams as QuicStreams};
 pub use quorumbench_transports::shape::Distribution as JitterDistribution;
-use serde::{Deserialize, Serialize};
 
 pub use super::protocol::{ExperimentKind, ProtocolName};
-use super::value::{Value, from_value};
 
 /// Lets keys choose the variants of these enums by name.
 macro_rules! choices {
     ($($type:ty),+) => {
-        from_value! { $($type: Value::Choice(name) => Self::named(name)?;)+ }
+        $crate::spec::value::from_value! { $($type: $crate::spec::Value::Choice(name) => Self::named(name)?;)+ }
     };
 }
+pub(crate) use choices;
 
-choices!(Acts, Exchange, Interest, Judging, Pulls, Stop, Toss, Targets, Decider, Scheme, Termination, Work);
 choices!(ProtocolName, Wait, Cipher, QuicCongestion, QuicStreams, JitterDistribution);
 
 /// Declares an enum of names that keys choose between, and that can be stored in results.
@@ -28,13 +23,13 @@ macro_rules! names {
     ($(#[$about:meta])* $type:ident { $($variants:tt)+ }) => {
         quorumbench_protocols::names! {
             $(#[$about])*
-            #[derive(Serialize, Deserialize)]
+            #[derive(serde::Serialize, serde::Deserialize)]
             $type { $($variants)+ }
         }
-        from_value! { $type: Value::Choice(name) => Self::named(name)?; }
+        $crate::spec::names::choices!($type);
     };
 }
-pub(super) use names;
+pub(crate) use names;
 
 names! {
     /// Transport that carries frames between nodes.
@@ -212,121 +207,10 @@ impl ReadsMode {
 }
 
 names! {
-    /// Algorithm by which an update spreads.
-    Style {
-        DirectMail = "direct-mail": "the origin posts to everyone, once",
-        AntiEntropy = "anti-entropy": "each node resolves differences with partners every round, for ever",
-        Rumor = "rumor": "each node that hears it spreads it, until it loses interest",
-        MedianCounter = "median-counter": "each node calls another, and both send, until counters say that it is old",
-        Plumtree = "plumtree": "a tree in an overlay carries it, and the other links announce it",
-    }
-}
-
-impl Style {
-    /// Returns whether each node chooses partners in each of its cycles.
-    pub const fn chooses_partners(self) -> bool {
-        matches!(self, Self::AntiEntropy | Self::Rumor | Self::MedianCounter)
-    }
-
-    /// Returns whether the rules of a contact can be chosen (Demers et al. 1987).
-    pub const fn has_contacts(self) -> bool {
-        matches!(self, Self::AntiEntropy | Self::Rumor)
-    }
-}
-
-names! {
-    /// Choice of a partner among the nodes in the view.
-    PartnerChoice {
-        Uniform = "uniform": "any, with the same probability",
-        NotSender = "not-sender": "any but the one that it has the update from",
-        NotSent = "not-sent": "any that it has not sent the update to, while there are such",
-        NotSenderNorSent = "not-sender-nor-sent": "any that it neither has the update from nor has sent it to",
-        Ring = "ring": "on a ring, with a probability that falls with the distance",
-        Grid = "grid": "on a square grid without an edge, with a probability that falls with the distance",
-    }
-}
-
-impl PartnerChoice {
-    /// Returns whether nodes have positions, and so distances between them.
-    pub const fn is_spatial(self) -> bool {
-        matches!(self, Self::Ring | Self::Grid)
-    }
-
-    /// Returns whether nodes remember where an update came from or went to.
-    pub const fn remembers(self) -> bool {
-        matches!(self, Self::NotSender | Self::NotSent | Self::NotSenderNorSent)
-    }
-}
-
-names! {
-    /// Nodes that a node knows, and may contact.
-    View {
-        Full = "full": "everyone",
-        Partial = "partial": "a few, its active view, that HyParView keeps",
-    }
-}
-
-names! {
     /// Timing of the nodes' turns.
     Rounds {
         Synchronous = "synchronous": "all at once, in cycles",
         Asynchronous = "asynchronous": "each by a clock and at a phase of its own",
-    }
-}
-
-names! {
-    /// Replicated data type.
-    CrdtType {
-        GCounter = "g-counter": "a counter that only grows",
-        PnCounter = "pn-counter": "a counter that goes up and down",
-        OrSet = "or-set": "a set in which an addition wins over a concurrent removal",
-        LwwMap = "lww-map": "a map in which the last write to a key wins",
-    }
-}
-
-names! {
-    /// Content of the messages between replicas.
-    SyncName {
-        State = "state": "all that they know, in every round",
-        Delta = "delta": "what is new, until it is acknowledged",
-        Op = "op": "operations, delivered once each and after their causes",
-    }
-}
-
-names! {
-    /// Graph of the replicas' neighbours.
-    Topology {
-        Ring = "ring": "each replica has two neighbours",
-        Tree = "tree": "a binary tree: there is one way from each to each",
-        Mesh = "mesh": "a ring in which each replica is linked to its `degree` nearest ones",
-        Random = "random": "a ring, and links by chance between any two, until each has `degree` on average",
-        Full = "full": "every replica is linked to every other",
-    }
-}
-
-impl Topology {
-    /// Returns whether the number of neighbours can be chosen.
-    pub const fn has_degree(self) -> bool {
-        matches!(self, Self::Mesh | Self::Random)
-    }
-}
-
-names! {
-    /// Method by which two databases find their differences.
-    DigestName {
-        Whole = "whole": "the whole database is sent",
-        Checksum = "checksum": "checksums first, and all if they disagree",
-        Recent = "recent": "what was written in the last `window` rounds first, then checksums, and then all",
-        PeelBack = "peel-back": "the latest first, until checksums agree",
-    }
-}
-
-names! {
-    /// Trace that a deleted item leaves.
-    DeletionName {
-        None = "none": "nothing: an old copy can bring the item back",
-        Certificates = "certificates": "a death certificate, for `retention` rounds",
-        Dormant = "dormant": "a death certificate, which `sites` keep for `dormant` rounds more",
     }
 }
 
@@ -348,7 +232,7 @@ pub(crate) const TRANSPORTS: &[Choice] = &{
 };
 
 /// Returns the transport of this name; `tcp` counts as [`TransportName::Uring`].
-pub(super) fn transport_named(name: &str) -> Option<TransportName> {
+pub(crate) fn transport_named(name: &str) -> Option<TransportName> {
     if name == TCP.name { Some(TransportName::Uring) } else { TransportName::named(name) }
 }
 

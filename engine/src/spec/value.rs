@@ -232,13 +232,13 @@ pub(crate) trait FromValue: Sized {
 macro_rules! from_value {
     ($($type:ty: $pattern:pat => $field:expr;)+) => {$(
         impl $crate::spec::value::FromValue for $type {
-            fn from_value(value: &Value) -> Option<Self> {
+            fn from_value(value: &$crate::spec::Value) -> Option<Self> {
                 if let $pattern = value { Some($field) } else { None }
             }
         }
     )+};
 }
-pub(super) use from_value;
+pub(crate) use from_value;
 
 from_value! {
     bool: Value::Switch(on) => *on;

@@ -9,10 +9,24 @@ use quorumbench_protocols::paxos::Paxos;
 use quorumbench_protocols::raft::Raft;
 use quorumbench_protocols::zab::Zab;
 
+use crate::bundled::configs;
 use crate::registry::{Card, Family};
 
-pub(super) static FAMILY: Family =
-    Family { protocols: &[&RAFT, &MULTIPAXOS, &ZAB, &PAXOS, &ECHO, &STAR], ..Family::EMPTY };
+pub(super) static FAMILY: Family = Family {
+    protocols: &[&RAFT, &MULTIPAXOS, &ZAB, &PAXOS, &ECHO, &STAR],
+    configs: configs! {
+        "quickstart" "peak" "compare-protocols" "batch-sweep" "window-sweep" "payload-sweep" "cluster-size" "groups"
+        "head-of-line" "reads" "follower-reads" "forwarding" "transports" "placement" "durability" "failover"
+        "slow-follower" "split-brain" "minority" "client-timeout" "lost-majority" "partial-partition" "lose-a-zone"
+        "rolling-restart" "members" "smoke" "virtual-disk" "wan-three-regions" "wan-five-regions" "wan" "shaped-links"
+        "uneven-links" "lossy-link" "paxos-duel"
+    },
+    ..Family::EMPTY
+};
+
+/// Configs that show the commands for regressions and searches. They are listed after those of transactions.
+pub(super) static TOOLS: Family =
+    Family { configs: configs!("regression" "instructions" "tune-raft"), ..Family::EMPTY };
 
 pub(crate) static RAFT: Card =
     Card::checked::<Raft>("raft", "consensus: Raft, a leader replicates each batch to a majority");

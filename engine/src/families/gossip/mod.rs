@@ -1,13 +1,39 @@
 //! Gossip: an update spreads from node to node.
 
+mod conflicts;
+pub mod epidemic;
 mod figures;
+pub(crate) mod hosts;
+mod keys;
+pub mod population;
+pub(crate) mod results;
+mod run;
+pub(crate) mod settings;
 mod troubles;
 
-use crate::registry::{Card, Family, Role};
+use crate::bundled::configs;
+use crate::registry::{Card, Family, Role, Trials};
 use crate::spec::ExperimentKind;
 
-pub(super) static FAMILY: Family =
-    Family { protocols: &[&GOSSIP], results: &[&figures::EPIDEMICS], troubles: troubles::TROUBLES, ..Family::EMPTY };
+pub(super) static FAMILY: Family = Family {
+    protocols: &[&GOSSIP],
+    results: &[&figures::EPIDEMICS],
+    troubles: troubles::TROUBLES,
+    keys: keys::ROWS,
+    conflict: conflicts::conflict,
+    runner: |point| point.cluster.protocol.is_gossip().then_some(&run::Epidemics),
+    trials: Some(Trials {
+        count: &keys::TRIALS,
+        estimate: |point| point.gossip.takes(point),
+        faults: "nodes that gossip are no replicas that could fail",
+        has_virtual_links: false,
+    }),
+    configs: configs! {
+        "tune-gossip" "gossip-demers" "gossip-fanout" "gossip-real" "gossip-far" "gossip-scale" "gossip-loss-churn"
+        "gossip-latency" "gossip-broadcast-trees" "gossip-newcomers"
+    },
+    ..Family::EMPTY
+};
 
 pub(crate) static GOSSIP: Card = Card::new(
     "gossip",

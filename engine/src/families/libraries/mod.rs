@@ -1,8 +1,10 @@
 //! Consensus libraries of other projects, each behind a cargo feature. Every build knows their names and keys.
 
+use crate::bundled::configs;
 use crate::registry::{Card, Family, OwnSetting};
 
-pub(super) static FAMILY: Family = Family { protocols: &[&RAFT_RS, &OMNIPAXOS, &OPENRAFT], ..Family::EMPTY };
+pub(super) static FAMILY: Family =
+    Family { protocols: &[&RAFT_RS, &OMNIPAXOS, &OPENRAFT], configs: configs!("libraries"), ..Family::EMPTY };
 
 /// Describes a library: by its adapter, or as missing if its feature is off.
 macro_rules! library {

@@ -1,17 +1,34 @@
 //! Stores and CRDTs: replicas that are updated apart, and agree later.
 
+mod conflicts;
+pub mod crdt;
 mod figures;
+mod keys;
+pub(crate) mod results;
+mod run;
+pub(crate) mod settings;
 mod troubles;
 
 use quorumbench_protocols::deltas::Propagation;
 
-use crate::registry::{Card, Family, Role};
+use crate::bundled::configs;
+use crate::registry::{Card, Family, Role, Trials};
 use crate::spec::ExperimentKind;
 
 pub(super) static FAMILY: Family = Family {
     protocols: &[&CRDT, &DATABASE, &CRDT_STORE, &GOSSIP_STORE],
     results: &[&figures::CONVERGENCES],
     troubles: troubles::TROUBLES,
+    keys: keys::ROWS,
+    conflict: conflicts::conflict,
+    runner: |point| point.cluster.protocol.reconciles().then_some(&run::Reconciliation),
+    trials: Some(Trials {
+        count: &keys::REPLICATION_TRIALS,
+        estimate: conflicts::estimate,
+        faults: "what may go wrong there is in the section [replication]",
+        has_virtual_links: false,
+    }),
+    configs: configs!("gossip-digests" "gossip-deletion" "crdt" "replicas-that-merge"),
     ..Family::EMPTY
 };
 

@@ -6,8 +6,9 @@ use std::time::Instant;
 
 use quorumbench_protocols::mutant::Switch;
 
+use super::properties;
+use crate::sim::Violation;
 use crate::sim::cli::{SimArgs, say};
-use crate::sim::{Violation, swim};
 use crate::text::console::{exit, fail};
 use crate::text::terminal::{line_width, wrap};
 use crate::text::{program, thousands};
@@ -23,7 +24,7 @@ pub(super) fn execute(args: &SimArgs, first: u64, count: u64) -> ExitCode {
     let mut messages = 0;
     let mut false_alarms = 0;
     for seed in (first..first.saturating_add(count)).take_while(has_time) {
-        let outcome = swim::run(seed, Switch::default());
+        let outcome = properties::run(seed, Switch::default());
         if let Some(Violation { property, detail }) = outcome.violation {
             let width = line_width(io::stdout().is_terminal());
             let drawn = wrap(&format!("drawn     {}", outcome.settings.join(" ")), width, &" ".repeat(10));

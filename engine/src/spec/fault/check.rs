@@ -8,10 +8,11 @@ use super::setting::{
     TIMES, TO, Wrong,
 };
 use super::{members, network, nodes, shards};
+use crate::registry;
 use crate::spec::error::{Complaint, SpecError};
 use crate::spec::fault_kinds::{Fault, FaultName, Target};
 use crate::spec::key::{Draft, Key, MAX_POINTS};
-use crate::spec::keys::{self, CRASHES, DURABILITY, DURATION, PLACEMENT, PROTOCOL, SLOW_NODES, SYNC};
+use crate::spec::keys::{self, DURABILITY, DURATION, PLACEMENT, PROTOCOL, SYNC};
 use crate::spec::names::{Durability, Placement, ProtocolName};
 use crate::spec::point::{Point, Run};
 use crate::spec::tables::Given;
@@ -198,18 +199,13 @@ fn at_point(setting: &Setting<'_>, point: &Point, spares: usize) -> Option<Wrong
     if target == Target::Client {
         return shards::of_client(setting, point);
     }
-    if let Some(wrong) = nodes::missing(setting, spares).filter(|_| protocol.orders()) {
+    if let Some(trials) = registry::trials_of(protocol) {
+        return Some((&KIND, Complaint::new(format!("a fault with {PROTOCOL} \"{protocol}\"")).help(trials.faults)));
+    }
+    if let Some(wrong) = nodes::missing(setting, spares) {
         return Some(wrong);
     }
     match target {
-        _ if !protocol.orders() => {
-            let help = match protocol {
-                ProtocolName::Swim => format!("its faults are {CRASHES} and {SLOW_NODES}"),
-                ProtocolName::Gossip => "nodes that gossip are no replicas that could fail".into(),
-                _ => "what may go wrong there is in the section [replication]".into(),
-            };
-            Some((&KIND, Complaint::new(format!("a fault with {PROTOCOL} \"{protocol}\"")).help(help)))
-        }
         Target::Id(id) if setting.first().kind.needs_voter() && (point.voters()..replicas).contains(&(id as usize)) => {
             let complaint = Complaint::new(format!("{TARGET} {id} of \"{kind}\" is an observer"));
             Some((&TARGET, complaint.help(format!("voters are from 0 to {}", point.voters() - 1))))

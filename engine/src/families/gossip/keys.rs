@@ -1,0 +1,142 @@
+//! Keys of `[gossip]`.
+
+use std::time::Duration;
+
+use quorumbench_protocols::gossip::{Acts, Exchange, Interest, Judging, Pulls, Stop, Toss};
+
+use super::settings::{PartnerChoice, Style, View};
+use crate::spec::condition::Allows::{AboveDefault, Name, Names, Numbers};
+use crate::spec::condition::{Condition, when};
+use crate::spec::key::{BATCH_BYTES, HOUR, Key, axis, count, duration, key, size, table};
+use crate::spec::keys::{PROTOCOL, TRANSPORT};
+use crate::spec::names::transport_named;
+use crate::spec::{Applies, Kind, ProtocolName, Rounds};
+
+table! {
+    Key::of_trials;
+    "gossip" {
+        /// the style in which an update spreads
+        STYLE = axis("style", Kind::Choice(Style::CHOICES), "rumor").only(WITH_GOSSIP) => gossip.style;
+        /// the direction of updates in a contact
+        EXCHANGE = axis("exchange", Kind::Choice(Exchange::CHOICES), "push").only(WITH_CONTACTS) => gossip.exchange;
+        /// the events that make a node lose interest
+        INTEREST = axis("interest", Kind::Choice(Interest::CHOICES), "feedback")
+            .only(WITH_RUMORS) => gossip.interest;
+        /// the rule by which a node loses interest
+        STOP = axis("stop", Kind::Choice(Stop::CHOICES), "counter").only(WITH_RUMORS) => gossip.stop;
+        /// useless contacts (blind: cycles) until interest is lost, for certain or on average
+        K = axis("k", count(1, 1000), "2").only(WITH_RUMORS) => gossip.k;
+        /// partners that a node chooses in a cycle; fewer than there are others
+        FANOUT = axis("fanout", count(1, 1024), "1").only(WITH_PARTNERS) => gossip.fanout;
+        /// the partners that a node chooses
+        PARTNERS = axis("partners", Kind::Choice(PartnerChoice::CHOICES), "uniform")
+            .only(WITH_PARTNERS) => gossip.partners;
+        /// the exponent a: a partner at distance d is chosen with a probability proportional to d^-a
+        EXPONENT = axis("exponent", Kind::Number { min: 0.0, max: 100.0 }, "2.0")
+            .when(&PARTNERS, Names(|name| PartnerChoice::named(name).is_some_and(PartnerChoice::is_spatial)))
+            .released_as(Applies::Spatial) => gossip.exponent;
+        /// the nodes that a node may talk to
+        VIEW = axis("view", Kind::Choice(View::CHOICES), "full").only(WITH_PARTNERS) => gossip.view;
+        /// nodes in the active view, which a node talks to
+        VIEW_SIZE = axis("view_size", count(1, 64), "5").only(WITH_VIEWS) => gossip.view_size;
+        /// nodes in the passive view, which replace lost active ones
+        PASSIVE_SIZE = axis("passive_size", count(1, 1024), "30").only(WITH_VIEWS) => gossip.passive_size;
+        /// updates of a trial, one after the other, of which the last is measured
+        BROADCASTS = axis("broadcasts", count(1, 1000), "10").only(WITH_GROWN_TREE) => gossip.broadcasts;
+        /// cycles that a node waits for an update that was announced, before it asks for it
+        GRAFT_TIMEOUT = axis("graft_timeout", count(1, 1000), "3").only(WITH_TREE) => gossip.graft_timeout;
+        /// the times at which nodes take their turns
+        ROUNDS = axis("rounds", Kind::Choice(Rounds::CHOICES), "synchronous").only(WITH_CONTACTS) => gossip.rounds;
+        /// mean delay of a message; each takes up to twice as long, at random
+        LATENCY = axis("latency", duration(Duration::ZERO, HOUR), "0s").only(WITH_DELAYS) => gossip.latency;
+        /// updates that spread at once, and share contacts
+        RUMORS = axis("rumors", count(1, 1024), "1").only(WITH_CONTACTS) => gossip.rumors;
+        /// share of the nodes that crash in a cycle
+        CRASH = axis("crash", Kind::Number { min: 0.0, max: 0.9 }, "0.0")
+            .when(&STYLE, Names(|name| name != Style::DirectMail.name()))
+            .released_as(Applies::Lasting) => gossip.crash;
+        /// share of the nodes that join in a cycle, as long as that many are down; they know nothing
+        JOIN = axis("join", Kind::Number { min: 0.0, max: 0.9 }, "0.0").when(&CRASH, AboveDefault)
+            .released_as(Applies::Crash) => gossip.join;
+        /// nodes, of cluster.nodes, that are absent at first and then join, knowing nothing
+        NEWCOMERS = axis("newcomers", count(0, 100_000), "0").only(WITH_CONTACTS) => gossip.newcomers;
+        /// cycles after which the newcomers join
+        NEWCOMERS_AFTER = axis("newcomers_after", count(1, 10_000), "40")
+            .when(&NEWCOMERS, AboveDefault)
+            .released_as(Applies::Newcomers) => gossip.newcomers_after;
+        /// cycles between a node's contacts of push-pull anti-entropy, which back its rumors up; 0 for none
+        ANTI_ENTROPY_EVERY = axis("anti_entropy_every", count(0, 1000), "0")
+            .only(WITH_RUMORS) => gossip.anti_entropy_every;
+        /// true if a node spreads an update as a rumor also when it has it from anti-entropy
+        REDISTRIBUTE = axis("redistribute", Kind::Switch, "false").when(&ANTI_ENTROPY_EVERY, AboveDefault)
+            .released_as(Applies::BackedUp) => gossip.redistribute;
+        /// true if traffic includes the digests of anti-entropy; false for updates alone, as in Demers et al
+        COUNT_DIGESTS = axis("count_digests", Kind::Switch, "false").only(WITH_DIGESTS) => gossip.count_digests;
+        /// contacts that a node accepts in a cycle
+        CONNECTION_LIMIT = axis("connection_limit", Kind::Limit { min: 1, max: 1024 }, "unlimited")
+            .only(WITH_CYCLES) => gossip.connection_limit;
+        /// other partners that a node tries when one does not accept
+        HUNT_LIMIT = axis("hunt_limit", Kind::Limit { min: 0, max: 1024 }, "0")
+            .only(WITH_REFUSALS) => gossip.hunt_limit;
+        /// true if only the smaller counter rises when two nodes meet that both know an update
+        MINIMIZE = axis("minimize", Kind::Switch, "false").only(WITH_COMPARED_COUNTERS) => gossip.minimize;
+        /// the moment at which a contact counts as knowing the update
+        JUDGING = axis("judging", Kind::Choice(Judging::CHOICES), "snapshot").only(WITH_JUDGING) => gossip.judging;
+        /// true if a useful contact sets the counter back to zero
+        RESET = axis("reset", Kind::Switch, "true").only(WITH_COUNTERS) => gossip.reset;
+        /// how a node counts several useless pulls in one cycle
+        PULLS = axis("pulls", Kind::Choice(Pulls::CHOICES), "together").only(WITH_PULLS) => gossip.pulls;
+        /// the moment at which a blind node tosses its coin
+        TOSS = axis("toss", Kind::Choice(Toss::CHOICES), "after").only(WITH_COINS) => gossip.toss;
+        /// the moment from which a node spreads a new update
+        ACTS = axis("acts", Kind::Choice(Acts::CHOICES), "next-cycle").only(WITH_CYCLES) => gossip.acts;
+        /// duration of a cycle
+        INTERVAL = axis("interval", duration(Duration::from_micros(1), HOUR), "1s")
+            .only(WITH_GOSSIP) => gossip.interval;
+        /// epidemics of each point, each with randomness of its own
+        TRIALS = key("trials", count(1, 1_000_000), "100").only(WITH_GOSSIP) => gossip.trials;
+        /// bytes of the update
+        GOSSIP_PAYLOAD = axis("payload", size(0, BATCH_BYTES), "64B").known_as("gossip_payload")
+            .only(WITH_GOSSIP) => gossip.payload;
+        /// share of updates sent that are lost
+        GOSSIP_LOSS = axis("loss", Kind::Number { min: 0.0, max: 0.99 }, "0.0").known_as("gossip_loss")
+            .only(WITH_GOSSIP) => gossip.loss;
+    }
+}
+
+const WITH_GOSSIP: Condition = when(&PROTOCOL, Name(ProtocolName::Gossip.name())).released_as(Applies::Gossip);
+const WITH_COMPUTED_TRIALS: Condition =
+    when(&TRANSPORT, Names(|name| transport_named(name).is_some_and(|each| !each.is_real())));
+const WITH_CONTACTS: Condition =
+    when(&STYLE, Names(|name| Style::named(name).is_some_and(Style::has_contacts))).released_as(Applies::Epidemic);
+const WITH_PARTNERS: Condition =
+    when(&STYLE, Names(|name| Style::named(name).is_some_and(Style::chooses_partners))).released_as(Applies::Partners);
+const WITH_RUMORS: Condition = when(&STYLE, Name(Style::Rumor.name())).released_as(Applies::Rumor);
+const WITH_TREE: Condition = when(&STYLE, Name(Style::Plumtree.name())).released_as(Applies::Tree);
+const WITH_GROWN_TREE: Condition =
+    when(&TRANSPORT, Names(|name| transport_named(name).is_some_and(|each| !each.is_real())))
+        .within(&WITH_TREE)
+        .released_as(Applies::Grown);
+const WITH_CYCLES: Condition = when(&ROUNDS, Name(Rounds::Synchronous.name())).released_as(Applies::Cycles);
+const WITH_DELAYS: Condition =
+    when(&ROUNDS, Name(Rounds::Asynchronous.name())).within(&WITH_COMPUTED_TRIALS).released_as(Applies::Delayed);
+const WITH_VIEWS: Condition =
+    when(&VIEW, Name(View::Partial.name())).or(&STYLE, Name(Style::Plumtree.name())).released_as(Applies::PartialView);
+const WITH_DIGESTS: Condition =
+    when(&STYLE, Name(Style::AntiEntropy.name())).or(&ANTI_ENTROPY_EVERY, AboveDefault).released_as(Applies::Digests);
+const WITH_FEEDBACK: Condition = when(&INTEREST, Name(Interest::Feedback.name()));
+const WITH_PULLS: Condition = when(&EXCHANGE, Names(|name| Exchange::named(name).is_some_and(Exchange::pulls)))
+    .within(&WITH_FEEDBACK)
+    .released_as(Applies::Pulled);
+const WITH_COUNTERS: Condition =
+    when(&STOP, Name(Stop::Counter.name())).within(&WITH_FEEDBACK).released_as(Applies::Counted);
+const WITH_COMPARED_COUNTERS: Condition =
+    when(&EXCHANGE, Name(Exchange::PushPull.name())).within(&WITH_COUNTERS).released_as(Applies::Compared);
+const WITH_BLIND_RUMORS: Condition = when(&INTEREST, Name(Interest::Blind.name()));
+const WITH_COINS: Condition =
+    when(&STOP, Name(Stop::Coin.name())).within(&WITH_BLIND_RUMORS).released_as(Applies::Tossed);
+const WITH_REFUSALS: Condition = when(&CONNECTION_LIMIT, Numbers).within(&WITH_CYCLES).released_as(Applies::Refused);
+const WITH_JUDGING: Condition = when(&INTEREST, Name(Interest::Feedback.name()))
+    .or(&STYLE, Names(|name| Style::named(name).is_some_and(|style| style.has_contacts() && style != Style::Rumor)))
+    .within(&WITH_CYCLES)
+    .released_as(Applies::Judged);

@@ -1,0 +1,160 @@
+//! Settings of gossip.
+
+use std::time::Duration;
+
+use quorumbench_protocols::gossip::{Acts, Exchange, Interest, Judging, Pulls, Stop, Toss};
+use serde::{Deserialize, Serialize};
+
+use crate::spec::Rounds;
+use crate::spec::names::{choices, names};
+
+/// Rules by which an update spreads, described in `docs/gossip.md`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a key of the config")]
+pub struct Gossip {
+    /// Algorithm.
+    pub style: Style,
+    /// Direction in which updates travel in a contact.
+    pub exchange: Exchange,
+    /// Reason for which a node loses interest in a rumor.
+    pub interest: Interest,
+    /// Way in which a node loses interest.
+    pub stop: Stop,
+    /// Number of useless contacts, or cycles, after which a node loses interest; with a coin, it does so with probability
+    /// 1/k after each.
+    pub k: usize,
+    /// Partners that a node contacts in a cycle.
+    pub fanout: usize,
+    /// Choice of partners among the nodes in the view.
+    pub partners: PartnerChoice,
+    /// Exponent a: the probability of a partner at distance d is proportional to d^-a.
+    pub exponent: f64,
+    /// Nodes that a node knows, and may contact.
+    pub view: View,
+    /// Nodes in an active view.
+    pub view_size: usize,
+    /// Nodes in a passive view.
+    pub passive_size: usize,
+    /// Updates in a trial over a tree; the last one is measured.
+    pub broadcasts: usize,
+    /// Cycles after which a node requests an update that was only announced to it.
+    pub graft_timeout: usize,
+    /// Timing of the nodes' turns.
+    pub rounds: Rounds,
+    /// Mean delay of a message, with asynchronous rounds.
+    pub latency: Duration,
+    /// Updates that spread at the same time.
+    pub rumors: usize,
+    /// Share of the nodes that crash in a cycle.
+    pub crash: f64,
+    /// Share of the nodes that join in a cycle.
+    pub join: f64,
+    /// Nodes that are absent at first.
+    #[serde(default)]
+    pub newcomers: usize,
+    /// Cycles after which they join.
+    #[serde(default)]
+    pub newcomers_after: usize,
+    /// Cycles between a node's contacts of anti-entropy beside its rumors; 0 for none.
+    #[serde(default)]
+    pub anti_entropy_every: usize,
+    /// An update from such a contact becomes a rumor again.
+    #[serde(default)]
+    pub redistribute: bool,
+    /// Traffic includes digests.
+    #[serde(default)]
+    pub count_digests: bool,
+    /// Contacts that a node accepts in a cycle; `None` for unlimited.
+    pub connection_limit: Option<usize>,
+    /// Further partners that a node tries after a refusal; `None` for unlimited.
+    pub hunt_limit: Option<usize>,
+    /// If two nodes that both know a rumor meet, only the smaller counter rises.
+    pub minimize: bool,
+    /// Time at which a node decides whether its partner already knew the update.
+    pub judging: Judging,
+    /// A useful contact resets the counter to zero.
+    pub reset: bool,
+    /// Counting of several nodes that pull from one node in the same cycle and already knew the update.
+    pub pulls: Pulls,
+    /// Time at which a blind node tosses its coin.
+    pub toss: Toss,
+    /// Time at which a node begins to spread an update that it received.
+    pub acts: Acts,
+    /// Length of a cycle.
+    pub interval: Duration,
+    /// Epidemics simulated for each point.
+    pub trials: usize,
+    /// Size of the update in bytes.
+    pub payload: usize,
+    /// Share of sent updates that are lost.
+    pub loss: f64,
+}
+
+impl Gossip {
+    /// Returns whether nodes run anti-entropy, alone or beside rumors.
+    pub fn has_digests(&self) -> bool {
+        self.style == Style::AntiEntropy || self.anti_entropy_every > 0
+    }
+
+    /// Returns whether nodes know only some of the others.
+    pub fn is_partial(&self) -> bool {
+        self.view == View::Partial || self.style == Style::Plumtree
+    }
+}
+
+names! {
+    /// Algorithm by which an update spreads.
+    Style {
+        DirectMail = "direct-mail": "the origin posts to everyone, once",
+        AntiEntropy = "anti-entropy": "each node resolves differences with partners every round, for ever",
+        Rumor = "rumor": "each node that hears it spreads it, until it loses interest",
+        MedianCounter = "median-counter": "each node calls another, and both send, until counters say that it is old",
+        Plumtree = "plumtree": "a tree in an overlay carries it, and the other links announce it",
+    }
+}
+
+impl Style {
+    /// Returns whether each node chooses partners in each of its cycles.
+    pub const fn chooses_partners(self) -> bool {
+        matches!(self, Self::AntiEntropy | Self::Rumor | Self::MedianCounter)
+    }
+
+    /// Returns whether the rules of a contact can be chosen (Demers et al. 1987).
+    pub const fn has_contacts(self) -> bool {
+        matches!(self, Self::AntiEntropy | Self::Rumor)
+    }
+}
+
+names! {
+    /// Choice of a partner among the nodes in the view.
+    PartnerChoice {
+        Uniform = "uniform": "any, with the same probability",
+        NotSender = "not-sender": "any but the one that it has the update from",
+        NotSent = "not-sent": "any that it has not sent the update to, while there are such",
+        NotSenderNorSent = "not-sender-nor-sent": "any that it neither has the update from nor has sent it to",
+        Ring = "ring": "on a ring, with a probability that falls with the distance",
+        Grid = "grid": "on a square grid without an edge, with a probability that falls with the distance",
+    }
+}
+
+impl PartnerChoice {
+    /// Returns whether nodes have positions, and so distances between them.
+    pub const fn is_spatial(self) -> bool {
+        matches!(self, Self::Ring | Self::Grid)
+    }
+
+    /// Returns whether nodes remember where an update came from or went to.
+    pub const fn remembers(self) -> bool {
+        matches!(self, Self::NotSender | Self::NotSent | Self::NotSenderNorSent)
+    }
+}
+
+names! {
+    /// Nodes that a node knows, and may contact.
+    View {
+        Full = "full": "everyone",
+        Partial = "partial": "a few, its active view, that HyParView keeps",
+    }
+}
+
+choices!(Acts, Exchange, Interest, Judging, Pulls, Stop, Toss);

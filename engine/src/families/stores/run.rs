@@ -1,0 +1,43 @@
+//! CRDTs and databases: trials in which replicas reconcile. Computed trials use all cores.
+
+use serde_json::Value as Json;
+
+use super::crdt::converge;
+use crate::cluster::DriveError;
+use crate::host::cores;
+use crate::results::{CONVERGENCE_SCHEMA, ConvergenceResult};
+use crate::run::finished::{Finished, RunError};
+use crate::run::job::{Job, PointRun};
+use crate::run::references::References;
+use crate::run::runner::Runner;
+use crate::spec::Point;
+
+pub(super) struct Reconciliation;
+
+impl Runner for Reconciliation {
+    fn run(&self, mut job: Job<'_>) -> Result<(), RunError> {
+        let result = measure(&mut job).map_err(|source| RunError::of_point(job.label, source))?;
+        job.dir.append_convergence(&result)?;
+        job.observer.converged(&result);
+        job.finished.convergences.push(result);
+        Ok(())
+    }
+
+    fn restore(&self, _: &Point, line: Json, finished: &mut Finished, _: &mut References) -> serde_json::Result<()> {
+        serde_json::from_value(line).map(|result| finished.convergences.push(result))
+    }
+}
+
+fn measure(job: &mut Job<'_>) -> Result<ConvergenceResult, DriveError> {
+    let Job { point, point_run: PointRun { seed, repetition, .. }, interrupted, .. } = *job;
+    let progress = &mut |finished| job.observer.trials(finished, point.replication.trials);
+    Ok(ConvergenceResult {
+        schema: CONVERGENCE_SCHEMA.into(),
+        name: job.experiment.spec.name().into(),
+        repetition,
+        world: "virtual".into(),
+        seed,
+        axes: point.axes(),
+        convergence: converge(point, seed, cores(), interrupted, progress).ok_or(DriveError::Interrupted)?,
+    })
+}

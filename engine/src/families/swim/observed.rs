@@ -1,0 +1,93 @@
+//! Observations of one trial, from which its figures and its checks follow.
+
+use std::collections::BTreeMap;
+
+use quorumbench_protocols::{Nanos, NodeId};
+
+use crate::trials::links::Passed;
+
+/// Observations of some hosts, or of all.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Observed {
+    pub(super) crash_at: Nanos,
+    /// Time at which a node crashed, or left because it heard of its own death.
+    pub(super) stopped: BTreeMap<NodeId, Nanos>,
+    /// Time at which a member was first declared dead.
+    pub(super) declared: BTreeMap<NodeId, Nanos>,
+    pub(super) failed_probes: Vec<FailedProbe>,
+    /// Nodes that run at the end.
+    pub(super) survivors: Vec<Survivor>,
+    /// A node that held a crashed member to be dead and later not, and that member.
+    pub(super) revival: Option<(NodeId, NodeId)>,
+    /// Periods that nodes have begun.
+    pub(super) periods: u64,
+    pub(super) messages: u64,
+    pub(super) bytes: u64,
+    /// Frames that their recipients refused.
+    pub(super) malformed: u64,
+    /// Frames between nodes of the same host.
+    pub(super) handed_over: u64,
+    pub(super) passed: Passed,
+    pub(super) timeouts: u64,
+    /// Timeouts that were handled more than half a period late.
+    pub(super) late_timeouts: u64,
+}
+
+/// A period that ended without an ack.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct FailedProbe {
+    pub(super) target: NodeId,
+    /// The end of the period by the schedule, and by the clock.
+    pub(super) due: Nanos,
+    pub(super) at: Nanos,
+}
+
+/// A node that runs at the end of a trial.
+#[derive(Clone, Debug)]
+pub(super) struct Survivor {
+    pub(super) id: NodeId,
+    /// Time since which it holds each crashed node to be dead, by id; [`Nanos::NEVER`] if it does not.
+    pub(super) knows_since: Vec<Nanos>,
+    pub(super) messages_per_period: f64,
+}
+
+impl Observed {
+    /// Combines the observations of two hosts.
+    pub(super) fn plus(&self, other: &Self) -> Self {
+        let mut sum = self.clone();
+        sum.stopped.extend(&other.stopped);
+        other.declared.iter().for_each(|(&member, &at)| sum.declare(member, at));
+        sum.failed_probes.extend(&other.failed_probes);
+        sum.survivors.extend_from_slice(&other.survivors);
+        sum.revival = sum.revival.or(other.revival);
+        sum.periods += other.periods;
+        sum.messages += other.messages;
+        sum.bytes += other.bytes;
+        sum.malformed += other.malformed;
+        sum.handed_over += other.handed_over;
+        sum.passed = sum.passed.plus(other.passed);
+        sum.timeouts += other.timeouts;
+        sum.late_timeouts += other.late_timeouts;
+        sum
+    }
+
+    /// Records that some node holds `member` to be dead.
+    pub(super) fn declare(&mut self, member: NodeId, at: Nanos) {
+        let first = self.declared.entry(member).or_insert(at);
+        *first = at.min(*first);
+    }
+
+    /// Returns the members that were declared dead while they were running.
+    pub(super) fn false_deaths(&self) -> impl Iterator<Item = NodeId> {
+        self.declared.iter().filter(|&(&member, &at)| self.ran_until(member, at)).map(|(&member, _)| member)
+    }
+
+    /// Counts the probes that failed although their target was running.
+    pub(super) fn false_alarms(&self) -> usize {
+        self.failed_probes.iter().filter(|probe| self.ran_until(probe.target, probe.due)).count()
+    }
+
+    pub(super) fn ran_until(&self, member: NodeId, at: Nanos) -> bool {
+        self.stopped.get(&member).is_none_or(|&stopped| at <= stopped)
+    }
+}

@@ -1,0 +1,68 @@
+//! Failure detection: trials in which members crash. Computed trials use all cores.
+
+use serde_json::Value as Json;
+
+use super::hosts;
+use super::virtual_time::in_virtual_time;
+use crate::cluster::DriveError;
+use crate::host::cores;
+use crate::results::warnings::{Warning, of_epidemic};
+use crate::results::{DETECTION_SCHEMA, Detection, DetectionResult};
+use crate::run::finished::{Finished, RunError};
+use crate::run::job::{Job, PointRun};
+use crate::run::references::References;
+use crate::run::runner::Runner;
+use crate::spec::Point;
+
+pub(super) struct FailureDetection;
+
+impl Runner for FailureDetection {
+    fn run(&self, mut job: Job<'_>) -> Result<(), RunError> {
+        let result = measure(&mut job).map_err(|source| RunError::of_point(job.label, source))?;
+        job.dir.append_detection(&result)?;
+        job.observer.detected(&result);
+        job.finished.detections.push(result);
+        Ok(())
+    }
+
+    fn restore(&self, _: &Point, line: Json, finished: &mut Finished, _: &mut References) -> serde_json::Result<()> {
+        serde_json::from_value(line).map(|result| finished.detections.push(result))
+    }
+}
+
+fn measure(job: &mut Job<'_>) -> Result<DetectionResult, DriveError> {
+    let Job { point, point_run: PointRun { seed, repetition, .. }, interrupted, .. } = *job;
+    let progress = &mut |finished| job.observer.trials(finished, point.swim.trials);
+    let (tally, real) = if point.is_virtual() {
+        (in_virtual_time(point, seed, cores(), interrupted, progress).ok_or(DriveError::Interrupted)?, None)
+    } else {
+        hosts::detect(point, seed, interrupted, progress).map(|(tally, real)| (tally, Some(real)))?
+    };
+    let detection = tally.detection();
+    let mut warnings = of_epidemic(real.as_ref());
+    if real.is_none() && tally.dropped_frames > 0 {
+        warnings.push(Warning::DroppedFrames { frames: tally.dropped_frames });
+    }
+    // The warnings are shared with gossip, but SWIM sets the length of a cycle by another key.
+    let warnings = warnings.iter().map(|warning| warning.to_string().replace("gossip.interval", "swim.period"));
+    Ok(DetectionResult {
+        schema: DETECTION_SCHEMA.into(),
+        name: job.experiment.spec.name().into(),
+        repetition,
+        world: if real.is_some() { "real" } else { "virtual" }.into(),
+        seed,
+        axes: point.axes(),
+        warnings: warnings.chain(unfinished(&detection)).collect(),
+        detection,
+        real,
+    })
+}
+
+fn unfinished(&Detection { unfinished, crashes, .. }: &Detection) -> Option<String> {
+    (unfinished > 0).then(|| {
+        format!(
+            "unfinished: {unfinished} of {crashes} crashes are missing from the time until all know: their trial ended \
+             first (see swim.periods_after), or no member remained"
+        )
+    })
+}
