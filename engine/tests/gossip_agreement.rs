@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
 use quorumbench::gossip::epidemic::VirtualTime;
-use quorumbench::gossip::population::{Population, Trial};
+use quorumbench::gossip::population::{Population, EpidemicTrial};
 use quorumbench::spec::{Gossip, PartnerChoice, Spec};
 use quorumbench_protocols::Prng;
 
@@ -137,7 +137,7 @@ fn variants() -> Vec<Gossip> {
 }
 
 /// A figure to compare, for the trials that have it.
-type Figure = (&'static str, fn(&Trial) -> Option<f64>);
+type Figure = (&'static str, fn(&EpidemicTrial) -> Option<f64>);
 
 const FIGURES: [Figure; 5] = [
     ("control", |trial| Some(trial.control as f64 / NODES as f64)),
@@ -145,7 +145,7 @@ const FIGURES: [Figure; 5] = [
         Some(1.0 - over(trial, |each| each.reached() + each.down) as f64 / updates(trial) / NODES as f64)
     }),
     ("traffic", |trial| Some(over(trial, |each| each.sent) as f64 / updates(trial) / NODES as f64)),
-    ("rounds_last", |trial| Some(over(trial, Trial::last) as f64 / updates(trial) / trial.parts as f64)),
+    ("rounds_last", |trial| Some(over(trial, EpidemicTrial::last) as f64 / updates(trial) / trial.parts as f64)),
     ("rounds_mean", |trial| {
         let arrived = over(trial, |each| each.arrivals.iter().sum());
         let parts = over(trial, |each| (1..).zip(&each.arrivals).map(|(part, arrived)| part * arrived).sum());
@@ -154,11 +154,11 @@ const FIGURES: [Figure; 5] = [
 ];
 
 /// Sums a value over all updates of a trial.
-fn over(trial: &Trial, of: impl Fn(&Trial) -> u64) -> u64 {
+fn over(trial: &EpidemicTrial, of: impl Fn(&EpidemicTrial) -> u64) -> u64 {
     std::iter::once(trial).chain(&trial.others).map(of).sum()
 }
 
-fn updates(trial: &Trial) -> f64 {
+fn updates(trial: &EpidemicTrial) -> f64 {
     1.0 + trial.others.len() as f64
 }
 
@@ -167,12 +167,12 @@ fn nodes(gossip: &Gossip) -> usize {
     if gossip.partners == PartnerChoice::Grid { NODES.isqrt().pow(2) } else { NODES }
 }
 
-fn over_a_population(gossip: &Gossip, trials: u64) -> Vec<Trial> {
+fn over_a_population(gossip: &Gossip, trials: u64) -> Vec<EpidemicTrial> {
     let mut population = Population::new(nodes(gossip), gossip);
     (0..trials).map(|seed| population.trial(Prng::new(seed), &|| true).expect("nobody stops it")).collect()
 }
 
-fn among_machines(gossip: &Gossip, trials: u64) -> Vec<Trial> {
+fn among_machines(gossip: &Gossip, trials: u64) -> Vec<EpidemicTrial> {
     let mut world = VirtualTime::new(nodes(gossip), gossip);
     let seeds = Prng::new(u64::MAX);
     (0..trials).map(|seed| world.trial(seeds.fork(seed), &|| true).expect("nobody stops it")).collect()
@@ -191,9 +191,9 @@ fn apart(one: &[f64], other: &[f64]) -> Option<f64> {
 }
 
 /// Returns the figure with the largest difference, and that difference.
-fn difference(population: &[Trial], machines: &[Trial]) -> (&'static str, f64) {
+fn difference(population: &[EpidemicTrial], machines: &[EpidemicTrial]) -> (&'static str, f64) {
     let apart_in = |(name, of): Figure| {
-        let values = |trials: &[Trial]| trials.iter().filter_map(of).collect::<Vec<_>>();
+        let values = |trials: &[EpidemicTrial]| trials.iter().filter_map(of).collect::<Vec<_>>();
         (name, apart(&values(population), &values(machines)).unwrap_or(0.0))
     };
     FIGURES.map(apart_in).into_iter().max_by(|one, other| one.1.total_cmp(&other.1)).expect("figures")
@@ -298,7 +298,7 @@ fn two_nodes_do_the_same_in_every_cycle() {
         judging = ['snapshot', 'arrival'], connection_limit = ['unlimited', 1]";
     let feedback = "exchange = ['push', 'pull'], k = [1, 2, 3], judging = 'arrival', reset = [true, false]";
     for gossip in [rules(rumors), rules(others), rules(feedback)].concat() {
-        let counted = |trial: &Trial| (trial.last(), trial.reached(), trial.sent);
+        let counted = |trial: &EpidemicTrial| (trial.last(), trial.reached(), trial.sent);
         let population = Population::new(2, &gossip).trial(Prng::new(1), &|| true).expect("nobody stops it");
         for seed in 0..5 {
             let machines = VirtualTime::new(2, &gossip).trial(Prng::new(seed), &|| true).expect("nobody stops it");
@@ -312,7 +312,7 @@ fn machines_are_limited_and_hunt() {
     let a_cycle = |more: &str| {
         let gossip = rule(&format!("style = 'anti-entropy', exchange = 'push-pull', connection_limit = 1{more}"));
         let trials = among_machines(&gossip, 60);
-        let cycles: u64 = trials.iter().map(Trial::last).sum();
+        let cycles: u64 = trials.iter().map(EpidemicTrial::last).sum();
         trials.iter().map(|trial| trial.contacts).sum::<u64>() as f64 / cycles as f64 / NODES as f64
     };
     // All n nodes choose at once, so a node is chosen by nobody with probability 1/e.

@@ -79,16 +79,16 @@ pub struct PointResult {
     #[serde(default)]
     pub client_core_wait: Option<f64>,
     /// The cost of a command.
-    pub cost: Cost,
+    pub cost: CommandCost,
     /// The cost of polling before a sleep, which `cost` and `client_core_wait` leave out.
     #[serde(default)]
     pub polling: Polling,
     /// Statistics of the logs; null without logs on a disk.
     #[serde(default)]
-    pub storage: Option<Storage>,
+    pub storage: Option<StorageStats>,
     /// Statistics of the emulated links; null without emulation.
     #[serde(default)]
-    pub link: Option<Link>,
+    pub link: Option<LinkStats>,
     /// Memory of the processes.
     #[serde(default)]
     pub memory: Memory,
@@ -137,7 +137,8 @@ pub struct Polling {
 /// answered in the window, unless its name says otherwise; without an answered command it is not a number, and null in
 /// JSON.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct Cost {
+#[schemars(rename = "Cost")]
+pub struct CommandCost {
     /// CPU time of the whole run: of its process, or of all of them.
     #[serde(deserialize_with = "percentiles::number_or_nan")]
     #[schemars(with = "Option<f64>")]
@@ -180,7 +181,8 @@ pub struct Cost {
 
 /// Statistics of the replicas' logs on a disk, and of the disk alone.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct Storage {
+#[schemars(rename = "Storage")]
+pub struct StorageStats {
     /// The file system of the logs.
     pub file_system: String,
     /// Syncs a second in the window, of all logs together; 0 where nothing is synced.
@@ -208,7 +210,8 @@ pub struct Storage {
 
 /// Statistics of emulated links, beside the settings.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct Link {
+#[schemars(rename = "Link")]
+pub struct LinkStats {
     /// The shortest configured one-way delay between two nodes that is above zero; zero if there is none.
     pub shortest_ns: u64,
     /// Delay beyond the due time of each frame that was held, from the start to the end of the point; or of each

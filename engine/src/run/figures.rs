@@ -8,8 +8,8 @@ use crate::host::disk::Disk;
 use crate::measure::{Effect, Recording, Staleness};
 use crate::results::warnings::Warning;
 use crate::results::{
-    Cost, EventLine, FaultLine, Histograms, Leaders, Link, POINT_SCHEMA, Packets, Percentiles, PointResult, Polling,
-    Storage, TransactionResult, encode_histogram,
+    CommandCost, EventLine, FaultLine, Histograms, Leaders, LinkStats, POINT_SCHEMA, Packets, Percentiles, PointResult,
+    Polling, StorageStats, TransactionResult, encode_histogram,
 };
 use crate::spec::{Emulation, FaultKind, Mover, Point};
 
@@ -166,14 +166,14 @@ fn polling(outcome: &Outcome) -> Polling {
     }
 }
 
-fn cost(outcome: &Outcome) -> Cost {
+fn cost(outcome: &Outcome) -> CommandCost {
     let completed = outcome.recording.tally.completed;
     let per_command = |sum: u64| if completed > 0 { sum as f64 / completed as f64 } else { f64::NAN };
     let both = |of: fn(&Usage) -> u64| per_command(of(&outcome.replicas) + of(&outcome.clients));
     let polling_cpu_ns = outcome.replicas.counters.polling_cpu_ns + outcome.clients.counters.polling_cpu_ns;
     let slots = outcome.busiest.slots;
     let per_slot = |sum: u64| (slots > 0).then(|| sum as f64 / slots as f64);
-    Cost {
+    CommandCost {
         cpu_ns_per_command: per_command(outcome.process_cpu_ns.saturating_sub(polling_cpu_ns)),
         replica_cpu_ns_per_command: per_command(outcome.replicas.cpu_ns),
         client_cpu_ns_per_command: per_command(outcome.clients.cpu_ns),
@@ -187,7 +187,7 @@ fn cost(outcome: &Outcome) -> Cost {
     }
 }
 
-fn link(point: &Point, outcome: &Outcome) -> Link {
+fn link(point: &Point, outcome: &Outcome) -> LinkStats {
     let packets = |report: &PacketsReport| {
         let (all, effort) = (report.together(), report.effort);
         Packets {
@@ -202,7 +202,7 @@ fn link(point: &Point, outcome: &Outcome) -> Link {
     };
     // The kernel does not tell how late it sends packets.
     let lateness = (point.network.mover != Mover::Netem).then_some(&outcome.lateness);
-    Link {
+    LinkStats {
         shortest_ns: point.shortest_way().as_nanos() as u64,
         late_ns: lateness.map(Percentiles::from),
         late_histogram: lateness.map(encode_histogram),
@@ -218,11 +218,11 @@ fn loss_asked(point: &Point, report: &PacketsReport) -> f64 {
     report.links.iter().map(asked).sum::<f64>() / report.together().packets.max(1) as f64
 }
 
-pub(super) fn storage(disk: &Disk, outcome: &Outcome) -> Storage {
+pub(super) fn storage(disk: &Disk, outcome: &Outcome) -> StorageStats {
     let counters = outcome.replicas.counters;
     let per_second = |count: u64| count as f64 * 1e9 / outcome.window_ns as f64;
     let syncs_of_one = counters.file_syncs as f64 / outcome.totals.len() as f64;
-    Storage {
+    StorageStats {
         file_system: disk.file_system.clone(),
         syncs_per_s: per_second(counters.file_syncs),
         commands_per_sync: (syncs_of_one > 0.0).then(|| outcome.recording.tally.completed as f64 / syncs_of_one),

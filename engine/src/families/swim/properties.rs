@@ -17,7 +17,7 @@ use crate::spec::Spec;
 
 /// Outcome of a seed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Outcome {
+pub struct SwimOutcome {
     /// Settings that the seed drew, as `key=value`.
     pub settings: Vec<String>,
     /// Messages that nodes sent.
@@ -28,8 +28,11 @@ pub struct Outcome {
     pub violation: Option<Violation>,
 }
 
+#[doc(hidden)]
+pub use SwimOutcome as Outcome;
+
 /// Runs and checks the trial that `seed` draws.
-pub fn run(seed: u64, mutant: Switch) -> Outcome {
+pub fn run(seed: u64, mutant: Switch) -> SwimOutcome {
     let mut prng = Prng::new(seed);
     let is_patient = prng.below(2) == 0;
     let settings = draw(is_patient, &mut prng);
@@ -37,7 +40,7 @@ pub fn run(seed: u64, mutant: Switch) -> Outcome {
     let spec = Spec::parse(config, "sim", &settings).expect("drawn settings are valid");
     let observed = trial(&spec.points()[0], &prng, mutant, &|| true).expect("nothing stops it");
     let violation = violation(&observed, is_patient);
-    Outcome { settings, messages: observed.messages, false_alarms: observed.false_alarms() as u64, violation }
+    SwimOutcome { settings, messages: observed.messages, false_alarms: observed.false_alarms() as u64, violation }
 }
 
 /// Draws the settings of a trial. SWIM's accuracy is a matter of chance, so only a patient group must never err: its

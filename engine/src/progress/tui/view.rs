@@ -173,7 +173,7 @@ mod tests {
             "axes": {"protocol": protocol, "rate": rate}, "offered_per_s": rate, "completed_per_s": rate,
             "commands": 1, "errors": 0, "shed": 0, "late": 0, "resent": 0, "window_ns": 1,
             "response_ns": times, "service_ns": times, "send_lag_ns": times,
-            "cost": crate::results::Cost::default(), "floor": null, "warnings": [], "events": [],
+            "cost": crate::results::CommandCost::default(), "floor": null, "warnings": [], "events": [],
             "core_round_trip_ns": [0.0, 0.0],
             "histograms": {"response": "", "service": "", "send_lag": ""},
         });

@@ -5,7 +5,7 @@ use quorumbench_protocols::gossip::message::Message;
 use quorumbench_protocols::{Head, NodeId, Prng, Slot};
 use rustc_hash::FxHashMap;
 
-use crate::families::gossip::population::{Members, PARTS, Trial, add_each};
+use crate::families::gossip::population::{EpidemicTrial, Members, PARTS, add_each};
 use crate::spec::{Gossip, Rounds};
 
 /// All updates that spread at the same time.
@@ -15,7 +15,7 @@ pub(crate) struct Updates {
     pub(crate) origins: Vec<NodeId>,
     /// Index of each update by its number.
     indices: FxHashMap<Slot, usize>,
-    seen: Vec<Trial>,
+    seen: Vec<EpidemicTrial>,
     /// Nodes that are there from the start; newcomers have the ids after theirs.
     founders: usize,
     /// Digests sent, which all updates share.
@@ -38,7 +38,7 @@ impl Updates {
         };
         let indices = (0..origins.len()).map(|index| (number(index), index)).collect();
         let parts = if rules.rounds == Rounds::Asynchronous { PARTS as u64 } else { 1 };
-        let seen = vec![Trial { parts, ..Trial::default() }; origins.len()];
+        let seen = vec![EpidemicTrial { parts, ..EpidemicTrial::default() }; origins.len()];
         Self { origins, indices, seen, founders, digests: 0, control: 0 }
     }
 
@@ -85,24 +85,24 @@ impl Updates {
     pub(crate) fn begin_again(&mut self, nodes: usize) {
         self.control = 0;
         self.indices = self.indices.drain().map(|(number, index)| (Slot(number.0 + nodes as u64), index)).collect();
-        self.seen.iter_mut().for_each(|seen| *seen = Trial { parts: seen.parts, ..Trial::default() });
+        self.seen.iter_mut().for_each(|seen| *seen = EpidemicTrial { parts: seen.parts, ..EpidemicTrial::default() });
     }
 
     /// Returns whether each update is known by all nodes that are up, or by none while no update is under way.
     pub(crate) fn are_settled(&self, alive: u64, is_under_way: bool) -> bool {
-        self.seen.iter().map(Trial::reached).all(|reached| reached == alive || (reached == 0 && !is_under_way))
+        self.seen.iter().map(EpidemicTrial::reached).all(|reached| reached == alive || (reached == 0 && !is_under_way))
     }
 
     /// Returns the counts of all updates, and the contacts of these nodes.
-    pub(crate) fn trial(&self, nodes: &[Node], members: &Members) -> Trial {
+    pub(crate) fn trial(&self, nodes: &[Node], members: &Members) -> EpidemicTrial {
         let contacts = nodes.iter().map(Node::contacts).sum();
-        let trials = self.seen.iter().map(|seen| Trial { contacts, control: self.control, ..seen.clone() });
-        Trial { digests: self.digests, ..members.finish(trials) }
+        let trials = self.seen.iter().map(|seen| EpidemicTrial { contacts, control: self.control, ..seen.clone() });
+        EpidemicTrial { digests: self.digests, ..members.finish(trials) }
     }
 }
 
 /// Combines the counts of two hosts, which observed different nodes.
-pub(crate) fn together(one: &Trial, other: &Trial) -> Trial {
+pub(crate) fn together(one: &EpidemicTrial, other: &EpidemicTrial) -> EpidemicTrial {
     let (one, other) = if one.arrivals.len() < other.arrivals.len() { (other, one) } else { (one, other) };
     let mut sum = one.clone();
     add_each(&mut sum.arrivals, &other.arrivals);

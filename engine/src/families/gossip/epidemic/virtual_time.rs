@@ -6,7 +6,7 @@ use quorumbench_protocols::gossip::message::Message;
 use quorumbench_protocols::{Frame, Head, Input, Nanos, NodeId, Outbox, Payload, Prng, Transmit};
 
 use super::{Rules, Trips, Updates};
-use crate::families::gossip::population::{Members, Trial};
+use crate::families::gossip::population::{EpidemicTrial, Members};
 use crate::spec::{Gossip, Style};
 use crate::virtual_time::queue::Queue;
 
@@ -65,7 +65,7 @@ impl<'a> VirtualTime<'a> {
 
     /// Runs one epidemic to its end. With Plumtree it runs all broadcasts, and returns the last. Returns `None` if `go_on`,
     /// called now and then, returns false.
-    pub fn trial(&mut self, prng: Prng, go_on: &dyn Fn() -> bool) -> Option<Trial> {
+    pub fn trial(&mut self, prng: Prng, go_on: &dyn Fn() -> bool) -> Option<EpidemicTrial> {
         self.begin(prng, go_on)?;
         let broadcasts = if self.gossip.style == Style::Plumtree { self.gossip.broadcasts } else { 1 };
         let mut events = 0_u64;

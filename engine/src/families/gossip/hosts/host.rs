@@ -14,7 +14,7 @@ use quorumbench_transports::{Counters, Transport};
 use super::progress::{News, Progress};
 use crate::cluster::DriveError;
 use crate::families::gossip::epidemic::{Rules, Updates, refusal};
-use crate::families::gossip::population::{Members, Tally, Trial, TrialProgress};
+use crate::families::gossip::population::{EpidemicTrial, Members, Tally, TrialProgress};
 use crate::measure::histogram;
 use crate::results::{Epidemic, Real, Theory};
 use crate::spec::Point;
@@ -82,7 +82,7 @@ struct Running {
     prng: Prng,
     before: Counters,
     updates: Updates,
-    record: Record<Trial>,
+    record: Record<EpidemicTrial>,
 }
 
 impl Running {

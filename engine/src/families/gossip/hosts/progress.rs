@@ -7,7 +7,7 @@ use quorumbench_protocols::Nanos;
 
 use super::host::Host;
 use crate::families::gossip::epidemic::together;
-use crate::families::gossip::population::Trial;
+use crate::families::gossip::population::EpidemicTrial;
 use crate::spec::{Gossip, Point, TransportName};
 use crate::trials::hosts::{Handler, Hosted, LOOK_NS, Stage, lock};
 
@@ -86,7 +86,7 @@ const PATIENCE_NS: u64 = 2_000_000_000;
 const MAX_HEARTBEAT_GAP_NS: u64 = 4 * LOOK_NS;
 
 impl Hosted for Progress {
-    type Observed = Trial;
+    type Observed = EpidemicTrial;
 
     fn new(point: &Point) -> Self {
         Self {
@@ -114,7 +114,7 @@ impl Hosted for Progress {
         Host::new(id, point, stage, seed)
     }
 
-    fn together(one: &Trial, other: &Trial) -> Trial {
+    fn together(one: &EpidemicTrial, other: &EpidemicTrial) -> EpidemicTrial {
         together(one, other)
     }
 

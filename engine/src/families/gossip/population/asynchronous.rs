@@ -9,7 +9,7 @@
 use quorumbench_protocols::gossip::other;
 
 use super::spread::Spread;
-use super::trial::Trial;
+use super::trial::EpidemicTrial;
 use super::trips::Trips;
 use super::wheel::{TICKS, Wheel};
 use crate::spec::Exchange;
@@ -20,7 +20,7 @@ const JITTER: usize = 16;
 pub(crate) const PARTS: usize = 64;
 
 /// Runs the epidemics of one trial.
-pub(super) fn trial(spread: &mut Spread<'_>, go_on: &dyn Fn() -> bool) -> Option<Trial> {
+pub(super) fn trial(spread: &mut Spread<'_>, go_on: &dyn Fn() -> bool) -> Option<EpidemicTrial> {
     match (spread.updates[0].interests.is_some(), spread.gossip.exchange) {
         (false, Exchange::Push) => rounds::<false, true, false>(spread, go_on),
         (false, Exchange::Pull) => rounds::<false, false, true>(spread, go_on),
@@ -34,9 +34,9 @@ pub(super) fn trial(spread: &mut Spread<'_>, go_on: &dyn Fn() -> bool) -> Option
 fn rounds<const RUMOR: bool, const PUSH: bool, const PULL: bool>(
     spread: &mut Spread<'_>,
     go_on: &dyn Fn() -> bool,
-) -> Option<Trial> {
+) -> Option<EpidemicTrial> {
     let mut trips = (!spread.gossip.latency.is_zero()).then(|| Trips::new(spread));
-    let mut trials = vec![Trial { parts: PARTS as u64, ..Trial::default() }; spread.updates.len()];
+    let mut trials = vec![EpidemicTrial { parts: PARTS as u64, ..EpidemicTrial::default() }; spread.updates.len()];
     let mut turns = Turns::new(spread);
     let is_plain = spread.is_plain();
     let mut rounds = 0;

@@ -7,7 +7,7 @@ use quorumbench_protocols::gossip::{Stages, other};
 use super::history::History;
 use super::partners::Partners;
 use super::spread::ORIGIN;
-use super::trial::Trial;
+use super::trial::EpidemicTrial;
 use crate::spec::Gossip;
 
 /// Nodes among which one update spreads.
@@ -55,13 +55,13 @@ impl<'a> Median<'a> {
     }
 
     /// Runs one epidemic, until no node sends any more. Returns `None` if `go_on` returns false.
-    pub(super) fn trial(&mut self, prng: Prng, go_on: &dyn Fn() -> bool) -> Option<Trial> {
+    pub(super) fn trial(&mut self, prng: Prng, go_on: &dyn Fn() -> bool) -> Option<EpidemicTrial> {
         self.prng = prng;
         self.nodes.fill(Node::default());
         self.nodes[ORIGIN as usize].state = 1;
         self.history.clear();
         self.partners.members.begin(&mut self.prng, go_on)?;
-        let mut trial = Trial::default();
+        let mut trial = EpidemicTrial::default();
         let mut cycles = 0;
         let last = self.partners.members.last_cycle();
         while cycles < last && self.nodes.iter().any(|node| self.stages.sends(node.state)) {
@@ -76,7 +76,7 @@ impl<'a> Median<'a> {
         Some(self.partners.members.finish([trial]))
     }
 
-    fn apply_churn(&mut self, trial: &mut Trial) {
+    fn apply_churn(&mut self, trial: &mut EpidemicTrial) {
         if !self.partners.members.has_churn() {
             return;
         }
@@ -88,7 +88,7 @@ impl<'a> Median<'a> {
     }
 
     /// Runs the turns of all nodes.
-    fn turns(&mut self, trial: &mut Trial) {
+    fn turns(&mut self, trial: &mut EpidemicTrial) {
         const AHEAD: usize = 64;
         let count = self.nodes.len() as u32;
         if self.gossip.fanout > 1 || self.gossip.loss > 0.0 || !self.partners.is_uniform() {
@@ -111,7 +111,7 @@ impl<'a> Median<'a> {
     }
 
     /// Runs a node's turn, in which it contacts its partners.
-    fn turn(&mut self, node: u32, trial: &mut Trial) {
+    fn turn(&mut self, node: u32, trial: &mut EpidemicTrial) {
         if !self.partners.members.is_up(node) {
             return;
         }
@@ -123,7 +123,7 @@ impl<'a> Median<'a> {
         }
     }
 
-    fn meet(&mut self, node: u32, partner: u32, trial: &mut Trial) {
+    fn meet(&mut self, node: u32, partner: u32, trial: &mut EpidemicTrial) {
         trial.contacts += 1;
         if ![node, partner].iter().any(|&each| self.stages.sends(self.nodes[each as usize].state)) {
             return;
@@ -133,7 +133,7 @@ impl<'a> Median<'a> {
     }
 
     /// Sends the stage of one node to another, and the update with it if that stage sends.
-    fn tell(&mut self, from: u32, to: u32, trial: &mut Trial) {
+    fn tell(&mut self, from: u32, to: u32, trial: &mut EpidemicTrial) {
         let state = self.nodes[from as usize].state;
         let hearer = &mut self.nodes[to as usize];
         if self.stages.sends(state) {

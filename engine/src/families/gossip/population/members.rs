@@ -3,7 +3,7 @@
 use quorumbench_protocols::Prng;
 
 use super::bits::{Bits, for_each_of};
-use super::trial::Trial;
+use super::trial::EpidemicTrial;
 use super::views::Views;
 use crate::spec::Gossip;
 
@@ -166,12 +166,12 @@ impl Members {
 
     /// Ends a trial: adds the final membership to the result of each update, and returns the first with the others in
     /// it.
-    pub(crate) fn finish(&self, updates: impl IntoIterator<Item = Trial>) -> Trial {
+    pub(crate) fn finish(&self, updates: impl IntoIterator<Item = EpidemicTrial>) -> EpidemicTrial {
         let down = self.nodes as u64 - self.alive;
         let is_split = self.views.as_ref().map(|views| self.was_split || views.is_split(self.up.as_ref()));
-        let mut updates = updates.into_iter().map(|trial| Trial { down, is_split, ..trial });
+        let mut updates = updates.into_iter().map(|trial| EpidemicTrial { down, is_split, ..trial });
         let first = updates.next().expect("at least one update spreads");
-        Trial { others: updates.collect(), ..first }
+        EpidemicTrial { others: updates.collect(), ..first }
     }
 
     /// Returns the cycle in which an epidemic ends at the latest. With crashes, or with nodes out of reach, it might go on for

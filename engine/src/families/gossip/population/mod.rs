@@ -53,7 +53,9 @@ pub(crate) use asynchronous::PARTS;
 pub(crate) use median::stages;
 pub(crate) use members::Members;
 pub(crate) use places::places;
-pub use trial::Trial;
+pub use trial::EpidemicTrial;
+#[doc(hidden)]
+pub use trial::EpidemicTrial as Trial;
 pub(crate) use trials::{Tally, add_each, epidemic_of};
 pub use trials::{TrialProgress, epidemic};
 
@@ -66,12 +68,12 @@ pub type SoFar = TrialProgress;
 pub struct Population<'a> {
     nodes: usize,
     gossip: &'a Gossip,
-    kind: Kind<'a>,
+    algorithm: Algorithm<'a>,
 }
 
 /// Algorithm that spreads the update.
 #[derive(Clone, Debug)]
-enum Kind<'a> {
+enum Algorithm<'a> {
     Mail,
     Contacts(Spread<'a>),
     Median(Median<'a>),
@@ -81,29 +83,29 @@ enum Kind<'a> {
 impl<'a> Population<'a> {
     /// Creates a population of `nodes` nodes with these rules.
     pub fn new(nodes: usize, gossip: &'a Gossip) -> Self {
-        let kind = match gossip.style {
-            Style::DirectMail => Kind::Mail,
-            Style::AntiEntropy | Style::Rumor => Kind::Contacts(Spread::new(nodes, gossip)),
-            Style::MedianCounter => Kind::Median(Median::new(nodes, gossip)),
-            Style::Plumtree => Kind::Tree(Tree::new(nodes, gossip)),
+        let algorithm = match gossip.style {
+            Style::DirectMail => Algorithm::Mail,
+            Style::AntiEntropy | Style::Rumor => Algorithm::Contacts(Spread::new(nodes, gossip)),
+            Style::MedianCounter => Algorithm::Median(Median::new(nodes, gossip)),
+            Style::Plumtree => Algorithm::Tree(Tree::new(nodes, gossip)),
         };
-        Self { nodes, gossip, kind }
+        Self { nodes, gossip, algorithm }
     }
 
     /// Runs one epidemic from beginning to end. Returns `None` if `go_on`, called in every cycle, returns false.
-    pub fn trial(&mut self, mut prng: Prng, go_on: &dyn Fn() -> bool) -> Option<Trial> {
-        match &mut self.kind {
-            Kind::Mail => go_on().then(|| mail(self.nodes as u64 - 1, self.gossip.loss, &mut prng)),
-            Kind::Contacts(spread) => spread.trial(prng, go_on),
-            Kind::Median(median) => median.trial(prng, go_on),
-            Kind::Tree(tree) => tree.trial(prng, go_on),
+    pub fn trial(&mut self, mut prng: Prng, go_on: &dyn Fn() -> bool) -> Option<EpidemicTrial> {
+        match &mut self.algorithm {
+            Algorithm::Mail => go_on().then(|| mail(self.nodes as u64 - 1, self.gossip.loss, &mut prng)),
+            Algorithm::Contacts(spread) => spread.trial(prng, go_on),
+            Algorithm::Median(median) => median.trial(prng, go_on),
+            Algorithm::Tree(tree) => tree.trial(prng, go_on),
         }
     }
 }
 
 /// Runs direct mail: the origin sends the update to every other node, and each message may be lost (Demers et al. 1987,
 /// section 1.2).
-fn mail(others: u64, loss: f64, prng: &mut Prng) -> Trial {
+fn mail(others: u64, loss: f64, prng: &mut Prng) -> EpidemicTrial {
     let arrived = if loss > 0.0 { (0..others).filter(|_| prng.unit() >= loss).count() as u64 } else { others };
-    Trial { arrivals: vec![arrived], sent: others, contacts: others, ..Trial::default() }
+    EpidemicTrial { arrivals: vec![arrived], sent: others, contacts: others, ..EpidemicTrial::default() }
 }

@@ -1,6 +1,6 @@
 //! Figures of newcomers, apart from those of the nodes that were there from the start.
 
-use super::trial::Trial;
+use super::trial::EpidemicTrial;
 use crate::results::{Newcomers, Spread};
 use crate::spec::Gossip;
 
@@ -15,7 +15,7 @@ pub(super) struct Arrivals {
 
 impl Arrivals {
     /// Returns `None` without newcomers.
-    pub(super) fn of(trial: &Trial, nodes: usize, gossip: &Gossip) -> Option<Self> {
+    pub(super) fn of(trial: &EpidemicTrial, nodes: usize, gossip: &Gossip) -> Option<Self> {
         if gossip.newcomers == 0 {
             return None;
         }
@@ -33,7 +33,7 @@ impl Arrivals {
     }
 }
 
-fn mean_round(trial: &Trial, parts: u64, arrivals: u64) -> Option<f64> {
+fn mean_round(trial: &EpidemicTrial, parts: u64, arrivals: u64) -> Option<f64> {
     (arrivals > 0).then(|| parts as f64 / (arrivals * trial.parts) as f64)
 }
 

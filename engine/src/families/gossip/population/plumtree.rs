@@ -6,7 +6,7 @@ use quorumbench_protocols::gossip::tree_rules::{Missing, Reaction, TreeMessage};
 use super::bits::Bits;
 use super::members::Members;
 use super::spread::ORIGIN;
-use super::trial::Trial;
+use super::trial::EpidemicTrial;
 use super::views::Views;
 use crate::spec::Gossip;
 
@@ -59,7 +59,7 @@ impl<'a> Tree<'a> {
     }
 
     /// Runs all broadcasts over a new overlay, and returns the result of the last; `None` if `go_on` returns false.
-    pub(super) fn trial(&mut self, prng: Prng, go_on: &dyn Fn() -> bool) -> Option<Trial> {
+    pub(super) fn trial(&mut self, prng: Prng, go_on: &dyn Fn() -> bool) -> Option<EpidemicTrial> {
         self.prng = prng;
         self.members.begin(&mut self.prng, go_on)?;
         let mut last = None;
@@ -70,8 +70,8 @@ impl<'a> Tree<'a> {
         last
     }
 
-    fn broadcast(&mut self, go_on: &dyn Fn() -> bool) -> Option<Trial> {
-        let mut trial = Trial::default();
+    fn broadcast(&mut self, go_on: &dyn Fn() -> bool) -> Option<EpidemicTrial> {
+        let mut trial = EpidemicTrial::default();
         self.known.clear();
         self.missing.iter_mut().for_each(Missing::clear);
         self.asked.clear();
@@ -98,7 +98,7 @@ impl<'a> Tree<'a> {
         self.fresh.is_empty() && self.asked.is_empty() && self.prunes.is_empty() && self.waiting.is_empty()
     }
 
-    fn apply_churn(&mut self, trial: &mut Trial) {
+    fn apply_churn(&mut self, trial: &mut EpidemicTrial) {
         if !self.members.has_churn() {
             return;
         }
@@ -121,7 +121,7 @@ impl<'a> Tree<'a> {
 
     /// Returns the messages of a cycle: updates and announcements from the nodes that just got the update to their other
     /// peers, updates that were asked for, prunes, and grafts of expired timers.
-    fn send(&mut self, cycle: u64, trial: &mut Trial) -> Sent {
+    fn send(&mut self, cycle: u64, trial: &mut EpidemicTrial) -> Sent {
         let mut sent = Sent {
             updates: std::mem::take(&mut self.asked),
             prunes: std::mem::take(&mut self.prunes),

@@ -5,7 +5,7 @@ use quorumbench_protocols::gossip::other;
 
 use super::bits::for_each_of;
 use super::partners::Partners;
-use super::trial::Trial;
+use super::trial::EpidemicTrial;
 use super::update::Update;
 use crate::spec::{Acts, Exchange, Gossip, Rounds, Style};
 
@@ -48,7 +48,7 @@ impl<'a> Spread<'a> {
 
     /// Runs the epidemics of all updates, from their common start to the end of the last. Returns `None` if `go_on` returns
     /// false.
-    pub(super) fn trial(&mut self, prng: Prng, go_on: &dyn Fn() -> bool) -> Option<Trial> {
+    pub(super) fn trial(&mut self, prng: Prng, go_on: &dyn Fn() -> bool) -> Option<EpidemicTrial> {
         (self.prng, self.contacts) = (prng, 0);
         self.silent = 0;
         self.possible = 0.0;
@@ -60,7 +60,7 @@ impl<'a> Spread<'a> {
         if self.gossip.rounds == Rounds::Asynchronous {
             return super::asynchronous::trial(self, go_on);
         }
-        let mut trials = vec![Trial::default(); self.updates.len()];
+        let mut trials = vec![EpidemicTrial::default(); self.updates.len()];
         let mut cycles = 0;
         while !self.is_over(cycles, false) {
             if !go_on() {
@@ -81,9 +81,16 @@ impl<'a> Spread<'a> {
     }
 
     /// Returns the result of the first update, with those of the others, and completes them with the figures that all share.
-    pub(super) fn finished(&self, trials: Vec<Trial>) -> Trial {
-        let of = |(trial, update): (Trial, &Update)| Trial { sent: update.sent, contacts: self.contacts, ..trial };
-        Trial { digests: self.digests(), ..self.partners.members.finish(trials.into_iter().zip(&self.updates).map(of)) }
+    pub(super) fn finished(&self, trials: Vec<EpidemicTrial>) -> EpidemicTrial {
+        let of = |(trial, update): (EpidemicTrial, &Update)| EpidemicTrial {
+            sent: update.sent,
+            contacts: self.contacts,
+            ..trial
+        };
+        EpidemicTrial {
+            digests: self.digests(),
+            ..self.partners.members.finish(trials.into_iter().zip(&self.updates).map(of))
+        }
     }
 
     /// Returns the digests sent in the trial.
@@ -98,7 +105,7 @@ impl<'a> Spread<'a> {
     }
 
     /// Runs one cycle, and records the arrivals of each update.
-    fn cycle(&mut self, trials: &mut [Trial]) {
+    fn cycle(&mut self, trials: &mut [EpidemicTrial]) {
         self.apply_churn(trials);
         self.partners.begin_cycle();
         match (self.updates[0].interests.is_some(), self.gossip.exchange) {
@@ -115,7 +122,7 @@ impl<'a> Spread<'a> {
     }
 
     /// Begins a cycle: some nodes crash, and others join, knowing nothing.
-    pub(super) fn apply_churn(&mut self, trials: &mut [Trial]) {
+    pub(super) fn apply_churn(&mut self, trials: &mut [EpidemicTrial]) {
         let members = &mut self.partners.members;
         members.cycle(&mut self.prng);
         let alive = members.alive() as f64;

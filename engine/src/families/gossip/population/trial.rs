@@ -2,7 +2,7 @@
 
 /// Result of one epidemic.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Trial {
+pub struct EpidemicTrial {
     /// Nodes that got the update in each round, or in each of its [`parts`](Self::parts), from the first round on. The
     /// origin, which had it from the start, is not counted.
     pub arrivals: Vec<u64>,
@@ -29,7 +29,7 @@ pub struct Trial {
     pub others: Vec<Self>,
 }
 
-impl Default for Trial {
+impl Default for EpidemicTrial {
     /// Returns the result of an epidemic that has not begun.
     fn default() -> Self {
         Self {
@@ -48,7 +48,7 @@ impl Default for Trial {
     }
 }
 
-impl Trial {
+impl EpidemicTrial {
     /// Returns how many nodes know the update at the end, the origin included.
     pub fn reached(&self) -> u64 {
         1 + self.arrivals.iter().sum::<u64>() - self.departures.iter().sum::<u64>()

@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicBool;
 use quorumbench_protocols::Prng;
 
 use super::newcomers::{self, Arrivals};
-use super::{Population, Trial, theory};
+use super::{EpidemicTrial, Population, theory};
 use crate::results::{Epidemic, Spread};
 use crate::spec::{Gossip, Style};
 use crate::virtual_time::trials;
@@ -40,7 +40,7 @@ pub fn epidemic(
 
 /// Runs the trials in worlds created by `world`, one for each thread. A world runs a trial from its randomness, for as long
 /// as its second argument returns true.
-pub(crate) fn epidemic_of<T: FnMut(Prng, &dyn Fn() -> bool) -> Option<Trial>>(
+pub(crate) fn epidemic_of<T: FnMut(Prng, &dyn Fn() -> bool) -> Option<EpidemicTrial>>(
     nodes: usize,
     gossip: &Gossip,
     seed: u64,
@@ -89,7 +89,7 @@ struct Kept {
 }
 
 impl Kept {
-    fn add(&mut self, nodes: usize, trial: &Trial) {
+    fn add(&mut self, nodes: usize, trial: &EpidemicTrial) {
         self.updates += 1;
         self.alive += nodes as u64 - trial.down;
         self.reached += trial.reached();
@@ -146,7 +146,7 @@ impl<'a> Tally<'a> {
         self.split
     }
 
-    pub(crate) fn add(&mut self, index: usize, trial: &Trial) {
+    pub(crate) fn add(&mut self, index: usize, trial: &EpidemicTrial) {
         for each in std::iter::once(trial).chain(&trial.others) {
             self.kept[index].add(self.nodes, each);
             self.newcomers.extend(Arrivals::of(each, self.nodes, self.gossip));
