@@ -133,7 +133,7 @@ fn files_that_a_crash_has_cut_anywhere_are_mended() {
     // A line with another seed belongs to another run.
     fs::write(run.join("points.jsonl"), text(&run.join("points.jsonl")).replacen("\"seed\":", "\"seed\":1", 1))
         .expect("written");
-    fails(&resume(&desk, &run, &["--quiet"]), 1, &["points.jsonl:1: this is no point of this run"]);
+    fails(&resume(&desk, &run, &["--quiet"]), 1, &["points.jsonl:1: this line matches no point of the run"]);
 }
 
 #[test]

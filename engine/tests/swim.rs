@@ -172,7 +172,7 @@ fn settings_that_cannot_work_are_refused_with_their_cause() {
         ("nodes=100001", "at most 100000"),
         ("nodes=100000 loss=0.3", "more than a GiB"),
         ("nodes=100000 swim.trials=10000", "would take about"),
-        ("transport=population", "a population only gossips"),
+        ("transport=population", "only gossip runs on that transport"),
         ("transport=tcp emulation=packets", "between hosts only"),
     ] {
         let settings: Vec<String> = settings.split(' ').map(str::to_owned).collect();

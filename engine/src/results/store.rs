@@ -70,7 +70,7 @@ pub struct StoreError {
 
 fn remedy(error: &io::Error) -> &'static str {
     match error.kind() {
-        io::ErrorKind::StorageFull => "; what was finished is whole. Free some space, or use --out DIR",
+        io::ErrorKind::StorageFull => "; the finished points are stored. Free some space, or use --out DIR",
         io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => "; choose another place with --out DIR",
         io::ErrorKind::NotFound => "; was the run's folder removed?",
         _ => "",

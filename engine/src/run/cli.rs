@@ -147,8 +147,7 @@ impl RunArgs {
         let _hosts = if connects { self.hosts.connect(&specs, None, self.quiet)? } else { None };
         settle_tcp(&mut specs);
         let interrupted = stop_on_signals()?;
-        end_with_conductor()
-            .map_err(|error| Failure::failed(format!("cannot end with the run that this one is part of: {error}")))?;
+        end_with_conductor().map_err(|error| Failure::failed(format!("cannot watch the parent run: {error}")))?;
         let no_port = |error| Failure::failed(format!("cannot listen for --metrics: {error}; choose another ADDR"));
         let metrics = self.metrics.map(Metrics::serve).transpose().map_err(no_port)?;
         // `--quiet` prints this too, since the system may have chosen the port.
@@ -255,7 +254,7 @@ impl RunArgs {
         }
         self.hosts.check_placement(run.spec()).map_err(Failure::usage)?;
         let _hosts = self.hosts.connect(std::slice::from_ref(run.spec()), Some(run.manifest()), self.quiet)?;
-        let remedy = "begin a new run, or go on all the same with --across-hosts";
+        let remedy = "begin a new run, or continue anyway with --across-hosts";
         check_origin(dir, &run.differences(), run.is_computed() || self.across_hosts, remedy)?;
         let finished = self.with_progress(metrics, interrupted, &|progress| Ok(run.resume(interrupted, progress)?))?;
         show(&finished, run.spec(), self.slo.as_ref(), self.json)
@@ -329,7 +328,7 @@ impl RunArgs {
             line.iter().for_each(|line| note(line));
         };
         let sides = interleave(&plan, &out, interrupted, progress).map_err(|error| Failure {
-            message: format!("{error}\nwhat was finished is in {}", out.display()),
+            message: format!("{error}\nthe finished points are in {}", out.display()),
             code: match error {
                 InterleaveError::Failed { status, .. } if status.code() == Some(exit::USAGE.into()) => exit::USAGE,
                 InterleaveError::NoRun { .. } => exit::USAGE,

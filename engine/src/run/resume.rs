@@ -129,7 +129,7 @@ impl StoppedRun {
             let wrong = |why: String| ReadError::Content { path: path.clone(), line: index + 1, why };
             let Some(point_run) = line["seed"].as_u64().and_then(|seed| missing.remove(&seed)) else {
                 return Err(wrong(
-                    "this is no point of this run, so it cannot go on: was it edited? Begin a new run".into(),
+                    "this line matches no point of the run, which therefore cannot be resumed; begin a new run".into(),
                 ));
             };
             let point = &points[point_run.point];

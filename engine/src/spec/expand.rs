@@ -196,7 +196,7 @@ fn somebody_votes(point: &Point) -> Option<Conflict> {
     let (observers, replicas) = (point.cluster.observers, point.cluster.replicas);
     (observers >= replicas).then(|| Conflict {
         keys: [&OBSERVERS, &REPLICAS],
-        message: format!("{OBSERVERS} {observers} of {REPLICAS} {replicas} leave nobody who votes"),
+        message: format!("{OBSERVERS} {observers} of {REPLICAS} {replicas} leave no voter"),
         help: format!("it can be at most {}", replicas - 1),
     })
 }
@@ -206,7 +206,7 @@ fn groups_have_keys(point: &Point) -> Option<Conflict> {
     let (keys, groups) = (point.load.keys.count(), point.cluster.groups);
     (point.cluster.machine == MachineName::Kv && keys < u64::from(groups)).then(|| Conflict {
         keys: [&GROUPS, &KEYS],
-        message: format!("{GROUPS} {groups} with {KEYS} of {keys}: some groups have none"),
+        message: format!("{GROUPS} {groups} with {KEYS} of {keys}: some groups have no key"),
         help: "there must be as many keys as groups".into(),
     })
 }
@@ -220,8 +220,8 @@ fn time_passes(point: &Point) -> Option<Conflict> {
     (point.is_virtual() && !point.load.arrival.is_open() && round_is_free(point)).then(|| Conflict {
         keys: [&CLIENT_DELAY, &ARRIVAL],
         message: format!(
-            "{ARRIVAL} \"{}\" in virtual time, with {way} and a round that takes no time otherwise: it would go \
-             round for ever at one moment",
+            "{ARRIVAL} \"{}\" in virtual time, with {way} and a round that takes no time otherwise: the clock \
+             would never advance",
             point.load.arrival.name()
         ),
         help: format!("set {longer} or {TURN} to at least \"1us\""),
@@ -297,7 +297,7 @@ fn disks_are_real(point: &Point) -> Option<Conflict> {
     let durability = point.storage.durability;
     (durability != Durability::None && point.is_virtual()).then(|| Conflict {
         keys: [&DURABILITY, &TRANSPORT],
-        message: format!("{DURABILITY} \"{durability}\" in virtual time, which no disk keeps"),
+        message: format!("{DURABILITY} \"{durability}\" in virtual time, which has no real disk"),
         help: format!("{SYNC} gives virtual disks a time"),
     })
 }
@@ -343,7 +343,7 @@ fn packets_connect(point: &Point) -> Option<Conflict> {
     Some(Conflict {
         keys: [&EMULATION, &DELAY],
         message: format!(
-            "{EMULATION} \"{}\" with a round trip of {}, over which no connection is made: {} is the longest",
+            "{EMULATION} \"{}\" with a round trip of {}, too long to connect: {} is the longest",
             Emulation::Packets,
             duration_text(longest),
             duration_text(LONGEST)

@@ -216,7 +216,7 @@ fn nowhere(drafts: &[Draft]) -> Complaint {
         return complaint.help("links of their own are for protocols that order commands");
     };
     let emulation = point.network.emulation;
-    let complaint = Complaint::new(format!("a link with {} \"{emulation}\", where each is as it is", keys::EMULATION));
+    let complaint = Complaint::new(format!("a link with {} \"{emulation}\", which emulates no links", keys::EMULATION));
     let fits = |each: &Emulation| *each == Emulation::Shape || point.cluster.transport.has_sockets();
     let others = [Emulation::Shape, Emulation::Packets].into_iter().filter(fits).map(|each| format!("\"{each}\""));
     complaint.help(format!("set {} to {}", keys::EMULATION, others.collect::<Vec<_>>().join(" or ")))
@@ -230,7 +230,7 @@ fn what_it_does() -> impl Iterator<Item = &'static Key> {
 fn says_something(table: &Table<'_>) -> Option<Wrong> {
     (!what_it_does().any(|key| table.has(key))).then(|| {
         let names: Vec<_> = what_it_does().map(|key| key.name).collect();
-        (&FROM, Complaint::new("a link of which nothing is said").help(format!("it may have {}", names.join(", "))))
+        (&FROM, Complaint::new("a link without any setting").help(format!("it may have {}", names.join(", "))))
     })
 }
 
@@ -280,7 +280,7 @@ fn counts(table: &Table<'_>, later: &[Table<'_>], points: &[&Point]) -> Option<W
         table.has(key) && links.peek().is_some() && links.all(|(point, pair)| is_said_again(key, point, pair))
     };
     what_it_does().find(never).map(|key| {
-        let complaint = Complaint::new(format!("{key} does nothing: a later table says it of all these links"));
+        let complaint = Complaint::new(format!("{key} does nothing: a later table sets it for all these links"));
         (key, complaint.help("leave it out, or put it below that one"))
     })
 }
@@ -349,7 +349,7 @@ pub(super) fn idle(drafts: &[Draft], is_set: impl Fn(&Key) -> bool) -> Option<Co
     let idle = usual.into_iter().find(|(key, change)| is_laid && is_set(key) && !does_something(key, *change));
     idle.map(|(key, _)| Conflict {
         keys: [key, key],
-        message: format!("{key} does nothing: each link has a table of its own that says it"),
+        message: format!("{key} does nothing: [[links]] override it on every link"),
         help: "leave it out".into(),
     })
 }

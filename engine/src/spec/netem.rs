@@ -44,29 +44,34 @@ fn refused(way: &Way, own: Own<'_>) -> Option<Conflict> {
     let Way { jitter, jitter_distribution, loss, loss_burst, reorder, bandwidth, .. } = *way;
     let has_jitter = !jitter.is_zero();
     if has_jitter && jitter_distribution != JitterDistribution::Uniform {
-        let (value, others) = (format!("\"{jitter_distribution}\""), "whose tables for all but \"uniform\" are others");
+        let (value, others) = (format!("\"{jitter_distribution}\""), "which matches only the distribution \"uniform\"");
         let help = format!("set it to \"{}\"", JitterDistribution::Uniform);
         return Some(refusal(own(&JITTER_DISTRIBUTION), &value, others, &help));
     }
     if jitter > MAX_JITTER {
         let help = format!("it can be at most \"{}\"", duration_text(MAX_JITTER));
-        let why = "which draws it evenly only while it is short";
+        let why = "which draws only short jitter uniformly";
         return Some(refusal(own(&JITTER), &duration_text(jitter), why, &help));
     }
     if reorder > 0.0 {
-        let why = "which holds back none, but sends some at once";
+        let why = "which reorders by sending packets early, not by holding them back";
         return Some(refusal(own(&REORDER), &reorder.to_string(), why, "leave it out"));
     }
     if loss > 0.0 && loss / loss_burst < RAREST_LOSS {
         let help = format!("at least {RAREST_LOSS} times {}", own(&LOSS_BURST));
-        return Some(refusal(own(&LOSS), &loss.to_string(), "which has 32 bits for a chance", &help));
+        return Some(refusal(own(&LOSS), &loss.to_string(), "which stores a probability in 32 bits", &help));
     }
     let value = size_text(bandwidth? as u64);
     if has_jitter {
         let value = format!("{value} and {}", own(&JITTER));
-        return Some(refusal(own(&BANDWIDTH), &value, "where jitter holds up the line, too", "leave one of them out"));
+        return Some(refusal(
+            own(&BANDWIDTH),
+            &value,
+            "whose jitter also lowers the bandwidth",
+            "leave one of them out",
+        ));
     }
-    let why = "in which what is lost takes no time of its line, and is not told from what found its queue full";
+    let why = "whose lost packets use no bandwidth, and are counted with those that a full queue drops";
     (loss > 0.0)
         .then(|| refusal(own(&BANDWIDTH), &format!("{value} and {} {loss}", own(&LOSS)), why, "leave one of them out"))
 }
@@ -99,5 +104,5 @@ fn is_whole(time: Duration) -> bool {
 }
 
 fn shorter(key: &'static Key, time: Duration) -> Conflict {
-    refusal(key, &duration_text(time), "to which `tc` tells no time shorter than 1us", "use whole microseconds")
+    refusal(key, &duration_text(time), "which `tc` configures in steps of 1us", "use whole microseconds")
 }

@@ -119,13 +119,13 @@ impl fmt::Display for Regions {
 /// Errors in a list of regions.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum BadRegions {
-    #[error("`{0:.60}` is no `from-to TIME`")]
+    #[error("`{0:.60}` does not have the form `from-to TIME`")]
     Pair(String),
     #[error("`{0:.80}` has several hyphens: put a space between two names that have any, as in `us-east us-west 60ms`")]
     Hyphens(String),
     #[error("`{0}` is no name of letters, digits, `-` and `_`")]
     Name(String),
-    #[error("`{0:.80}` is there twice, or goes nowhere")]
+    #[error("`{0:.80}` is listed twice, or has the same region at both ends")]
     Twice(String),
     #[error("the time of `{0}` is missing")]
     Missing(String),

@@ -19,7 +19,7 @@ pub(crate) fn hosts_exist(point: &Point) -> Option<Conflict> {
             format!("set it to at least 2, or {TRANSPORT} to \"{}\"", TransportName::Sim),
         ),
         _ if hosts > nodes => conflict(
-            format!("{HOSTS} {hosts} for {NODES} {nodes}: some would have none"),
+            format!("{HOSTS} {hosts} for {NODES} {nodes}: some hosts would have no node"),
             format!("it can be at most {nodes}"),
         ),
         _ => None,

@@ -162,7 +162,7 @@ fn invalid_configs_are_refused() {
     let error = |text: &str| Spec::parse(text, "x.toml", &[]).expect_err(text).to_string();
     assert!(error("name = 'x'\n[cluster]\nprotocol = 'crdt'").contains("set `cluster.transport` to \"sim\""));
     let population = error("name = 'x'\n[cluster]\nprotocol = 'database'\ntransport = 'population'");
-    assert!(population.contains("a population only gossips"), "{population}");
+    assert!(population.contains("only gossip runs on that transport"), "{population}");
     refused("crdt", 4, "crdt = { topology = 'mesh', degree = 4 }", "only 3 others");
     refused("crdt", 9, "crdt = { topology = 'mesh', degree = 3 }", "even number up to 8");
     refused("crdt", 5000, "", "at most 2000");

@@ -45,7 +45,9 @@ fn runs_there(point: &Point) -> Option<Conflict> {
     let (protocol, transport) = (point.cluster.protocol, point.cluster.transport);
     (!protocol.is_gossip() && transport == TransportName::Population).then(|| Conflict {
         keys: [&TRANSPORT, &PROTOCOL],
-        message: format!("{TRANSPORT} \"{transport}\" with {PROTOCOL} \"{protocol}\": a population only gossips"),
+        message: format!(
+            "{TRANSPORT} \"{transport}\" with {PROTOCOL} \"{protocol}\": only gossip runs on that transport"
+        ),
         help: format!("set {PROTOCOL} to \"{}\", or use another transport", ProtocolName::Gossip),
     })
 }
@@ -88,7 +90,7 @@ fn hunts_are_uniform(point: &Point) -> Option<Conflict> {
     let is_uniform = gossip.partners == PartnerChoice::Uniform && gossip.view == View::Full;
     (gossip.hunt_limit.is_none() && !is_uniform).then(|| Conflict {
         keys: [&HUNT_LIMIT, key],
-        message: format!("{HUNT_LIMIT} \"unlimited\" with {key} \"{value}\": such a hunt is for any node that accepts"),
+        message: format!("{HUNT_LIMIT} \"unlimited\" with {key} \"{value}\": an unlimited hunt needs uniform partners"),
         help: format!("set {HUNT_LIMIT} to a number"),
     })
 }
@@ -99,7 +101,7 @@ fn senders_push(point: &Point) -> Option<Conflict> {
     let Gossip { style, exchange, partners, .. } = point.gossip;
     (partners.remembers() && style.has_contacts() && !exchange.pushes()).then(|| Conflict {
         keys: [&PARTNERS, &EXCHANGE],
-        message: format!("{PARTNERS} \"{partners}\" with {EXCHANGE} \"{exchange}\": nobody sends to whom it chooses"),
+        message: format!("{PARTNERS} \"{partners}\" with {EXCHANGE} \"{exchange}\": a node that only pulls sends its partners no update"),
         help: format!("set {EXCHANGE} to \"{}\" or \"{}\"", Exchange::Push, Exchange::PushPull),
     })
 }
@@ -125,7 +127,7 @@ fn places_exist(point: &Point) -> Option<Conflict> {
     if partners.is_spatial() && *view == View::Partial {
         return Some(Conflict {
             keys: [&PARTNERS, &VIEW],
-            message: format!("{PARTNERS} \"{partners}\" with {VIEW} \"{view}\": views know no distances"),
+            message: format!("{PARTNERS} \"{partners}\" with {VIEW} \"{view}\": a partial view has no distances"),
             help: format!("set {VIEW} to \"{}\"", View::Full),
         });
     }
@@ -152,7 +154,7 @@ fn views_hold_together(point: &Point) -> Option<Conflict> {
     };
     (gossip.is_partial() && nodes > active + 1).then(|| Conflict {
         keys: [key, &NODES],
-        message: format!("{key} {size} of {NODES} {nodes}: the graph of who may talk to whom would not be connected"),
+        message: format!("{key} {size} of {NODES} {nodes}: the overlay would not be connected"),
         help: format!("it must be at least {least}"),
     })
 }
@@ -193,10 +195,10 @@ fn cycles_hold_trips(point: &Point) -> Option<Conflict> {
     (is_real && interval < SHORTEST).then(|| Conflict {
         keys: [&INTERVAL, &TRANSPORT],
         message: format!(
-            "{INTERVAL} {} over {TRANSPORT} \"{transport}\": no contact fits into that",
+            "{INTERVAL} {} over {TRANSPORT} \"{transport}\": a cycle is too short for a contact",
             duration_text(interval)
         ),
-        help: format!("set it to {} at least, better to many times a round trip", duration_text(SHORTEST)),
+        help: format!("set it to at least {}, and to many round trips", duration_text(SHORTEST)),
     })
 }
 

@@ -25,7 +25,7 @@ pub(super) static FAMILY: Family = Family {
     trials: Some(Trials {
         count: &keys::TRIALS,
         estimate: |point| point.gossip.takes(point),
-        faults: "nodes that gossip are no replicas that could fail",
+        faults: "its faults are `gossip.crash` and `gossip.loss`",
         has_virtual_links: false,
     }),
     configs: configs! {

@@ -73,7 +73,7 @@ fn replicas_fit(point: &Point) -> Option<Conflict> {
     }
     (is_keyed && nodes * elements > MAX_ELEMENTS).then(|| Conflict {
         keys: [&ELEMENTS, &NODES],
-        message: format!("{elements} elements at each of {NODES} {nodes}: they would hardly fit into memory"),
+        message: format!("{elements} elements at each of {NODES} {nodes}: they take too much memory"),
         help: format!("{ELEMENTS} can be about {}", MAX_ELEMENTS / nodes),
     })
 }
@@ -85,7 +85,7 @@ fn neighbours_exist(point: &Point) -> Option<Conflict> {
     } else if crdt.degree >= nodes {
         format!("{DEGREE} {} of {NODES} {nodes}: a replica has only {} others", crdt.degree, nodes - 1)
     } else if !crdt.degree.is_multiple_of(2) {
-        format!("{DEGREE} {}: half of them are to each side, or chosen by a replica itself", crdt.degree)
+        format!("{DEGREE} {}: the number of neighbours must be even", crdt.degree)
     } else {
         return None;
     };
@@ -103,7 +103,7 @@ fn sites_exist(point: &Point) -> Option<Conflict> {
     let (database, nodes) = (&point.database, point.cluster.nodes);
     (database.deletion == DeletionName::Dormant && database.sites > nodes).then(|| Conflict {
         keys: [&SITES, &NODES],
-        message: format!("{SITES} {} of {NODES} {nodes}", database.sites),
+        message: format!("{SITES} {} of {NODES} {nodes}: there are not that many replicas", database.sites),
         help: format!("it can be at most {nodes}"),
     })
 }

@@ -25,7 +25,7 @@ pub(super) static FAMILY: Family = Family {
     trials: Some(Trials {
         count: &keys::REPLICATION_TRIALS,
         estimate: conflicts::estimate,
-        faults: "what may go wrong there is in the section [replication]",
+        faults: "its faults are keys of [replication]",
         has_virtual_links: false,
     }),
     configs: configs!("gossip-digests" "gossip-deletion" "crdt" "replicas-that-merge"),

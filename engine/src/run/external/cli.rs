@@ -111,7 +111,7 @@ impl MeasureArgs {
         let out = stamped_folder(&self.out, &format!("{name}{ending}"), SystemTime::now())?;
         let unanswered = self
             .measure(&name, &out, counter, &interrupted)
-            .map_err(|error| Failure::failed(format!("{error}\nwhat was finished is in {}", out.display())))?;
+            .map_err(|error| Failure::failed(format!("{error}\nthe finished points are in {}", out.display())))?;
         let code = match &self.base {
             Some(_) => gate(SIDES.map(|side| out.join(side)), self.metrics, self.threshold, self.fail_on, self.partial),
             None => print(&text(StoredRun::read(&out)?, &self.metrics)?),
@@ -190,14 +190,14 @@ fn text(mut run: StoredRun, asked: &[Metric]) -> Result<String, BadLine> {
 }
 
 fn counter(text: &str) -> Result<CounterName, String> {
-    CounterName::named(&text.to_lowercase()).ok_or_else(|| "off, auto, hardware or valgrind is wanted".into())
+    CounterName::named(&text.to_lowercase()).ok_or_else(|| "it must be off, auto, hardware or valgrind".into())
 }
 
 /// Accepts names that are valid for experiments and folders.
 fn name(text: &str) -> Result<String, String> {
     let fits = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
     let is_name = (1..=64).contains(&text.len()) && text.chars().all(fits) && !text.starts_with('.');
-    if is_name { Ok(text.to_owned()) } else { Err("up to 64 letters, digits, `-`, `_` and `.` are wanted".into()) }
+    if is_name { Ok(text.to_owned()) } else { Err("it must be up to 64 letters, digits, `-`, `_` and `.`".into()) }
 }
 
 /// Derives a valid experiment name from a program's file name.

@@ -65,7 +65,7 @@ impl Report {
             return Err(format!("errors is {:?}, which is no count of commands", report.errors));
         }
         if !report.response_ns.is_empty() && report.response_histogram.is_some() {
-            return Err("response_ns and response_histogram are two ways to say the same: leave one out".into());
+            return Err("response_ns and response_histogram both give the response times: leave one out".into());
         }
         if let Some(wrong) = report.response_ns.iter().find(|&&ns| !(ns.is_finite() && ns >= 0.0)) {
             return Err(format!("response_ns has {wrong}"));

@@ -138,7 +138,7 @@ fn by_itself(setting: &Setting<'_>) -> Option<Wrong> {
             Some((there, complaint.help("set both, or neither")))
         }
         () if has(&EVERY) && !at_once && !has(&FOR) => {
-            let complaint = Complaint::new(format!("{EVERY} without {FOR}: what is never undone happens once"));
+            let complaint = Complaint::new(format!("{EVERY} without {FOR}: a fault without an end cannot repeat"));
             Some((&EVERY, complaint.help(format!("set {FOR} to less than {EVERY}"))))
         }
         () if has(&EVERY) && every <= lasts => {
@@ -150,7 +150,7 @@ fn by_itself(setting: &Setting<'_>) -> Option<Wrong> {
             let complaint = Complaint::new(format!("{KIND} \"{kind}\" of another than the leader"));
             Some((
                 &TARGET,
-                complaint.help(format!("only a leader has something to hand over: set {TARGET} to \"{LEADER}\"")),
+                complaint.help(format!("only a leader can transfer leadership: set {TARGET} to \"{LEADER}\"")),
             ))
         }
         () => None,
@@ -178,7 +178,7 @@ fn in_window(setting: &Setting<'_>, run: Run) -> Option<Wrong> {
     let end = last + fault.lasts.unwrap_or_default();
     (end > duration).then(|| {
         let complaint = Complaint::new(format!("a fault until {}, past the window's end", duration_text(end)));
-        (&FOR, complaint.help(format!("{DURATION} is {text}; leave {FOR} out for what is not undone")))
+        (&FOR, complaint.help(format!("{DURATION} is {text}; leave {FOR} out for a fault without an end")))
     })
 }
 
@@ -221,7 +221,7 @@ fn at_point(setting: &Setting<'_>, point: &Point, spares: usize) -> Option<Wrong
         }
         _ if kind == FaultName::Transfer && !protocol.hands_over() => {
             let what = of_protocol(&KIND, kind.name());
-            let complaint = Complaint::new(format!("{what}, whose leader goes only when it fails"));
+            let complaint = Complaint::new(format!("{what}, which cannot transfer leadership"));
             let able: Vec<_> =
                 ProtocolName::ALL.iter().filter(|each| each.hands_over()).map(ToString::to_string).collect();
             Some((&KIND, complaint.help(format!("leave it out, or use {}", able.join(" or ")))))

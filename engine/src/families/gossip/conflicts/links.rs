@@ -51,8 +51,8 @@ fn trees_keep_connections(point: &Point) -> Option<Conflict> {
     (style == Style::Plumtree && share > 0.0).then(|| Conflict {
         keys: [key, &STYLE],
         message: format!(
-            "{key} {share} with {STYLE} \"{style}\", whose links are connections: nothing is lost on them, \
-             and all is in order"
+            "{key} {share} with {STYLE} \"{style}\", whose links are connections: they neither lose nor \
+             reorder messages"
         ),
         help: format!("leave it out; {GOSSIP_LOSS} loses updates, and nothing else"),
     })
@@ -66,8 +66,8 @@ fn answers_come_in_time(point: &Point) -> Option<Conflict> {
     (interval < least).then(|| Conflict {
         keys: [&CONNECTION_LIMIT, &INTERVAL],
         message: format!(
-            "{CONNECTION_LIMIT} {limit} with {INTERVAL} {} over links of about {} one way: who asks for a \
-             connection in its turn has no answer before its cycle is over",
+            "{CONNECTION_LIMIT} {limit} with {INTERVAL} {} over links of about {} one way: a request for a \
+             connection is not answered within its cycle",
             duration_text(interval),
             duration_text(trip(point))
         ),

@@ -59,8 +59,8 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
         () if each * nodes as f64 > most => (
             &NODES,
             nodes.to_string(),
-            "all that is under way takes several GiB for each thread",
-            format!("with such trips there can be at most {:.0}", (most / each).floor()),
+            "messages in flight take several GiB for each thread",
+            format!("with this latency there can be at most {:.0}", (most / each).floor()),
         ),
         () if gossip.rumors > 1 => {
             (&RUMORS, gossip.rumors.to_string(), "each would need messages of its own", format!("set {RUMORS} to 1"))
@@ -68,7 +68,7 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
         () if gossip.minimize => (
             &MINIMIZE,
             "true".into(),
-            "counters that are compared would be those of different times",
+            "nodes would compare counters of different times",
             format!("set {MINIMIZE} to false"),
         ),
         () if gossip.style == Style::AntiEntropy && gossip.fanout > 1 => (
