@@ -151,6 +151,15 @@ fn each_folder_imports_only_from_those_below() {
     }
 }
 
+#[test]
+fn three_files_name_swim_outside_its_folder() {
+    let is_outside = |path: &str| path.starts_with("engine/src/") && !path.starts_with("engine/src/families/swim/");
+    let files = sources().into_iter().filter(|(path, text)| is_outside(path) && text.to_lowercase().contains("swim"));
+    let paths: Vec<_> = files.map(|(path, _)| path).collect();
+    let allowed = ["engine/src/families/mod.rs", "engine/src/released.rs", "engine/src/spec/point.rs"];
+    assert_eq!(paths, allowed, "shared code walks the list of families, and names none");
+}
+
 /// A path in the code, such as `super::keys::Key`.
 struct Import {
     path: String,
