@@ -7,7 +7,7 @@ use quinn_proto::{
 };
 use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload};
 
-use super::outgoing::Stage;
+use super::outgoing::{SharedFrames, Stage};
 use super::port::Port;
 use super::streams::FrameStreams;
 use super::{Scratch, tls};
@@ -124,6 +124,16 @@ impl PeerConnection {
             self.fresh_bytes += Head::BYTES + body.len();
             self.stirred = true;
         }
+    }
+
+    /// Queues the frames if all of them fit, and returns whether they did.
+    pub(super) fn push_shared(&mut self, shared: &SharedFrames, options: &Options, counters: &mut Counters) -> bool {
+        let queued = self.streams.push_shared(shared, options, counters);
+        if queued {
+            self.fresh_bytes += shared.bytes.len();
+            self.stirred = true;
+        }
+        queued
     }
 
     /// Returns whether a frame fits into a datagram, as far as the path is known now.

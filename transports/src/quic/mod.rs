@@ -11,6 +11,7 @@
 //! - Each byte of a payload is copied once more on its way out, by quinn into its packet: it is
 //!   encrypted there. [`Counters::copied_bytes`] has it, though not what a lost packet costs again.
 //!   What comes in is decrypted where the kernel put it, and frames are slices of that.
+//! - Small payloads are first copied next to their heads; a long run of them to several peers only once.
 //! - Each byte is encrypted and decrypted, with [`Cipher`].
 //! - A frame that does not end with its datagram is received in pieces; a datagram has some 40 bytes of
 //!   its own. Both matter at the 1452 bytes of an Ethernet, and hardly at what a loopback carries ([`QuicOptions::mtu`]).
@@ -58,6 +59,7 @@ pub use credentials::{Authority, Credentials, name};
 pub use options::{Cipher, Congestion, QuicOptions, Streams};
 
 use connection::{PeerConnection, Progress};
+use outgoing::Stage;
 use port::Port;
 use tls::Tls;
 use turns::turns;
@@ -92,6 +94,9 @@ pub struct Quic {
     endpoint: Endpoint,
     /// Indexed by quinn's connection number, which `peers` uses too.
     connections: Vec<Option<PeerConnection>>,
+    /// All indices of `connections`, sorted by peer. Over TCP too, a frame to several peers leaves in that order, and
+    /// not in the one in which they happened to connect.
+    order: Vec<usize>,
     /// The first connection that was skipped in the last round because the kernel was full.
     left_out: Option<usize>,
     /// The size of datagrams on the last connection to each peer that was closed.
@@ -100,8 +105,8 @@ pub struct Quic {
     /// Set while streams wait for a free chunk, which no event signals.
     starved: bool,
     polling: HaltPolling,
-    /// Set if the last poll found only the input that woke the node, so another before the next wait would find
-    /// nothing.
+    /// Set if the last poll found only the input that woke the node, and at most one peer was sent to since, so another
+    /// before the next wait would find nothing.
     calm: bool,
     /// The number of looks in a row that found a single batch of datagrams, without those that found none.
     single_looks: u64,
@@ -117,6 +122,8 @@ struct Scratch {
     packets: Vec<u8>,
     /// Buffers in which frames are staged on their way to quinn.
     rooms: Pool,
+    /// The buffer for frames to several peers.
+    shared: Stage,
 }
 
 /// Batches of datagrams taken in one look: peers that never stop must not keep the caller from its frames.
@@ -152,9 +159,10 @@ impl Quic {
             endpoint: Endpoint::new(Arc::new(config), server, port.keeps_datagrams_whole(), None),
             port,
             connections: Vec::new(),
+            order: Vec::new(),
             left_out: None,
             closed_sizes: BTreeMap::new(),
-            scratch: Scratch { packets: Vec::new(), rooms: outgoing::rooms() },
+            scratch: Scratch { packets: Vec::new(), rooms: outgoing::rooms(), shared: Stage::default() },
             starved: false,
             polling: HaltPolling::default(),
             calm: false,
@@ -246,6 +254,7 @@ impl Quic {
 
     fn enter(&mut self, handle: ConnectionHandle, connection: quinn_proto::Connection, origin: Origin) {
         if self.connections.len() <= handle.0 {
+            self.order.extend(self.connections.len()..=handle.0);
             self.connections.resize_with(handle.0 + 1, || None);
         }
         let now = self.clock.now();
@@ -288,6 +297,7 @@ impl Quic {
         if let Some(older) = self.peers.connect(hello.id, at) {
             self.close(older, End::Lost);
         }
+        self.order.sort_by_key(|&at| self.connections[at].as_ref().and_then(PeerConnection::peer));
         self.go_on(at, now, inbox);
     }
 
@@ -309,23 +319,46 @@ impl Quic {
         self.counters.dropped_frames += lost as u64;
     }
 
+    /// Queues a run from [`outgoing::split_run`] for each of its recipients.
+    fn push(&mut self, run: &[Transmit]) {
+        let Self { options, scratch, counters, .. } = self;
+        let shared =
+            if options.quic.datagrams { None } else { scratch.shared.share(run, &mut scratch.rooms, counters) };
+        for peer in run[0].to.iter() {
+            let Some(connection) = self.peers.reach(peer).and_then(|at| self.connections[at].as_mut()) else {
+                counters.dropped_frames += run.len() as u64;
+                continue;
+            };
+            if !shared.as_ref().is_some_and(|shared| connection.push_shared(shared, options, counters)) {
+                for Transmit { head, body, .. } in run {
+                    connection.push(head, body, options, &mut scratch.rooms, counters);
+                }
+            }
+        }
+    }
+
     /// Sends pending packets. A `busy` node, which only polls, holds back those that can wait for more frames.
     fn send_packets(&mut self, busy: bool) {
         if !self.connections.iter().flatten().any(PeerConnection::is_stirred) {
             return;
         }
         let now = Instant::now();
-        for (at, whom) in turns(self.left_out.take(), self.connections.len()) {
+        let mut recipients = 0;
+        for (at, whom) in turns(self.left_out.take(), &self.order) {
             let Some(connection) = self.connections[at].as_mut().filter(|connection| whom.is(connection.is_client()))
             else {
                 continue;
             };
+            let sent_bytes = self.counters.sent_bytes;
             if !(busy && connection.waits())
                 && connection.flush(now, &mut self.port, &mut self.scratch.packets, &mut self.counters)
             {
                 self.left_out.get_or_insert(at);
             }
+            recipients += usize::from(self.counters.sent_bytes > sent_bytes);
         }
+        // The first may have answered while the others were served, and a wait would hand the core to another node.
+        self.calm &= recipients < 2;
     }
 
     /// Returns the time at which something is due even if no datagram comes.
@@ -342,6 +375,7 @@ impl Quic {
     }
 
     fn wait(&mut self, deadline: Nanos) -> io::Result<()> {
+        self.port.prepare();
         if self.options.wait != Wait::Block {
             self.counters.syscalls += self.options.wait.pause();
             return Ok(());
@@ -365,15 +399,9 @@ impl Quic {
 
 impl Transport for Quic {
     fn send(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
-        for Transmit { to, head, body } in transmits.iter() {
-            for peer in to.iter() {
-                match self.peers.reach(peer).and_then(|at| self.connections[at].as_mut()) {
-                    Some(connection) => {
-                        connection.push(head, body, &self.options, &mut self.scratch.rooms, &mut self.counters);
-                    }
-                    None => self.counters.dropped_frames += 1,
-                }
-            }
+        let mut rest = &transmits[..];
+        while let Some(run) = outgoing::split_run(&mut rest) {
+            self.push(run);
         }
         transmits.clear();
         Ok(())

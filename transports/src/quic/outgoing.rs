@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use bytes::{Bytes, BytesMut};
-use quorumbench_protocols::{Head, Payload};
+use quorumbench_protocols::{Head, Payload, Transmit};
 use zerocopy::IntoBytes;
 
 use crate::Counters;
@@ -25,6 +25,14 @@ pub(super) struct Outgoing {
 #[derive(Debug, Default)]
 pub(super) struct Stage(BytesMut);
 
+/// Frames of one group that were staged once for all their recipients.
+#[derive(Debug)]
+pub(super) struct SharedFrames {
+    pub(super) group: u16,
+    pub(super) bytes: Bytes,
+    frames: usize,
+}
+
 #[derive(Debug)]
 struct Block {
     bytes: Bytes,
@@ -41,6 +49,18 @@ const ROOM_BYTES: usize = 64 << 10;
 /// Returns the pool of buffers in which heads and small payloads are staged. The limits of links bound it.
 pub(super) fn rooms() -> Pool {
     Pool::new(ROOM_BYTES, usize::MAX)
+}
+
+/// Splits off the first transmit, together with the following ones that could share its block: small frames of its group to
+/// the same recipients.
+pub(super) fn split_run<'a>(transmits: &mut &'a [Transmit]) -> Option<&'a [Transmit]> {
+    let first = transmits.first()?;
+    let mut bytes = 0;
+    let run = transmits.iter().take_while(|Transmit { to, head, body }| {
+        bytes += Head::BYTES + body.len();
+        *to == first.to && head.group == first.head.group && body.len() < MIN_BLOCK && bytes <= ROOM_BYTES
+    });
+    transmits.split_off(..run.count().max(1))
 }
 
 impl Outgoing {
@@ -78,6 +98,14 @@ impl Outgoing {
             None => self.staged_frames += 1,
         }
         counters.sent_frames += 1;
+    }
+
+    /// Queues frames by handle. Only quinn copies them, into its packets.
+    pub(super) fn push_shared(&mut self, shared: &SharedFrames, counters: &mut Counters) {
+        self.seal();
+        self.block(shared.bytes.clone(), shared.frames);
+        counters.copied_bytes += (shared.bytes.len() - shared.frames * Head::BYTES) as u64;
+        counters.sent_frames += shared.frames as u64;
     }
 
     /// Returns the bytes to send next, if any wait.
@@ -163,11 +191,38 @@ impl Stage {
         if !self.fits(Head::BYTES + body.len()) {
             self.close(rooms);
         }
+        self.append_frame(head, body, rooms);
+        self.take()
+    }
+
+    /// Stages a run from [`split_run`], if it has several recipients and is long enough for a block of its own.
+    pub(super) fn share(
+        &mut self,
+        run: &[Transmit],
+        rooms: &mut Pool,
+        counters: &mut Counters,
+    ) -> Option<SharedFrames> {
+        let first = run.first().filter(|first| first.to.iter().nth(1).is_some() && first.body.len() < MIN_BLOCK)?;
+        let body_bytes: usize = run.iter().map(|transmit| transmit.body.len()).sum();
+        let bytes = run.len() * Head::BYTES + body_bytes;
+        if bytes < MIN_BLOCK {
+            return None;
+        }
+        if !self.fits(bytes) {
+            self.close(rooms);
+        }
+        for Transmit { head, body, .. } in run {
+            self.append_frame(head, body, rooms);
+        }
+        counters.copied_bytes += body_bytes as u64;
+        Some(SharedFrames { group: first.head.group, bytes: self.take(), frames: run.len() })
+    }
+
+    fn append_frame(&mut self, head: &Head, body: &Payload, rooms: &mut Pool) {
         self.append(head.as_bytes(), rooms);
         if !body.is_empty() {
             body.pieces().iter().for_each(|piece| self.append(piece, rooms));
         }
-        self.take()
     }
 
     /// Takes the staged bytes; more may follow behind them.
@@ -189,7 +244,51 @@ impl Stage {
 
 #[cfg(test)]
 mod tests {
+    use quorumbench_protocols::{NodeId, PeerSet, Recipients};
+
     use super::*;
+
+    const BOTH: Recipients = Recipients::Peers(PeerSet::first(2));
+
+    fn transmits(count: usize, to: Recipients, group: u16, len: usize) -> Vec<Transmit> {
+        let head = Head { group, ..Head::default() };
+        (0..count).map(|number| Transmit { to, head, body: Bytes::from(vec![number as u8; len]).into() }).collect()
+    }
+
+    #[test]
+    fn only_long_runs_of_small_frames_to_the_same_peers_are_shared() {
+        let (mut stage, mut rooms, mut counters) = (Stage::default(), rooms(), Counters::default());
+        let len = 1024 - Head::BYTES;
+        let all = [
+            transmits(20, Recipients::One(NodeId(0)), 0, len),
+            transmits(15, BOTH, 0, len),
+            transmits(80, BOTH, 1, len),
+            transmits(2, BOTH, 1, MIN_BLOCK),
+        ];
+        let mut rest = &all.concat()[..];
+        let runs = std::iter::from_fn(|| split_run(&mut rest));
+        let shared = runs.map(|run| (run.len(), stage.share(run, &mut rooms, &mut counters).is_some()));
+        let expected = [(20, false), (15, false), (64, true), (16, true), (1, false), (1, false)];
+        assert_eq!(shared.collect::<Vec<_>>(), expected);
+        assert_eq!(counters.copied_bytes as usize, 80 * len);
+    }
+
+    #[test]
+    fn shared_frames_keep_their_place_among_the_others() {
+        let (mut outgoing, mut rooms, mut counters) = (Outgoing::default(), rooms(), Counters::default());
+        let shared = Stage::default().share(&transmits(2, BOTH, 0, 9000), &mut rooms, &mut counters);
+        push(&mut outgoing, 5, &mut rooms, &mut counters);
+        outgoing.push_shared(&shared.expect("a long run"), &mut counters);
+        push(&mut outgoing, 7, &mut rooms, &mut counters);
+        assert_eq!((counters.sent_frames, outgoing.frames(), counters.copied_bytes), (4, 4, 2 * (5 + 18_000 + 7)));
+        let mut taken = Vec::new();
+        while let Some(block) = outgoing.next().map(std::mem::take) {
+            taken.extend_from_slice(&block);
+            outgoing.took(block.len());
+        }
+        let bodies = [vec![5; 5], vec![0; 9000], vec![1; 9000], vec![7; 7]];
+        assert_eq!(taken, bodies.map(|body| [vec![0; Head::BYTES], body].concat()).concat());
+    }
 
     /// Pushes a frame with `len` bytes of payload.
     fn push(outgoing: &mut Outgoing, len: usize, rooms: &mut Pool, counters: &mut Counters) {

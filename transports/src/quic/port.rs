@@ -140,6 +140,7 @@ impl Port {
     /// A system error.
     pub(super) fn receive(&mut self, counters: &mut Counters) -> io::Result<Option<Batch>> {
         let starved = self.is_starved();
+        self.prepare();
         let room = if starved { &mut self.spare[..] } else { &mut self.chunk[..] };
         let Some(meta) = receive(&self.state, &self.socket, room, counters)? else { return Ok(None) };
         counters.received_bytes += meta.len as u64;
@@ -165,9 +166,13 @@ impl Port {
             };
             self.chunk = chunk;
         }
-        // Safe code can only receive into initialized memory. Zeroing it takes 5 % of the CPU time of 1 KiB frames.
-        self.chunk.resize(MAX_BYTES.max(self.chunk.len()), 0);
         false
+    }
+
+    /// Zeroes the room for the next datagrams, because safe code can only receive into initialized memory. Calling it
+    /// before a wait spares the frames that delay.
+    pub(super) fn prepare(&mut self) {
+        self.chunk.resize(MAX_BYTES.clamp(self.chunk.len(), self.chunk.capacity()), 0);
     }
 
     /// Returns the number of chunks in use outside the pool.

@@ -5,7 +5,7 @@ use quinn_proto::{Connection, Dir, ReadError, StreamId};
 use quorumbench_protocols::{Frame, Head, Payload};
 
 use super::options::Streams;
-use super::outgoing::Outgoing;
+use super::outgoing::{Outgoing, SharedFrames};
 use crate::framing::Framer;
 use crate::peers::End;
 use crate::pool::Pool;
@@ -69,16 +69,31 @@ impl FrameStreams {
             counters.dropped_frames += 1;
             return false;
         }
+        self.outgoing(head.group, options).push(head, body, options.gather_threshold, rooms, counters);
+        self.queued_bytes += bytes;
+        true
+    }
+
+    /// Queues the frames if all of them fit, and returns whether they did.
+    pub(super) fn push_shared(&mut self, shared: &SharedFrames, options: &Options, counters: &mut Counters) -> bool {
+        if self.queued_bytes + shared.bytes.len() > options.link_bytes {
+            return false;
+        }
+        self.outgoing(shared.group, options).push_shared(shared, counters);
+        self.queued_bytes += shared.bytes.len();
+        true
+    }
+
+    /// Returns the queue for the frames of `group`.
+    fn outgoing(&mut self, group: u16, options: &Options) -> &mut Outgoing {
         let lane = match options.quic.streams {
             Streams::Peer => 0,
-            Streams::Group => usize::from(head.group % MAX_STREAMS),
+            Streams::Group => usize::from(group % MAX_STREAMS),
         };
         if self.outward.len() <= lane {
             self.outward.resize_with(lane + 1, Outward::default);
         }
-        self.outward[lane].outgoing.push(head, body, options.gather_threshold, rooms, counters);
-        self.queued_bytes += bytes;
-        true
+        &mut self.outward[lane].outgoing
     }
 
     /// Writes as many queued bytes as the streams accept.

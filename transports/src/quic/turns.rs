@@ -1,13 +1,14 @@
 //! The order in which connections get to use the node's socket.
 
 /// Returns the slots of connections in serving order, each with the kind of peer to serve there: a client, another
-/// node, or any. Clients come first, because they only wait for their answers.
+/// node, or any. Clients come first, because they only wait for their answers. Peers of one kind keep their `order`.
 ///
 /// After a round in which the kernel was full, serving starts at the connection that was `left_out`, whatever its kind.
 /// Otherwise those that fill the kernel would starve the others.
-pub(super) fn turns(left_out: Option<usize>, slots: usize) -> impl Iterator<Item = (usize, Whom)> {
+pub(super) fn turns(left_out: Option<usize>, order: &[usize]) -> impl Iterator<Item = (usize, Whom)> {
+    let left_out = left_out.and_then(|left_out| order.iter().position(|&at| at == left_out));
     let (from, rounds) = left_out.map_or((0, &[Whom::Client, Whom::Other][..]), |at| (at, &[Whom::Any]));
-    rounds.iter().flat_map(move |&whom| (from..slots).chain(0..from).map(move |at| (at, whom)))
+    rounds.iter().flat_map(move |&whom| order[from..].iter().chain(&order[..from]).map(move |&at| (at, whom)))
 }
 
 /// The connections that are served in a round.
@@ -28,9 +29,19 @@ impl Whom {
 mod tests {
     use super::*;
 
-    /// Lines 1 and 3 are clients.
+    /// Odd slots are clients.
+    fn served_in(order: &[usize], left_out: Option<usize>) -> Vec<usize> {
+        turns(left_out, order).filter(|&(at, whom)| whom.is(at % 2 == 1)).map(|(at, _)| at).collect()
+    }
+
     fn served(left_out: Option<usize>) -> Vec<usize> {
-        turns(left_out, 5).filter(|&(at, whom)| whom.is(at % 2 == 1)).map(|(at, _)| at).collect()
+        served_in(&[0, 1, 2, 3, 4], left_out)
+    }
+
+    #[test]
+    fn peers_are_served_in_their_order_whatever_their_slots() {
+        assert_eq!(served_in(&[4, 0, 2, 3, 1], None), [3, 1, 4, 0, 2]);
+        assert_eq!(served_in(&[4, 0, 2, 3, 1], Some(2)), [2, 3, 1, 4, 0]);
     }
 
     #[test]

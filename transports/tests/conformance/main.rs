@@ -207,6 +207,7 @@ macro_rules! over_quic {
             quic_only::garbage_disturbs_nobody,
             quic_only::a_full_window_holds_up_its_sender_alone,
             quic_only::payloads_are_slices_of_what_was_received,
+            quic_only::a_long_broadcast_of_small_frames_is_staged_once,
             #[ignore = "long"]
             quic_only::every_cipher_and_congestion_control_carries_frames,
             quic_only::a_node_without_credentials_is_an_error,

@@ -4,7 +4,7 @@ use std::io::ErrorKind;
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::time::{Duration, SystemTime};
 
-use quorumbench_protocols::{Head, NodeId, Payload, Prng};
+use quorumbench_protocols::{Head, NodeId, Payload, PeerSet, Prng, Recipients, Transmit};
 use quorumbench_testing::PATIENCE;
 use quorumbench_transports::quic::{Authority, Cipher, Congestion, Credentials, QuicOptions};
 use quorumbench_transports::{Clock, Counters, Options};
@@ -220,6 +220,20 @@ pub(crate) fn payloads_are_slices_of_what_was_received<T: Socketed>() {
     let start = |body: &Payload| body.pieces()[0].as_ptr() as usize;
     let starts: Vec<usize> = cluster.inboxes[1].iter().map(|frame| start(&frame.body)).collect();
     assert!(starts.windows(2).all(|pair| pair[1] == pair[0] + Head::BYTES + LEN), "sliced in place: {starts:?}");
+}
+
+pub(crate) fn a_long_broadcast_of_small_frames_is_staged_once<T: Socketed>() {
+    const COUNT: u64 = 40;
+    const LEN: usize = 600;
+    let mut cluster = Cluster::new::<OverSockets<T>>(3, &patient());
+    let to = Recipients::Peers(PeerSet::first(3).without(NodeId(0)));
+    cluster.send(0, (0..COUNT).map(|number| Transmit { to, ..transmit(0, 0, number, payload(number, LEN)) }));
+    for at in 1..3 {
+        cluster.pump_until(at, COUNT as usize);
+        assert!((0..).zip(&cluster.inboxes[at]).all(|(number, frame)| is_payload(&frame.body, number, LEN)));
+    }
+    let Counters { sent_frames, copied_bytes, .. } = cluster.counters(0);
+    assert_eq!((sent_frames, copied_bytes), (2 * COUNT, 3 * COUNT * LEN as u64), "staged, and into two packets");
 }
 
 pub(crate) fn every_cipher_and_congestion_control_carries_frames<T: Socketed>() {
