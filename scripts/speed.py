@@ -45,12 +45,12 @@ OTHER_ROWS = [
     f"{KV} payload=100B keys=zipf:1e6:0.99 load.reads=0.5",
     "machine=bank scheme=2pc groups=3 copies=1 outstanding=512",
 ]
-# With small segments, logs recycle them before the warm-up ends.
-SYNCED = "durability=fsync window=4096 segment=4MiB snapshot_bytes=16MiB warmup=1500ms duration=1s"
-# Bytes of a command, and commands outstanding.
-DISK_ROWS = [(16, 1024), (16, 16384), (1000, 4096)]
+SYNCED = "durability=fsync window=4096 warmup=2500ms duration=1s"
+# Bytes of a command, commands outstanding, and MiB between snapshots. The last is small enough for logs to recycle their
+# segments before the warm-up ends, and at least 64 times the outstanding bytes, which they record again after each snapshot.
+DISK_ROWS = [(16, 1024, 16), (16, 16384, 32), (1000, 4096, 256)]
+SEGMENTS = 4
 LOGS = 3
-FILE_BYTES = 64 << 20
 PREFIX_BYTES = 4
 COUNT_BYTES = 8
 
@@ -70,10 +70,11 @@ def write_plainly(path: Path, size: int) -> float:
     """Overwrites a file for a second, with a sync after each write. Returns the bytes a second."""
     block = b"Z" * size
     writes = 0
+    room = path.stat().st_size - size
     with open(path, "r+b", buffering=0) as file:
         began = time.monotonic()
         while time.monotonic() < began + 1:
-            os.pwrite(file.fileno(), block, writes * size % FILE_BYTES)
+            os.pwrite(file.fileno(), block, writes * size % room)
             os.fdatasync(file.fileno())
             writes += 1
         return writes * size / (time.monotonic() - began)
@@ -104,10 +105,11 @@ def follow(path: Path, leader: socket.socket, window: int, is_local: bool) -> No
     """Writes and syncs what has arrived, and acknowledges it. The leader's own writer is told only the count of bytes."""
     buffer = memoryview(bytearray(b"Z" * window))
     synced = 0
+    room = path.stat().st_size - window
     with open(path, "r+b", buffering=0) as file:
         while True:
             size = min(receive_count(leader) - synced, window) if is_local else leader.recv_into(buffer)
-            os.pwrite(file.fileno(), buffer[:size], synced % (FILE_BYTES - window))
+            os.pwrite(file.fileno(), buffer[:size], synced % room)
             os.fdatasync(file.fileno())
             synced += size
             send_count(leader, synced)
@@ -160,23 +162,24 @@ def write_in_quorum(paths: list[Path], window: int) -> float:
     return LOGS * answered / seconds
 
 
-def zeroed_files(folder: str, size: int) -> list[Path]:
+def zeroed_files(folder: str, file_bytes: int, size: int) -> list[Path]:
     """Makes a file for each log, filled by writes of `size` bytes."""
     paths = [Path(folder, str(log)) for log in range(LOGS)]
     for path in paths:
         with open(path, "wb", buffering=0) as file:
-            file.writelines([bytes(size)] * (FILE_BYTES // size + 2))
+            file.writelines([bytes(size)] * (file_bytes // size + 2))
             os.fsync(file.fileno())
     return paths
 
 
-def measure_disk(program: Path, payload: int, outstanding: int) -> tuple[float, ...]:
-    """Returns the bytes of commands in a write, and then the bytes a second for each further column of `print_disk`."""
-    point = measure(program, f"{SYNCED} payload={payload}B outstanding={outstanding}")
+def measure_disk(program: Path, payload: int, outstanding: int, snapshot_mib: int) -> tuple[float, ...]:
+    """Returns the bytes of commands in a sync, and then the bytes a second for each further column of `print_disk`."""
+    sizes = f"snapshot_bytes={snapshot_mib}MiB segment={snapshot_mib // SEGMENTS}MiB"
+    point = measure(program, f"{SYNCED} {sizes} payload={payload}B outstanding={outstanding}")
     logged = LOGS * point["completed_per_s"] * (PREFIX_BYTES + payload)
-    size = round(logged / point["storage"]["writes_per_s"])
+    size = round(logged / point["storage"]["syncs_per_s"])
     with tempfile.TemporaryDirectory(dir=".") as folder:
-        paths = zeroed_files(folder, size)
+        paths = zeroed_files(folder, snapshot_mib << 20, size)
         with multiprocessing.Pool(LOGS) as writers:
             plain = sum(writers.starmap(write_plainly, [(path, size) for path in paths], chunksize=1))
         in_quorum = write_in_quorum(paths, outstanding * (PREFIX_BYTES + payload))
@@ -205,10 +208,11 @@ def print_rows(program: Path, turns: int) -> None:
 
 
 def print_disk(program: Path, turns: int) -> None:
-    print("\n| payload | outstanding | kB a write | commands logged, MB/s | all bytes of logs | plain writers | writers in a quorum |")
+    print("\n| payload | outstanding | kB a sync | commands logged, MB/s | all bytes of logs | plain writers | writers in a quorum |")
     print("|" + "---:|" * 7)
-    for payload, outstanding in DISK_ROWS:
-        size, *rates = map(median, zip(*(measure_disk(program, payload, outstanding) for _ in range(turns))))
+    for payload, outstanding, snapshot_mib in DISK_ROWS:
+        measured = [measure_disk(program, payload, outstanding, snapshot_mib) for _ in range(turns)]
+        size, *rates = map(median, zip(*measured))
         cells = [f"{rate / 1e6:.0f}" for rate in rates]
         print(f"| {payload} | {outstanding:,} | {size / 1e3:.0f} | {' | '.join(cells)} |", flush=True)
 
