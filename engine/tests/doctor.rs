@@ -413,7 +413,7 @@ fn a_run_keeps_what_was_found_and_what_happened() {
     // This holds on any machine.
     if cfg!(debug_assertions) {
         assert!(said.err.contains("build.profile: built without optimisation\n"), "{}", said.err);
-        assert!(said.err.contains("`quorumbench doctor` says more"), "{}", said.err);
+        assert!(said.err.contains("`quorumbench doctor` has details"), "{}", said.err);
     }
     assert!(!said.err.contains("nic.") && !said.err.contains("network."), "mem needs no network: {}", said.err);
     let run = desk.only_run("results");

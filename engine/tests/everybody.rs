@@ -129,7 +129,7 @@ fn settings_that_need_root_say_so() {
     let desk = quickstart();
     for mover in ["network.mover=tun", "network.mover=netem"] {
         let said = ordinary(&desk, &["run", "x.toml", "--set", "emulation=packets", "--set", mover]);
-        fails(&said, 1, &["`network.emulation`", "only root"]);
+        fails(&said, 1, &["`network.emulation`", "needs root"]);
     }
     let said = ordinary(&desk, &["run", "x.toml", "--out", "/"]);
     fails(&said, 1, &["--out DIR"]);

@@ -70,7 +70,7 @@ fn a_night_that_made_it_slower_is_named() {
     assert!(text.contains("nightly outstanding=1  p99\n"), "{text}");
     assert!(
         text.contains(
-            "worse from 2026-11-08T03:00:00Z commit c7: 101 ns to 121 ns (+19.8 %); the run before was of c6"
+            "worse from 2026-11-08T03:00:00Z commit c7: 101 ns to 121 ns (+19.8 %); the previous run was of c6"
         ),
         "{text}"
     );
@@ -134,7 +134,7 @@ fn a_run_counts_once_however_many_links_and_copies_there_are() {
         fs::copy(at.path().join("run-3").join(name), copy.join(name)).expect("copied");
     }
     let after = all_text(&history(at.path(), &["--metric", "p99"]));
-    let note = "note: passed over, as copies of other runs or links to them: 2\n";
+    let note = "note: skipped, as copies of other runs or links to them: 2\n";
     assert_eq!(after.replace(note, ""), before);
     assert!(after.contains(note), "{after}");
 }
@@ -232,11 +232,11 @@ fn unreadable_runs_are_reported() {
     assert!(all_text(&empty).contains("there are no runs in"), "{}", all_text(&empty));
     let nowhere = history(&at.path().join("nowhere"), &[]);
     assert_eq!(nowhere.status.code(), Some(1));
-    assert!(all_text(&nowhere).contains("give it the folder that runs lie in"), "{}", all_text(&nowhere));
+    assert!(all_text(&nowhere).contains("name the folder that contains the runs"), "{}", all_text(&nowhere));
     twelve_nights(at.path());
     fs::write(at.path().join("run-3/points.jsonl"), "{").expect("written");
     let output = history(at.path(), &[]);
-    assert!(output.status.success() && all_text(&output).contains("note: passed over: "), "{}", all_text(&output));
+    assert!(output.status.success() && all_text(&output).contains("note: skipped: "), "{}", all_text(&output));
     assert_eq!(history(at.path(), &["--significance", "2"]).status.code(), Some(2));
 }
 

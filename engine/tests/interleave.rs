@@ -126,7 +126,7 @@ fn a_build_that_answers_nothing_is_named() {
     let said = desk.run(&[&["run", "x.toml", "--quiet", "--interleave", &base], &silent[..]].concat());
     assert_eq!(said.code, Some(5), "{said:?}");
     assert!(said.err.contains("invalid: the new build answered nothing"), "{said:?}");
-    assert!(!said.err.contains("must know everything"), "{said:?}");
+    assert!(!said.err.contains("must support every key"), "{said:?}");
     let manifest = manifest(&desk.only_run("results").join("base"));
     assert_eq!([&manifest["state"], &manifest["finished_points"]], [&json!("failed"), &json!(1)]);
 }
@@ -137,9 +137,9 @@ fn a_program_that_measures_nothing_is_named() {
     fails(&desk.run(&["run", "x.toml", "--quiet", "--interleave", "/bin/true"]), 2, &["/bin/true: it left no run"]);
     let base = base(&desk, "exec PROGRAM \"$@\" --no-such-option");
     let said = desk.run(&["run", "x.toml", "--quiet", "--interleave", &base]);
-    assert!(said.code == Some(2) && said.err.contains("Both builds must know everything"), "{said:?}");
+    assert!(said.code == Some(2) && said.err.contains("Both builds must support every key"), "{said:?}");
     let said = desk.run(&["run", "x.toml", "--quiet", "--interleave", "/bin/false"]);
-    assert!(said.code == Some(1) && !said.err.contains("Both builds must know everything"), "{said:?}");
+    assert!(said.code == Some(1) && !said.err.contains("Both builds must support every key"), "{said:?}");
 }
 
 #[test]

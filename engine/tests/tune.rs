@@ -191,7 +191,7 @@ fn a_generator_that_is_the_limit_is_no_finding() {
     // If the default's limit is below the generator's, faster settings are better, but by an unknown factor.
     let outcome = found(&plan(grid(), "p99<5ms", 1), &mut Queue { generator: 20_000.0, ..QUEUE });
     assert!(matches!(outcome.finding, Finding::Found { .. }), "{outcome:?}");
-    assert!(outcome.notes.iter().any(|note| note.contains("may carry more")), "{:?}", outcome.notes);
+    assert!(outcome.notes.iter().any(|note| note.contains("may sustain more")), "{:?}", outcome.notes);
 }
 
 #[test]
@@ -202,7 +202,7 @@ fn a_generator_that_is_late_counts_if_that_is_accepted() {
     let recommended = outcome.recommended().unwrap_or_else(|| panic!("{outcome:?}"));
     let best = grid().iter().map(|settings| Queue::highest(settings, 5e6)).fold(0.0, f64::max);
     assert!(Queue::highest(&recommended.settings, 5e6) > best * 0.93, "{}", recommended.settings);
-    let said = "the generator was late in 5 of 5 runs of what is recommended; their times include that";
+    let said = "the generator was late in 5 of 5 runs of the recommendation; their times include that";
     assert!(outcome.notes.iter().any(|note| note == said), "{:?}", outcome.notes);
 }
 
@@ -413,7 +413,7 @@ fn an_slo_that_nothing_holds_ends_with_its_own_code() {
         ["tune", "x.toml", "--goal", "max-throughput", "--slo", "p99<39ms", "--quiet", "--set", "batch.linger=0us"];
     let said = desk.run(&[&arguments[..], &["--set", "batch.window=[1,2]", "--set", "duration=4s"]].concat());
     assert_eq!(said.code, Some(4), "{said:?}");
-    assert!(said.out.contains("Not found: nothing that was tried holds p99<39ms (p99 40"), "{}", said.out);
+    assert!(said.out.contains("Not found: no candidate holds p99<39ms (p99 40"), "{}", said.out);
     assert!(said.out.contains("no rate below 25 commands/s was tried, because a p99 needs 100"), "{}", said.out);
     assert!(said.out.lines().all(|line| line.chars().count() <= 80), "{}", said.out);
 }
@@ -500,7 +500,7 @@ fn ctrl_c_keeps_everything_and_the_rest_is_done_later() {
     assert_eq!((said.code, said.out.as_str()), (Some(1), ""), "{said:?} {lines}");
     let dir = desk.only_run("results");
     let name = format!("results/{}", dir.file_name().expect("a name").to_string_lossy());
-    let how = format!("to go on: quorumbench tune --resume {name}\n");
+    let how = format!("to continue: quorumbench tune --resume {name}\n");
     assert!(lines.contains("error: interrupted") && lines.ends_with(&how), "{lines}");
     let state = || whole(&fs::read_to_string(dir.join("tune.json")).expect("it is there"))["state"].clone();
     assert_eq!(state(), "interrupted");
@@ -566,8 +566,8 @@ fn of_two_searches_in_one_folder_the_second_is_refused() {
     let steps = fs::read_to_string(dir.join("steps.jsonl")).expect("they are there");
     fs::write(dir.join("steps.jsonl"), steps.replacen("\"seed\":", "\"seed\":1", 1)).expect("written");
     let said = desk.run(&["tune", "--resume", &name, "--quiet"]);
-    fails(&said, 1, &["steps.jsonl:1: this is no step of this search", "Begin a new search"]);
-    assert!(!said.err.contains("to go on"), "{}", said.err);
+    fails(&said, 1, &["steps.jsonl:1: this line is not a step of this search", "Begin a new search"]);
+    assert!(!said.err.contains("to continue"), "{}", said.err);
 }
 
 #[test]
@@ -576,7 +576,7 @@ fn a_dry_run_says_what_would_be_tried() {
     let said = tune(&desk, &["--dry-run"]);
     assert_eq!((said.code, said.err.as_str()), (Some(0), ""));
     for part in
-        ["batch.commands       2 8\n", "batch.window         1 2 4\n", "6 candidates sorted out", "by 5 runs each"]
+        ["batch.commands       2 8\n", "batch.window         1 2 4\n", "6 candidates screened", "by 5 runs each"]
     {
         assert!(said.out.contains(part), "no {part:?} in {}", said.out);
     }
@@ -594,7 +594,7 @@ fn an_untunable_request_is_a_usage_error() {
     refused("min-traffic", "residue<1", &[], "which only gossip, swim, crdt and database have");
     refused("max-throughput", "p99<5ms", &["--set", "replicas=[3,5]"], "`replicas` has several values");
     refused("max-throughput", "p99<5ms", &["--set", "tune=[batch.windw]"], "did you mean `batch.window`?");
-    refused("max-throughput", "p99<0ms", &[], "nothing can hold `p99<0ms`");
+    refused("max-throughput", "p99<0ms", &[], "`p99<0ms` cannot be met");
     refused("fastest", "p99<5ms", &[], "max-throughput and min-traffic");
     fails(&desk.run(&["tune", "--resume", "nowhere"]), 2, &["give --resume the folder"]);
     fails(

@@ -90,7 +90,7 @@ impl Journal {
     /// record or one of kind `snapshot` may do.
     pub(crate) fn continues(&self, record: &Record, snapshot: u8) -> Result<(), Malformed> {
         let begins = self.last == Lsn::ZERO && record.head.kind == snapshot;
-        reject(record.lsn != self.last + 1 && !begins, "a gap in the journal")
+        reject(record.lsn != self.last + 1 && !begins, "the journal has a gap")
             .map_err(|what| Malformed { kind: record.head.kind, what })
     }
 

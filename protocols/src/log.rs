@@ -70,7 +70,7 @@ impl SlotLog {
     /// # Panics
     /// If `slot` was trimmed.
     pub fn truncate_after(&mut self, slot: Slot) {
-        assert!(slot >= self.trimmed, "what was trimmed was agreed on; it cannot be overwritten");
+        assert!(slot >= self.trimmed, "trimmed slots are committed, and cannot be truncated");
         let keep = slot.saturating_since(self.trimmed) as usize;
         while self.entries.len() > keep {
             self.bytes -= self.entries.pop_back().map_or(0, |entry| entry.body.len());

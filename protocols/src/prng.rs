@@ -29,7 +29,7 @@ impl Prng {
     /// If `bound` is zero.
     #[inline]
     pub const fn below(&mut self, bound: u64) -> u64 {
-        assert!(bound > 0, "nothing is below zero");
+        assert!(bound > 0, "the bound must be positive");
         ((self.next_u64() as u128 * bound as u128) >> 64) as u64
     }
 

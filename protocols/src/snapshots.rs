@@ -54,7 +54,7 @@ struct Cut {
 impl Snapshots {
     /// Creates the state of a node without a snapshot, whose protocol puts `prefix` bytes before the state machine's.
     pub(crate) fn new(config: &Config, prefix: usize) -> Self {
-        assert!(config.window > 0, "a window of zero lets nothing through");
+        assert!(config.window > 0, "the window must be at least 1");
         Self { window: config.window, chunk: config.chunk.max(prefix).max(1), prefix, ..Self::default() }
     }
 

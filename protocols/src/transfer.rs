@@ -22,9 +22,9 @@ pub(crate) struct Part {
 impl Part {
     /// Checks that a part with `len` bytes is possible. All numbers are small enough that their sum cannot overflow.
     pub(crate) fn check(&self, len: u64) -> Result<(), &'static str> {
-        reject(self.slot == Slot::ZERO || self.stamp == 0, "a snapshot of nothing")?;
-        reject(self.total > u64::from(u32::MAX), "a snapshot that no record could hold")?;
-        reject(len == 0 || self.offset + len > self.total, "a part past the end")
+        reject(self.slot == Slot::ZERO || self.stamp == 0, "the snapshot covers no slot")?;
+        reject(self.total > u64::from(u32::MAX), "the snapshot is too large for a record")?;
+        reject(len == 0 || self.offset + len > self.total, "the chunk is empty, or ends beyond the snapshot")
     }
 }
 
@@ -78,7 +78,7 @@ impl Transfer {
     pub(crate) fn on_received(&mut self, offset: u64) -> Result<bool, &'static str> {
         let total = self.snapshot.body.len();
         let offset = usize::try_from(offset).ok().filter(|&offset| offset <= total);
-        let offset = offset.ok_or("acknowledges bytes never sent")?;
+        let offset = offset.ok_or("the acknowledged bytes were never sent")?;
         if offset > self.acknowledged || (self.stalled && offset < self.acknowledged) {
             self.sent = if offset > self.acknowledged { self.sent.max(offset) } else { offset };
             self.acknowledged = offset;

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 #[cfg(target_endian = "big")]
-compile_error!("the head travels as it lies in memory, which the wire format defines as little-endian");
+compile_error!("the wire format needs a little-endian target, because a head is sent as it is laid out in memory");
 
 /// A frame, as a transport carries it and a log stores it.
 #[derive(Clone, Debug)]
@@ -69,7 +69,7 @@ pub(crate) const LIMIT: u64 = 1 << 62;
 /// Checks that none of a head's numbers reaches [`LIMIT`].
 #[inline]
 pub(crate) fn within_reach(numbers: &[u64]) -> Result<(), &'static str> {
-    reject(numbers.iter().fold(0, |bits, number| bits | number) >= LIMIT, "a number beyond reach")
+    reject(numbers.iter().fold(0, |bits, number| bits | number) >= LIMIT, "a number is out of range")
 }
 
 /// Returns the error `what` if `wrong` is true.
@@ -83,14 +83,17 @@ impl Frame {
     #[inline]
     pub(crate) fn check(&self, flags: u8, has_body: bool) -> Result<(), &'static str> {
         reject(self.head.flags > flags, "unknown flags")?;
-        reject(self.head.body_len as usize != self.body.len(), "the body is not as long as the head says")?;
-        reject(!has_body && self.head.body_len > 0, "a body where none belongs")
+        reject(
+            self.head.body_len as usize != self.body.len(),
+            "the body's length differs from the length in the head",
+        )?;
+        reject(!has_body && self.head.body_len > 0, "this kind of message must not have a body")
     }
 
     /// Checks that the frame is of the consensus group `group`, and from one of the nodes in `others`.
     pub(crate) fn check_sender(&self, group: u16, others: PeerSet) -> Result<(), Malformed> {
-        reject(self.head.group != group, "another group's")
-            .and_then(|()| reject(!others.contains(self.head.from), "not from another node"))
+        reject(self.head.group != group, "the frame belongs to another group")
+            .and_then(|()| reject(!others.contains(self.head.from), "the sender is not a peer"))
             .map_err(|what| Malformed { kind: self.head.kind, what })
     }
 
@@ -144,7 +147,7 @@ impl Payload {
     /// If the payload ends earlier.
     #[must_use]
     pub fn slice(&self, offset: usize, len: usize) -> Self {
-        assert!(offset + len <= self.len(), "a slice past the end");
+        assert!(offset + len <= self.len(), "the slice ends beyond the payload");
         let mut at = 0;
         let part = |piece: &Bytes| {
             let (from, to) = (offset.max(at), (offset + len).min(at + piece.len()));

@@ -231,7 +231,7 @@ fn calls_go_both_ways_until_it_is_old() {
     let state = Message::Counted { number: Slot(1), state: 3 }.head(NodeId(1), NodeId(0));
     assert_eq!(
         hit(&mut bench.nodes[0], bench.now, &Frame { head: state, body: Payload::EMPTY }),
-        Some("a state that sends nothing")
+        Some("a node in the message's state does not send")
     );
 }
 
@@ -540,36 +540,36 @@ fn malformed_messages_are_refused() {
     let feedback = from(Message::Feedback { number: Slot(9), was_answer: false, was_useful: true, counter: Some(1) });
     let (digest, want) = (from(Message::Digest { contact: 1 }), from(Message::Want { contact: 1 }));
     for (head, body, why) in [
-        (Head { group: 1, ..good }, &[][..], "another group's"),
-        (Message::Ask.head(NodeId(0), NodeId(0)), &[], "not from another node"),
-        (Message::Ask.head(NodeId(3), NodeId(0)), &[], "not from another node"),
+        (Head { group: 1, ..good }, &[][..], "the frame belongs to another group"),
+        (Message::Ask.head(NodeId(0), NodeId(0)), &[], "the sender is not a peer"),
+        (Message::Ask.head(NodeId(3), NodeId(0)), &[], "the sender is not a peer"),
         (Head { kind: 0x80, ..good }, &[], "not a message of gossip"),
         (Head { flags: 4, ..good }, &[], "unknown flags"),
-        (Head { flags: 1, ..good }, &[], "flags that mean nothing"),
-        (Head { flags: 2, ..rumor }, &[], "flags that mean nothing"),
-        (Message::Ask.head(NodeId(1), NodeId(2)), &[], "for another node"),
-        (Head { words: [0, 1, 1, 0, 0, 0], ..good }, &[], "words that mean nothing"),
-        (Head { words: [0, 1, 9, 0, 0, 1], ..rumor }, &[], "words that mean nothing"),
-        (Head { words: [1 << 32, 1, 9, 0, 0, 0], ..rumor }, &[], "words that mean nothing"),
-        (Head { words: [0, 1, u64::MAX, 0, 0, 0], ..rumor }, &[], "a number beyond reach"),
-        (Head { words: [0, 1, 0, 0, 0, 0], ..rumor }, &[], "no rumor has number zero"),
-        (feedback, &[], "news to someone who spreads it"),
-        (good, &[1], "a body where none belongs"),
-        (digest, &[4, 4], "a list that does not ascend"),
-        (digest, &[4, 5], "a list that does not ascend"),
-        (digest, &[0], "a list that does not ascend"),
-        (digest, &[u64::MAX], "a number beyond reach"),
-        (want, &[5, 4], "a list that does not ascend"),
-        (from(Message::Call { is_answer: true }), &[5, 4], "a list that does not ascend"),
-        (from(Message::Call { is_answer: true }), &[], "of another style"),
-        (from(Message::Prune), &[], "of another style"),
-        (from(Message::Graft { number: Slot::ZERO }), &[], "no rumor has number zero"),
+        (Head { flags: 1, ..good }, &[], "unused flags are set"),
+        (Head { flags: 2, ..rumor }, &[], "unused flags are set"),
+        (Message::Ask.head(NodeId(1), NodeId(2)), &[], "the frame is addressed to another node"),
+        (Head { words: [0, 1, 1, 0, 0, 0], ..good }, &[], "unused words of the head are set"),
+        (Head { words: [0, 1, 9, 0, 0, 1], ..rumor }, &[], "unused words of the head are set"),
+        (Head { words: [1 << 32, 1, 9, 0, 0, 0], ..rumor }, &[], "unused words of the head are set"),
+        (Head { words: [0, 1, u64::MAX, 0, 0, 0], ..rumor }, &[], "a number is out of range"),
+        (Head { words: [0, 1, 0, 0, 0, 0], ..rumor }, &[], "the rumor's number is zero"),
+        (feedback, &[], "the feedback calls the update new, but carries a counter"),
+        (good, &[1], "this kind of message must not have a body"),
+        (digest, &[4, 4], "the list is not ascending"),
+        (digest, &[4, 5], "the list is not ascending"),
+        (digest, &[0], "the list is not ascending"),
+        (digest, &[u64::MAX], "a number is out of range"),
+        (want, &[5, 4], "the list is not ascending"),
+        (from(Message::Call { is_answer: true }), &[5, 4], "the list is not ascending"),
+        (from(Message::Call { is_answer: true }), &[], "the message belongs to another style of gossip"),
+        (from(Message::Prune), &[], "the message belongs to another style of gossip"),
+        (from(Message::Graft { number: Slot::ZERO }), &[], "the rumor's number is zero"),
     ] {
         assert_eq!(hit(node, Nanos(CYCLE), &with_body(head, body)), Some(why), "{head:?}");
     }
     let cut = Frame { head: Head { body_len: 3, ..want }, body: Bytes::from_static(b"abc").into() };
-    assert_eq!(hit(node, Nanos(CYCLE), &cut), Some("a list that ends within a number"));
+    assert_eq!(hit(node, Nanos(CYCLE), &cut), Some("the list ends within a number"));
     let short = Frame { head: Head { body_len: 1, ..rumor }, body: Payload::EMPTY };
-    assert_eq!(hit(node, Nanos(CYCLE), &short), Some("the body is not as long as the head says"));
+    assert_eq!(hit(node, Nanos(CYCLE), &short), Some("the body's length differs from the length in the head"));
     assert_eq!(hit(node, Nanos(CYCLE), &with_body(digest, &[4, 7])), None);
 }

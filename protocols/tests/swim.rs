@@ -140,12 +140,12 @@ fn a_malformed_frame_changes_nothing() {
     let after_a_death = |wrong| frame(PING, message::body(&[update(2, Dead, 0), wrong]));
     let request = |target| frame(Message::PingReq { probe: 1, target: NodeId(target) }, Payload::EMPTY);
     for (frame, what) in [
-        (after_a_death(update(3, Dead, 0)), "an update about no member"),
-        (after_a_death(update(0, Suspect, 1)), "an incarnation yet to come"),
-        (request(3), "a probe of no member"),
-        (request(0), "a probe of a node by itself"),
-        (frame(PING, Bytes::from_static(&[3; 8]).into()), "an unknown status"),
-        (frame(PING, Bytes::from_static(&[0; 9]).into()), "a body that ends within an update"),
+        (after_a_death(update(3, Dead, 0)), "an update names a node that is not a member"),
+        (after_a_death(update(0, Suspect, 1)), "an update has a higher incarnation number of this node than its own"),
+        (request(3), "the probed node is not a member"),
+        (request(0), "the probed node is the receiver itself"),
+        (frame(PING, Bytes::from_static(&[3; 8]).into()), "an update has an unknown status"),
+        (frame(PING, Bytes::from_static(&[0; 9]).into()), "the body ends within an update"),
     ] {
         let mut node = node(NodeId(0), 3);
         let refused = node.step(Nanos::ZERO, Input::Frame(&frame), &mut Outbox::default());

@@ -22,8 +22,9 @@ impl Limit {
     /// Parses a figure's name, a sign and a value. `named` finds the figure; `example` is for the message.
     pub(crate) fn parse(text: &str, example: &str, named: impl Fn(&str) -> Option<Figure>) -> Result<Self, String> {
         let text = &visible(text.trim());
-        let at =
-            text.find(['<', '>']).ok_or_else(|| format!("`{text}` is no condition: write one such as `{example}`"))?;
+        let at = text
+            .find(['<', '>'])
+            .ok_or_else(|| format!("`{text}` is not a condition: write one such as `{example}`"))?;
         let name = text[..at].trim();
         let figure = named(name).ok_or_else(|| format!("unknown figure `{name}`; {}", figure_help(name)))?;
         let (sign, rest) = text[at..].split_at(1);
@@ -38,7 +39,7 @@ impl Limit {
         let is_share = matches!(figure.scale, Scale::Share | Scale::Percent);
         let best = if figure.more_is_better { is_share.then_some(1.0) } else { Some(0.0) };
         match best.filter(|&best| !limit.admits(best)) {
-            Some(best) => Err(format!("nothing can hold `{text}`: {name} is {} at best", figure.text(best))),
+            Some(best) => Err(format!("`{text}` cannot be met: {name} is {} at best", figure.text(best))),
             None if is_share && value > 1.0 => {
                 Err(format!("`{text}`: {name} is a share of 1; write `{number}%` for percent"))
             }
@@ -64,7 +65,7 @@ impl Limit {
         let values: Vec<f64> = point.lines.iter().filter_map(|line| self.figure.rank_value(line)).collect();
         let all = point.lines.len();
         if values.iter().any(|value| value.is_infinite()) {
-            return Some((f64::INFINITY, format!("{name} never came to a value")));
+            return Some((f64::INFINITY, format!("{name} never reached a finite value")));
         } else if values.len() < all {
             return Some((f64::MIN, format!("there is no value of {}", self.figure.as_absent())));
         }
@@ -89,7 +90,7 @@ fn amount(text: &str, scale: Scale) -> Result<f64, String> {
     let plain = |text: &str| {
         let number =
             text.trim().replace('_', "").parse::<f64>().ok().filter(|number| number.is_finite() && *number >= 0.0);
-        number.ok_or_else(|| format!("`{text}` is no number, or below zero"))
+        number.ok_or_else(|| format!("`{text}` must be a number that is not negative"))
     };
     match (scale, text.strip_suffix('%')) {
         (Scale::Time, _) => duration_ns(text).map(|ns| ns as f64),

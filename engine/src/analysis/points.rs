@@ -58,7 +58,7 @@ pub(super) struct Point {
 
 /// Error for a result line that does not match its schema.
 #[derive(Debug, thiserror::Error)]
-#[error("{run}: points.jsonl has a line that is not whole: {}; was it edited?", shortened(source))]
+#[error("{run}: points.jsonl has an invalid line: {}; was it edited?", shortened(source))]
 pub struct BadLine {
     /// Name of the run.
     pub run: String,

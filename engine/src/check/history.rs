@@ -86,14 +86,16 @@ impl Operation {
     /// value.
     pub fn flaw(&self) -> Option<&'static str> {
         match (self.op, &self.value, self.result) {
-            (Op::Put, None, _) => return Some("a put writes a value"),
-            (Op::Delete, Some(_), _) => return Some("a delete has no value"),
-            (Op::Get, Some(_), Outcome::Fail | Outcome::Info) => return Some("a get that is not ok has read nothing"),
+            (Op::Put, None, _) => return Some("a put must have a value"),
+            (Op::Delete, Some(_), _) => return Some("a delete must not have a value"),
+            (Op::Get, Some(_), Outcome::Fail | Outcome::Info) => {
+                return Some("a get whose result is not \"ok\" must not have a value");
+            }
             _ => {}
         }
         match self.return_ns {
-            None if self.result != Outcome::Info => Some("a pending operation's result is \"info\""),
-            Some(returned) if returned < self.invoke_ns => Some("it returns before it is invoked"),
+            None if self.result != Outcome::Info => Some("a pending operation must have the result \"info\""),
+            Some(returned) if returned < self.invoke_ns => Some("the operation returns before it is invoked"),
             _ => None,
         }
     }
@@ -102,7 +104,7 @@ impl Operation {
 /// Formats the operation as its line on disk.
 impl fmt::Display for Operation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&serde_json::to_string(&Line::from(self)).expect("strings and integers are JSON"))
+        f.write_str(&serde_json::to_string(&Line::from(self)).expect("strings and integers serialize to JSON"))
     }
 }
 
@@ -205,8 +207,7 @@ impl TryFrom<Line> for Operation {
     type Error = String;
 
     fn try_from(line: Line) -> Result<Self, String> {
-        let bytes =
-            |text: String| unescape(&text).ok_or_else(|| format!("`{text}` has a backslash that escapes nothing"));
+        let bytes = |text: String| unescape(&text).ok_or_else(|| format!("`{text}` has an invalid backslash escape"));
         Ok(Self {
             client: line.client,
             op: line.op,

@@ -127,7 +127,7 @@ fn replica_of<P: Protocol + Send + 'static, M: Machine + 'static>(
 }
 
 fn foreign_log(why: Malformed) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, format!("its log is not one of this protocol: {why}"))
+    io::Error::new(io::ErrorKind::InvalidData, format!("the replica's log was not written by this protocol: {why}"))
 }
 
 /// Rebuilds a replica from the records of its log. The caller continues that log.
@@ -260,7 +260,11 @@ impl ReplicaWithLog {
         let place = LogPlace::of(point, run, setup.id(), || Builder::at(point).snapshot_record);
         let (mut replica, log) = match (place, &incarnations.reached) {
             (None, _) if incarnations.count == 0 => (build(point, setup.id(), setup.seed, Storage::Immediate), None),
-            (None, _) => return Err(io::Error::other("a replica without a log on a disk cannot come back")),
+            (None, _) => {
+                return Err(io::Error::other(
+                    "a replica cannot restart without a log on disk; set `storage.durability` to \"fsync\"",
+                ));
+            }
             (Some(place), None) => {
                 if incarnations.count > 0 {
                     place.clear()?;

@@ -153,7 +153,7 @@ impl Control {
     /// Sets the schedule. A second one closes the window early.
     pub(super) fn begin(&self, begun: Begun) {
         let set = self.shared.begun.set(begun).or_else(|begun| self.shared.shortened.set(begun));
-        set.expect("a window closes once");
+        set.expect("the measured window closes only once");
     }
 
     pub(super) fn begun(&self) -> Option<Begun> {

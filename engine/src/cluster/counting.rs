@@ -87,7 +87,8 @@ fn count_in_child(point: &Point, run: Run, folder: &Path, interrupted: &AtomicBo
     let sent = Outlet::new(stream.try_clone()?).send(&(point, Run { warmup: Duration::ZERO, ..run }));
     let status = wait(process, interrupted)?;
     let answer = sent.and_then(|()| Inlet::new(stream).receive::<Result<Counted, String>>()).ok().flatten();
-    let answer = answer.ok_or_else(|| io::Error::other(format!("the process that counts ended with {status}")))?;
+    let answer =
+        answer.ok_or_else(|| io::Error::other(format!("the process that counts instructions ended with {status}")))?;
     let Counted { commands, mut roles } = answer.map_err(io::Error::other)?;
     if let Some(callgrind) = callgrind {
         for (count, symbol) in roles.iter_mut().zip(roles::symbols()) {
@@ -139,7 +140,7 @@ fn counted_run(point: &Point, run: Run) -> Result<Counted, DriveError> {
     let mut world = Box::new(World::new(point, SEED, &[], RecordOptions::default(), &control));
     world.counter = Some(RoleCounter::new(hardware.map_err(failed)?));
     let Conducted { plan, .. } = conduct(&mut *world, point, run, SEED, &[], &AtomicBool::new(false), &mut |_| ())?;
-    let roles = world.counter.take().expect("it was set").into_counts().map_err(failed)?;
+    let roles = world.counter.take().expect("the counter was set before the run").into_counts().map_err(failed)?;
     let (outcome, _) = world.end()?.outcome(point, plan, &control).ok_or(DriveError::Interrupted)?;
     let tally = outcome.recording.tally;
     Ok(Counted { commands: tally.intended - tally.unanswered, roles })

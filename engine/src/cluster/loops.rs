@@ -125,7 +125,7 @@ pub(crate) fn spawn<T: Send + 'static>(
         }
         body()
     };
-    thread::Builder::new().name(name).spawn(prepared).expect("the system has room for another thread")
+    thread::Builder::new().name(name).spawn(prepared).expect("the system can start another thread")
 }
 
 /// Waits for the thread of one node and returns its result.

@@ -143,7 +143,7 @@ impl Meter {
 
     /// Records the lateness of frames that emulated links released.
     pub(super) fn held(&mut self, lateness: &Histogram<u64>) {
-        self.timings.lateness.add(lateness).expect("all have the same bounds");
+        self.timings.lateness.add(lateness).expect("all histograms have the same bounds");
     }
 
     /// Records the staleness of a replica that merges.

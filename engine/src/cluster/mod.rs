@@ -388,7 +388,7 @@ mod tests {
         cluster.control.hear(Notice::Ready);
         let conducted = conduct(&mut cluster, &spec.points()[0], spec.run(), 1, &[], &false.into(), &mut |_| ());
         let error = conducted.err().expect("the client never ends").to_string();
-        assert!(error.contains("a client has not ended 15 s after"), "{error}");
+        assert!(error.contains("a client is still running 15 s after"), "{error}");
         let give_up_at = cluster.control.begun().expect("it began").give_up_at;
         assert_eq!(cluster.now.saturating_since(give_up_at), 15_100_000_000);
     }

@@ -243,7 +243,7 @@ impl FaultTarget for Threads {
             let listener = listener.map_err(DriveError::at(&thread.setup.name(&self.point)))?;
             endpoint = Some(config.endpoint(&self.point, self.control.clock(), Some(listener)));
         }
-        let mut endpoint = endpoint.expect("an endpoint without sockets is kept");
+        let mut endpoint = endpoint.expect("a thread without a socket config keeps its endpoint");
         let (setup, name) = (thread.setup, thread.setup.name(&self.point));
         self.control.note(EventKind::Restarted, setup.id());
         if let Endpoint::Mem(mem) = &mut endpoint {

@@ -172,7 +172,8 @@ impl Callgrind {
     pub(crate) fn count(&self, name: Option<&str>) -> io::Result<u64> {
         let unfinished = || {
             io::Error::other(
-                "Valgrind has no count of a process that got SIGKILL or still runs; end it with SIGTERM, and wait",
+                "Valgrind wrote no count, because the process got SIGKILL or still runs; end it with SIGTERM, and \
+                 wait for it",
             )
         };
         let mut count = 0;

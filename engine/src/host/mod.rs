@@ -186,7 +186,7 @@ fn await_ball(ball: &AtomicU64, value: u64, give_up: Instant) -> bool {
             return false;
         }
     }
-    unreachable!("it gives up before it has looked that often")
+    unreachable!("the loop returns when its time is up")
 }
 
 /// Returns the peak resident memory of this process in bytes; zero if the kernel does not tell.

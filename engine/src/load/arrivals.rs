@@ -38,7 +38,7 @@ impl Arrivals {
     /// # Panics
     /// If `rate` is not a positive number.
     pub fn new(schedule: Schedule, rate: f64, begin: Nanos, seed: u64) -> Self {
-        assert!(rate > 0.0 && rate.is_finite(), "a rate is a positive number");
+        assert!(rate > 0.0 && rate.is_finite(), "the rate must be positive and finite");
         let prng = Prng::new(seed);
         let mut arrivals = Self { schedule, mean_gap_ns: 1e9 / rate, begin, next_ns: 0.0, prng, surges: Vec::new() };
         arrivals.next_ns = arrivals.gap();
@@ -52,7 +52,7 @@ impl Arrivals {
     /// If `index` is not below `clients`.
     #[must_use]
     pub fn in_turn(mut self, index: usize, clients: usize) -> Self {
-        assert!(index < clients, "client {index} of {clients}");
+        assert!(index < clients, "client index {index} must be below {clients}");
         if self.schedule == Schedule::Constant {
             self.next_ns = self.mean_gap_ns * (index + 1) as f64 / clients as f64;
         }

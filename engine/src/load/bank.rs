@@ -41,7 +41,7 @@ impl BankResult {
 pub(crate) fn encode(value: &impl Serialize, out: &mut BytesMut) {
     match postcard::to_slice(value, &mut [0; Transactions::MAX_COMMAND_BYTES]) {
         Ok(bytes) => out.extend_from_slice(bytes),
-        Err(_) => out.extend_from_slice(&postcard::to_allocvec(value).expect("a vector takes any value")),
+        Err(_) => out.extend_from_slice(&postcard::to_allocvec(value).expect("serializing to a Vec cannot fail")),
     }
 }
 

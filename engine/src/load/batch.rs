@@ -26,7 +26,7 @@ pub struct BatchHead {
     pub after: u32,
 }
 
-const _: () = assert!(BatchHead::BYTES == Batch::HEADER_BYTES, "a config is checked against it");
+const _: () = assert!(BatchHead::BYTES == Batch::HEADER_BYTES, "configs are validated against this size");
 
 impl BatchHead {
     /// Bytes before the first command.
@@ -92,7 +92,7 @@ impl<'a> Writer<'a> {
     /// Begins a batch at the end of the empty `chunk`.
     #[inline]
     pub fn new(chunk: &'a mut BytesMut, head: BatchHead) -> Self {
-        debug_assert!(chunk.is_empty(), "a chunk's earlier batches were split off");
+        debug_assert!(chunk.is_empty(), "earlier batches must be split off the chunk");
         chunk.extend_from_slice(&[0; BatchHead::BYTES]);
         Self { chunk, head: BatchHead { commands: 0, ..head } }
     }

@@ -44,7 +44,7 @@ pub struct CommandStream {
     template: Bytes,
 }
 
-const _: () = assert!(CommandStream::KV_OVERHEAD == Batch::KEY_BYTES, "a config is checked against it");
+const _: () = assert!(CommandStream::KV_OVERHEAD == Batch::KEY_BYTES, "configs are validated against this size");
 
 impl CommandStream {
     /// Bytes of a key-value command besides its value.

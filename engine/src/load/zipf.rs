@@ -33,7 +33,10 @@ impl Zipf {
     /// # Panics
     /// If there are no keys, or the exponent is negative or no number.
     pub(super) fn new(count: u64, exponent: f64) -> Self {
-        assert!(count > 0 && exponent >= 0.0 && exponent.is_finite(), "keys, and an exponent from zero");
+        assert!(
+            count > 0 && exponent >= 0.0 && exponent.is_finite(),
+            "Zipf needs at least one key, and a finite exponent of at least zero"
+        );
         let width = |first: u64| first.div_ceil(KEYS_BEFORE_BAND);
         let firsts = std::iter::successors(Some(1), |&first| u64::checked_add(first, width(first)));
         let band = |(alias, first): (usize, u64)| {

@@ -18,7 +18,7 @@ impl Staleness {
     pub(crate) fn add_to(&self, sum: &mut Option<Box<Self>>) {
         match sum {
             Some(sum) => {
-                sum.times.add(&self.times).expect("all have the same bounds");
+                sum.times.add(&self.times).expect("all histograms have the same bounds");
                 sum.expected += self.expected;
             }
             None => *sum = Some(Box::new(self.clone())),

@@ -20,7 +20,10 @@ pub(super) fn send(stream: &UnixStream, devices: &[Tun]) -> io::Result<()> {
     let descriptors: Vec<_> = devices.iter().map(AsFd::as_fd).collect();
     let mut space = [MaybeUninit::uninit(); cmsg_space!(ScmRights(MAX_DESCRIPTORS))];
     let mut control = SendAncillaryBuffer::new(&mut space);
-    assert!(control.push(SendAncillaryMessage::ScmRights(&descriptors)), "a run has no more nodes");
+    assert!(
+        control.push(SendAncillaryMessage::ScmRights(&descriptors)),
+        "the buffer holds a descriptor for every node"
+    );
     sendmsg(stream, &[IoSlice::new(&[0])], &mut control, SendFlags::NOSIGNAL)?;
     Ok(())
 }

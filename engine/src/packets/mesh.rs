@@ -54,8 +54,9 @@ fn settings(node: usize, nodes: usize) -> String {
     let mut lines = format!("link set dev lo up\naddress add {here}/32 dev lo\n");
     for peer in (0..nodes).filter(|&peer| peer != node) {
         let (device, there) = (device(peer), address(peer));
-        writeln!(lines, "link set dev {device} arp off addrgenmode none gso_max_segs 1 up").expect("a string");
-        writeln!(lines, "route add {there}/32 dev {device} src {here}").expect("a string");
+        writeln!(lines, "link set dev {device} arp off addrgenmode none gso_max_segs 1 up")
+            .expect("writing to a String cannot fail");
+        writeln!(lines, "route add {there}/32 dev {device} src {here}").expect("writing to a String cannot fail");
     }
     lines
 }
@@ -82,11 +83,11 @@ pub(super) fn run(program: &str, arguments: &[&str], input: &str) -> io::Result<
             .stderr(Stdio::piped())
             .spawn()?;
         // A program that ends before it has read all its input explains why on standard error.
-        let _ = child.stdin.take().expect("piped").write_all(input.as_bytes());
+        let _ = child.stdin.take().expect("stdin is piped").write_all(input.as_bytes());
         child.wait_with_output()
     };
     // A thread of its own keeps the change of privileges away from all others.
-    let output = thread::scope(|scope| scope.spawn(body).join().expect("it does not panic"));
+    let output = thread::scope(|scope| scope.spawn(body).join().expect("the thread does not panic"));
     let output = output.map_err(|why| {
         // Not `NotFound`, which would mean a missing device.
         io::Error::other(format!("cannot run `{program}`, which is a part of iproute2, from {SYSTEM}: {why}"))
@@ -159,7 +160,7 @@ mod tests {
                 });
                 sender.write_all(&long).expect("sent");
                 drop(sender);
-                reading.join().expect("it does not panic").expect("all of it")
+                reading.join().expect("the thread does not panic").expect("all of it")
             });
             assert_eq!(received, long);
         }

@@ -61,7 +61,11 @@ const TURN: usize = 64;
 impl<'a> Mover<'a> {
     /// Creates a mover of packets of at most `mtu` bytes. `links` has a link from each device to each, in order.
     pub(super) fn new(devices: &'a [Tun], links: Vec<LinkState>, mtu: usize, clock: Clock) -> Self {
-        assert_eq!(links.len(), devices.len() * devices.len(), "a link from each to each");
+        assert_eq!(
+            links.len(),
+            devices.len() * devices.len(),
+            "there must be one link for each ordered pair of devices"
+        );
         Self {
             clock,
             devices,
@@ -190,7 +194,7 @@ impl Slots {
 
     /// Returns the free buffer that is used next.
     fn last(&self) -> u32 {
-        *self.free.last().expect("one is always free")
+        *self.free.last().expect("one buffer is always free")
     }
 
     /// Takes that buffer, unless it is the only free one.

@@ -105,7 +105,7 @@ pub(super) fn counted(namespaces: &[Namespace]) -> io::Result<Vec<LinkLine>> {
     for (from, namespace) in namespaces.iter().enumerate() {
         let said = namespace.within(|| mesh::run("tc", &["-s", "-j", "qdisc", "show"], ""))?.map_err(|why| {
             // Make clear that the run itself succeeded.
-            io::Error::new(why.kind(), format!("cannot count what became of packets: {why}"))
+            io::Error::new(why.kind(), format!("cannot read the packet counters of the links: {why}"))
         })?;
         let disciplines: Vec<Discipline> = serde_json::from_slice(&said)?;
         lines.extend(disciplines.iter().filter_map(|discipline| discipline.line(from)));

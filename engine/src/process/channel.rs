@@ -40,7 +40,7 @@ impl Outlet {
     fn send_marked(&self, message: &impl Serialize, mark: u32) -> io::Result<()> {
         let mut bytes = postcard::to_extend(message, vec![0; PREFIX]).map_err(io::Error::other)?;
         let length = bytes.len() - PREFIX;
-        assert!(length <= MAX_BYTES, "what is long goes in pieces");
+        assert!(length <= MAX_BYTES, "a long message must be sent in pieces");
         bytes[..PREFIX].copy_from_slice(&(length as u32 | mark).to_le_bytes());
         self.stream.lock().write_all(&bytes)
     }

@@ -59,7 +59,8 @@ pub(crate) fn program() -> io::Result<&'static Path> {
     let program = PROGRAM.get().or_else(|| INSTALLED.get_or_init(look).as_ref());
     program.map(PathBuf::as_path).ok_or_else(|| {
         let what = format!(
-            "it needs the program `quorumbench` {}, which is not in PATH: say where it is with `cluster::set_program`",
+            "the run needs the program `quorumbench` {}, which is not in PATH: set its path with \
+             `cluster::set_program`",
             host::version()
         );
         io::Error::new(io::ErrorKind::NotFound, what)
@@ -94,7 +95,7 @@ fn installed(folders: impl Iterator<Item = PathBuf>) -> Option<PathBuf> {
 pub enum ChildError {
     /// The subcommand was typed by hand, without a run.
     #[error(
-        "`{subcommand}` is not for the command line: a run with `{}` \"{}\" starts what it needs with it",
+        "`{subcommand}` is not for the command line: a run with `{}` \"{}\" starts it internally",
         .setting[0], .setting[1]
     )]
     ByHand {

@@ -42,7 +42,7 @@ pub enum DriveError {
         waited: Duration,
     },
     /// A thread panicked, which is a bug in this program.
-    #[error("{node} panicked: this is a bug, and its message stands above")]
+    #[error("{node} panicked: this is a bug; see the panic message above")]
     Panicked {
         /// The node.
         node: String,
@@ -59,7 +59,8 @@ pub enum DriveError {
     },
     /// A client did not end at its deadline: its process is stopped, or the machine is overloaded.
     #[error(
-        "a client has not ended {} s after it should have; perhaps its process is stopped, or the machine too busy",
+        "a client is still running {} s after it should have ended; perhaps its process is stopped, or the machine is \
+         too busy",
         .waited.as_secs()
     )]
     Stuck {
@@ -68,7 +69,7 @@ pub enum DriveError {
     },
     /// Links that carry real packets could not be set up.
     #[error(
-        "`network.emulation` \"packets\": {source}; {}\"shape\" needs nothing, and loses nothing",
+        "`network.emulation` \"packets\": {source}; {}\"shape\" needs no privileges, but emulates no packet loss",
         remedy(*.mover, .source)
     )]
     Links {
@@ -79,8 +80,8 @@ pub enum DriveError {
     },
     /// A replica would restart without the log of its promises.
     #[error(
-        "a replica's process that is killed comes back blank, and would break what it promised; it needs a log: \
-         set `storage.durability` to \"fsync\""
+        "a killed replica process restarts without its state, and would break its promises; it needs a log: set \
+         `storage.durability` to \"fsync\""
     )]
     Blank,
     /// The user interrupted the run.
@@ -113,12 +114,12 @@ fn remedy(mover: Mover, source: &io::Error) -> String {
     let device = if mover == Mover::Tun { " and /dev/net/tun" } else { "" };
     match source.kind() {
         io::ErrorKind::PermissionDenied => format!(
-            "only root may do that, or who has CAP_SYS_ADMIN, CAP_NET_ADMIN{device}: use sudo, or type once `sudo setcap \
+            "this needs root, or CAP_SYS_ADMIN, CAP_NET_ADMIN{device}: use sudo, or type once `sudo setcap \
              cap_sys_admin,cap_net_admin=ep {}`; ",
             env::current_exe().unwrap_or_else(|_| env!("CARGO_PKG_NAME").into()).display()
         ),
-        _ if mover == Mover::Netem => format!("`network.mover` \"{}\" needs none of it; ", Mover::Tun),
-        io::ErrorKind::NotFound => "it takes /dev/net/tun: try `modprobe tun` outside of any container; ".into(),
+        _ if mover == Mover::Netem => format!("`network.mover` \"{}\" does not need netem; ", Mover::Tun),
+        io::ErrorKind::NotFound => "/dev/net/tun is missing: try `modprobe tun` outside of any container; ".into(),
         _ => String::new(),
     }
 }

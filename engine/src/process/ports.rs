@@ -70,7 +70,9 @@ pub(crate) fn bind(address: SocketAddr) -> io::Result<TcpListener> {
 /// Explains why an address cannot be bound.
 pub(crate) fn explained(address: SocketAddr, error: &io::Error) -> io::Error {
     let hint = match error.kind() {
-        io::ErrorKind::AddrInUse => "; stop what listens there, or set `cluster.base_port = 0` for free ports",
+        io::ErrorKind::AddrInUse => {
+            "; stop the program that uses the port, or set `cluster.base_port = 0` for free ports"
+        }
         io::ErrorKind::AddrNotAvailable => "; `cluster.bind` must be an address of this machine",
         _ => super::error::hint(error),
     };

@@ -64,7 +64,7 @@ impl Metrics {
 pub(crate) fn address(text: &str) -> Result<SocketAddr, String> {
     let bare = text.parse::<u16>().map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
     bare.or_else(|_| text.parse())
-        .map_err(|_| "a port is wanted, or an address and a port, as in 127.0.0.1:19100".into())
+        .map_err(|_| "must be a port, or an address and a port, such as 127.0.0.1:19100".into())
 }
 
 /// Time limit of a connection.
@@ -125,7 +125,7 @@ fn reply(request: &[u8], metrics: impl FnOnce() -> String) -> Option<String> {
     match parsed.parse(request) {
         Ok(httparse::Status::Partial) if request.len() < MAX_BYTES => return None,
         Ok(httparse::Status::Partial) => return refuse("431 Request Header Fields Too Large", "too long"),
-        Err(_) => return refuse("400 Bad Request", "that is no HTTP"),
+        Err(_) => return refuse("400 Bad Request", "not an HTTP request"),
         Ok(httparse::Status::Complete(_)) => {}
     }
     let path = parsed.path.and_then(|path| path.split('?').next());
@@ -134,7 +134,7 @@ fn reply(request: &[u8], metrics: impl FnOnce() -> String) -> Option<String> {
             let kind = "application/openmetrics-text; version=1.0.0; charset=utf-8";
             Some(response("200 OK", kind, &metrics(), method == "GET"))
         }
-        (Some("GET" | "HEAD"), _) => refuse("404 Not Found", "there is /metrics"),
+        (Some("GET" | "HEAD"), _) => refuse("404 Not Found", "metrics are at /metrics"),
         _ => refuse("405 Method Not Allowed", "GET /metrics"),
     }
 }
@@ -170,15 +170,15 @@ fn text(status: &Status) -> String {
         registry.register(name, help, family);
     };
     let figures = &status.figures;
-    gauge("point_index", "The point that runs, from 0", &experiment, status.index as f64);
-    gauge("points_planned", "How many points the run has", &experiment, status.total as f64);
+    gauge("point_index", "Index of the running point, from 0", &experiment, status.index as f64);
+    gauge("points_planned", "Number of points in the run", &experiment, status.total as f64);
     gauge("points_total", "As quorumbench_points_planned", &experiment, status.total as f64);
     if let Some(left) = status.left {
-        gauge("left_seconds", "How long the run still takes", &experiment, left.as_secs_f64());
+        gauge("left_seconds", "Estimated remaining time of the run", &experiment, left.as_secs_f64());
     }
     if let Some((finished, of)) = status.trials {
-        gauge("trials_finished", "Trials of the point that are finished", &labels, finished as f64);
-        gauge("trials_planned", "Trials that the point has", &labels, of as f64);
+        gauge("trials_finished", "Finished trials of the point", &labels, finished as f64);
+        gauge("trials_planned", "Planned trials of the point", &labels, of as f64);
     }
     if status.phase.is_some() {
         let help = "Commands answered in the last second";
@@ -190,7 +190,7 @@ fn text(status: &Status) -> String {
         let families =
             [("response_seconds_p50", figures.p50_so_far_ns), ("response_seconds_p99", figures.p99_so_far_ns)];
         for (name, ns) in families {
-            let help = "Response time in the window so far, to a sixteenth";
+            let help = "Response time in the window so far, with a precision of 1/16";
             ns.into_iter().for_each(|ns| gauge(name, help, &labels, ns as f64 / 1e9));
         }
     }
@@ -199,9 +199,9 @@ fn text(status: &Status) -> String {
         let labels: Labels = labels.iter().cloned().chain([("phase".to_owned(), name.to_owned())]).collect();
         phases.get_or_create(&labels).set(f64::from(u8::from(status.phase == Some(phase))));
     }
-    registry.register("phase", "1 for the phase that the point is in", phases);
+    registry.register("phase", "1 for the current phase of the point", phases);
     let mut text = String::new();
-    encode(&mut text, &registry).expect("a string takes everything");
+    encode(&mut text, &registry).expect("writing to a String cannot fail");
     // `OpenMetrics` does not allow this suffix for gauges, but does for metrics without a type.
     text.replace("# TYPE quorumbench_points_total gauge\n", "")
 }

@@ -193,7 +193,7 @@ fn line(status: &Status) -> String {
 
 /// Returns the doctor's findings, with a hint at the command if there are any.
 pub(crate) fn found(lines: &[String]) -> Vec<String> {
-    let more = (!lines.is_empty()).then(|| "`quorumbench doctor` says more".to_owned());
+    let more = (!lines.is_empty()).then(|| "`quorumbench doctor` has details".to_owned());
     lines.iter().cloned().chain(more).collect()
 }
 

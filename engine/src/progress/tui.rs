@@ -94,7 +94,7 @@ impl Screen {
         }
         if matches!(drawn, Ok(true)) || self.interrupted.load(Ordering::Relaxed) {
             self.leave();
-            note("stopping; what was finished is kept");
+            note("stopping; finished points are kept");
         }
     }
 

@@ -21,7 +21,10 @@ pub(super) fn choose(
         (Some(address), _) | (None, &[address]) => Ok(address),
         (None, []) => Err("it has no address that other hosts could use".into()),
         (None, own) => preferred.find(|address| own.contains(address)).ok_or_else(|| {
-            format!("it has several addresses ({all}), and its name stands for none; say which with `network` in a file of hosts")
+            format!(
+                "it has several addresses ({all}), and its name resolves to none of them; choose one with `network` \
+                 in a file of hosts"
+            )
         }),
     }
 }

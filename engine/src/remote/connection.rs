@@ -158,7 +158,7 @@ impl Connection {
             let sent = now();
             self.ask_and_time(Question::Time).map(|(theirs, received)| Reading { sent, theirs, received })
         });
-        Ok(Offset::estimate(readings.map_err(|why| self.error(why))?).expect("there were questions"))
+        Ok(Offset::estimate(readings.map_err(|why| self.error(why))?).expect("the clock was read at least once"))
     }
 
     /// Starts a process for a node on the host, without waiting for the agent. Returns it with a socket that behaves as the

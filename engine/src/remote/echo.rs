@@ -61,7 +61,7 @@ impl Echo {
             Self::Stream(listener) => listener.local_addr(),
             Self::Datagrams(socket) => socket.local_addr(),
         };
-        address.expect("it is bound")
+        address.expect("the socket is bound")
     }
 }
 
@@ -201,7 +201,7 @@ mod tests {
     #[test]
     fn only_a_shutdown_ends_the_echo_of_datagrams() {
         let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port");
-        let address = socket.local_addr().expect("it is bound");
+        let address = socket.local_addr().expect("the socket is bound");
         let serving = socket.try_clone().expect("a copy");
         let server = thread::spawn(move || return_datagrams(&serving));
         let sender = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port");

@@ -85,7 +85,10 @@ impl Hosts {
                 "hosts.clock",
                 format!("{name}: its clock is known to within {} only", time_text(offset.bound_ns as f64)),
             )
-            .costs("--check overlooks orders that are wrong by less, and times of faults are off by as much")
+            .costs(
+                "--check misses violations of order that are shorter than this, and times of faults have the same \
+                 error",
+            )
             .todo("run quorumbench on one of the hosts, or near them"),
             Ok(offset) => Finding::ok(
                 "hosts.clock",

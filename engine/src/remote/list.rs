@@ -117,7 +117,7 @@ impl HostList {
 
     fn check(self) -> Result<Self, String> {
         if self.hosts.is_empty() {
-            return Err("there is no host in it".into());
+            return Err("the list has no host".into());
         }
         if self.hosts.len() > MAX_HOSTS {
             return Err(names::too_many());
@@ -178,11 +178,14 @@ impl HostList {
                     }
                     _ => {
                         return Err(wrong(
-                            "each host is a table, [[hosts]]; or it is a text such as \"n[1-4]\" or \"slurm\"".into(),
+                            "each host is a table, [[hosts]]; or `hosts` is a string such as \"n[1-4]\" or \"slurm\""
+                                .into(),
                         ));
                     }
                 },
-                _ => return Err(wrong("unknown key; there are reach, network, folder, program and [[hosts]]".into())),
+                _ => {
+                    return Err(wrong("unknown key; the keys are reach, network, folder, program and [[hosts]]".into()));
+                }
             }
         }
         list.reach = reach.unwrap_or(list.reach);
@@ -204,14 +207,14 @@ const COPY: &str = "copy";
 pub(super) const PLACEHOLDER: &str = "{host}";
 
 fn string(value: &DeValue<'_>) -> Result<String, String> {
-    value.as_str().map(str::to_owned).ok_or_else(|| "it must be a text in quotes".into())
+    value.as_str().map(str::to_owned).ok_or_else(|| "must be a string in quotes".into())
 }
 
 /// Refuses a folder in the home of another user, which only a shell could find.
 fn folder(text: &str) -> Result<PathBuf, String> {
     let path = PathBuf::from(text);
     if text.starts_with('~') && !path.starts_with("~") {
-        return Err(format!("{text:?} begins with ~, which stands for a home only in ~/; give the whole path"));
+        return Err(format!("{text:?} begins with ~, which means the home folder only in ~/; give the whole path"));
     }
     Ok(path)
 }
@@ -278,7 +281,7 @@ fn slurm_hosts() -> Result<Vec<HostEntry>, String> {
     let names: Vec<&str> = names.split_whitespace().collect();
     if names.is_empty() {
         return Err(
-            "`scontrol show hostnames` names none; run this within a job, `salloc -N4 quorumbench run ...`".into()
+            "`scontrol show hostnames` lists no host; run this within a job, `salloc -N4 quorumbench run ...`".into()
         );
     }
     let nodes = scontrol(&["--oneliner", "show", "node", &names.join(",")])?;
@@ -289,7 +292,7 @@ fn slurm_hosts() -> Result<Vec<HostEntry>, String> {
 
 fn scontrol(arguments: &[&str]) -> Result<String, String> {
     let output = Command::new("scontrol").args(arguments).stdin(Stdio::null()).output();
-    let output = output.map_err(|error| format!("cannot ask `scontrol {}`: {error}", arguments.join(" ")))?;
+    let output = output.map_err(|error| format!("cannot run `scontrol {}`: {error}", arguments.join(" ")))?;
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 

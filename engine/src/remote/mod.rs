@@ -187,7 +187,10 @@ impl Hosts {
             self.all[host].connection.ask::<Disk>(Question::Disk { within, direct: point.storage.direct, logs })
         });
         let disks = disks.into_iter().collect::<io::Result<Vec<_>>>()?;
-        Ok(disks.into_iter().max_by_key(|disk| disk.syncs.value_at_quantile(0.5)).expect("there is a replica"))
+        Ok(disks
+            .into_iter()
+            .max_by_key(|disk| disk.syncs.value_at_quantile(0.5))
+            .expect("a cluster has at least one replica"))
     }
 
     /// Returns the value of `--hosts`.
@@ -251,6 +254,6 @@ impl Host {
 fn in_parallel<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
     thread::scope(|scope| {
         let threads: Vec<_> = items.iter().map(|item| scope.spawn(|| work(item))).collect();
-        threads.into_iter().map(|thread| thread.join().expect("it does not panic")).collect()
+        threads.into_iter().map(|thread| thread.join().expect("the thread does not panic")).collect()
     })
 }

@@ -53,7 +53,7 @@ impl Obstacle {
             Self::NoAnswer if list.reach.contains("BatchMode") => format!("no answer{quote}; {JUMP_HOSTS}"),
             Self::NoAnswer => format!("no answer{quote}"),
             Self::Prompt => {
-                format!("the command that reaches it asks a question, which nobody can answer; {JUMP_HOSTS}")
+                format!("the `reach` command prompts for input, but runs without a terminal; {JUMP_HOSTS}")
             }
             Self::NoRoom => {
                 format!("cannot copy this program to ~/.cache/quorumbench there{quote}; make room, or {ELSEWHERE}")

@@ -61,7 +61,10 @@ impl PointHosts {
     /// No hosts are connected, or one of them is lost or has no room.
     pub(crate) fn of(point: &Point) -> io::Result<Self> {
         let hosts = connected().ok_or_else(|| {
-            io::Error::new(io::ErrorKind::InvalidInput, "`cluster.placement` \"hosts\" needs to know them: add --hosts")
+            io::Error::new(
+                io::ErrorKind::InvalidInput,
+                "`cluster.placement` \"hosts\" needs a list of hosts: add --hosts",
+            )
         })?;
         hosts.occupy();
         let (places, logs) = (hosts.places(point), vec![None; hosts.all.len()]);

@@ -46,7 +46,7 @@ pub(super) fn start(list: &HostList, name: &str, program: Option<&Program>) -> i
     let program = program.filter(|_| name != HERE);
     let login = Login::wait();
     let (stream, mut process) = spawn(list, name)?;
-    let errors = ErrorOutput::collect(process.stderr.take().expect("it was asked for"), name);
+    let errors = ErrorOutput::collect(process.stderr.take().expect("stderr is piped"), name);
     let mut shell = Shell::new(&stream, Pid::from_child(&process));
     let started = program.map_or(Ok(()), |program| {
         let needs_copy = shell.log_in(program)?;

@@ -469,7 +469,7 @@ impl<P: CheckedProtocol> World<P> {
         self.prng.shuffle(&mut order);
         let first = |many: usize| order[..many].iter().map(|&at| NodeId(at as u32)).collect();
         let suffice = |many: &usize| self.suffice(first(*many));
-        let least = (1..=order.len()).find(suffice).expect("whoever is lost, majorities are left");
+        let least = (1..=order.len()).find(suffice).expect("the undamaged nodes form every majority");
         let many = least + self.prng.below((order.len() - least) as u64 + 1) as usize;
         let rest = order.split_off(many);
         order.sort_unstable();

@@ -46,7 +46,7 @@ impl ClientOptions {
     /// Maximum number of keys.
     pub const MAX_KEYS: u64 = 62;
     /// See [`Self::MAX_KEYS`].
-    #[deprecated(note = "it is called MAX_KEYS")]
+    #[deprecated(note = "renamed to MAX_KEYS")]
     pub const MOST_KEYS: u64 = Self::MAX_KEYS;
 }
 
@@ -342,7 +342,7 @@ impl Client {
 
 /// Returns the key and the command that a client has encoded.
 fn parse(command: &[u8]) -> (u8, Command) {
-    match KvCommand::read(command).expect("clients send commands of the map") {
+    match KvCommand::read(command).expect("simulated clients send only key-value commands") {
         KvCommand::Get(key) => (key[0], Command::Get(None)),
         KvCommand::Put(key, value) => (key[0], Command::Put(number(value).expect("values have eight bytes or more"))),
         KvCommand::Delete(key) => (key[0], Command::Delete),

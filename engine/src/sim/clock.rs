@@ -12,7 +12,7 @@ pub(super) struct Clock {
 
 impl Clock {
     pub(super) const fn new(offset: u64, ppm: i64) -> Self {
-        assert!(ppm.abs() < 500_000, "no clock is that bad");
+        assert!(ppm.abs() < 500_000, "the drift must be below 500,000 ppm");
         Self { offset, ppm }
     }
 

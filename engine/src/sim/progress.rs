@@ -37,7 +37,7 @@ impl<P: CheckedProtocol> World<P> {
             }
             self.run_until(self.now + timeout)?;
         }
-        unreachable!("patience is bounded")
+        unreachable!("the loop returns when its patience is used up")
     }
 
     /// Sums up the chosen slots that healthy nodes still lack, except nodes that have delivered nothing yet.
@@ -55,7 +55,7 @@ impl<P: CheckedProtocol> World<P> {
         let healthy = self.healthy.iter().copied();
         let leaders: Vec<_> = healthy.filter(|&at| Replica::leads(&self.replicas[at])).collect();
         if leaders.len() != 1 && !P::LEADERLESS {
-            return Some(format!("{} of them lead", leaders.len()));
+            return Some(format!("{} of them are leaders", leaders.len()));
         }
         let members = leaders.first().and_then(|&leader| self.replicas[leader].members());
         if members.is_some_and(|members| !members.outgoing.is_empty()) {

@@ -96,7 +96,7 @@ pub fn failure(outcome: &Outcome, failure: &Failure, replay: &str) -> String {
         cluster.election_timeout_ns / 1_000_000
     ));
     if let Some(first) = first_leader {
-        line(format_args!("leader    {first} is to be the first"));
+        line(format_args!("leader    {first} is the configured first leader"));
     }
     if outcome.scenario.follower_reads {
         let commands = if outcome.scenario.forwards { "forward" } else { "redirect" };

@@ -77,7 +77,7 @@ pub(super) fn run_as<P: CheckedProtocol>(
         Err(panic) => {
             let text = panic.downcast_ref::<String>().cloned();
             let text = text.or_else(|| panic.downcast_ref::<&str>().map(|&text| text.to_owned()));
-            Some(Violation::new(property::NO_PANIC, text.unwrap_or_else(|| "without a word".into())))
+            Some(Violation::new(property::NO_PANIC, text.unwrap_or_else(|| "a panic without a message".into())))
         }
     };
     let history = history::of(world.operations());
@@ -130,7 +130,7 @@ pub fn run_many_while(
             if outcome.failure.is_some() {
                 failed.fetch_min(seed, Ordering::Relaxed);
             }
-            in_order.lock().expect("nobody panics in here").take(outcome);
+            in_order.lock().expect("no thread panics while it holds the lock").take(outcome);
         }
     };
     std::thread::scope(|scope| {

@@ -249,7 +249,7 @@ fn cluster(prng: &mut Prng) -> Cluster {
 /// Draws quorums that need not be majorities in one of three scenarios.
 fn quorums(prng: &mut Prng, replicas: usize) -> Quorums {
     let phase2 = 1 + prng.below(replicas as u64) as usize;
-    let flexible = Quorums::flexible(replicas, replicas + 1 - phase2, phase2).expect("they meet");
+    let flexible = Quorums::flexible(replicas, replicas + 1 - phase2, phase2).expect("the drawn quorums intersect");
     if prng.below(3) == 0 { flexible } else { Quorums::majorities(replicas) }
 }
 

@@ -102,7 +102,7 @@ fn text<P: CheckedProtocol>(line: &Line) -> String {
         What::Waits(head) => format!("{} (waits)", frame(head)),
         What::Gone(head) => format!("{} (down)", frame(head)),
         What::Wake => "wakes".into(),
-        What::Ready => "goes on".into(),
+        What::Ready => "resumes".into(),
         What::Durable(lsn) => format!("durable lsn={lsn}"),
         What::Looks => "looks".into(),
         What::Fault(fault, other) if *other == node => format!("! {fault}"),
@@ -110,7 +110,7 @@ fn text<P: CheckedProtocol>(line: &Line) -> String {
         What::Healed(fault, other) => format!("healed: {fault} {other}"),
         What::Restart => "restarts".into(),
         What::Lost => "cannot restart".into(),
-        What::Calm => "calm from here on".into(),
+        What::Calm => "no more faults".into(),
     };
     text.push_str(&what);
     if let Some(view) = &line.view {

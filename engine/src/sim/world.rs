@@ -163,7 +163,10 @@ impl<P: CheckedProtocol> World<P> {
         while self.now < end {
             self.step()?;
             if self.stats.events > most {
-                return Err(Violation::new(property::LIVENESS, "time stands still: a deadline that has passed stays"));
+                return Err(Violation::new(
+                    property::LIVENESS,
+                    "virtual time does not advance: a node keeps a deadline that has passed",
+                ));
             }
         }
         Ok(())
@@ -201,7 +204,7 @@ impl<P: CheckedProtocol> World<P> {
     pub fn states(&self) -> Vec<String> {
         let line = |(id, replica): (usize, &Replica<P>)| {
             let state = match replica.view() {
-                None if replica.rotten => "down for ever: its journal is damaged".into(),
+                None if replica.rotten => "down permanently: its journal is damaged".into(),
                 None => "down".into(),
                 Some(view) => state::<P>(&view),
             };
@@ -225,7 +228,7 @@ impl<P: CheckedProtocol> World<P> {
 
     /// Processes the next event.
     fn step(&mut self) -> Result<(), Violation> {
-        let (at, event) = self.queue.pop().expect("somebody always has something to do");
+        let (at, event) = self.queue.pop().expect("a timer is always pending");
         self.now = self.now.max(at);
         self.stats.events += 1;
         match event {
@@ -415,7 +418,7 @@ impl<P: CheckedProtocol> World<P> {
     /// Checks what a turn of `id` has changed.
     fn check(&mut self, id: NodeId, what: What) -> Result<(), Violation> {
         let at = id.0 as usize;
-        let node = self.replicas[at].node.as_mut().expect("it took a turn just now");
+        let node = self.replicas[at].node.as_mut().expect("a replica that took a turn is running");
         let malformed = node.protocol_mut().malformed.take();
         let mut deliveries = std::mem::take(&mut node.protocol_mut().deliveries);
         let mut given = std::mem::take(&mut node.machine_mut().given);
@@ -423,7 +426,7 @@ impl<P: CheckedProtocol> World<P> {
         let view = protocol.view();
         self.trace.note::<P>(Line { at: self.now, node: id, what, view: Some(view) });
         let checked = self.checks.after_turn(at, protocol, &mut deliveries, &mut given);
-        let node = self.replicas[at].node.as_mut().expect("it is still there");
+        let node = self.replicas[at].node.as_mut().expect("a replica that took a turn is running");
         node.protocol_mut().deliveries = deliveries;
         node.machine_mut().given = given;
         let replica = &mut self.replicas[at];
@@ -441,7 +444,7 @@ impl<P: CheckedProtocol> World<P> {
         }
         match malformed {
             None => Ok(()),
-            Some(malformed) => Err(Violation::new(property::WELL_FORMED, format!("{id} refuses a frame: {malformed}"))),
+            Some(malformed) => Err(Violation::new(property::WELL_FORMED, format!("{id} rejects a frame: {malformed}"))),
         }
     }
 
@@ -480,7 +483,7 @@ impl<P: CheckedProtocol> World<P> {
         match replica.start() {
             Ok(()) => {
                 let records = replica.disk.read().unwrap_or_default();
-                let node = replica.node.as_ref().expect("it was started just now");
+                let node = replica.node.as_ref().expect("the replica was started above");
                 self.checks.on_restart(at, &node.protocol().protocol, records)?;
                 self.note(id, What::Restart);
                 self.tell_peers(id, true);
@@ -490,7 +493,7 @@ impl<P: CheckedProtocol> World<P> {
             Err(Lost::Malformed(malformed)) => {
                 return Err(Violation::new(
                     property::WELL_FORMED,
-                    format!("{id} refuses its own records: {malformed}"),
+                    format!("{id} cannot recover from its own records: {malformed}"),
                 ));
             }
         }

@@ -39,7 +39,7 @@ pub const TUNE_SCHEMA: &str = "quorumbench.tune/1";
 /// default.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
-#[expect(clippy::struct_excessive_bools, reason = "flags are what a command line has")]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command line")]
 pub(crate) struct TuneArgs {
     /// The experiment: one point, and `tune = ["batch.commands", ...]` for what may change
     #[arg(value_name = "CONFIG", required_unless_present = "resume", conflicts_with = "resume")]
@@ -124,7 +124,8 @@ impl TuneArgs {
         slo.check(&space.spec).map_err(Failure::usage)?;
         if slo.names("rounds_mean") {
             note(
-                "note: in tune, rounds_mean is the figure `rounds`, until the last node heard; `rounds-mean` is another",
+                "note: in tune, rounds_mean means the figure `rounds`, until the last node is informed; `rounds-mean` \
+                 is a different figure",
             );
         }
         let mut plan = space.plan(request.goal, slo.clone(), request.tolerance);
@@ -211,7 +212,7 @@ impl TuneArgs {
         let done = journal.steps().len();
         journal.bench().next = done;
         if done > 0 && !self.quiet {
-            note(&format!("{done} runs are there already"));
+            note(&format!("{done} runs are already finished"));
         }
         search(plan, &mut journal)
     }
@@ -310,19 +311,22 @@ fn resumed(dir: &Path) -> Result<(Request, Json), Failure> {
         Failure::usage(format!("{}: {why}; give --resume the folder that `quorumbench tune` made", path.display()))
     };
     let text = MAX_RECORD.read_to_string(&path).map_err(|error| wrong(format!("cannot read it: {error}")))?;
-    let document: Json = serde_json::from_str(&text).map_err(|error| wrong(format!("this is no JSON: {error}")))?;
+    let document: Json = serde_json::from_str(&text).map_err(|error| wrong(format!("invalid JSON: {error}")))?;
     if document["schema"] != TUNE_SCHEMA {
-        return Err(wrong(format!("schema {}, and this program knows {TUNE_SCHEMA}", document["schema"])));
+        return Err(wrong(format!(
+            "its schema is {}, but this program reads schema {TUNE_SCHEMA}",
+            document["schema"]
+        )));
     }
     let request = Request::deserialize(&document["request"]).map_err(|error| wrong(error.to_string()))?;
     Ok((request, document))
 }
 
 fn goal(name: &str) -> Result<Goal, String> {
-    Goal::named(name).ok_or_else(|| format!("there are {}", Goal::ALL.map(Goal::name).join(" and ")))
+    Goal::named(name).ok_or_else(|| format!("the goals are {}", Goal::ALL.map(Goal::name).join(" and ")))
 }
 
 fn tolerance(text: &str) -> Result<f64, String> {
     let share = percent(text)?;
-    if (0.01..=0.5).contains(&share) { Ok(share) } else { Err("it can be 1% to 50%".into()) }
+    if (0.01..=0.5).contains(&share) { Ok(share) } else { Err("must be from 1% to 50%".into()) }
 }

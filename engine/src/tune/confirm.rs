@@ -199,7 +199,7 @@ fn against_the_default<B: Bench>(search: &mut Search<'_, B>, contenders: &mut [C
         Goal::MaxThroughput => "throughput",
         Goal::MinTraffic => "traffic",
     });
-    let metric = metric.expect("compare has both");
+    let metric = metric.expect("compare knows the metric of each goal");
     let mut challengers: Vec<(usize, Level)> = (0..contenders.len())
         .filter(|&index| index != default)
         .filter_map(|index| Some((index, contenders[index].level()?.clone())))

@@ -25,7 +25,7 @@ pub fn grid(key: &Key, base: &Value) -> Result<Vec<Value>, String> {
         }
         (Kind::Choice(choices), _) => choices.iter().map(|choice| Value::Choice(choice.name)).collect(),
         (Kind::Switch, _) => vec![Value::Switch(false), Value::Switch(true)],
-        _ => return Err(format!("has no grid of its own around {base}: list the values to try")),
+        _ => return Err(format!("has no default grid around {base}: list the values to try")),
     };
     Ok(values)
 }

@@ -55,8 +55,7 @@ impl Bench for Measured<'_> {
         if let Some(failure) = finished.failure {
             return Err(TrialError::Run(failure));
         }
-        let seen =
-            observed(finished.lines().first().expect("a run that did not fail has its point"), finished.points.first());
+        let seen = observed(finished.lines().first().expect("a successful run has a point"), finished.points.first());
         self.next += 1;
         if !self.quiet {
             note(&line(step, trial, &seen, &self.slo.verdict(&seen)));

@@ -177,9 +177,9 @@ fn notes(finding: &Finding, contenders: &[Contender]) -> Vec<String> {
     let mut notes = Vec::new();
     let Finding::Found { settings } = finding else { return notes };
     for each in contenders.iter().filter(|each| each.settings == *settings || each.is_default) {
-        let who = if each.is_default { "the default" } else { "what is recommended" };
+        let who = if each.is_default { "the default" } else { "the recommendation" };
         if each.ceiling.as_ref().is_some_and(super::Ceiling::is_generators) {
-            notes.push(format!("beyond its rate, the generator was the limit: {who} may carry more"));
+            notes.push(format!("the generator was the limit at higher rates: {who} may sustain more"));
         }
         if let Some(level) = each.level().filter(|level| level.late_generator > 0) {
             let (late, all) = (level.late_generator, level.values.len());

@@ -62,7 +62,7 @@ impl<B: Bench> Search<'_, B> {
                 (None, Some((high, _))) if *high <= guess / HOPELESS || *high * how.seconds < FEWEST => break,
                 (None, Some((high, _))) if *high <= lowest => break,
                 (None, Some((high, _))) => rounded(high / stride).max(lowest),
-                (None, None) => unreachable!("a rate was decided on"),
+                (None, None) => unreachable!("at least one rate has a verdict"),
             };
             stride = (stride * stride).min(MAX_STRIDE_DOWN);
         }

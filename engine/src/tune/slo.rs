@@ -227,7 +227,7 @@ fn condition(text: &str, goal: Goal) -> Result<Condition, SloError> {
     let fitting =
         if COMMANDS.figures().any(|figure| figure == limit.figure) { Goal::MaxThroughput } else { Goal::MinTraffic };
     if fitting != goal {
-        return Err(SloError(format!("`{name}` goes with the goal {fitting}, and not with {goal}")));
+        return Err(SloError(format!("`{name}` needs the goal {fitting}, not {goal}")));
     }
     Ok(Condition { limit, name })
 }
@@ -271,20 +271,20 @@ mod tests {
         refused("p9.99<5ms", Goal::MaxThroughput, "did you mean `p99.9`?");
         refused("residu<1", Goal::MinTraffic, "did you mean `residue`?");
         refused("latency<5ms", Goal::MaxThroughput, "`quorumbench list figures` names all");
-        refused("p99<5ms", Goal::MinTraffic, "goes with the goal max-throughput");
+        refused("p99<5ms", Goal::MinTraffic, "needs the goal max-throughput");
         refused("p99>5ms", Goal::MaxThroughput, "write `p99<5ms`");
         refused("coverage<0.9", Goal::MinTraffic, "write `coverage>0.9`");
-        refused("residue<-1", Goal::MinTraffic, "no number");
-        refused("residue<NaN", Goal::MinTraffic, "no number");
+        refused("residue<-1", Goal::MinTraffic, "must be a number");
+        refused("residue<NaN", Goal::MinTraffic, "must be a number");
         refused("p99>=5ms", Goal::MaxThroughput, "write `p99<=5ms`");
         refused("p99<===5ms", Goal::MaxThroughput, "`p99<===5ms`: ");
-        refused("errors<==5", Goal::MaxThroughput, "no number");
+        refused("errors<==5", Goal::MaxThroughput, "must be a number");
     }
 
     #[test]
     fn an_impossible_slo_is_refused() {
-        refused("p99<0ms", Goal::MaxThroughput, "nothing can hold `p99<0ms`: p99 is 0 ns at best");
-        refused("p99<5ms,errors<0", Goal::MaxThroughput, "nothing can hold `errors<0`: errors is 0 at best");
+        refused("p99<0ms", Goal::MaxThroughput, "`p99<0ms` cannot be met: p99 is 0 ns at best");
+        refused("p99<5ms,errors<0", Goal::MaxThroughput, "`errors<0` cannot be met: errors is 0 at best");
         refused("residue<0", Goal::MinTraffic, "residue is 0 % at best");
         refused("coverage>1", Goal::MinTraffic, "coverage is 100 % at best");
         refused("coverage>=1.01", Goal::MinTraffic, "coverage is 100 % at best");

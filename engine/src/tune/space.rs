@@ -57,11 +57,11 @@ impl Space {
         };
         space.candidates = space.products().into_iter().filter(fits).collect();
         if space.tunes_linger() && space.candidates.iter().all(|settings| space.has_usual_linger(settings)) {
-            let why = "does nothing here, where a batch is full with one command: leave it out of `tune`";
+            let why = "has no effect here, because a batch is full with one command: leave it out of `tune`";
             return Err(format!("{LINGER} {why}").into());
         }
         if !space.candidates.contains(&space.default) {
-            return Err("the config itself is not among what can be tried".into());
+            return Err("the config's own settings are not among the candidates".into());
         }
         Ok(space)
     }
@@ -169,9 +169,11 @@ fn name_of(set: &str) -> &str {
 
 fn check(spec: &Spec, tuned: &[&'static Key], overrides: &[String], goal: Goal) -> Result<(), String> {
     if tuned.is_empty() {
-        return Err("the config does not say what may change: add a line such as `tune = [\"batch.commands\", \
-                    \"batch.window\"]` at its top, or --set tune=[batch.commands,batch.window]"
-            .into());
+        return Err(
+            "the config names no keys to tune: add a line such as `tune = [\"batch.commands\", \"batch.window\"]` at \
+             its top, or --set tune=[batch.commands,batch.window]"
+                .into(),
+        );
     }
     let points = spec.points();
     let protocol = points[0].cluster.protocol;
@@ -183,13 +185,13 @@ fn check(spec: &Spec, tuned: &[&'static Key], overrides: &[String], goal: Goal) 
         return Err(format!("the goal {goal} is about {other}: cluster.protocol is \"{protocol}\""));
     }
     if let Some(key) = tuned.iter().find(|key| DRIVEN.contains(&key.coordinate)) {
-        return Err(format!("{key} is what the search sets itself: leave it out of `tune`"));
+        return Err(format!("{key} is set by the search itself: leave it out of `tune`"));
     }
     if let Some(set) = overrides.iter().find(|set| ["rate", "arrival"].contains(&name_of(set)) && set.contains('[')) {
-        return Err(format!("--set {set}: the search sets rates itself, and compares no arrivals"));
+        return Err(format!("--set {set}: the search sets rate and arrival itself, so neither can be a list"));
     }
     if let Some(key) = tuned.iter().find(|key| points.iter().all(|point| point.coordinate(key).is_none())) {
-        return Err(format!("{key} does nothing here: leave it out of `tune`"));
+        return Err(format!("{key} has no effect here: leave it out of `tune`"));
     }
     let varied =
         spec.varied().into_iter().find(|&axis| axis != "rate" && tuned.iter().all(|key| key.coordinate != axis));
@@ -268,13 +270,13 @@ mod tests {
             assert!(error.contains(says), "{text}: {error}");
         };
         refused("", &[], "add a line such as `tune = ");
-        refused("tune = ['load.rate']", &[], "the search sets itself");
+        refused("tune = ['load.rate']", &[], "is set by the search itself");
         refused("tune = ['commands']\n[cluster]\nreplicas = [3, 5]", &[], "`replicas` has several values");
         refused("tune = ['commands']", &["protocol=[raft,zab]"], "`protocol` has several values");
         refused("tune = ['gossip.k']", &[], "cluster.protocol is \"raft\"");
         refused("tune = ['reads.mode']", &[], "`reads.mode` does nothing here");
         let alone = "tune = ['batch.linger', 'batch.window']\nbatch = { commands = 1, linger = ['0s', '1ms'], window = [1, 2] }";
-        refused(alone, &[], "batch.linger does nothing here");
+        refused(alone, &[], "batch.linger has no effect here");
         refused("tune = ['comands']", &[], "did you mean `batch.commands`?");
         refused("tune = ['batch.commands', 'commands']", &[], "twice");
         refused("tune = ['cluster.bind']", &[], "takes one value");

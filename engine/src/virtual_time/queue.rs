@@ -31,7 +31,7 @@ impl<E> Queue<E> {
             self.events.push(Some(event));
             self.events.len() as u32 - 1
         };
-        assert!(place < 1 << PLACE_BITS, "a world plans less than {} events ahead", 1 << PLACE_BITS);
+        assert!(place < 1 << PLACE_BITS, "fewer than {} events may be pending", 1 << PLACE_BITS);
         self.planned += 1;
         let key = u128::from(at.0) << 64 | u128::from(self.planned) << PLACE_BITS | u128::from(place);
         self.heap.push(Reverse(key));
@@ -51,7 +51,7 @@ impl<E> Queue<E> {
         let Reverse(key) = self.heap.pop()?;
         let place = key as u32 & ((1 << PLACE_BITS) - 1);
         self.free.push(place);
-        let event = self.events[place as usize].take().expect("an event lies where its key says");
+        let event = self.events[place as usize].take().expect("every queued key has an event");
         Some((Nanos((key >> 64) as u64), event))
     }
 }

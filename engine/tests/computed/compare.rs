@@ -334,7 +334,11 @@ fn incomparable_runs_are_refused() {
     refused(&elsewhere, 2, "cpu: A and B");
     let across = compare(&base, &elsewhere, &["--across-hosts"]);
     assert!(across.status.success() && said(&across).contains("note: across hosts"), "{}", said(&across));
-    refused(&run_folder(at.path(), "computed", "A", "virtual", &BEFORE), 2, "never compares with what was measured");
+    refused(
+        &run_folder(at.path(), "computed", "A", "virtual", &BEFORE),
+        2,
+        "computed and measured results cannot be compared",
+    );
     refused(&run_folder(at.path(), "empty", "A", "real", &[]), 2, "the new run has no points");
     refused(&at.path().join("nowhere"), 1, "give it the folder of a run");
     let rates: Vec<f64> = BEFORE.iter().copied().cycle().take(16).collect();
@@ -346,7 +350,7 @@ fn incomparable_runs_are_refused() {
     fs::write(whole.join("points.jsonl"), lines.join("\n")).expect("written");
     let lost = compare(&whole, &base, &[]);
     assert_eq!(lost.status.code(), Some(2), "{}", said(&lost));
-    assert!(said(&lost).contains("lacks what the base has: 1 of 2 points"), "{}", said(&lost));
+    assert!(said(&lost).contains("lacks results of the base: 1 of 2 points"), "{}", said(&lost));
     let partial = compare(&whole, &base, &["--partial"]);
     assert!(
         partial.status.success() && said(&partial).contains("note: the new run lacks 1 of 2"),
@@ -356,7 +360,7 @@ fn incomparable_runs_are_refused() {
     let silent = run_folder(at.path(), "silent", "A", "real", &BEFORE);
     let text = fs::read_to_string(silent.join("points.jsonl")).expect("points").replace("\"p99\":", "\"p98\":");
     fs::write(silent.join("points.jsonl"), text).expect("written");
-    refused(&silent, 2, "lacks what the base has: p99 of 1 points");
+    refused(&silent, 2, "lacks results of the base: p99 of 1 points");
     let broken = run_folder(at.path(), "broken", "A", "real", &BEFORE);
     fs::write(broken.join("points.jsonl"), "{\"schema\": \"other/9\"}\n").expect("a line");
     refused(&broken, 1, "points.jsonl:1: schema other/9");
@@ -458,7 +462,7 @@ fn another_processor_quota_or_disk_is_no_change_of_the_program() {
     on_disk(&base, "ext4", 10_000_000);
     let output = compare(&base, &new, &["--metric", "p99"]);
     assert!(
-        said(&output).contains("the disk alone took 10.0 ms for a sync in base and 160 us in new"),
+        said(&output).contains("a sync of the idle disk took 10.0 ms in base and 160 us in new"),
         "{}",
         said(&output)
     );
@@ -528,7 +532,11 @@ fn a_swept_axis_that_the_older_program_lacks_has_its_default_there() {
     edit_points(&newer, |number, line| line["axes"]["groups"] = if number < 8 { 1.into() } else { 4.into() });
     let output = compare(&older, &newer, &["--metric", "p99"]);
     assert_eq!(output.status.code(), Some(0), "{}", said(&output));
-    assert!(said(&output).contains("groups is unknown to one of the runs, and 1 there"), "{}", said(&output));
+    assert!(
+        said(&output).contains("groups is unknown to one of the runs, which is assumed to have the default, 1"),
+        "{}",
+        said(&output)
+    );
     edit_points(&newer, |number, line| line["axes"]["groups"] = if number < 8 { 2.into() } else { 4.into() });
     assert_eq!(compare(&older, &newer, &["--metric", "p99"]).status.code(), Some(2), "it has no such point");
 }

@@ -218,10 +218,10 @@ fn a_history_names_points_alike() {
     let said = desk.run(&["export", one, two, three, "--format", "otava"]);
     assert!(said.code == Some(0) && said.out.starts_with("time,commit,branch,protocol=raft cpu,"), "{said:?}");
     assert_eq!(said.out.lines().count(), 4, "{said:?}");
-    fails(&desk.run(&["export", one, other, "--format", "otava"]), 2, &["nothing in common"]);
+    fails(&desk.run(&["export", one, other, "--format", "otava"]), 2, &["no common results"]);
     fs::write(desk.path(other).join("points.jsonl"), "").expect("written");
     for format in ["csv", "otava"] {
-        fails(&desk.run(&["export", other, "--format", format]), 2, &["nothing that this format is about"]);
+        fails(&desk.run(&["export", other, "--format", format]), 2, &["no results that this format can hold"]);
     }
 }
 
@@ -229,7 +229,7 @@ fn a_history_names_points_alike() {
 fn a_format_without_matching_data_is_refused() {
     let (desk, run) = measured(GOSSIP);
     for format in ["hlog", "hgrm"] {
-        fails(&desk.run(&["export", &run, "--format", format]), 2, &["nothing that this format is about"]);
+        fails(&desk.run(&["export", &run, "--format", format]), 2, &["no results that this format can hold"]);
     }
     assert!(exported(&desk, &run, "csv").contains(",traffic,"));
     fails(&desk.run(&["export", &run, &run, "--format", "benchstat"]), 2, &["one RUN at a time"]);
@@ -237,7 +237,7 @@ fn a_format_without_matching_data_is_refused() {
     fails(&desk.run(&["export", &run, "--format", "xml"]), 2, &["otava"]);
     assert_eq!(desk.run(&["export", &run, &run, "--format", "otava", "--out", "h.csv"]).code, Some(0));
     assert_eq!(fs::read_to_string(desk.path("h.csv")).expect("a file").lines().count(), 2, "a run counts once");
-    fails(&desk.run(&["export", &run, "--format", "otava", "--wide"]), 2, &["--wide goes with --format csv"]);
+    fails(&desk.run(&["export", &run, "--format", "otava", "--wide"]), 2, &["--wide needs --format csv"]);
     fails(
         &desk.run(&["export", &run, "--format", "csv", "--out", "no/where/x.csv"]),
         1,

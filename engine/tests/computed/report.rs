@@ -410,9 +410,9 @@ fn a_failed_report_names_the_cause_and_keeps_existing_files() {
     let points = ran.finished.dir.join("points.jsonl");
     let whole = fs::read_to_string(&points).expect("points");
     fs::write(&points, "").expect("it can be written");
-    fails(&["report", dir], "there is no point yet");
+    fails(&["report", dir], "no point has finished yet");
     fs::write(&points, whole.replacen("\"completed_per_s\"", "\"completed\"", 1)).expect("it can be written");
-    fails(&["report", dir], "a line that is not whole");
+    fails(&["report", dir], "has an invalid line");
 }
 
 #[test]

@@ -59,7 +59,7 @@ fn without_an_answer_there_is_no_percentile() {
         assert!(!has_p99, "{format}: {text}");
     }
     let said = desk.run(&["export", &new, "--format", "hgrm", "--out", "nothing"]);
-    assert!(said.err.contains("nothing that this format is about"), "{said:?}");
+    assert!(said.err.contains("no results that this format can hold"), "{said:?}");
 }
 
 #[test]

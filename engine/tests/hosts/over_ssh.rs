@@ -264,7 +264,7 @@ fn a_jump_host_that_asks_on_the_terminal_is_named() {
         script -qec 'quorumbench run x.toml --hosts n1 --quiet 2>err' /dev/null >&2 || echo $?
         cat err; await clean";
     let Some(said) = lab(script) else { return };
-    assert!(said.code == Some(0) && said.out.starts_with("1\nerror: n1: the command that reaches it asks"), "{said:?}");
+    assert!(said.code == Some(0) && said.out.starts_with("1\nerror: n1: the `reach` command prompts"), "{said:?}");
 }
 
 /// Sets up Slurm on the four hosts, and waits until they take jobs.

@@ -31,7 +31,7 @@ fn a_host_that_refuses_is_quoted_with_the_remedy() {
         ("echo 'me@n1: Permission denied (publickey).' >&2", ["`ControlPath=none`", "reach = \"ssh -T {host} sh\""]),
         ("echo 'Host key verification failed.' >&2", ["log in once by hand", "jump host"]),
         // The kernel sends this signal to a command in the background that reads the terminal.
-        ("kill -TTIN 0", ["asks a question", "`BatchMode` does not apply to a jump host"]),
+        ("kill -TTIN 0", ["prompts for input", "`BatchMode` does not apply to a jump host"]),
     ] {
         fails(&run(&desk(1, "", ssh), &["--quiet"]), 1, &parts);
     }

@@ -114,7 +114,10 @@ impl Writer {
     /// Appends `bytes` after their length, which is metadata.
     pub fn bytes(&mut self, part: Part, bytes: &[u8]) {
         self.number(Part::Metadata, bytes.len() as u64);
-        #[expect(clippy::disallowed_methods, reason = "a state is no payload: it is written from what it consists of")]
+        #[expect(
+            clippy::disallowed_methods,
+            reason = "a state is serialized from its parts, and is not a shared payload"
+        )]
         self.bytes.extend_from_slice(bytes);
         self.count(part, bytes.len());
     }
@@ -165,16 +168,16 @@ impl<'a> Reader<'a> {
     pub fn number(&mut self) -> Result<u64, &'static str> {
         let mut number = 0;
         for shift in (0..63).step_by(7) {
-            let (&byte, rest) = self.rest.split_first().ok_or("it ends in the middle of a number")?;
+            let (&byte, rest) = self.rest.split_first().ok_or("the input ends within a number")?;
             self.rest = rest;
             number |= u64::from(byte & 0x7f) << shift;
             if byte < 0x80 {
-                reject(byte == 0 && shift > 0, "a number in more bytes than it needs")?;
-                reject(number >= LIMIT, "a number beyond reach")?;
+                reject(byte == 0 && shift > 0, "a number is not in its shortest encoding")?;
+                reject(number >= LIMIT, "a number is out of range")?;
                 return Ok(number);
             }
         }
-        Err("a number in too many bytes")
+        Err("a number has too many bytes")
     }
 
     /// Reads a number that is not zero.
@@ -183,7 +186,7 @@ impl<'a> Reader<'a> {
     /// If it is zero, or as [`number`](Self::number).
     pub fn positive(&mut self) -> Result<u64, &'static str> {
         let number = self.number()?;
-        reject(number == 0, "nothing, where nothing is written down")?;
+        reject(number == 0, "a number that must be positive is zero")?;
         Ok(number)
     }
 
@@ -192,7 +195,7 @@ impl<'a> Reader<'a> {
     /// # Errors
     /// If fewer are left.
     pub fn word(&mut self) -> Result<u64, &'static str> {
-        let (word, rest) = self.rest.split_first_chunk().ok_or("it ends in the middle of a number")?;
+        let (word, rest) = self.rest.split_first_chunk().ok_or("the input ends within a number")?;
         self.rest = rest;
         Ok(u64::from_le_bytes(*word))
     }
@@ -203,7 +206,7 @@ impl<'a> Reader<'a> {
     /// If fewer bytes than that are left.
     pub fn count(&mut self) -> Result<usize, &'static str> {
         let count = self.number()?;
-        reject(count > self.rest.len() as u64, "more entries than bytes")?;
+        reject(count > self.rest.len() as u64, "the count of entries exceeds the remaining bytes")?;
         Ok(count as usize)
     }
 
@@ -213,7 +216,7 @@ impl<'a> Reader<'a> {
     /// If the number is too large for one.
     pub fn node(&mut self) -> Result<NodeId, &'static str> {
         let number = self.number()?;
-        u32::try_from(number).map(NodeId).map_err(|_| "no node has such a name")
+        u32::try_from(number).map(NodeId).map_err(|_| "a node id is out of range")
     }
 
     /// Reads bytes after their length.
@@ -224,7 +227,7 @@ impl<'a> Reader<'a> {
         let len = self.count()?;
         let (bytes, rest) = self.rest.split_at(len);
         self.rest = rest;
-        #[expect(clippy::disallowed_methods, reason = "an element outlives the letter it came in, which may be large")]
+        #[expect(clippy::disallowed_methods, reason = "an element must not keep its whole letter in memory")]
         Ok(Bytes::copy_from_slice(bytes))
     }
 
@@ -236,7 +239,7 @@ impl<'a> Reader<'a> {
         match self.number()? {
             0 => Ok(false),
             1 => Ok(true),
-            _ => Err("neither yes nor no"),
+            _ => Err("a flag is neither 0 nor 1"),
         }
     }
 
@@ -250,13 +253,13 @@ impl<'a> Reader<'a> {
     /// # Errors
     /// If something is left.
     pub const fn end(&self) -> Result<(), &'static str> {
-        reject(!self.rest.is_empty(), "bytes behind the end")
+        reject(!self.rest.is_empty(), "the input has trailing bytes")
     }
 }
 
 /// Checks that `next` is greater than the entry before it.
 pub(crate) fn ascending<T: Ord>(last: Option<&T>, next: &T) -> Result<(), &'static str> {
-    reject(last.is_some_and(|last| last >= next), "entries out of order")
+    reject(last.is_some_and(|last| last >= next), "entries are out of order")
 }
 
 #[cfg(test)]

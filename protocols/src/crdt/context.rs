@@ -148,14 +148,14 @@ impl Encoded for CausalContext {
             let node = from.node()?;
             ascending(runs.last_key_value().map(|(last, _)| last), &node)?;
             let count = from.count()?;
-            reject(count == 0, "a replica without a run")?;
+            reject(count == 0, "a replica has no range of dots")?;
             let mut end = 0;
             let mut list = Vec::new();
             for index in 0..count {
                 let first = end + from.positive()?;
-                reject(index > 0 && first == end + 1, "two runs that are one")?;
+                reject(index > 0 && first == end + 1, "two ranges of dots are adjacent")?;
                 let last = first + from.number()?;
-                reject(last >= LIMIT, "a number beyond reach")?;
+                reject(last >= LIMIT, "a number is out of range")?;
                 list.push((first, last));
                 end = last;
             }

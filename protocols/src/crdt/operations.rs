@@ -24,8 +24,8 @@ impl Encoded for i64 {
 
     fn read(from: &mut Reader<'_>) -> Result<Self, &'static str> {
         let change = read_signed(from)?;
-        reject(change == 0, "a change by nothing")?;
-        reject(change.unsigned_abs() > u128::from(u32::MAX), "a change beyond reach")?;
+        reject(change == 0, "a counter's change is zero")?;
+        reject(change.unsigned_abs() > u128::from(u32::MAX), "a counter's change is out of range")?;
         Ok(change as Self)
     }
 }
@@ -42,13 +42,13 @@ impl Encoded for Counter {
 
 fn write_signed(number: i128, to: &mut Writer) {
     to.number(Part::Metadata, u64::from(number < 0));
-    to.number(Part::Payload, u64::try_from(number.unsigned_abs()).expect("no count goes beyond reach"));
+    to.number(Part::Payload, u64::try_from(number.unsigned_abs()).expect("a count fits in 64 bits"));
 }
 
 fn read_signed(from: &mut Reader<'_>) -> Result<i128, &'static str> {
     let is_negative = from.flag()?;
     let size = i128::from(from.number()?);
-    reject(is_negative && size == 0, "less than nothing, by nothing")?;
+    reject(is_negative && size == 0, "a number is negative zero")?;
     Ok(if is_negative { -size } else { size })
 }
 
@@ -159,7 +159,7 @@ impl Encoded for SetOperation {
 
     fn read(from: &mut Reader<'_>) -> Result<Self, &'static str> {
         let (element, is_added, observed) = (from.bytes()?, from.flag()?, read_dots(from)?);
-        reject(!is_added && observed.is_empty(), "a removal of nothing")?;
+        reject(!is_added && observed.is_empty(), "a removal names no dot")?;
         Ok(Self { element, is_added, observed })
     }
 }
@@ -179,7 +179,7 @@ impl Encoded for SetOperations {
             let element = from.bytes()?;
             ascending(elements.last_key_value().map(|(last, _)| last), &element)?;
             let dots = read_dots(from)?;
-            reject(dots.is_empty(), "an element without a dot")?;
+            reject(dots.is_empty(), "an element has no dot")?;
             elements.insert(element, dots);
         }
         Ok(Self { elements })

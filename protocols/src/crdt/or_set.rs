@@ -140,18 +140,21 @@ impl Encoded for OrSet {
             let element = from.bytes()?;
             ascending(set.elements.last_key_value().map(|(last, _)| last), &element)?;
             let count = from.count()?;
-            reject(count == 0, "an element without a dot")?;
+            reject(count == 0, "an element has no dot")?;
             let mut last = None;
             for _ in 0..count {
                 let dot = Dot::read(from)?;
                 ascending(last.as_ref(), &dot)?;
-                reject(set.live.contains_key(&dot), "two elements of one dot")?;
+                reject(set.live.contains_key(&dot), "two elements have the same dot")?;
                 set.insert(dot, element.clone());
                 last = Some(dot);
             }
         }
         set.context = CausalContext::read(from)?;
-        reject(set.live.keys().any(|&dot| !set.context.contains(dot)), "a live dot that is not in the context")?;
+        reject(
+            set.live.keys().any(|&dot| !set.context.contains(dot)),
+            "a live dot is missing from the causal context",
+        )?;
         Ok(set)
     }
 }

@@ -40,7 +40,7 @@ impl Message {
         frame.check(u8::from(kind == Self::DIGEST), kind != Self::PULLED)?;
         within_reach(&words)?;
         let [origin, number, time, accepted_at, ..] = words;
-        reject(origin >= replicas as u64, "an unknown origin")?;
+        reject(origin >= replicas as u64, "the origin is not a replica")?;
         let origin = NodeId(origin as u32);
         match kind {
             Self::DELTA => {
@@ -50,16 +50,16 @@ impl Message {
             }
             Self::DIGEST => {
                 let versions = numbers(&frame.body)?;
-                reject(versions.len() != replicas, "a digest of another cluster")?;
+                reject(versions.len() != replicas, "the digest's length differs from the number of replicas")?;
                 Ok(Self::Digest { versions, wants_reply: flags == 1 })
             }
             Self::PULL => {
                 let ends = numbers(&frame.body)?;
-                let (ranges, []) = ends.as_chunks() else { return Err("a range without an end") };
+                let (ranges, []) = ends.as_chunks() else { return Err("a range has no end") };
                 Ok(Self::Pull { origin, ranges: ranges.into() })
             }
             Self::PULLED => Ok(Self::Pulled { origin }),
-            _ => Err("no message of a replica that exchanges deltas"),
+            _ => Err("not a message of a store"),
         }
     }
 
@@ -89,7 +89,7 @@ fn body(numbers: &[u64]) -> Payload {
 
 fn numbers(body: &Payload) -> Result<Vec<u64>, &'static str> {
     let bytes: Vec<u8> = body.pieces().iter().flatten().copied().collect();
-    let (words, []) = bytes.as_chunks() else { return Err("a number that is cut short") };
+    let (words, []) = bytes.as_chunks() else { return Err("the body ends within a number") };
     let numbers: Vec<u64> = words.iter().copied().map(u64::from_le_bytes).collect();
     within_reach(&numbers)?;
     Ok(numbers)

@@ -34,7 +34,9 @@ impl Protocol for Echo {
                 reads::refuse(id, out);
                 Ok(())
             }
-            Input::Frame(frame) => Err(Malformed { kind: frame.head.kind, what: "echo nodes do not talk" }),
+            Input::Frame(frame) => {
+                Err(Malformed { kind: frame.head.kind, what: "echo has no messages between replicas" })
+            }
             Input::Durable(_)
             | Input::Timeout
             | Input::Transfer(_)

@@ -98,15 +98,17 @@ impl Star {
         let malformed = |what| Err(Malformed { kind: head.kind, what });
         let [slot, commit, ..] = head.words;
         match (head.kind, self.leads()) {
-            (Self::ACKNOWLEDGE, true) if !self.voters.contains(head.from) => malformed("not a voter"),
-            (Self::ACKNOWLEDGE, true) if slot > self.log.last().0 => malformed("acknowledges a slot never sent"),
+            (Self::ACKNOWLEDGE, true) if !self.voters.contains(head.from) => malformed("the sender is not a voter"),
+            (Self::ACKNOWLEDGE, true) if slot > self.log.last().0 => malformed("the acknowledged slot was never sent"),
             (Self::ACKNOWLEDGE, true) => {
                 self.heard = self.heard.with(head.from);
                 let mine = &mut self.acknowledged[head.from.0 as usize];
                 *mine = slot.max(*mine);
                 Ok(())
             }
-            (Self::PROPOSE | Self::COMMIT, false) if head.from != self.leader => malformed("not from the leader"),
+            (Self::PROPOSE | Self::COMMIT, false) if head.from != self.leader => {
+                malformed("the sender is not the leader")
+            }
             (Self::PROPOSE | Self::COMMIT, false) => {
                 if head.kind == Self::PROPOSE && slot == self.log.last().0 + 1 {
                     self.write(*head, body, out);
@@ -115,7 +117,7 @@ impl Star {
                 self.committed = self.committed.max(Slot(commit)).min(self.log.last());
                 Ok(())
             }
-            _ => malformed("not a message for this node"),
+            _ => malformed("the message does not fit this node's role"),
         }
     }
 

@@ -31,7 +31,7 @@ impl Stages {
     /// # Panics
     /// If `most` is 0, or more than 100.
     pub const fn new(most: u8) -> Self {
-        assert!(most > 0 && most <= 100, "as many states B as a byte has room for");
+        assert!(most > 0 && most <= 100, "the number of B states must be from 1 to 100");
         Self { most }
     }
 

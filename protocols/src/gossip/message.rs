@@ -181,10 +181,10 @@ impl Message {
         let head = &frame.head;
         within_reach(&head.words)?;
         let said = self.head(Self::sender(head), Self::recipient(head));
-        reject(said.words != head.words, "words that mean nothing")?;
+        reject(said.words != head.words, "unused words of the head are set")?;
         let lists = matches!(self, Self::Digest { .. } | Self::Want { .. } | Self::Call { .. });
         frame.check(ANSWER | USEFUL, lists || Self::update(head).is_some())?;
-        reject(said.flags != head.flags, "flags that mean nothing")?;
+        reject(said.flags != head.flags, "unused flags are set")?;
         match *self {
             Self::Rumor { number, .. }
             | Self::Feedback { number, .. }
@@ -194,9 +194,11 @@ impl Message {
             | Self::Graft { number }
                 if number == Slot::ZERO =>
             {
-                Err("no rumor has number zero")
+                Err("the rumor's number is zero")
             }
-            Self::Feedback { was_useful: true, counter: Some(_), .. } => Err("news to someone who spreads it"),
+            Self::Feedback { was_useful: true, counter: Some(_), .. } => {
+                Err("the feedback calls the update new, but carries a counter")
+            }
             Self::Digest { .. } | Self::Call { .. } => check_list(&frame.body, |word| word >> 1),
             Self::Want { .. } => check_list(&frame.body, |word| word),
             _ => Ok(()),
@@ -267,12 +269,12 @@ pub(crate) fn words(body: &Payload) -> impl Iterator<Item = u64> {
 }
 
 fn check_list(body: &Payload, number: impl Fn(u64) -> u64) -> Result<(), &'static str> {
-    reject(!body.len().is_multiple_of(8), "a list that ends within a number")?;
+    reject(!body.len().is_multiple_of(8), "the list ends within a number")?;
     let mut last = 0;
     for word in words(body) {
         let number = number(word);
-        reject(number <= last, "a list that does not ascend")?;
-        reject(number >= LIMIT, "a number beyond reach")?;
+        reject(number <= last, "the list is not ascending")?;
+        reject(number >= LIMIT, "a number is out of range")?;
         last = number;
     }
     Ok(())

@@ -126,8 +126,14 @@ impl Gossip {
     /// If `config` has fewer than two nodes, or not this one, or a cycle that takes no time, or turns that
     /// take longer than a cycle.
     pub fn new(config: Config, seed: u64) -> Self {
-        assert!(config.nodes > 1 && config.id.0 < config.nodes, "a node among others");
-        assert!(config.interval > 0 && config.turns <= config.interval, "cycles of some time, and turns within them");
+        assert!(
+            config.nodes > 1 && config.id.0 < config.nodes,
+            "SWIM needs at least two nodes, and an id below their number"
+        );
+        assert!(
+            config.interval > 0 && config.turns <= config.interval,
+            "`interval` must be positive, and at least `turns`"
+        );
         let mut node = Self {
             config,
             backup: None,
@@ -155,7 +161,10 @@ impl Gossip {
     /// If the style is not [`Style::Rumor`], or [`Backup::every`] is zero.
     #[must_use]
     pub fn with_backup(mut self, backup: Backup) -> Self {
-        assert!(self.config.mongering().is_some() && backup.every > 0, "rumors, backed up every few cycles");
+        assert!(
+            self.config.mongering().is_some() && backup.every > 0,
+            "a backup needs rumor mongering, and a positive `every`"
+        );
         self.backup = Some(backup);
         self.plan_turn(Nanos::ZERO);
         self
@@ -253,14 +262,14 @@ impl Gossip {
         let from = Message::sender(&frame.head);
         let malformed = |what| Malformed { kind: frame.head.kind, what };
         if frame.head.group != self.config.group {
-            return Err(malformed("another group's"));
+            return Err(malformed("the frame belongs to another group"));
         }
         let message = Message::read(frame)?;
         if Message::recipient(&frame.head) != self.config.id {
-            return Err(malformed("for another node"));
+            return Err(malformed("the frame is addressed to another node"));
         }
         if from == self.config.id || from.0 >= self.config.nodes {
-            return Err(malformed("not from another node"));
+            return Err(malformed("the sender is not a peer"));
         }
         self.check(message).map_err(malformed)?;
         self.advance(now);
@@ -296,9 +305,12 @@ impl Gossip {
             Style::Plumtree { .. } => is_control || matches!(message, Message::Rumor { .. }),
             _ => !is_counted && !is_control,
         };
-        reject(!fits, "of another style")?;
+        reject(!fits, "the message belongs to another style of gossip")?;
         let sends = |state| self.stages().is_some_and(|stages| stages.sends(state));
-        reject(matches!(message, Message::Counted { state, .. } if !sends(state)), "a state that sends nothing")
+        reject(
+            matches!(message, Message::Counted { state, .. } if !sends(state)),
+            "a node in the message's state does not send",
+        )
     }
 
     /// Begins the cycle that `now` lies in, if it is a new one. Cycles skipped because the node was late have no effect

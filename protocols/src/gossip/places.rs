@@ -29,9 +29,15 @@ impl Places {
     /// # Panics
     /// If there are fewer than two nodes, an incomplete row, or a weight that is 0, or 2^63 or more.
     pub fn new(nodes: u32, side: u32, weight: impl Fn(u32) -> u64) -> Self {
-        assert!(nodes > 1 && side > 0 && nodes.is_multiple_of(side), "full rows of nodes");
+        assert!(
+            nodes > 1 && side > 0 && nodes.is_multiple_of(side),
+            "at least two nodes must fill whole rows of `side`"
+        );
         let weights: Vec<u64> = (1..=side / 2 + nodes / side / 2).map(weight).collect();
-        assert!(weights.iter().all(|&weight| weight > 0 && weight >> 63 == 0), "weights within reach");
+        assert!(
+            weights.iter().all(|&weight| weight > 0 && weight >> 63 == 0),
+            "weights must be positive and below 2^63"
+        );
         let mut places = Self { nodes, side, weights, entries: Vec::new() };
         places.entries = aliases((1..nodes).map(|offset| places.weight(offset)).collect());
         places

@@ -59,7 +59,7 @@ impl Acceptor {
         let fits = |held: &Held| ballot.is_none_or(|ballot| held.accepted.ballot == ballot);
         let len = self.slots.iter().take(slots as usize).take_while(|held| held.as_ref().is_some_and(fits)).count();
         self.before += len as u64;
-        self.slots.drain(..len).map(|held| held.expect("it was counted").accepted)
+        self.slots.drain(..len).map(|held| held.expect("every drained slot holds a value").accepted)
     }
 
     /// Removes the first slot, because it was decided, and returns the value accepted in it.

@@ -130,10 +130,10 @@ impl Leader {
             return Ok(());
         }
         if votes.last >= self.commanders.next() && ours {
-            return Err("acknowledges a slot never sent");
+            return Err("the acknowledged slot was never sent");
         }
         if votes.round > self.round && ours {
-            return Err("answers a question never asked");
+            return Err("the acknowledged round was never sent");
         }
         let last = self.commanders.next() - 1;
         let peer = &mut self.peers[from.0 as usize];

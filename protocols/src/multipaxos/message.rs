@@ -269,47 +269,47 @@ impl Message {
         let has_value = matches!(head.kind, ACCEPT | REPORT | LEARNED);
         within_reach(&head.words)?;
         frame.check(u8::from(takes_flag) * FLAG, has_value || head.kind == CHUNK)?;
-        reject(has_value && head.flags & FLAG != 0 && head.body_len > 0, "a no-op with a body")?;
+        reject(has_value && head.flags & FLAG != 0 && head.body_len > 0, "a no-op has a body")?;
         match *self {
             Self::Accept(accept) => {
                 leads(accept.ballot, from)?;
-                reject(accept.decided >= accept.slot, "proposes what is decided")?;
-                reject(accept.trim > accept.decided, "lets go of what is not decided")
+                reject(accept.decided >= accept.slot, "the proposed slot is already decided")?;
+                reject(accept.trim > accept.decided, "the trimmed slot is not decided")
             }
             Self::Accepted(votes) => {
                 used(votes.ballot)?;
-                reject((votes.first == Slot::ZERO) != (votes.last == Slot::ZERO), "half a range")?;
-                reject(votes.first > votes.last, "a range that ends before it begins")?;
-                reject(votes.durable > votes.decided, "durable before it was decided")
+                reject((votes.first == Slot::ZERO) != (votes.last == Slot::ZERO), "only one end of the range is set")?;
+                reject(votes.first > votes.last, "the range ends before it begins")?;
+                reject(votes.durable > votes.decided, "the durable slot is beyond the decided one")
             }
             Self::Decided(decided) => {
                 leads(decided.ballot, from)?;
-                reject(decided.trim > decided.decided, "lets go of what is not decided")
+                reject(decided.trim > decided.decided, "the trimmed slot is not decided")
             }
             Self::Prepare(prepare) => {
                 leads(prepare.ballot, from)?;
-                reject(prepare.from == Slot::ZERO, "slot zero is decided")
+                reject(prepare.from == Slot::ZERO, "the slot is zero")
             }
             Self::Report(report) => {
                 used(report.accepted)?;
-                reject(report.slot == Slot::ZERO, "slot zero is decided")?;
+                reject(report.slot == Slot::ZERO, "the slot is zero")?;
                 // The two are equal if the prepare came late, when its sender led already.
-                reject(report.accepted > report.ballot, "accepted under a ballot above the one promised")
+                reject(report.accepted > report.ballot, "the accepted ballot is above the promised one")
             }
             Self::Promise(Promise { ballot, .. }) | Self::Preempted { ballot, .. } | Self::ReadIndex { ballot, .. } => {
                 used(ballot)
             }
-            Self::Learn { from } => reject(from == Slot::ZERO, "slot zero is decided"),
+            Self::Learn { from } => reject(from == Slot::ZERO, "the slot is zero"),
             Self::Learned(learned) => {
                 used(learned.stamp)?;
-                reject(learned.slot == Slot::ZERO, "slot zero is empty")?;
-                reject(learned.slot > learned.decided, "teaches what is not decided")
+                reject(learned.slot == Slot::ZERO, "the slot is zero")?;
+                reject(learned.slot > learned.decided, "the learned slot is not decided")
             }
             Self::Chunk(chunk) => {
                 used(chunk.stamp)?;
                 chunk.part().check(head.body_len.into())
             }
-            Self::Received { slot, .. } => reject(slot == Slot::ZERO, "a snapshot of nothing"),
+            Self::Received { slot, .. } => reject(slot == Slot::ZERO, "the snapshot covers no slot"),
             Self::Yield { ballot } | Self::ReadAt { ballot, .. } => leads(ballot, from),
         }
     }
@@ -343,11 +343,11 @@ impl Message {
 /// Checks that `ballot` belongs to the sender.
 fn leads(ballot: Ballot, from: NodeId) -> Result<(), &'static str> {
     used(ballot)?;
-    reject(ballot.node != from, "under another node's ballot")
+    reject(ballot.node != from, "the ballot does not belong to the sender")
 }
 
 fn used(ballot: Ballot) -> Result<(), &'static str> {
-    reject(ballot == Ballot::ZERO, "ballot zero is nobody's")
+    reject(ballot == Ballot::ZERO, "the ballot is zero")
 }
 
 #[cfg(test)]
@@ -399,7 +399,7 @@ mod tests {
         for at in 0..6 {
             let mut head = Message::Learn { from: Slot(1) }.head();
             head.words[at] = u64::MAX;
-            assert_eq!(read(head).unwrap_err().what, "a number beyond reach");
+            assert_eq!(read(head).unwrap_err().what, "a number is out of range");
         }
     }
 
@@ -408,7 +408,7 @@ mod tests {
         let ballot = Ballot { round: 7, node: NodeId(1) };
         for message in [Message::Yield { ballot }, Message::Prepare(Prepare { ballot, from: Slot(1), transfer: false })]
         {
-            assert_eq!(read(message.head()).unwrap_err().what, "under another node's ballot");
+            assert_eq!(read(message.head()).unwrap_err().what, "the ballot does not belong to the sender");
         }
     }
 }

@@ -270,7 +270,7 @@ impl MultiPaxos {
             self.state = State::Follower(Follower::new(Some(ballot.node), now));
         }
         self.replica.timer.rearm(now);
-        let State::Follower(follower) = &mut self.state else { unreachable!("it is one, or was made one just now") };
+        let State::Follower(follower) = &mut self.state else { unreachable!("the node became a follower above") };
         follower.heard_at = now;
         Some(follower)
     }
@@ -363,7 +363,7 @@ impl Protocol for MultiPaxos {
             }
             (Input::Snapshot { slot, body }, _) => self.replica.take_snapshot(slot, body, out),
             (Input::Reconfigure(change), _) => {
-                out.refused.push(Refusal { change, why: "the members of Multi-Paxos are fixed" });
+                out.refused.push(Refusal { change, why: "Multi-Paxos does not support changes of membership" });
             }
             (Input::Transfer(target), State::Leader(leader)) => leader.on_transfer(&self.replica, now, target),
             (Input::Transfer(_), _) => {}

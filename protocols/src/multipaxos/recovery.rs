@@ -15,12 +15,12 @@ impl Replica {
         self.journal.continues(record, SNAPSHOT)?;
         match record.head.kind {
             PROMISED => {
-                let ballot = Ballot::read(record.head.words[0]).ok_or(malformed("no ballot"))?;
+                let ballot = Ballot::read(record.head.words[0]).ok_or(malformed("the record has no valid ballot"))?;
                 if !self.mutant.is(Mutant::MP1a) {
                     self.promised = self.promised.max(ballot);
                 }
             }
-            SNAPSHOT => self.replay_snapshot(record).ok_or(malformed("no snapshot"))?,
+            SNAPSHOT => self.replay_snapshot(record).ok_or(malformed("the record is not a valid snapshot"))?,
             _ => self.replay_value(record)?,
         }
         self.seen = self.promised;
@@ -34,7 +34,7 @@ impl Replica {
         let (slot, ballot, kind, decided, proposed) = match Message::read(&frame)? {
             Message::Accept(a) => (a.slot, a.ballot, a.kind, a.decided, true),
             Message::Learned(l) => (l.slot, l.stamp, l.kind, l.decided, false),
-            _ => return Err(malformed("no record of Multi-Paxos's")),
+            _ => return Err(malformed("not a record of Multi-Paxos")),
         };
         if proposed && !self.mutant.is(Mutant::MP1a) {
             self.promised = self.promised.max(ballot);
@@ -42,7 +42,7 @@ impl Replica {
         // The slot itself must wait: the value accepted in it earlier may not be the one decided.
         self.decide_to(decided.min(slot - 1));
         if slot.saturating_since(self.log.last()) > self.most_adopted() {
-            return Err(malformed("a slot out of order"));
+            return Err(malformed("the record's slot is out of order"));
         }
         // The condition fails for a slot that was decided since, or recorded again after a snapshot.
         if slot > self.log.last() && !(proposed && self.mutant.is(Mutant::MP1b)) {
@@ -87,7 +87,7 @@ impl Replica {
     /// Replaces the log by another node's snapshot, because the log is too short. The snapshot is neither announced nor
     /// delivered until it is durable.
     pub(super) fn install(&mut self, snapshot: Snapshot, out: &mut Outbox) {
-        assert!(snapshot.slot > self.log.last(), "a snapshot replaces only what is not decided here");
+        assert!(snapshot.slot > self.log.last(), "a snapshot must be ahead of the decided slots");
         self.log.reset(snapshot.slot, snapshot.stamp);
         self.acceptor.forget_to(snapshot.slot);
         self.write_snapshot(snapshot, out);

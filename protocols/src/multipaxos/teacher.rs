@@ -100,5 +100,5 @@ impl Replica {
 
 /// Converts a stamp of the log back to its ballot.
 pub(super) fn stamp(word: u64) -> Ballot {
-    Ballot::read(word).expect("stamps are words of ballots")
+    Ballot::read(word).expect("a stamp is an encoded ballot")
 }

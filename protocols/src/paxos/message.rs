@@ -149,28 +149,29 @@ impl Message {
     fn check(&self, frame: &Frame) -> Result<(), &'static str> {
         let head = &frame.head;
         within_reach(&head.words)?;
-        reject(self.head().words != head.words, "words that mean nothing")?;
+        reject(self.head().words != head.words, "unused words of the head are set")?;
         let adopted = matches!(self, Self::Promise(Promise { accepted: Some(_), .. }));
         frame.check(0, adopted || matches!(self, Self::Accept(_) | Self::Learn(_) | Self::Chunk(_)))?;
         if let Self::Chosen(Chosen { slot, ballot, durable }) = *self {
-            reject((slot == Slot::ZERO) != (ballot == Ballot::ZERO), "only slot zero is of no ballot")?;
-            return reject(durable > slot, "durable before it was chosen");
+            reject((slot == Slot::ZERO) != (ballot == Ballot::ZERO), "slot and ballot must both be zero, or neither")?;
+            return reject(durable > slot, "the durable slot is beyond the chosen one");
         }
-        reject(head.words[0] == 0, "nothing is decided in slot zero")?;
+        reject(head.words[0] == 0, "the slot is zero")?;
         match *self {
-            Self::Prepare(Proposal { ballot, .. }) | Self::Accept(Proposal { ballot, .. }) => {
-                reject(ballot == Ballot::ZERO || ballot.node != head.from, "a ballot that is not its sender's")
-            }
+            Self::Prepare(Proposal { ballot, .. }) | Self::Accept(Proposal { ballot, .. }) => reject(
+                ballot == Ballot::ZERO || ballot.node != head.from,
+                "the ballot is zero, or does not belong to the sender",
+            ),
             Self::Promise(Promise { ballot, accepted, .. }) => {
-                reject(ballot == Ballot::ZERO, "no ballot is zero")?;
-                reject(accepted >= Some(ballot), "accepted under a ballot that it only promises")
+                reject(ballot == Ballot::ZERO, "the ballot is zero")?;
+                reject(accepted >= Some(ballot), "the accepted ballot is not below the promised one")
             }
             Self::Refuse(Refuse { ballot, promised, .. }) => {
-                reject(ballot == Ballot::ZERO, "no ballot is zero")?;
-                reject(promised <= ballot, "refused for a lower ballot")
+                reject(ballot == Ballot::ZERO, "the ballot is zero")?;
+                reject(promised <= ballot, "the promised ballot is not above the refused one")
             }
             Self::Accepted(Proposal { ballot, .. }) | Self::Learn(Proposal { ballot, .. }) => {
-                reject(ballot == Ballot::ZERO, "no ballot is zero")
+                reject(ballot == Ballot::ZERO, "the ballot is zero")
             }
             Self::Chunk(chunk) => chunk.part().check(head.body_len.into()),
             Self::Chosen(_) | Self::Ask(_) | Self::Received { .. } => Ok(()),
@@ -285,7 +286,7 @@ mod tests {
         for at in 0..6 {
             let mut head = Message::Ask(Slot(1)).head();
             head.words[at] = 1 << 62;
-            assert_eq!(read(head).unwrap_err().what, "a number beyond reach");
+            assert_eq!(read(head).unwrap_err().what, "a number is out of range");
             head.words[at] = 7;
             assert_eq!(read(head).is_ok(), at == 0);
         }

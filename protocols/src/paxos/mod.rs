@@ -120,7 +120,7 @@ impl Paxos {
         frame.check_sender(self.site.group, self.site.peers)?;
         let message = Message::read(frame)?;
         if message.answers().is_some_and(|id| id != self.site.id) {
-            return Err(malformed("an answer to another node's ballot"));
+            return Err(malformed("the answer is for another node's ballot"));
         }
         match message {
             Message::Prepare(proposal) => {
@@ -303,14 +303,15 @@ impl Paxos {
         match record.head.kind {
             SNAPSHOT => {
                 let news = self.learner.replay_snapshot(Slot(slot), ballot, &record.body);
-                if news.ok_or(malformed("no snapshot"))? {
+                if news.ok_or(malformed("the record is not a valid snapshot"))? {
                     self.next_slot(None);
                 }
             }
             PROMISED if Slot(slot) == self.slot() => {
-                self.acceptor.replay_promise(Ballot::read(ballot).ok_or(malformed("no promise"))?);
+                self.acceptor
+                    .replay_promise(Ballot::read(ballot).ok_or(malformed("the record is not a valid promise"))?);
             }
-            PROMISED => return Err(malformed("a slot out of order")),
+            PROMISED => return Err(malformed("the record's slot is out of order")),
             _ => self.replay_message(record)?,
         }
         self.journal.replay(record.lsn, self.learner.log.last());
@@ -330,12 +331,12 @@ impl Paxos {
             Message::Learn(Proposal { slot, .. }) if slot < next && slot > self.learner.log.trimmed() => return Ok(()),
             Message::Chosen(Chosen { slot, ballot, .. }) if slot == next => {
                 let accepted = self.acceptor.accepted().filter(|accepted| accepted.ballot == ballot);
-                (ballot, accepted.ok_or(malformed("chosen, and never accepted"))?.body.clone())
+                (ballot, accepted.ok_or(malformed("the chosen value was never accepted"))?.body.clone())
             }
             Message::Accept(_) | Message::Learn(_) | Message::Chosen(_) => {
-                return Err(malformed("a slot out of order"));
+                return Err(malformed("the record's slot is out of order"));
             }
-            _ => return Err(malformed("no record of Paxos")),
+            _ => return Err(malformed("not a record of Paxos")),
         };
         self.learner.append(ballot, &body);
         self.next_slot(Some(&body));
@@ -385,7 +386,9 @@ impl Protocol for Paxos {
             // Without a leader, only a new slot could show what was chosen before the read, so other modes are refused.
             Input::Read { id, mode: ReadMode::Stale } => reads::serve(id, self.learner.delivered, out),
             Input::Read { id, .. } => reads::refuse(id, out),
-            Input::Reconfigure(change) => out.refused.push(Refusal { change, why: "the members are fixed" }),
+            Input::Reconfigure(change) => {
+                out.refused.push(Refusal { change, why: "Paxos does not support changes of membership" })
+            }
             Input::Transfer(_) => {}
         }
         Ok(())

@@ -79,10 +79,10 @@ impl Leader {
         accept: &Accept,
     ) -> Result<(), &'static str> {
         if accept.received > replica.log.last() {
-            return Err("acknowledges a slot never sent");
+            return Err("the acknowledged slot was never sent");
         }
         if accept.round > self.round {
-            return Err("answers a probe never sent");
+            return Err("the answered probe was never sent");
         }
         let progress = &mut self.progress[from.0 as usize];
         progress.heard_at = now;
@@ -99,10 +99,10 @@ impl Leader {
         reject: &Reject,
     ) -> Result<(), &'static str> {
         if reject.prev > replica.log.last() {
-            return Err("refuses a slot never sent");
+            return Err("the rejected slot was never sent");
         }
         if reject.round > self.round {
-            return Err("answers a probe never sent");
+            return Err("the answered probe was never sent");
         }
         let progress = &mut self.progress[from.0 as usize];
         progress.heard_at = now;

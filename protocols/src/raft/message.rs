@@ -212,9 +212,9 @@ impl Chunk {
     #[cold]
     fn check(&self, frame: &Frame) -> Result<(), &'static str> {
         let members = || frame.body.slice(0, frame.body.len().min(Members::BYTES));
-        reject(self.stamp > self.term, "a slot of a later term than its leader's")?;
+        reject(self.stamp > self.term, "an entry's term is above the leader's term")?;
         self.part().check(frame.head.body_len.into())?;
-        reject(self.offset == 0 && Members::read(&members()).is_none(), "no membership")
+        reject(self.offset == 0 && Members::read(&members()).is_none(), "the body is not a valid membership")
     }
 }
 
@@ -301,31 +301,37 @@ impl Message {
             _ => 0,
         };
         within_reach(&head.words)?;
-        reject(head.words[0] == 0, "no term is zero")?;
+        reject(head.words[0] == 0, "the term is zero")?;
         frame.check(flags, matches!(head.kind, APPEND | CHUNK))?;
         match *self {
             Self::Append(append) => {
-                reject(append.slot == Slot::ZERO, "slot zero cannot be written")?;
-                reject(append.entry_term == 0, "only slot zero is of term zero")?;
-                reject(append.kind == DeliveryKind::Noop && head.body_len > 0, "a no-op with a body")?;
-                reject(append.kind == DeliveryKind::Config && Members::read(&frame.body).is_none(), "no membership")?;
-                reject(append.entry_term > append.term, "a slot of a later term than its leader's")?;
-                reject(append.prev_term > append.entry_term, "terms fall along the log")?;
-                reject((append.slot == Slot(1)) != (append.prev_term == 0), "only slot zero is of term zero")
+                reject(append.slot == Slot::ZERO, "the slot is zero")?;
+                reject(append.entry_term == 0, "term zero is valid only for slot zero")?;
+                reject(append.kind == DeliveryKind::Noop && head.body_len > 0, "a no-op has a body")?;
+                reject(
+                    append.kind == DeliveryKind::Config && Members::read(&frame.body).is_none(),
+                    "the body is not a valid membership",
+                )?;
+                reject(append.entry_term > append.term, "an entry's term is above the leader's term")?;
+                reject(append.prev_term > append.entry_term, "the previous term is above the entry's term")?;
+                reject((append.slot == Slot(1)) != (append.prev_term == 0), "term zero is valid only for slot zero")
             }
             Self::Probe(probe) => {
-                reject(probe.prev_term > probe.term, "a slot of a later term than its leader's")?;
-                reject((probe.prev == Slot::ZERO) != (probe.prev_term == 0), "only slot zero is of term zero")
+                reject(probe.prev_term > probe.term, "an entry's term is above the leader's term")?;
+                reject((probe.prev == Slot::ZERO) != (probe.prev_term == 0), "term zero is valid only for slot zero")
             }
-            Self::Accept(accept) => reject(accept.durable > accept.received, "durable before it was received"),
+            Self::Accept(accept) => {
+                reject(accept.durable > accept.received, "the durable slot is beyond the received one")
+            }
             Self::Reject(refusal) => {
-                reject(refusal.hint >= refusal.prev, "a hint past what was refused")?;
-                reject(refusal.hint_first > refusal.hint, "a term that starts after its slot")
+                reject(refusal.hint >= refusal.prev, "the hint is not before the rejected slot")?;
+                reject(refusal.hint_first > refusal.hint, "the hinted term starts after the hinted slot")
             }
             Self::Chunk(chunk) => chunk.check(frame),
-            Self::PreVote(candidacy) | Self::Vote(candidacy) => {
-                reject(candidacy.last_term >= candidacy.term, "a log of the term it campaigns for")
-            }
+            Self::PreVote(candidacy) | Self::Vote(candidacy) => reject(
+                candidacy.last_term >= candidacy.term,
+                "the candidate's last term is not below the election's term",
+            ),
             _ => Ok(()),
         }
     }
@@ -428,7 +434,7 @@ mod tests {
         for at in 0..6 {
             let mut head = Message::Stale { term: 1 }.head();
             head.words[at] = u64::MAX;
-            assert_eq!(read(head).unwrap_err().what, "a number beyond reach");
+            assert_eq!(read(head).unwrap_err().what, "a number is out of range");
         }
     }
 }

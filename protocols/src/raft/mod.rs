@@ -174,7 +174,7 @@ impl Raft {
         if contradicts(&self.replica, settled, append.slot, append.entry_term)
             || contradicts(&self.replica, settled, append.slot - 1, append.prev_term)
         {
-            return Err("overwrites a settled slot");
+            return Err("the entry overwrites a committed slot");
         }
         let (follower, replica) = self.follow(now, append.term, frame.head.from, out);
         follower.on_append(replica, append, frame, out);
@@ -184,7 +184,7 @@ impl Raft {
     fn on_probe(&mut self, now: Nanos, from: NodeId, probe: &Probe, out: &mut Outbox) -> Result<(), &'static str> {
         let settled = self.may_follow(probe.term, from)?;
         if contradicts(&self.replica, settled, probe.prev, probe.prev_term) {
-            return Err("contradicts a settled slot");
+            return Err("the leader's log conflicts with a committed slot");
         }
         let (follower, replica) = self.follow(now, probe.term, from, out);
         follower.on_probe(replica, probe);
@@ -195,7 +195,7 @@ impl Raft {
     fn on_chunk(&mut self, now: Nanos, chunk: &Chunk, frame: &Frame, out: &mut Outbox) -> Result<(), &'static str> {
         let settled = self.may_follow(chunk.term, frame.head.from)?;
         if contradicts(&self.replica, settled, chunk.slot, chunk.stamp) {
-            return Err("contradicts a settled slot");
+            return Err("the leader's log conflicts with a committed slot");
         }
         let (follower, replica) = self.follow(now, chunk.term, frame.head.from, out);
         follower.on_chunk(replica, chunk, frame, out);
@@ -209,9 +209,9 @@ impl Raft {
             return Ok(self.replica.committed);
         }
         match &self.state {
-            State::Leader(_) => Err("a second leader in this node's term"),
+            State::Leader(_) => Err("the sender claims to lead a term that this node leads"),
             State::Follower(follower) if follower.leader.is_some_and(|leader| leader != from) => {
-                Err("a second leader in its term")
+                Err("the term already has another leader")
             }
             State::Follower(follower) => Ok(follower.matched()),
             State::Campaign(_) => Ok(self.replica.committed),
@@ -228,7 +228,7 @@ impl Raft {
             self.state = State::Follower(Follower::new(Some(from), now, self.replica.committed));
         }
         self.replica.timer.rearm(now);
-        let State::Follower(follower) = &mut self.state else { unreachable!("it was made one just now") };
+        let State::Follower(follower) = &mut self.state else { unreachable!("the node became a follower above") };
         follower.heard_at = now;
         (follower, &mut self.replica)
     }
@@ -363,7 +363,7 @@ impl Protocol for Raft {
             (Input::Reconfigure(change), state) => {
                 let done = match state {
                     State::Leader(leader) => leader.on_reconfigure(&mut self.replica, now, change, out),
-                    _ => Err("this node does not lead"),
+                    _ => Err("this node is not the leader"),
                 };
                 out.refused.extend(done.err().map(|why| Refusal { change, why }));
             }

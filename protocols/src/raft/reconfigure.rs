@@ -25,13 +25,13 @@ impl Leader {
         out: &mut Outbox,
     ) -> Result<(), &'static str> {
         if self.hands_over() {
-            return Err("leadership is being handed over");
+            return Err("a leadership transfer is in progress");
         }
         if !replica.has_committed_in_term() && !replica.mutant.is(Mutant::R2) {
-            return Err("nothing of this term is committed");
+            return Err("the leader has not committed an entry of its term yet");
         }
         if replica.memberships.slot() > replica.committed || !replica.members.outgoing.is_empty() {
-            return Err("another change is under way");
+            return Err("another change of membership is in progress");
         }
         let members = self.changed(replica, now, change)?;
         self.write_members(replica, now, members, out);
@@ -43,23 +43,23 @@ impl Leader {
         let unless = |wrong, why| if wrong { Err(why) } else { Ok(()) };
         match change {
             Change::AddLearner(id) => {
-                unless(id.0 as usize >= PeerSet::CAPACITY, "no id of a member")?;
-                unless(replica.members.all().contains(id), "it is a member")?;
+                unless(id.0 as usize >= PeerSet::CAPACITY, "the node id is out of range")?;
+                unless(replica.members.all().contains(id), "the node is already a member")?;
                 Ok(Members { learners: learners.with(id), ..replica.members })
             }
             Change::Promote(id) => {
-                unless(!learners.contains(id), "it is no learner")?;
-                unless(!self.has_caught_up(replica, now, id), "it has not caught up")?;
+                unless(!learners.contains(id), "the node is not a learner")?;
+                unless(!self.has_caught_up(replica, now, id), "the learner has not caught up")?;
                 Ok(Members { voters: voters.with(id), learners: learners.without(id), ..replica.members })
             }
             Change::Remove(id) => {
-                unless(!replica.members.all().contains(id), "it is no member")?;
-                unless(voters.without(id).is_empty(), "nobody would vote")?;
+                unless(!replica.members.all().contains(id), "the node is not a member")?;
+                unless(voters.without(id).is_empty(), "the change would leave no voter")?;
                 Ok(Members { voters: voters.without(id), learners: learners.without(id), ..replica.members })
             }
             Change::Replace { voters: new } => {
-                unless(new.is_empty(), "nobody would vote")?;
-                unless(new == voters, "they vote")?;
+                unless(new.is_empty(), "the change would leave no voter")?;
+                unless(new == voters, "the new voters are the current ones")?;
                 let fit = |id| voters.contains(id) || (learners.contains(id) && self.has_caught_up(replica, now, id));
                 unless(!new.iter().all(fit), "a new voter has not caught up")?;
                 Ok(Members { voters: new, outgoing: voters, learners: learners.minus(new) })

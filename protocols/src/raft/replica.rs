@@ -68,7 +68,7 @@ impl Replica {
         let malformed = |what| Malformed { kind: record.head.kind, what };
         self.journal.continues(record, SNAPSHOT)?;
         if record.head.kind == SNAPSHOT {
-            return self.replay_snapshot(record).ok_or(malformed("no snapshot"));
+            return self.replay_snapshot(record).ok_or(malformed("the record is not a valid snapshot"));
         }
         if record.head.kind == HARD_STATE {
             let [term, vote, ..] = record.head.words;
@@ -77,9 +77,9 @@ impl Replica {
             return Ok(());
         }
         let frame = Frame { head: record.head, body: record.body.clone() };
-        let Message::Append(append) = Message::read(&frame)? else { return Err(malformed("no record of Raft's")) };
+        let Message::Append(append) = Message::read(&frame)? else { return Err(malformed("not a record of Raft")) };
         if append.slot > self.log.last() + 1 || append.slot <= self.log.trimmed() {
-            return Err(malformed("a slot out of order"));
+            return Err(malformed("the record's slot is out of order"));
         }
         if self.log.stamp(append.slot) != Some(append.entry_term) {
             self.truncate_after(append.slot - 1);

@@ -26,7 +26,7 @@ impl Replica {
     /// acknowledged nor delivered until it is durable.
     pub(super) fn install(&mut self, snapshot: Snapshot, members: Members, out: &mut Outbox) {
         let late = self.mutant.is(Mutant::R11a);
-        assert!(late || snapshot.slot > self.committed, "a snapshot replaces only what is not settled");
+        assert!(late || snapshot.slot > self.committed, "a snapshot must be ahead of the committed slots");
         self.journal.truncate_after(self.committed);
         self.become_snapshot(&snapshot, members);
         let (slot, head) = (snapshot.slot, self.snapshot_head(&snapshot));

@@ -130,9 +130,9 @@ impl<C: Crdt> Replica for ByDelta<C> {
             Kind::Delta => Ok(Content::Delta(reader.number()?, C::read(reader)?)),
             Kind::DeltaHeard => match reader.number()? {
                 number if number <= next => Ok(Content::Heard(number)),
-                _ => Err("an acknowledgement of what was never sent"),
+                _ => Err("the acknowledged delta was never sent"),
             },
-            _ => Err("no letter of a replica that sends deltas"),
+            _ => Err("the letter does not belong to synchronization by deltas"),
         })?;
         match content {
             Content::Delta(number, delta) => {

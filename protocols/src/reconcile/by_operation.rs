@@ -77,7 +77,7 @@ impl Clock {
         let mut counts = BTreeMap::new();
         for _ in 0..from.count()? {
             let node = from.node()?;
-            reject(counts.last_key_value().is_some_and(|(&last, _)| last >= node), "entries out of order")?;
+            reject(counts.last_key_value().is_some_and(|(&last, _)| last >= node), "entries are out of order")?;
             counts.insert(node, from.positive()?);
         }
         Ok(Self { counts })
@@ -93,7 +93,7 @@ impl<O: Encoded> Encoded for Caused<O> {
 
     fn read(from: &mut Reader<'_>) -> Result<Self, &'static str> {
         let (id, after) = (Dot::read(from)?, Clock::read(from)?);
-        reject(after.of(id.node) + 1 != id.count, "an operation that is not its replica's next")?;
+        reject(after.of(id.node) + 1 != id.count, "the operation is not the next of its replica")?;
         Ok(Self { id, after, operation: O::read(from)? })
     }
 }
@@ -137,7 +137,7 @@ impl<C: Crdt> ByOperation<C> {
             this.waiting.values().find(|caused| caused.after.is_below(&this.delivered)).map(|caused| caused.id)
         };
         while let Some(id) = due(self) {
-            let caused = self.waiting.remove(&id).expect("it was found there");
+            let caused = self.waiting.remove(&id).expect("the dormant certificate was looked up above");
             self.deliver(caused);
         }
     }
@@ -193,7 +193,7 @@ impl<C: Crdt> Content<C> {
             }
             Kind::OperationsHeard => Clock::read(from).map(Self::Heard),
             Kind::Snapshot => Ok(Self::Snapshot(C::Operations::read(from)?, Clock::read(from)?)),
-            _ => Err("no letter of a replica that sends operations"),
+            _ => Err("the letter does not belong to synchronization by operations"),
         }
     }
 }

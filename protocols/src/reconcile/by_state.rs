@@ -45,7 +45,7 @@ impl<C: Crdt> Replica for ByState<C> {
     fn receive(&mut self, _: NodeId, letter: &[u8], _: &mut Vec<Letter>) -> Result<Merged, Malformed> {
         let state = open(letter, |kind, from| match kind {
             Kind::State => C::read(from),
-            _ => Err("no letter of a replica that sends states"),
+            _ => Err("the letter does not belong to synchronization by states"),
         })?;
         let news = state.difference(&self.state).elements();
         self.state.join(&state);

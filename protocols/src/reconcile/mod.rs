@@ -138,7 +138,7 @@ pub(crate) fn open<T>(
     let mut from = Reader::new(letter);
     let number = from.number().unwrap_or_default();
     let kind = Kind::ALL.into_iter().find(|kind| *kind as u64 == number);
-    let all = kind.ok_or("no kind of letter").and_then(|kind| {
+    let all = kind.ok_or("unknown kind of letter").and_then(|kind| {
         let content = read(kind, &mut from)?;
         from.end().map(|()| content)
     });

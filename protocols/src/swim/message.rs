@@ -75,10 +75,10 @@ impl Message {
         let head = &frame.head;
         within_reach(&head.words)?;
         let said = self.head(gossip::Message::sender(head), gossip::Message::recipient(head));
-        reject(said.words != head.words, "words that mean nothing")?;
+        reject(said.words != head.words, "unused words of the head are set")?;
         frame.check(0, true)?;
-        reject(!frame.body.len().is_multiple_of(8), "a body that ends within an update")?;
-        reject(words(&frame.body).any(|word| Update::of_word(word).is_none()), "an unknown status")
+        reject(!frame.body.len().is_multiple_of(8), "the body ends within an update")?;
+        reject(words(&frame.body).any(|word| Update::of_word(word).is_none()), "an update has an unknown status")
     }
 }
 

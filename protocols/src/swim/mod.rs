@@ -135,8 +135,11 @@ impl Swim {
     /// # Panics
     /// If `config` has fewer than two nodes, or not this one, or a timeout that is not within a period.
     pub fn new(config: Config, seed: u64) -> Self {
-        assert!(config.nodes > 1 && config.id.0 < config.nodes, "a node among others");
-        assert!(config.ack_timeout < config.period, "a timeout within the period");
+        assert!(
+            config.nodes > 1 && config.id.0 < config.nodes,
+            "SWIM needs at least two nodes, and an id below their number"
+        );
+        assert!(config.ack_timeout < config.period, "`ack_timeout` must be shorter than `period`");
         let mut prng = Prng::new(seed);
         Self {
             order: RoundRobin::new(config.nodes, prng.next_u64()),
@@ -206,14 +209,20 @@ impl Swim {
 
     fn check(&self, from: NodeId, message: Message, frame: &Frame) -> Result<(), &'static str> {
         let Config { id, nodes, group, .. } = self.config;
-        reject(frame.head.group != group, "another group's")?;
-        reject(gossip::message::Message::recipient(&frame.head) != id, "for another node")?;
-        reject(from == id || from.0 >= nodes, "not from another node")?;
-        reject(message.member().0 >= nodes, "a probe of no member")?;
-        reject(message.member() == id && !matches!(message, Message::Ack { .. }), "a probe of a node by itself")?;
+        reject(frame.head.group != group, "the frame belongs to another group")?;
+        reject(gossip::message::Message::recipient(&frame.head) != id, "the frame is addressed to another node")?;
+        reject(from == id || from.0 >= nodes, "the sender is not a peer")?;
+        reject(message.member().0 >= nodes, "the probed node is not a member")?;
+        reject(
+            message.member() == id && !matches!(message, Message::Ack { .. }),
+            "the probed node is the receiver itself",
+        )?;
         message::updates(&frame.body).try_for_each(|Update { member, incarnation, .. }| {
-            reject(member.0 >= nodes, "an update about no member")?;
-            reject(member == id && incarnation > self.members.entry(id).incarnation, "an incarnation yet to come")
+            reject(member.0 >= nodes, "an update names a node that is not a member")?;
+            reject(
+                member == id && incarnation > self.members.entry(id).incarnation,
+                "an update has a higher incarnation number of this node than its own",
+            )
         })
     }
 

@@ -51,10 +51,10 @@ impl Leader {
             return Ok(());
         }
         if ack.received > replica.log.last() || replica.contradicts(ack.durable, ack.zxid) {
-            return Err("acknowledges what was never sent");
+            return Err("the acknowledged transaction was never sent");
         }
         if ack.round > self.round {
-            return Err("answers a ping never sent");
+            return Err("the answered ping was never sent");
         }
         // A follower's history only grows within an epoch, so an acknowledgement from an older connection holds, too.
         let channel = self.channel(from);
@@ -254,7 +254,7 @@ impl Follower {
             return Ok(());
         }
         if replica.contradicts(slot, zxid) || replica.contradicts(slot - 1, prev) {
-            return Err("another history than its own");
+            return Err("the leader's history conflicts with this node's");
         }
         match replica.log.last() + 1 {
             next if slot > next && replica.mutant.is(Mutant::Z4) && !self.up_to_date => {
@@ -264,7 +264,7 @@ impl Follower {
             next if slot == next => {
                 replica.write(zxid, frame.head, frame.body.clone(), out);
             }
-            _ if replica.mutant.is(Mutant::Z8b) => return Err("came before"),
+            _ if replica.mutant.is(Mutant::Z8b) => return Err("the proposal is a duplicate"),
             _ => self.ack_due = true,
         }
         Ok(())
@@ -282,7 +282,7 @@ impl Follower {
             return Ok(());
         }
         if replica.contradicts(slot, zxid) {
-            return Err("another history than its own");
+            return Err("the leader's history conflicts with this node's");
         }
         if slot > replica.log.last() {
             self.leaves = true;
@@ -309,7 +309,7 @@ impl Follower {
             return Ok(());
         }
         if replica.contradicts(ping.last, ping.zxid) {
-            return Err("another history than its own");
+            return Err("the leader's history conflicts with this node's");
         }
         let lacks = ping.last > replica.log.last()
             || (ping.new_leader && self.new_leader.is_none())

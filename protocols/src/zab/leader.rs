@@ -55,7 +55,7 @@ pub(super) enum Phase {
 }
 
 /// State of a follower or observer, as the leader knows it.
-#[expect(clippy::struct_excessive_bools, reason = "each was sent, or is owed, for itself")]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 #[derive(Clone, Debug)]
 pub(super) struct Channel {
     /// Number of the follower's connection; 0 for none.

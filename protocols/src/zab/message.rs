@@ -366,21 +366,21 @@ impl Message {
         if let Self::Notification(notification) = self {
             return notification.check();
         }
-        reject(head.words[0] >= EPOCHS_END - 1, "an epoch beyond reach")?;
-        reject(head.words[0] == 0 && head.kind != FOLLOWER_INFO, "nobody leads epoch zero")?;
-        reject(self.session() == Some(0), "no connection has number zero")?;
+        reject(head.words[0] >= EPOCHS_END - 1, "the epoch is out of range")?;
+        reject(head.words[0] == 0 && head.kind != FOLLOWER_INFO, "the epoch is zero")?;
+        reject(self.session() == Some(0), "the connection's number is zero")?;
         let place = |slot: Slot, zxid: Zxid| {
-            reject((slot == Slot::ZERO) != (zxid == Zxid::ZERO), "only slot zero holds nothing")?;
+            reject((slot == Slot::ZERO) != (zxid == Zxid::ZERO), "slot and zxid must both be zero, or neither")?;
             reject(
                 (zxid.epoch() == 0 || zxid.counter() == 0) && zxid != Zxid::ZERO,
-                "no transaction is of epoch zero, or its zeroth",
+                "the zxid's epoch or counter is zero",
             )?;
-            reject(zxid.epoch() > head.words[0], "a transaction of a later epoch than its leader's")
+            reject(zxid.epoch() > head.words[0], "the zxid's epoch is above the leader's epoch")
         };
         match *self {
             Self::AckEpoch(ack) => {
-                reject(ack.current > ack.epoch, "a history of a later epoch than was accepted")?;
-                reject(ack.last.epoch() > ack.epoch, "a transaction of a later epoch than was accepted")
+                reject(ack.current > ack.epoch, "the current epoch is above the accepted one")?;
+                reject(ack.last.epoch() > ack.epoch, "the last zxid's epoch is above the accepted one")
             }
             Self::Sync(Sync { slot, zxid, .. })
             | Self::NewLeader(Point { slot, zxid, .. })
@@ -388,17 +388,17 @@ impl Message {
             | Self::UpToDate(Point { slot, zxid, .. })
             | Self::Commit { slot, zxid, .. } => place(slot, zxid),
             Self::Ack(ack) => {
-                reject(ack.durable > ack.received, "durable before it was received")?;
+                reject(ack.durable > ack.received, "the durable slot is beyond the received one")?;
                 place(ack.durable, ack.zxid)
             }
             Self::Ping(ping) => {
-                reject(ping.commit > ping.last, "committed before it was sent")?;
+                reject(ping.commit > ping.last, "the committed slot is beyond the last one")?;
                 place(ping.last, ping.zxid)
             }
             Self::Propose(propose) => {
-                reject(propose.slot == Slot::ZERO, "slot zero cannot be written")?;
+                reject(propose.slot == Slot::ZERO, "the slot is zero")?;
                 place(propose.slot, propose.zxid)?;
-                reject(propose.prev >= propose.zxid, "transactions fall along the history")?;
+                reject(propose.prev >= propose.zxid, "the previous zxid is not below the proposed one")?;
                 place(propose.slot - 1, propose.prev)
             }
             Self::Chunk(chunk) => {
@@ -406,7 +406,7 @@ impl Message {
                 place(chunk.slot, chunk.zxid)
             }
             Self::SyncRequest { number, .. } | Self::Synced { number, .. } => {
-                reject(number == 0, "SYNCs count from one")
+                reject(number == 0, "the SYNC's number is zero")
             }
             _ => Ok(()),
         }
@@ -479,10 +479,10 @@ impl Message {
 impl Notification {
     fn check(&self) -> Result<(), &'static str> {
         let Some(vote) = self.vote else {
-            return reject(!matches!(self.standing, Standing::Looking), "follows nobody, and does not look");
+            return reject(!matches!(self.standing, Standing::Looking), "a node that is not looking has no vote");
         };
-        reject(vote.epoch >= EPOCHS_END - 1, "an epoch beyond reach")?;
-        reject(vote.id.0 as usize >= PeerSet::CAPACITY, "a vote for no replica")
+        reject(vote.epoch >= EPOCHS_END - 1, "the epoch is out of range")?;
+        reject(vote.id.0 as usize >= PeerSet::CAPACITY, "the vote's node id is out of range")
     }
 }
 

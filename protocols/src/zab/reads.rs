@@ -91,7 +91,7 @@ impl Follower {
             return Ok(());
         }
         if number > self.sync {
-            return Err("answers a SYNC never sent");
+            return Err("the answered SYNC was never sent");
         }
         if self.syncing && number == self.sync {
             self.synced = Some(slot);

@@ -12,8 +12,10 @@ impl Replica {
         let malformed = |what| Malformed { kind: record.head.kind, what };
         self.journal.continues(record, SNAPSHOT)?;
         match record.head.kind {
-            SNAPSHOT => self.replay_snapshot(record).ok_or(malformed("no snapshot"))?,
-            EPOCHS => self.replay_epochs(&record.head).ok_or(malformed("an end where the history never was"))?,
+            SNAPSHOT => self.replay_snapshot(record).ok_or(malformed("the record is not a valid snapshot"))?,
+            EPOCHS => self
+                .replay_epochs(&record.head)
+                .ok_or(malformed("the record of epochs ends at a transaction that is not in the history"))?,
             _ => self.replay_proposal(record)?,
         }
         self.journal.replay(record.lsn, self.log.last());
@@ -36,12 +38,12 @@ impl Replica {
     fn replay_proposal(&mut self, record: &Record) -> Result<(), Malformed> {
         let malformed = |what| Err(Malformed { kind: record.head.kind, what });
         let frame = Frame { head: record.head, body: record.body.clone() };
-        let Message::Propose(propose) = Message::read(&frame)? else { return malformed("no record of ZAB's") };
+        let Message::Propose(propose) = Message::read(&frame)? else { return malformed("not a record of ZAB") };
         if self.zxid(propose.slot) == Some(propose.zxid) {
             return Ok(());
         }
         if propose.slot != self.log.last() + 1 || propose.prev != self.last_zxid() {
-            return malformed("a slot out of order");
+            return malformed("the record's slot is out of order");
         }
         self.log.append(Entry { stamp: propose.zxid.0, kind: DeliveryKind::Batch, body: frame.body });
         Ok(())
@@ -60,7 +62,7 @@ impl Replica {
     /// Replaces a history that ends earlier by a leader's snapshot. Until the snapshot is durable, it counts neither in
     /// acknowledgements nor for the state machine.
     pub(super) fn install(&mut self, snapshot: Snapshot, out: &mut Outbox) {
-        assert!(snapshot.slot > self.committed, "a snapshot replaces only what is not settled");
+        assert!(snapshot.slot > self.committed, "a snapshot must be ahead of the committed slots");
         self.journal.truncate_after(self.committed);
         self.restart_from(&snapshot);
         let (slot, head) = (snapshot.slot, self.snapshot_head(&snapshot));

@@ -197,10 +197,10 @@ impl Follower {
         let here = replica.log.last_at_most(replica.log.last(), sync.zxid.0);
         let zxid = replica.zxid(here).unwrap_or_default();
         if zxid != sync.zxid || here != sync.slot {
-            return Err("another history than its own");
+            return Err("the leader's history conflicts with this node's");
         }
         if here < replica.committed && !replica.mutant.is(Mutant::ZT) {
-            return Err("cuts what is committed");
+            return Err("the TRUNC removes committed transactions");
         }
         if here < replica.log.last() && !replica.mutant.is(Mutant::Z1) {
             replica.truncate_after(here, out);
@@ -229,14 +229,14 @@ impl Follower {
             return Ok(());
         }
         if replica.contradicts(chunk.slot, chunk.zxid) && chunk.slot <= replica.committed {
-            return Err("contradicts what is committed");
+            return Err("the snapshot conflicts with committed transactions");
         }
         if self.stage == Stage::Streaming {
             self.arriving.owe(frame.head.from, chunk.slot, chunk.total);
             return Ok(());
         }
         if chunk.slot <= replica.committed {
-            return Err("a snapshot of what this node has");
+            return Err("the snapshot is not ahead of the committed slots");
         }
         // The snapshot is on its way, so there is nothing to ask for.
         self.ask_at = now.later(replica.patience);
@@ -286,7 +286,7 @@ impl Follower {
             return Ok(false);
         }
         if replica.contradicts(point.slot, point.zxid) {
-            return Err("another history than its own");
+            return Err("the leader's history conflicts with this node's");
         }
         self.leaves |= point.slot > replica.log.last();
         Ok(point.slot <= replica.log.last())

@@ -300,15 +300,15 @@ fn raft_refuses_what_no_peer_says() {
     let mut follower = Victim::of(elected::<Raft>(3), 1);
     let probe = Probe { term: 1, prev: Slot(1), prev_term: 1, commit: Slot(0), trim: Slot(0), round: 1 };
     let good = Head { from: NodeId(0), ..Message::Probe(probe).head() };
-    follower.refuses(Head { group: 1, ..good }, "another group's");
-    follower.refuses(Head { from: NodeId(1), ..good }, "not from another node");
-    follower.refuses(Head { from: NodeId(64), ..good }, "not from another node");
-    follower.refuses(Head { from: NodeId(u32::MAX), ..good }, "not from another node");
-    follower.refuses(Head { from: NodeId(2), ..good }, "a second leader in its term");
+    follower.refuses(Head { group: 1, ..good }, "the frame belongs to another group");
+    follower.refuses(Head { from: NodeId(1), ..good }, "the sender is not a peer");
+    follower.refuses(Head { from: NodeId(64), ..good }, "the sender is not a peer");
+    follower.refuses(Head { from: NodeId(u32::MAX), ..good }, "the sender is not a peer");
+    follower.refuses(Head { from: NodeId(2), ..good }, "the term already has another leader");
     follower.refuses(Head { kind: 0x80, ..good }, "not a message of Raft");
     follower.refuses(Head { flags: 1, ..good }, "unknown flags");
-    follower.refuses(Head { body_len: 1, ..good }, "the body is not as long as the head says");
-    follower.refuses(Head { words: [1, 1, 1, 0, 0, u64::MAX], ..good }, "a number beyond reach");
+    follower.refuses(Head { body_len: 1, ..good }, "the body's length differs from the length in the head");
+    follower.refuses(Head { words: [1, 1, 1, 0, 0, u64::MAX], ..good }, "a number is out of range");
     assert_eq!(follower.hit(&Frame { head: good, body: Payload::EMPTY }), None);
 }
 

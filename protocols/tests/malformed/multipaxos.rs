@@ -94,18 +94,21 @@ fn multipaxos_refuses_what_no_peer_says() {
     let votes = paxos::Votes { ballot, first: one, last: one, round: 1, decided: none, durable: none };
     let good = Head { from: NodeId(1), ..paxos::Message::Accepted(votes).head() };
     let word = ballot.word();
-    leader.refuses(Head { group: 1, ..good }, "another group's");
-    leader.refuses(Head { from: NodeId(0), ..good }, "not from another node");
-    leader.refuses(Head { from: NodeId(3), ..good }, "not from another node");
+    leader.refuses(Head { group: 1, ..good }, "the frame belongs to another group");
+    leader.refuses(Head { from: NodeId(0), ..good }, "the sender is not a peer");
+    leader.refuses(Head { from: NodeId(3), ..good }, "the sender is not a peer");
     leader.refuses(Head { kind: 0x80, ..good }, "not a message of Multi-Paxos");
     leader.refuses(Head { flags: 1, ..good }, "unknown flags");
-    leader.refuses(Head { body_len: 1, ..good }, "the body is not as long as the head says");
-    leader.refuses(Head { words: [word, 2, 2, 1, 0, 0], ..good }, "acknowledges a slot never sent");
-    leader.refuses(Head { words: [word, 1, 1, 2, 0, 0], ..good }, "answers a question never asked");
-    leader.refuses(Head { words: [word, 0, 1, 1, 0, 0], ..good }, "half a range");
-    leader.refuses(Head { words: [word, 1, 1, 1, 0, 1], ..good }, "durable before it was decided");
-    leader.refuses(Head { words: [0, 1, 1, 1, 0, 0], ..good }, "ballot zero is nobody's");
+    leader.refuses(Head { body_len: 1, ..good }, "the body's length differs from the length in the head");
+    leader.refuses(Head { words: [word, 2, 2, 1, 0, 0], ..good }, "the acknowledged slot was never sent");
+    leader.refuses(Head { words: [word, 1, 1, 2, 0, 0], ..good }, "the acknowledged round was never sent");
+    leader.refuses(Head { words: [word, 0, 1, 1, 0, 0], ..good }, "only one end of the range is set");
+    leader.refuses(Head { words: [word, 1, 1, 1, 0, 1], ..good }, "the durable slot is beyond the decided one");
+    leader.refuses(Head { words: [0, 1, 1, 1, 0, 0], ..good }, "the ballot is zero");
     let accept = paxos::Accept { ballot, slot: one, decided: none, trim: none, kind: DeliveryKind::Batch };
-    leader.refuses(Head { from: NodeId(1), ..paxos::Message::Accept(accept).head() }, "under another node's ballot");
+    leader.refuses(
+        Head { from: NodeId(1), ..paxos::Message::Accept(accept).head() },
+        "the ballot does not belong to the sender",
+    );
     assert_eq!(leader.hit(&Frame { head: good, body: Payload::EMPTY }), None);
 }

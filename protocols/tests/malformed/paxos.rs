@@ -87,17 +87,17 @@ fn paxos_refuses_what_no_peer_says() {
     let mut node = Victim::of(cluster, 1);
     let (slot, ballot) = (Slot(2), Ballot { round: 1, node: NodeId(0) });
     let good = Head { from: NodeId(0), ..paxos::message::Message::Prepare(Proposal { slot, ballot }).head() };
-    node.refuses(Head { group: 1, ..good }, "another group's");
-    node.refuses(Head { from: NodeId(1), ..good }, "not from another node");
-    node.refuses(Head { from: NodeId(3), ..good }, "not from another node");
-    node.refuses(Head { from: NodeId(2), ..good }, "a ballot that is not its sender's");
+    node.refuses(Head { group: 1, ..good }, "the frame belongs to another group");
+    node.refuses(Head { from: NodeId(1), ..good }, "the sender is not a peer");
+    node.refuses(Head { from: NodeId(3), ..good }, "the sender is not a peer");
+    node.refuses(Head { from: NodeId(2), ..good }, "the ballot is zero, or does not belong to the sender");
     node.refuses(Head { kind: 0x80, ..good }, "not a message of Paxos");
     node.refuses(Head { flags: 1, ..good }, "unknown flags");
-    node.refuses(Head { body_len: 1, ..good }, "the body is not as long as the head says");
-    node.refuses(Head { words: [2, 256, 0, 0, 0, 1], ..good }, "words that mean nothing");
-    node.refuses(Head { words: [2, u64::MAX - 255, 0, 0, 0, 0], ..good }, "a number beyond reach");
-    node.refuses(Head { words: [0, 256, 0, 0, 0, 0], ..good }, "nothing is decided in slot zero");
+    node.refuses(Head { body_len: 1, ..good }, "the body's length differs from the length in the head");
+    node.refuses(Head { words: [2, 256, 0, 0, 0, 1], ..good }, "unused words of the head are set");
+    node.refuses(Head { words: [2, u64::MAX - 255, 0, 0, 0, 0], ..good }, "a number is out of range");
+    node.refuses(Head { words: [0, 256, 0, 0, 0, 0], ..good }, "the slot is zero");
     let answer = paxos::message::Message::Accepted(Proposal { slot, ballot });
-    node.refuses(Head { from: NodeId(0), ..answer.head() }, "an answer to another node's ballot");
+    node.refuses(Head { from: NodeId(0), ..answer.head() }, "the answer is for another node's ballot");
     assert_eq!(node.hit(&Frame { head: good, body: Payload::EMPTY }), None);
 }

@@ -137,21 +137,24 @@ fn zab_refuses_what_no_peer_says() {
     let mut follower = Victim::of(cluster, 1);
     let (slot, zxid) = (Slot(1), Zxid::new(1, 1));
     let good = Head { from: NodeId(2), ..ZabMessage::Commit { epoch: 1, slot, zxid, trim: Slot(0) }.head() };
-    follower.refuses(Head { group: 1, ..good }, "another group's");
-    follower.refuses(Head { from: NodeId(1), ..good }, "not from another node");
-    follower.refuses(Head { from: NodeId(3), ..good }, "not from another node");
-    follower.refuses(Head { from: NodeId(u32::MAX), ..good }, "not from another node");
+    follower.refuses(Head { group: 1, ..good }, "the frame belongs to another group");
+    follower.refuses(Head { from: NodeId(1), ..good }, "the sender is not a peer");
+    follower.refuses(Head { from: NodeId(3), ..good }, "the sender is not a peer");
+    follower.refuses(Head { from: NodeId(u32::MAX), ..good }, "the sender is not a peer");
     follower.refuses(Head { kind: 0x80, ..good }, "not a message of ZAB");
     follower.refuses(Head { flags: 1, ..good }, "unknown flags");
-    follower.refuses(Head { body_len: 1, ..good }, "the body is not as long as the head says");
-    follower.refuses(Head { words: [1, 1, zxid.0, u64::MAX, 0, 0], ..good }, "a number beyond reach");
-    follower.refuses(Head { words: [1 << 30, 1, zxid.0, 0, 0, 0], ..good }, "an epoch beyond reach");
-    follower.refuses(Head { words: [1, 1, zxid.0 + 1, 0, 0, 0], ..good }, "another history than its own");
+    follower.refuses(Head { body_len: 1, ..good }, "the body's length differs from the length in the head");
+    follower.refuses(Head { words: [1, 1, zxid.0, u64::MAX, 0, 0], ..good }, "a number is out of range");
+    follower.refuses(Head { words: [1 << 30, 1, zxid.0, 0, 0, 0], ..good }, "the epoch is out of range");
+    follower.refuses(
+        Head { words: [1, 1, zxid.0 + 1, 0, 0, 0], ..good },
+        "the leader's history conflicts with this node's",
+    );
     follower.refuses(
         Head { words: [1, 1, Zxid::new(2, 1).0, 0, 0, 0], ..good },
-        "a transaction of a later epoch than its leader's",
+        "the zxid's epoch is above the leader's epoch",
     );
     let synced = ZabMessage::Synced { epoch: 1, session: 1, number: 0, slot }.head();
-    follower.refuses(Head { from: NodeId(2), ..synced }, "SYNCs count from one");
+    follower.refuses(Head { from: NodeId(2), ..synced }, "the SYNC's number is zero");
     assert_eq!(follower.hit(&Frame { head: good, body: Payload::EMPTY }), None);
 }

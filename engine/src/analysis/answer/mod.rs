@@ -83,7 +83,7 @@ pub(super) fn parts<'a>(groups: &'a [Group], question: &Question) -> Vec<Vec<Cel
 fn unfinished(run: &StoredRun) -> Option<String> {
     let finished = run.points.values().map(Vec::len).sum::<usize>();
     let planned = run.manifest["planned_points"].as_u64().filter(|&planned| finished < planned as usize)?;
-    let why = run.manifest["error"].as_str().unwrap_or("the run did not come to its end").trim_end_matches('.');
+    let why = run.manifest["error"].as_str().unwrap_or("the run did not finish").trim_end_matches('.');
     Some(match why.strip_prefix("invalid: ") {
         Some(violation) => format!("The check failed, after {finished} of {planned} points: {violation}."),
         None => format!("Partial, from {finished} of {planned} points: {}.", why.replace('\n', " ")),

@@ -87,7 +87,7 @@ fn outcome(cells: &Cells<'_>, row: &Row<'_>) -> Option<Outcome> {
     let needed = fewest_repetitions();
     let undecided = |why: String| Some(Outcome::Undecided(why));
     if own.value.is_infinite() {
-        return undecided("none came to a value".into());
+        return undecided("none reached a finite value".into());
     } else if rivals.iter().any(|(cell, _)| cell.doubts.contains(&DISTURBED)) {
         return undecided("no winner on a disturbed machine".into());
     } else if figure.unit != Unit::Number && !is_computed && rivals.iter().any(|(cell, _)| cell.point.is_virtual()) {

@@ -22,7 +22,7 @@ pub const COMPARE_SCHEMA: &str = "quorumbench.compare/1";
 /// Compares two runs point by point: old, new, their ratio with its 95 % interval, and whether that is better or worse.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
-#[expect(clippy::struct_excessive_bools, reason = "flags are what a command line has")]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command line")]
 pub(crate) struct CompareArgs {
     /// The older run: a folder that `quorumbench run` made. A folder from --interleave holds both runs
     #[arg(value_name = "BASE")]
@@ -102,8 +102,11 @@ impl CompareArgs {
         let paths = runs_in(&[Some(self.base.clone()), self.new.clone()].into_iter().flatten().collect::<Vec<_>>());
         let [base, new] = &paths[..] else {
             return Err(Failure::usage(match paths.len() {
-                1 => "name the run to judge too: quorumbench compare BASE NEW".into(),
-                count => format!("these are {count} runs, and two are compared: name the base or new one within"),
+                1 => "the new run is missing: quorumbench compare BASE NEW".into(),
+                count => format!(
+                    "the paths hold {count} runs, but compare takes two: name the base or new folder of an \
+                     interleaved run"
+                ),
             }));
         };
         let (base, new) = (StoredRun::read(base)?, StoredRun::read(new)?);
@@ -146,7 +149,7 @@ fn text(comparison: &Comparison, width: usize) -> String {
     lines.extend(needs(comparison));
     let warned: BTreeSet<&str> = comparison.rows.iter().flat_map(|row| &row.warned).map(String::as_str).collect();
     if !warned.is_empty() {
-        lines.push(format!("warned: runs say of themselves {}", Vec::from_iter(warned).join(", ")));
+        lines.push(format!("warned: the runs have the warnings {}", Vec::from_iter(warned).join(", ")));
     }
     lines.push(sentence(comparison));
     lines.extend(unseen(comparison));
@@ -348,7 +351,7 @@ pub(crate) fn metric(name: &str) -> Result<Metric, String> {
 pub(crate) fn percent(text: &str) -> Result<f64, String> {
     let number = text.strip_suffix('%').and_then(|number| number.trim().parse::<f64>().ok());
     let percent = number.filter(|percent| (0.0..1000.0).contains(percent));
-    percent.map(|percent| percent / 100.0).ok_or_else(|| "a share in percent is wanted, as in 5%".into())
+    percent.map(|percent| percent / 100.0).ok_or_else(|| "must be a percentage, such as 5%".into())
 }
 
 #[cfg(test)]

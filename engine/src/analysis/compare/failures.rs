@@ -60,7 +60,7 @@ pub(super) fn merge(failed: Vec<Row>, rows: &mut Vec<Row>) -> Option<String> {
     let [base, new] = [worst?.base, worst?.new].map(share_text);
     rows.retain(|row| row.judged.verdict != Verdict::Better);
     Some(format!(
-        "the new build failed {new} of a point's commands, and the base {base}: what looks better is left out"
+        "the new build failed {new} of a point's commands, and the base {base}: apparent improvements are left out"
     ))
 }
 

@@ -41,13 +41,13 @@ pub enum InterleaveError {
     #[error("invalid: the {side} build answered nothing inside the window, so there is nothing to compare")]
     Invalid { side: &'static str },
     /// A program succeeded without measuring anything.
-    #[error("{program}: it left no run. Is it a build of quorumbench?")]
+    #[error("{program} wrote no run; check that it is a build of quorumbench")]
     NoRun { program: PathBuf },
     #[error("interrupted")]
     Interrupted,
 }
 
-const UNKNOWN_KEY: &str = ". Both builds must know everything that the config has";
+const UNKNOWN_KEY: &str = ". Both builds must support every key and value of the config";
 
 /// Plan for interleaving two builds.
 #[derive(Clone, Debug)]

@@ -224,7 +224,9 @@ pub(super) fn circumstances(base: &StoredRun, new: &StoredRun) -> Vec<String> {
         && of_base.max(of_new) > OTHER_DISK * of_base.min(of_new)
     {
         let [of_base, of_new] = [of_base, of_new].map(time_text);
-        notes.push(format!("the disk alone took {of_base} for a sync in base and {of_new} in new: is it another one?"));
+        notes.push(format!(
+            "a sync of the idle disk took {of_base} in base and {of_new} in new: check that both used the same disk"
+        ));
     }
     notes
 }
@@ -254,14 +256,15 @@ impl<'a> Axes<'a> {
         let mut defaults = BTreeMap::new();
         for &axis in ours.symmetric_difference(&theirs) {
             if !base.varies(axis) && !new.varies(axis) {
-                notes.push(format!("{axis} is known to one of the runs only, and passed over"));
+                notes.push(format!("{axis} is known to one of the runs only, and is ignored"));
                 continue;
             }
             let is_met = |default: &String| {
                 [base, new].iter().any(|run| run.points.keys().any(|point| point.get(axis) == Some(default)))
             };
             let default = default_of(axis).filter(is_met).ok_or_else(|| Incomparable::Axis(axis.to_owned()))?;
-            notes.push(format!("{axis} is unknown to one of the runs, and {default} there, as by default"));
+            notes
+                .push(format!("{axis} is unknown to one of the runs, which is assumed to have the default, {default}"));
             defaults.insert(axis, default);
         }
         Ok(Self { shared: ours.intersection(&theirs).copied().collect(), defaults })

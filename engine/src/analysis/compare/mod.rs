@@ -143,8 +143,8 @@ impl std::fmt::Display for Verdict {
 pub enum Incomparable {
     /// The hosts or builds differ in these properties, with the value in each run.
     #[error(
-        "the runs are of different machines or builds:\n  {}\nTheir figures say little about each other. run \
-         --interleave measures both builds on one machine; --across-hosts compares these all the same",
+        "the runs are of different machines or builds:\n  {}\nTheir figures are not comparable. run --interleave \
+         measures both builds on one machine; --across-hosts compares these runs anyway",
         listed(.0, |(what, [base, new])| format!("{what}: {base} and {new}"), "\n  ")
     )]
     Fingerprint(Vec<(String, [String; 2])>),
@@ -163,16 +163,16 @@ pub enum Incomparable {
     NoSharedPoint(Vec<(String, [String; 2])>),
     /// The new run lacks these points or figures of the base.
     #[error(
-        "the new run lacks what the base has: {}. That is no pass; --partial compares what both have",
+        "the new run lacks results of the base: {}. Use --partial to compare what both have",
         .0.join(", ")
     )]
     Lost(Vec<String>),
     /// The run with this name has no points.
-    #[error("the {0} run has no points: nothing of it was finished")]
+    #[error("the {0} run has no points: it ended before its first point finished")]
     Empty(&'static str),
     /// The figures of one run were measured, those of the other computed.
     #[error(
-        "the base run is {} and the new one {}: what was computed never compares with what was measured",
+        "the base run is {} and the new one {}: computed and measured results cannot be compared",
         .0[0], .0[1]
     )]
     Worlds([String; 2]),
@@ -255,7 +255,8 @@ impl Comparison {
         let mut beyond_doubt = 0;
         let row = |sample: &Sample<'_>| {
             let is_counted = sample.metric.is_counted();
-            let mut judged = if is_counted { of_counted.next() } else { of_measured.next() }.expect("each is judged");
+            let mut judged =
+                if is_counted { of_counted.next() } else { of_measured.next() }.expect("every row has a judgement");
             let found = sample.disturbances(&judged, design, drifts);
             let was_disturbed = found.iter().any(|each| each.kind != DisturbanceKind::Drift);
             let disturbances = disturbance::doubts(found, sample.metric, &mut judged, terms.threshold);
@@ -302,7 +303,10 @@ fn disturbed(rows: &[Row]) -> Vec<String> {
         let all: Vec<Disturbance> = all.copied().collect();
         let together = Disturbance::together(&all)?;
         let (doubtful, of) = (all.len(), rows.len());
-        Some(format!("{together}: {doubtful} of {of} rows are doubtful, and fail nothing; run --interleave tells more"))
+        Some(format!(
+            "{together}: {doubtful} of {of} rows are doubtful, and do not fail the comparison; use run --interleave \
+             to decide them"
+        ))
     };
     DisturbanceKind::ALL.into_iter().filter_map(say).collect()
 }

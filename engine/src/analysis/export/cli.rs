@@ -50,13 +50,13 @@ hgrm makes a file of each point and repetition, and github-action one where smal
 impl ExportArgs {
     pub(crate) fn execute(&self) -> Result<u8, Failure> {
         if self.runs.len() > 1 && !self.format.takes_several() {
-            return Err(Failure::usage("this format holds one run: give it one RUN at a time"));
+            return Err(Failure::usage("this format holds one run: export one RUN at a time"));
         }
         if self.wide && self.format != Format::Csv {
-            return Err(Failure::usage("--wide goes with --format csv"));
+            return Err(Failure::usage("--wide needs --format csv"));
         }
         if !self.metrics.is_empty() && matches!(self.format, Format::Hlog | Format::Hgrm | Format::Json) {
-            return Err(Failure::usage("this format has whole results, and no choice of figures: leave --metric out"));
+            return Err(Failure::usage("this format exports whole results, not single figures: leave --metric out"));
         }
         let named = Figure::all().filter(|figure| self.metrics.contains(figure));
         let figures = if self.metrics.is_empty() { self.format.usual_figures() } else { named.collect() };
@@ -77,22 +77,23 @@ impl ExportArgs {
             notes(&runs, self.format, &figures).iter().for_each(|line| note(&format!("note: {line}")));
         }
         match (&self.out, &documents[..]) {
-            (_, []) if paths.len() > 1 => {
-                Err(Failure::usage("the runs have nothing in common that this format is about"))
-            }
-            (_, []) => Err(Failure::usage("the run has nothing that this format is about")),
+            (_, []) if paths.len() > 1 => Err(Failure::usage(
+                "the runs have no common results that this format can hold; choose another --format",
+            )),
+            (_, []) => Err(Failure::usage("the run has no results that this format can hold; choose another --format")),
             (Some(path), documents) => self.write(path, documents).map(|()| 0),
             (None, [only]) => Ok(print_data(&only.text)),
-            (None, many) => {
-                Err(Failure::usage(format!("that makes {} files: say --out DIR where they go", many.len())))
-            }
+            (None, many) => Err(Failure::usage(format!(
+                "the export has {} files: name a folder for them with --out DIR",
+                many.len()
+            ))),
         }
     }
 
     /// Writes the files. Whether `path` is a file or a folder depends only on the format, never on the data.
     fn write(&self, path: &Path, documents: &[Document]) -> Result<(), Failure> {
         let wrong = |is, wanted| {
-            Err(Failure::usage(format!("--out {}: that is {is}, and this format wants {wanted}", path.display())))
+            Err(Failure::usage(format!("--out {}: the path is {is}, but this format needs {wanted}", path.display())))
         };
         if !self.format.makes_several() {
             let to_file = |document| if path.is_dir() { wrong("a folder", "a file") } else { write(path, document) };
@@ -113,7 +114,7 @@ fn one_experiment(runs: &[StoredRun]) -> Result<(), Failure> {
         return Ok(());
     }
     let names = names.into_iter().collect::<Vec<_>>().join(", ");
-    Err(Failure::usage(format!("otava takes the runs of one experiment, and these are of {names}")))
+    Err(Failure::usage(format!("otava takes the runs of one experiment, but these belong to {names}")))
 }
 
 /// Writes a file atomically.

@@ -29,7 +29,7 @@ pub(super) fn hlog(run: &StoredRun) -> Vec<Document> {
             since += length;
         }
     }
-    let text = String::from_utf8(log).expect("a log is text");
+    let text = String::from_utf8(log).expect("an interval log is UTF-8");
     if any { vec![Document::new("latency.hlog", text)] } else { Vec::new() }
 }
 
@@ -51,7 +51,7 @@ pub(super) fn hgrm(run: &StoredRun) -> Vec<Document> {
 fn free_name(taken: &mut BTreeSet<String>, name: &str) -> String {
     let others = (2..).map(|number| format!("{name}_{number}"));
     let mut names = std::iter::once(name.to_owned()).chain(others);
-    names.find(|name| taken.insert(name.clone())).expect("there is always another number")
+    names.find(|name| taken.insert(name.clone())).expect("the numbered names are unbounded")
 }
 
 /// Returns a histogram of a result line, unless it has no samples.

@@ -98,6 +98,8 @@ fn documents(table: &[Vec<String>]) -> Vec<Document> {
 
 pub(super) fn csv_text(table: &[Vec<String>]) -> String {
     let mut writer = csv::Writer::from_writer(Vec::new());
-    table.iter().for_each(|row| writer.write_record(row).expect("a Vec takes everything, and rows are equally long"));
-    String::from_utf8(writer.into_inner().expect("a Vec takes everything")).expect("fields are text")
+    table
+        .iter()
+        .for_each(|row| writer.write_record(row).expect("writing to a Vec cannot fail, and rows are equally long"));
+    String::from_utf8(writer.into_inner().expect("writing to a Vec cannot fail")).expect("fields are UTF-8")
 }

@@ -61,7 +61,7 @@ impl HistoryArgs {
         let metrics = Metric::with_roles(&metrics);
         let folder = self.folder.display();
         let mut notes = Vec::new();
-        let remedy = "give it the folder that runs lie in";
+        let remedy = "name the folder that contains the runs";
         let runs = runs(&self.folder, &mut notes)
             .map_err(|error| Failure::failed(format!("cannot read {folder}: {error}; {remedy}")))?;
         if runs.is_empty() && !self.json {
@@ -125,7 +125,7 @@ fn change_texts(series: &Series) -> impl Iterator<Item = String> {
         let suspects = if before.is_empty() || *before == at.commit {
             String::new()
         } else {
-            format!("; the run before was of {before}")
+            format!("; the previous run was of {before}")
         };
         format!("{verdict} from {}{commit}: {from} to {to}{percent}{suspects}", at.started)
     })
@@ -152,5 +152,5 @@ fn document(history: &History) -> Json {
 
 fn chance(text: &str) -> Result<f64, String> {
     let chance = text.parse().ok().filter(|chance| (0.001..=0.5).contains(chance));
-    chance.ok_or_else(|| "a chance from 0.001 to 0.5 is wanted".into())
+    chance.ok_or_else(|| "must be a probability from 0.001 to 0.5".into())
 }

@@ -230,7 +230,7 @@ fn drop_gains_by_failing(series: &mut Series, figures: &[Figure<'_>]) -> Vec<Str
             series.changes.retain(|&at| at != shift.at);
             let Value { started, commit, .. } = &series.values[shift.at];
             let run = if commit.is_empty() { started.clone() } else { format!("{started} commit {commit}") };
-            notes.push(format!("more commands fail from {run}: what looks better there is no change"));
+            notes.push(format!("more commands fail from {run}: apparent improvements there are ignored"));
         }
     }
     notes
@@ -284,7 +284,7 @@ fn runs(folder: &Path, notes: &mut Vec<String>) -> io::Result<Vec<StoredRun>> {
             match runs_below(&job) {
                 Ok(runs) => paths.extend(runs),
                 Err(_) if !job.is_dir() || may_be_run(&job) => {}
-                Err(error) => notes.push(format!("passed over: cannot read {}: {error}", job.display())),
+                Err(error) => notes.push(format!("skipped: cannot read {}: {error}", job.display())),
             }
         }
     }
@@ -292,9 +292,9 @@ fn runs(folder: &Path, notes: &mut Vec<String>) -> io::Result<Vec<StoredRun>> {
     let mut all = Vec::new();
     for path in paths {
         match StoredRun::read(&path) {
-            Ok(run) if run.points.is_empty() => notes.push(format!("passed over: {} has no points", path.display())),
+            Ok(run) if run.points.is_empty() => notes.push(format!("skipped: {} has no points", path.display())),
             Ok(run) => all.push(run),
-            Err(error) => notes.push(format!("passed over: {error}")),
+            Err(error) => notes.push(format!("skipped: {error}")),
         }
     }
     all.sort_by(|one, other| (one.started(), &one.path).cmp(&(other.started(), &other.path)));
@@ -309,7 +309,7 @@ fn runs(folder: &Path, notes: &mut Vec<String>) -> io::Result<Vec<StoredRun>> {
         }
     }
     if copies > 0 {
-        notes.push(format!("passed over, as copies of other runs or links to them: {copies}"));
+        notes.push(format!("skipped, as copies of other runs or links to them: {copies}"));
     }
     Ok(runs)
 }

@@ -55,8 +55,8 @@ fn badges(runs: &[StoredRun], groups: &[Group]) -> Vec<Badge> {
     for world in points().map(|point| point.axis(WORLD)).collect::<BTreeSet<_>>() {
         let why = match world {
             "real" => "on a wall clock, on real threads",
-            "virtual" => "in virtual time: it never compares with what was measured on a wall clock",
-            _ => "in rounds, without any time but their number",
+            "virtual" => "in virtual time: not comparable with results measured on a wall clock",
+            _ => "in rounds, without a clock",
         };
         let text = if world == "real" { "measured".into() } else { format!("computed: {world}") };
         badges.push(badge(Level::Plain, text, why));
@@ -66,7 +66,7 @@ fn badges(runs: &[StoredRun], groups: &[Group]) -> Vec<Badge> {
             let (text, why) = if closed {
                 ("closed loop", "a fixed number of commands is in flight: it finds the peak, and flatters latency")
             } else {
-                ("open loop", "commands are sent on schedule, and timed from when they were meant to be sent")
+                ("open loop", "commands are sent on schedule, and timed from when they were due")
             };
             badges.push(badge(Level::Plain, text.into(), why));
         }
@@ -80,7 +80,7 @@ fn badges(runs: &[StoredRun], groups: &[Group]) -> Vec<Badge> {
         };
         badges.push(match least {
             0 | 1 if commands.points.is_empty() => badge(Level::Plain, text, "its intervals come from its trials"),
-            0 | 1 => badge(Level::Doubtful, text, "a single run says nothing of how far runs lie apart"),
+            0 | 1 => badge(Level::Doubtful, text, "a single run does not show the variation between runs"),
             _ => badge(Level::Plain, text, "each on a fresh cluster"),
         });
     }
@@ -90,19 +90,27 @@ fn badges(runs: &[StoredRun], groups: &[Group]) -> Vec<Badge> {
             let why = "all logs were verified, but stale reads are not linearizable and the scheme none is not atomic";
             badges.push(badge(Level::Plain, "checked".into(), why));
         } else {
-            badges.push(badge(Level::Good, "checked".into(), "all that was measured was verified to be linearizable"));
+            badges.push(badge(Level::Good, "checked".into(), "every measured run was verified to be linearizable"));
         }
     }
     badges.extend(void(commands));
     badges.extend(doubtful(commands));
     if runs.iter().any(|run| run.fingerprint.get("profile").is_some_and(|profile| profile == "debug")) {
-        badges.push(badge(Level::Bad, "debug build".into(), "built without optimisation: the figures say nothing"));
+        badges.push(badge(
+            Level::Bad,
+            "debug build".into(),
+            "built without optimisation: the figures are not representative",
+        ));
     }
     if runs.iter().any(|run| run.commit.ends_with("-dirty")) {
-        badges.push(badge(Level::Doubtful, "uncommitted changes".into(), "the tree it was built from is in no commit"));
+        badges.push(badge(Level::Doubtful, "uncommitted changes".into(), "built from changes that are not committed"));
     }
     if runs.windows(2).any(|pair| !pair[0].differences(&pair[1]).is_empty()) {
-        badges.push(badge(Level::Bad, "different hosts".into(), "runs of different machines or builds hardly compare"));
+        badges.push(badge(
+            Level::Bad,
+            "different hosts".into(),
+            "runs of different machines or builds are not comparable",
+        ));
     }
     badges
 }
@@ -111,7 +119,7 @@ fn badges(runs: &[StoredRun], groups: &[Group]) -> Vec<Badge> {
 fn unfinished(run: &StoredRun) -> Option<Badge> {
     let state = run.unfinished()?;
     let count = |key: &str| run.manifest.get(key).and_then(Json::as_u64).unwrap_or_default();
-    let why = run.manifest.get("error").and_then(Json::as_str).unwrap_or("it did not come to its end");
+    let why = run.manifest.get("error").and_then(Json::as_str).unwrap_or("the run did not finish");
     Some(badge(Level::Bad, format!("{state}: {} of {} points", count("finished_points"), count("planned_points")), why))
 }
 

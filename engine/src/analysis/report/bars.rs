@@ -18,8 +18,8 @@ pub(super) fn section(runs: &[StoredRun], groups: &[Group]) -> Option<Section> {
     let parts = parts(groups, &question);
     let bars =
         parts.iter().flatten().zip(1..).map(|(cells, number)| drawn(cells, format!("answer-{number}"))).collect();
-    let text = "The figures of the answer. Thin lines are the range of up to five repetitions, or else a 95 % interval. Grey: \
-                the floors, which do less than the others. A hollow bar is to be doubted.";
+    let text = "The figures of the answer. Thin lines are the range of up to five repetitions, or else a 95 % interval. \
+         Grey: the floors, which do less than the others. A hollow bar is doubtful.";
     Section { bars, ..Section::new("answer", "At a glance", &[text]) }.unless_empty()
 }
 

@@ -71,7 +71,7 @@ impl ReportArgs {
             let _ = writeln!(text, "Chart: {}", chart.display());
         }
         for chart in &removed {
-            let _ = writeln!(text, "Removed, as an earlier report's: {}", chart.display());
+            let _ = writeln!(text, "Removed charts of an earlier report: {}", chart.display());
         }
         Ok(print(&text))
     }
@@ -82,7 +82,7 @@ pub(crate) fn write(runs: &[PathBuf], page: &Path) -> Result<Report, Failure> {
     let stored = StoredRun::read_all(&results::runs_in(runs))?;
     if stored.iter().all(|run| run.points.is_empty()) {
         let runs = listed(runs, |run| run.display().to_string(), ", ");
-        return Err(Failure::failed(format!("{runs}: there is no point yet, so there is nothing to draw")));
+        return Err(Failure::failed(format!("{runs}: no point has finished yet, so there is nothing to draw")));
     }
     let report = Report::of(&stored)?;
     report.notes.iter().for_each(|line| note(&format!("note: {line}")));

@@ -23,8 +23,8 @@ pub(super) fn matrix(group: &Group) -> Option<Section> {
             tables.extend(figures.iter().map(|figure| ratios(Figure::known(figure), closed, protocols, &rows)));
         }
     }
-    let text = "Each row is one workload; its protocols stand over echo, one server that replicates nothing, or over the best \
-                of them where there is no echo. The stronger the shade, the further behind.";
+    let text = "Each row is one workload. Its protocols are shown as ratios to echo, one server that replicates nothing, or \
+         to the best of them where there is no echo. The stronger the shade, the further behind.";
     Section { tables, ..Section::new("matrix", "Protocols by workload", &[text]) }.unless_empty()
 }
 
@@ -39,7 +39,7 @@ fn ratios(figure: Figure, closed: bool, protocols: &Varied, rows: &[(String, Vec
         let disturbed = points.iter().flat_map(|point| point.warnings()).any(|it| it.starts_with("slow_floor: echo "));
         let base = value("echo").or_else(|| values.iter().flatten().copied().reduce(best)).filter(|_| !disturbed);
         let cells = values.iter().map(|value| Cell::of(value.zip(base).map(|(value, base)| value / base))).collect();
-        let disturbed = disturbed.then(|| "echo was slower than what stands on it, so there is no ratio".to_owned());
+        let disturbed = disturbed.then(|| "echo was slower than a protocol, so there is no ratio".to_owned());
         let doubts = points.iter().flat_map(|point| {
             let protocol = point.axis("protocol");
             point.doubts().into_iter().map(move |doubt| format!("{protocol}: {doubt}"))
@@ -52,7 +52,7 @@ fn ratios(figure: Figure, closed: bool, protocols: &Varied, rows: &[(String, Vec
     let over = if protocols.values.iter().any(|protocol| protocol == "echo") { "echo's" } else { "the best" };
     Table {
         title: format!("{} over {over}, {} loop", figure.title(), if closed { "closed" } else { "open" }),
-        note: "Medians over the repetitions. Grey rows hold a point to be doubted.".into(),
+        note: "Medians over the repetitions. Grey rows contain a doubtful point.".into(),
         names: vec!["workload".into()],
         columns: protocols.values.iter().map(|protocol| column(protocol, Unit::Times)).collect(),
         rows,

@@ -19,11 +19,11 @@ pub(super) fn section(group: &Group) -> Option<Section> {
     let has_lines = |(_, points): &(String, Vec<&Point>)| lines(points, &together).1.iter().any(|line| has_loads(line));
     let figures = facets.into_iter().filter(has_lines).enumerate().map(figure).collect();
     let text = [
-        "Each line follows the offered load; where it bends back, more load made it slower. Dots are medians over the \
-         repetitions, bars their least and most. Dashed: the floors, which are no protocols.",
-        "An open loop sends on schedule; a closed one keeps a fixed number of commands in flight, and the two never share a \
-         chart. A hollow dot is to be doubted: the point was late, overloaded or limited by its generator, or a percentile has \
-         too few samples.",
+        "Each line follows the offered load; where it bends back, more load lowered the throughput. Dots are medians \
+         over the repetitions, bars their minimum and maximum. Dashed: the floors, which are not consensus protocols.",
+        "An open loop sends on schedule; a closed one keeps a fixed number of commands in flight, and the two never \
+         share a chart. A hollow dot is doubtful: the point was late, overloaded or limited by its generator, or a \
+         percentile has too few samples.",
     ];
     Section { figures, ..Section::new("latency", "Latency and throughput", &text) }.unless_empty()
 }
@@ -68,7 +68,7 @@ fn dot(point: &Point, measure: figures::Figure) -> Option<Dot> {
     let [xs, ys] = [0, 1].map(|axis| runs.iter().map(|run| run[axis]).collect::<Vec<_>>());
     let mut doubts = point.doubts();
     let too_few = |[count, needed]: [u64; 2]| {
-        format!("too_few_samples: {} from {count} commands; it wants {needed}", measure.name)
+        format!("too_few_samples: {} from {count} commands; it needs {needed}", measure.name)
     };
     doubts.extend(point.too_few(measure).map(too_few));
     let load = LOAD.iter().find(|axis| !point.axis(axis).is_empty());

@@ -34,11 +34,11 @@ pub(super) fn html(document: &Document) -> String {
         title: &document.title,
         library_style: LIBRARY_STYLE,
         style: STYLE,
-        document: inline(&serde_json::to_string(document).expect("a document has no keys but strings")),
+        document: inline(&serde_json::to_string(document).expect("all keys of a report are strings")),
         library: LIBRARY,
         script: SCRIPT,
     };
-    page.render().expect("a String takes everything")
+    page.render().expect("writing to a String cannot fail")
 }
 
 /// Returns a content security policy that loads nothing, and runs only the scripts and styles of this program.

@@ -24,8 +24,8 @@ pub(super) fn section(group: &Group) -> Option<Section> {
         Figure { id: format!("percentiles-{}", index + 1), title, legend, charts: vec![chart] }
     };
     let figures = facets.into_iter().enumerate().map(figure).filter(|figure| !figure.charts[0].series.is_empty());
-    let text = "From the full histograms; each repetition's percentile is one observation, the line is their median, and \
-                the band their least and most. Thin and pale: too few samples for that percentile.";
+    let text = "From the full histograms; each repetition's percentile is one observation, the line is their median, and the \
+         band their minimum and maximum. Thin and pale: too few samples for that percentile.";
     Section { figures: figures.collect(), ..Section::new("percentiles", "Percentiles", &[text]) }.unless_empty()
 }
 
@@ -50,7 +50,7 @@ fn curve(key: usize, point: &Point) -> Option<Series> {
     let dot = |quantile: f64| {
         let each: Vec<f64> = histograms.iter().map(|each| each.value_at_quantile(quantile) as f64).collect();
         let needed = samples_needed(quantile);
-        let doubts = if count < needed { vec![format!("{count} commands; it wants {needed}")] } else { Vec::new() };
+        let doubts = if count < needed { vec![format!("{count} commands; it needs {needed}")] } else { Vec::new() };
         Some(Dot { doubts, ..Dot::of(1.0 / (1.0 - quantile), &each)? })
     };
     Some(Series { key, dense: true, dots: quantiles(count).into_iter().filter_map(dot).collect() })

@@ -14,8 +14,8 @@ pub(super) fn warnings(groups: &[Group]) -> Option<Section> {
     let rows = grouped(warnings, |warning| code_of(warning))
         .into_iter()
         .map(|(code, all)| row(vec![code.into()], [Cell::of(Some(all.len() as f64)), Cell::text(all[0])]));
-    let note = "Each kind of warning, in how many runs of points it is, and the first of them.";
-    let kinds = table("What is to be known", note, vec!["warning".into()], &["runs", "for example"], rows.collect());
+    let note = "Each kind of warning, the number of repetitions that have it, and its first occurrence.";
+    let kinds = table("Kinds of warnings", note, vec!["warning".into()], &["runs", "for example"], rows.collect());
     let tables = kinds.into_iter().chain(groups.iter().filter_map(doubtful)).collect();
     Section { tables, ..Section::new("warnings", "Warnings", &[]) }.unless_empty()
 }
@@ -24,7 +24,7 @@ pub(super) fn warnings(groups: &[Group]) -> Option<Section> {
 fn doubtful(group: &Group) -> Option<Table> {
     let doubted = group.points.iter().filter(|point| !point.doubts().is_empty());
     let rows = doubted.map(|point| row(tables::names(group, point), [Cell::text(point.doubts().join("; "))]));
-    table("Points to be doubted", "They are drawn hollow or grey.", tables::heads(group), &["why"], rows.collect())
+    table("Doubtful points", "They are drawn hollow or grey.", tables::heads(group), &["why"], rows.collect())
 }
 
 /// Returns the configs with all defaults.
@@ -36,7 +36,7 @@ pub(super) fn config(runs: &[StoredRun]) -> Option<Section> {
     for name in distinct(sections.map(|(name, _)| name)) {
         tables.extend(side_by_side(&format!("[{name}]"), runs, &|manifest| manifest["spec"][&name].clone()));
     }
-    let text = "As it was run, with every default. What is a list was an axis.";
+    let text = "The config as it was run, with every default. Each list was an axis.";
     Section { tables, ..Section::new("config", "Config", &[text]) }.unless_empty()
 }
 
@@ -59,7 +59,7 @@ pub(super) fn host(runs: &[StoredRun]) -> Option<Section> {
 /// Returns the doctor's findings, and changes of the kernel's counters during the runs.
 pub(super) fn doctor(runs: &[StoredRun]) -> Option<Section> {
     let findings = runs.iter().zip(run_names(runs)).filter_map(|(run, name)| findings(run, &name));
-    let deltas = side_by_side("While it ran", runs, &|manifest| manifest["doctor"]["deltas"].clone());
+    let deltas = side_by_side("During the run", runs, &|manifest| manifest["doctor"]["deltas"].clone());
     Section { tables: findings.chain(deltas).collect(), ..Section::new("doctor", "Doctor", &[]) }.unless_empty()
 }
 
@@ -68,7 +68,7 @@ fn findings(run: &StoredRun, name: &str) -> Option<Table> {
     const WHAT: [&str; 4] = ["level", "what", "cost", "todo"];
     let findings = run.manifest.pointer("/doctor/findings")?.as_array()?;
     let row = |finding: &Json| row(vec![plain(&finding["check"])], WHAT.map(|key| Cell::text(plain(&finding[key]))));
-    let heads = ["level", "what was seen", "what it costs", "what to do"];
+    let heads = ["level", "finding", "effect", "remedy"];
     table(name, "", vec!["check".into()], &heads, findings.iter().map(row).collect())
 }
 

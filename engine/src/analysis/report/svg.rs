@@ -53,7 +53,8 @@ fn image(title: &str, height: u32, draw: &dyn Fn(&Drawing<'_>) -> Drawn) -> Stri
         Ok(root.present()?)
     };
     let mut text = String::new();
-    paint(SVGBackend::with_string(&mut text, (SIZE.0, height)).into_drawing_area()).expect("a String takes everything");
+    paint(SVGBackend::with_string(&mut text, (SIZE.0, height)).into_drawing_area())
+        .expect("writing to a String cannot fail");
     text
 }
 

@@ -88,7 +88,7 @@ fn chart(
         }
     }
     let ends = lines.iter().flat_map(|(_, steps)| steps).map(|step| step.end);
-    let x = Axis::linear("since the window opened", Unit::Seconds, ends);
+    let x = Axis::linear("since the measured window began", Unit::Seconds, ends);
     let values: Vec<f64> = series.iter().flat_map(|series| &series.dots).map(|dot| dot.y).collect();
     let mut y = if unit == Unit::Nanoseconds {
         Axis::log(label, unit, values)

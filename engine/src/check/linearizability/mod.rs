@@ -120,14 +120,14 @@ impl fmt::Display for Verdict {
         let (key, before, holds, operations) = match self {
             Self::Linearizable => return f.write_str("linearizable"),
             Self::Unknown => {
-                return f.write_str("unknown: a key's search reached its limits, and its report says which");
+                return f.write_str("unknown: the search of a key reached a limit, which its report names");
             }
             Self::Violation { key, before, holds, operations } => (key, before, holds, operations),
         };
         let held = holds.as_ref().map_or_else(|| "absent".into(), |value| format!("\"{}\"", escape(value)));
         writeln!(f, "not linearizable: key \"{}\". The longest order found ends with", escape(key))?;
         before.iter().try_for_each(|operation| writeln!(f, "  {operation}"))?;
-        writeln!(f, "and the key is then {held}. One of these must come next, and none leads on:")?;
+        writeln!(f, "and the key is then {held}. One of these must come next, but none leads to a valid order:")?;
         operations.iter().try_for_each(|operation| writeln!(f, "  {operation}"))
     }
 }

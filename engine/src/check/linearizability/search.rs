@@ -193,7 +193,7 @@ impl<'a> Search<'a> {
 
     /// Takes the last choice back. Returns the entry at which to look for the next one.
     fn take_back(&mut self) -> usize {
-        let choice = self.choices.pop().expect("a choice is taken back once");
+        let choice = self.choices.pop().expect("each choice is undone at most once");
         for item in self.order.drain(choice.linearized..).rev() {
             self.done.set(item, false);
             for entry in self.entries[item].into_iter().filter(|&entry| entry > 0) {

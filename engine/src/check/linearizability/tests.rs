@@ -130,7 +130,7 @@ fn the_key_to_blame_is_named_and_the_message_reads_well() {
     let said = check(&history(text)).to_string();
     let expected = r#"not linearizable: key "b". The longest order found ends with
   {"client":0,"op":"put","key":"b","value":"y","invoke_ns":3,"return_ns":4,"result":"ok"}
-and the key is then "y". One of these must come next, and none leads on:
+and the key is then "y". One of these must come next, but none leads to a valid order:
   {"client":1,"op":"get","key":"b","value":null,"invoke_ns":7,"return_ns":8,"result":"ok"}
 "#;
     assert_eq!(said, expected);

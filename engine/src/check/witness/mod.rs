@@ -52,7 +52,7 @@ mod violation;
 pub use crate::replica::trace::{Applied, ReplicaTrace, Skipped, Stored, content, digest};
 pub use violation::Violation;
 #[doc(hidden)]
-#[deprecated(note = "it is called Violation")]
+#[deprecated(note = "renamed to WitnessViolation")]
 pub use violation::Violation as Breach;
 
 /// A batch as its client saw it. Its sequence is its index in [`ClientTrace::asked`].
@@ -340,7 +340,7 @@ impl GroupTrace<'_> {
             let Some(index) = index else { return Err(Violation::Invented(*batch)) };
             if std::mem::replace(&mut applied[index][batch.sequence as usize], true) {
                 let same = |other: &&Applied| (other.client, other.sequence) == (batch.client, batch.sequence);
-                let first = *order.iter().find(same).expect("it was applied before");
+                let first = *order.iter().find(same).expect("a duplicate has an earlier occurrence");
                 return Err(Violation::Twice { first, second: *batch });
             }
         }
@@ -421,7 +421,7 @@ impl GroupTrace<'_> {
     fn program_order(&self, whole: &[Step]) -> Result<(), Violation> {
         let mut latest: Vec<Option<Applied>> = vec![None; self.clients.len()];
         for Step { batch, .. } in whole {
-            let client = self.index(batch.client).expect("whoever sent a batch is known by now");
+            let client = self.index(batch.client).expect("the client of every sent batch has an index");
             let overlapping = u64::from(self.clients[client].asked[batch.sequence as usize].overlapping);
             let knows = |latest: &Applied| overlapping > 0 && latest.sequence >= batch.sequence + overlapping;
             if let Some(earlier) = latest[client].filter(knows) {
@@ -441,7 +441,7 @@ impl GroupTrace<'_> {
         let mut results = BytesMut::new();
         let mut writers: Vec<Rewriter<'_>> = self.clients.iter().map(|client| Rewriter::new(client)).collect();
         for Step { batch, kind } in whole {
-            let client = self.index(batch.client).expect("whoever sent a batch is known by now");
+            let client = self.index(batch.client).expect("the client of every sent batch has an index");
             let head = BatchHead { commands: batch.commands, ..BatchHead::default() };
             let body = if rewrite { writers[client].batch(batch.sequence) } else { Payload::EMPTY };
             if rewrite && *kind == Kind::Write && batch.content != content(&body) {
@@ -470,7 +470,7 @@ impl GroupTrace<'_> {
 
     /// Returns what the client saw of a batch. The batch must be known to exist.
     fn asked(&self, batch: &Applied) -> Asked {
-        let client = self.index(batch.client).expect("whoever sent a batch is known by now");
+        let client = self.index(batch.client).expect("the client of every sent batch has an index");
         self.clients[client].asked[batch.sequence as usize]
     }
 }
@@ -509,7 +509,7 @@ impl<'a> Rewriter<'a> {
             }
             self.overtaken.insert(self.next - 1, body);
         }
-        self.overtaken.remove(&sequence).expect("each batch is asked for once")
+        self.overtaken.remove(&sequence).expect("each batch is looked up once")
     }
 }
 

@@ -91,7 +91,7 @@ impl Violation {
                 write!(f, "replica {one} applied {first} where replica {other} applied {second}")
             }
             Self::SlotsOutOfOrder { earlier, later } => write!(f, "{later} was applied after {earlier}"),
-            Self::Invented(batch) => write!(f, "{batch} was applied, and its client sent no such batch"),
+            Self::Invented(batch) => write!(f, "{batch} was applied, but its client sent no such batch"),
             Self::Twice { first, second } => {
                 write!(f, "{first} was applied again in slot {}", second.slot)
             }
@@ -102,8 +102,8 @@ impl Violation {
             ),
             Self::StoredByFew { client, sequence, asked, replicas, quorum } => write!(
                 f,
-                "batch {sequence} of client {client} ({} commands) was answered at {} ns, and only {} of {quorum} replicas \
-                 that it takes had it in their logs: {replicas:?}",
+                "batch {sequence} of client {client} ({} commands) was answered at {} ns, but only {} of the required \
+                 {quorum} replicas had it in their logs: {replicas:?}",
                 asked.commands,
                 asked.answered_ns,
                 replicas.len()

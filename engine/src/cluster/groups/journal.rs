@@ -75,7 +75,7 @@ pub(in crate::cluster) fn split(
     let last = records.last().map_or(Lsn::ZERO, |last| last.lsn);
     let mut split = Split { records: vec![Vec::new(); groups.len()], needs: vec![Lsn::ZERO; groups.len()], last };
     for record in records {
-        let foreign = Malformed { kind: record.head.kind, what: "a record of no group of this replica" };
+        let foreign = Malformed { kind: record.head.kind, what: "the record belongs to no group of this replica" };
         let group = groups.binary_search(&record.head.group).or(Err(foreign))?;
         let own = &mut split.records[group];
         if cut && own.is_empty() {
@@ -88,7 +88,7 @@ pub(in crate::cluster) fn split(
     }
     if cut && split.records.iter().any(Vec::is_empty) {
         let kind = snapshot.unwrap_or_default();
-        return Err(Malformed { kind, what: "a log that was cut, and no snapshot of one of its groups" });
+        return Err(Malformed { kind, what: "the log was truncated, but one of its groups has no snapshot" });
     }
     Ok(split)
 }
@@ -150,7 +150,7 @@ impl Journal {
         let earlier = share.snapshots.partition_point(|(snapshot, _)| *snapshot < own);
         share.snapshots.drain(..earlier);
         let at = share.snapshots.front().filter(|(snapshot, _)| *snapshot == own);
-        let &(_, place) = at.expect("a journal is cut at a snapshot that is in it");
+        let &(_, place) = at.expect("a journal is truncated only at a snapshot that it contains");
         let before = std::mem::replace(&mut share.needs, place);
         let (laggard, needs) = least(&self.shares);
         if needs > self.released {

@@ -193,7 +193,7 @@ impl Processes {
         };
         let reports: io::Result<_> = thread::scope(|scope| {
             let threads: Vec<_> = self.nodes.iter_mut().map(|node| scope.spawn(|| report(node))).collect();
-            threads.into_iter().map(|thread| thread.join().expect("it does not panic")).collect()
+            threads.into_iter().map(|thread| thread.join().expect("the thread does not panic")).collect()
         });
         reports.map_err(lost_host)
     }

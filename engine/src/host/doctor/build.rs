@@ -5,7 +5,7 @@ use super::Finding;
 pub(super) fn findings(commit: &str, debug: bool) -> Vec<Finding> {
     let profile = if debug {
         Finding::warn("build.profile", "built without optimisation")
-            .costs("everything takes several times as long, and not in proportion: no figure means anything")
+            .costs("the code is several times slower, and unevenly so: no figure is representative")
             .todo("cargo build --release")
     } else {
         Finding::ok("build.profile", "built with optimisation")
@@ -13,8 +13,8 @@ pub(super) fn findings(commit: &str, debug: bool) -> Vec<Finding> {
     let tree = if commit.is_empty() {
         Finding::unknown("build.commit", "built outside of a repository")
     } else if let Some(commit) = commit.strip_suffix("-dirty") {
-        Finding::note("build.commit", format!("built from {commit} and changes that no commit has"))
-            .costs("nobody can build the same again, so nobody can check the figures")
+        Finding::note("build.commit", format!("built from {commit} with uncommitted changes"))
+            .costs("the build cannot be reproduced, so the figures cannot be checked")
             .todo("git commit, and build again")
     } else {
         Finding::ok("build.commit", format!("built from {commit}"))

@@ -85,12 +85,8 @@ fn document(findings: &[Finding], host: &Json, fingerprint: &BTreeMap<String, St
 /// Formats the findings for a terminal of `width` columns, the most severe first, each with its cost and remedy.
 fn text(findings: &[Finding], fingerprint: &BTreeMap<String, String>, width: usize) -> String {
     let mut text = String::new();
-    let titles = [
-        (Level::Warn, "Worse because of it"),
-        (Level::Note, "Good to know"),
-        (Level::Unknown, "Not known here"),
-        (Level::Ok, "As it should be"),
-    ];
+    let titles =
+        [(Level::Warn, "Warnings"), (Level::Note, "Notes"), (Level::Unknown, "Unknown"), (Level::Ok, "Passed")];
     for (level, title) in titles {
         let of_level: Vec<&Finding> = findings.iter().filter(|finding| finding.level == level).collect();
         if of_level.is_empty() {
@@ -110,8 +106,9 @@ fn text(findings: &[Finding], fingerprint: &BTreeMap<String, String>, width: usi
         text.push('\n');
     }
     let hash = fingerprint_hash(fingerprint);
-    let compared =
-        format!("Fingerprint: {hash}. `quorumbench compare` refuses runs where what both looked at differs.");
+    let compared = format!(
+        "Fingerprint: {hash}. `quorumbench compare` refuses runs that differ in a property that both recorded."
+    );
     for line in [sentence(findings), compared] {
         let _ = writeln!(text, "{}", wrap(&line, width, ""));
     }
@@ -129,10 +126,7 @@ fn steps(todo: &str, width: usize) -> String {
 fn sentence(findings: &[Finding]) -> String {
     let count = |level: Level| findings.iter().filter(|finding| finding.level == level).count();
     let (warn, note, unknown) = (count(Level::Warn), count(Level::Note), count(Level::Unknown));
-    format!(
-        "Of {} checks, {warn} warn, {note} are good to know, and {unknown} found nothing to look at.",
-        findings.len()
-    )
+    format!("Of {} checks: {warn} with a warning, {note} with a note, {unknown} unknown.", findings.len())
 }
 
 /// Returns a short line for each finding that a run reports.
@@ -153,6 +147,6 @@ mod tests {
         let text = text(&findings, &BTreeMap::new(), 200);
         let at = |part: &str| text.find(part).unwrap_or_else(|| panic!("no {part:?} in {text}"));
         assert!(at("b.bad") < at("costs: time") && at("do: make it fast") < at("a.fine"), "{text}");
-        assert!(text.contains("Of 2 checks, 1 warn, 0 are good to know, and 0 found nothing"));
+        assert!(text.contains("Of 2 checks: 1 with a warning, 0 with a note, 0 unknown."));
     }
 }

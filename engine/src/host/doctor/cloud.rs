@@ -15,7 +15,7 @@ pub(super) fn findings(root: &Root) -> Vec<Finding> {
     let read = |name: &str| root.word(&format!("/sys/class/dmi/id/{name}"));
     let (vendor, product) = (read("sys_vendor"), read("product_name"));
     let finding = match (vendor, product) {
-        (None, None) => Finding::unknown(check, "the firmware does not say what kind of machine this is"),
+        (None, None) => Finding::unknown(check, "the firmware does not report the type of machine"),
         (vendor, product) => {
             let (vendor, product) = (vendor.unwrap_or_default(), product.unwrap_or_default());
             let burstable = BURSTABLE
@@ -25,13 +25,14 @@ pub(super) fn findings(root: &Root) -> Vec<Finding> {
             let silent = SILENT.iter().find(|(of, name, _)| vendor == *of && product == *name);
             if let Some((.., families)) = silent {
                 let what = format!(
-                    "{what}: the firmware does not say of which family; {families} slow down when their credits are used up"
+                    "{what}: the firmware does not report the instance family; {families} slow down when their CPU \
+                     credits are used up"
                 );
                 Finding::unknown(check, what)
             } else if burstable {
                 Finding::warn(check, what)
-                    .costs("its cores are fast until its credits are used up, and slow from then on: in the middle of a run")
-                    .todo("rent a machine of a family with a fixed share, or one with unlimited credits")
+                    .costs("the cores slow down when the CPU credits are used up, possibly in the middle of a run")
+                    .todo("use an instance family with a fixed CPU share, or unlimited credits")
             } else {
                 Finding::ok(check, what)
             }

@@ -125,33 +125,40 @@ impl Deltas {
     fn steal(&self) -> Option<Finding> {
         let share = self.steal_share.filter(|&share| share >= MUCH_STOLEN)?;
         let finding = Finding::warn("during.steal", format!("the host took {:.1} % of the cores' time", share * 100.0));
-        Some(finding.costs("p99 and above are its doing").todo("repeat it, when the host's other machines are quiet"))
+        Some(
+            finding
+                .costs("stolen time dominates p99 and above")
+                .todo("repeat the run when the host's other machines are quiet"),
+        )
     }
 
     fn throttling(&self) -> Option<Finding> {
         let us = self.throttled_us.filter(|&us| us as f64 >= MUCH_THROTTLED * self.seconds * 1e6 && us > 0)?;
         let finding = Finding::warn(
             "during.throttling",
-            format!("cores stood still for {} ms in all: this process's quota was used up", us / 1000),
+            format!("the process was throttled for {} ms in all, because its CPU quota was used up", us / 1000),
         );
-        Some(finding.costs("what was measured is the quota").todo("run without a limit on CPU time"))
+        Some(finding.costs("the figures measure the quota").todo("run without a limit on CPU time"))
     }
 
     fn heat(&self) -> Option<Finding> {
         let times = self.heat_throttles.filter(|&times| times > 0)?;
-        let finding =
-            Finding::warn("during.heat", format!("cores slowed down {times} times because they were too hot"));
-        Some(finding.costs("the machine got slower while it was measured").todo("cool it, and repeat"))
+        let finding = Finding::warn("during.heat", format!("thermal throttling slowed the cores {times} times"));
+        Some(
+            finding
+                .costs("the machine got slower during the measurement")
+                .todo("improve the cooling, and repeat the run"),
+        )
     }
 
     fn retransmits(&self) -> Option<Finding> {
         let (sent, again) = (self.tcp_segments?, self.tcp_retransmits?);
         let share = again as f64 / sent.max(1) as f64;
-        let what = format!("TCP sent {again} of {sent} segments again ({:.2} %)", share * 100.0);
+        let what = format!("TCP retransmitted {again} of {sent} segments ({:.2} %)", share * 100.0);
         (share >= MANY_AGAIN && again >= SOME).then(|| {
             Finding::warn("during.retransmits", what)
-                .costs("each is a wait of a round trip or of 200 ms; within a machine nothing should be lost")
-                .todo("nstat -az | grep -i tcp: see what was lost, and who else talks here")
+                .costs("each retransmission waits a round trip or 200 ms; within one machine there should be none")
+                .todo("nstat -az | grep -i tcp: look for the losses, and for other traffic on this machine")
                 .touching(Touches::Tcp)
         })
     }
@@ -159,19 +166,22 @@ impl Deltas {
     fn datagrams(&self) -> Option<Finding> {
         let lost = self.udp_receive_drops.unwrap_or(0) + self.udp_send_drops.unwrap_or(0);
         (lost >= SOME).then(|| {
-            Finding::warn("during.datagrams", format!("{lost} datagrams found no room in a socket's buffer"))
-                .costs("QUIC takes each for congestion, and slows down")
-                .todo("sysctl -w net.core.rmem_max=7500000 net.core.wmem_max=7500000")
-                .touching(Touches::Quic)
+            Finding::warn(
+                "during.datagrams",
+                format!("{lost} datagrams were dropped because a socket's buffer was full"),
+            )
+            .costs("QUIC treats each drop as congestion, and slows down")
+            .todo("sysctl -w net.core.rmem_max=7500000 net.core.wmem_max=7500000")
+            .touching(Touches::Quic)
         })
     }
 
     fn backlog(&self) -> Option<Finding> {
         let dropped = self.softnet_drops?;
-        let what = format!("the kernel dropped {dropped} packets for which its backlog had no room");
+        let what = format!("the kernel dropped {dropped} packets because its backlog was full");
         (dropped > 0).then(|| {
             Finding::warn("during.backlog", what)
-                .costs("they had to be sent again, loopback or not")
+                .costs("dropped packets are retransmitted, even over loopback")
                 .todo("sysctl -w net.core.netdev_max_backlog=10000")
                 .touching(Touches::Sockets)
         })

@@ -35,15 +35,18 @@ fn there(folder: &Path) -> PathBuf {
 fn kind(name: Option<&str>) -> Finding {
     let check = "disk.file_system";
     match name {
-        None => Finding::unknown(check, "the folder cannot be looked at"),
-        Some(name @ ("tmpfs" | "ramfs")) => Finding::warn(check, format!("{name}, which is memory"))
-            .costs("a sync does nothing there: results with durable logs would be a lie")
+        None => Finding::unknown(check, "the folder cannot be examined"),
+        Some(name @ ("tmpfs" | "ramfs")) => Finding::warn(check, format!("{name}, a file system in memory"))
+            .costs("a sync does nothing there, so results with durable logs would be misleading")
             .todo(format!("{OTHER_FOLDER} on a disk")),
         Some(name @ ("nfs" | "fuse")) => Finding::note(check, name)
             .costs("a sync goes over a network, or through another process")
             .todo(format!("{OTHER_FOLDER} on a local disk")),
         Some(name @ "btrfs") => Finding::note(check, name)
-            .costs("since Linux 6.15 storage.direct writes go through the page cache where files have checksums, and each syncs alone")
+            .costs(
+                "since Linux 6.15, storage.direct writes to files with checksums go through the page cache, and each \
+                 is synced separately",
+            )
             .todo(format!("chattr +C DIR, while it is empty, and {OTHER_FOLDER}: new files in it have no checksums")),
         Some(name) => Finding::ok(check, name),
     }
@@ -59,11 +62,17 @@ fn of_queue(root: &Root, device: &str, name: &str) -> String {
 fn cache(root: &Root, device: &str) -> Finding {
     let check = "disk.write_cache";
     match root.text(&of_queue(root, device, "write_cache")).as_deref() {
-        Some("write back") => Finding::ok(check, "it has one, and the kernel flushes it at every sync"),
-        Some("write through") => Finding::note(check, "it says that it has none, so that the kernel never flushes it")
-            .costs("a sync is as long as a write; if the device does have one (virtual ones may), what was synced can be lost")
-            .todo("compare durable results of this machine only with each other"),
-        _ => Finding::unknown(check, "the kernel does not say whether the disk has one"),
+        Some("write back") => Finding::ok(check, "the disk has a write cache, which the kernel flushes at every sync"),
+        Some("write through") => Finding::note(
+            check,
+            "the disk reports no write cache, so the kernel never flushes it",
+        )
+        .costs(
+            "a sync takes only as long as a write; if the device has a cache after all (virtual ones may), synced \
+                 data can be lost",
+        )
+        .todo("compare durable results of this machine only with each other"),
+        _ => Finding::unknown(check, "the kernel does not report whether the disk has a write cache"),
     }
 }
 
@@ -71,9 +80,9 @@ fn scheduler(root: &Root, device: &str) -> Finding {
     let check = "disk.scheduler";
     let path = of_queue(root, device, "scheduler");
     match root.text(&path).and_then(|text| chosen(&text)).as_deref() {
-        None => Finding::unknown(check, "the kernel does not say how it orders writes"),
+        None => Finding::unknown(check, "the kernel does not report the disk's I/O scheduler"),
         Some(name @ ("bfq" | "kyber")) => Finding::note(check, name)
-            .costs("it holds writes back to be fair to others, or to meet goals of its own")
+            .costs("this I/O scheduler can delay writes for fairness or for its own latency targets")
             .todo(format!("echo none > {path}")),
         Some(name) => Finding::ok(check, name),
     }
@@ -86,7 +95,7 @@ pub(super) fn sync(folder: &Path) -> Vec<Finding> {
         Ok(disk) => judge(&disk),
         Err(error) => vec![
             Finding::warn("disk.sync", format!("{} cannot be written to: {error}", folder.display()))
-                .costs("there is no place for durable logs")
+                .costs("durable logs cannot be stored there")
                 .todo(OTHER_FOLDER)
                 .touching(Touches::SyncedLogs),
         ],
@@ -101,13 +110,16 @@ pub(super) fn judge(disk: &Disk) -> Vec<Finding> {
 fn wake_up(disk: &Disk) -> Finding {
     let check = "disk.wake_up";
     let [awake, idle] = [&disk.syncs, &disk.idle].map(|times| time_text(times.value_at_quantile(0.5) as f64));
-    let what = format!("a sync takes {idle} at p50 where cores may sleep meanwhile, and {awake} where none does");
+    let what = format!("a sync takes {idle} at p50 if cores may sleep, and {awake} if none does");
     if !disk.wakes_cores_late() {
         return Finding::ok(check, what);
     }
     Finding::warn(check, what)
-        .costs("an idle core takes the disk's answer late: with little load, synced commands wait for cores, not for the disk")
-        .todo("--set cluster.wait=yield, or what cpu.idle says")
+        .costs(
+            "an idle core handles the disk's interrupt late: at low load, synced commands wait for cores, not for the \
+             disk",
+        )
+        .todo("--set cluster.wait=yield, or follow the advice of cpu.idle")
 }
 
 fn speed(disk: &Disk) -> Finding {
@@ -117,8 +129,10 @@ fn speed(disk: &Disk) -> Finding {
     let finding = if disk.is_memory() {
         Finding::warn(check, format!("{what}, in memory")).costs("nothing is durable there")
     } else if disk.is_too_fast() {
-        Finding::warn(check, what)
-            .costs("no device answers so soon: something on the way says that it has synced and has not, and a commit that waits for it waits for nothing")
+        Finding::warn(check, what).costs(
+            "no device syncs that fast: some layer acknowledges syncs without doing them, so commits are not \
+                 durable",
+        )
     } else {
         return Finding::ok(check, what).touching(Touches::SyncedLogs);
     };

@@ -24,15 +24,15 @@ fn sleep(root: &Root) -> Finding {
     match (idle_limit_us, idle_exit_us) {
         _ if polls => Finding::ok(check, "cores never sleep (idle=poll)"),
         (Some(limit), _) if u64::from(limit) <= SHORT_US => {
-            Finding::ok(check, format!("somebody asks the kernel to wake cores within {limit} us"))
+            Finding::ok(check, format!("a program has limited the cores' wake-up latency to {limit} us"))
         }
         (_, Some(_)) if halts => Finding::warn(check, "an idle core is handed back to the host")
             .costs("waking a halted virtual core was measured at about 20 us: a blocking round trip of 55 us takes 12 us where cores do not halt")
             .todo(hold),
         (_, Some(us)) if us > SHORT_US => Finding::note(check, format!("an idle core may need {us} us to wake"))
-            .costs("where nodes sleep between frames that is in every message's time; at low rates it is most of the latency")
+            .costs("nodes that sleep between frames add this to every message; at low rates it is most of the latency")
             .todo(hold),
         (_, Some(us)) => Finding::ok(check, format!("an idle core needs {us} us to wake")),
-        (_, None) => Finding::unknown(check, "the kernel does not say how deep idle cores sleep"),
+        (_, None) => Finding::unknown(check, "the kernel does not report the cores' idle states"),
     }
 }

@@ -8,10 +8,10 @@ use crate::host::Root;
 pub(super) fn findings(root: &Root) -> Vec<Finding> {
     let check = "io_uring.allowed";
     let finding = match root.number::<u8>("/proc/sys/kernel/io_uring_disabled") {
-        None => Finding::unknown(check, "the kernel does not say who may use io_uring"),
-        Some(0) => Finding::ok(check, "everybody may use io_uring"),
+        None => Finding::unknown(check, "the kernel does not report who may use io_uring"),
+        Some(0) => Finding::ok(check, "all users may use io_uring"),
         Some(level) => Finding::note(check, format!("kernel.io_uring_disabled is {level}"))
-            .costs("the transport uring cannot be had, but by the few who are allowed to, and `tcp` is tokio-tcp")
+            .costs("the transport uring is unavailable, except to permitted users, and `tcp` is tokio-tcp")
             .todo("sysctl -w kernel.io_uring_disabled=0, or --set transport=tokio-tcp"),
     };
     vec![finding.touching(Touches::IoUring)]
@@ -22,20 +22,20 @@ pub(super) fn set_up() -> Finding {
     let check = "io_uring.set_up";
     let finding = match uring::probe() {
         Err(error) => Finding::warn(check, format!("no ring can be set up: {error}"))
-            .costs("the transport uring cannot be had, and `tcp` is tokio-tcp")
+            .costs("the transport uring is unavailable, and `tcp` is tokio-tcp")
             .todo("allow io_uring in the container's seccomp profile, or --set transport=tokio-tcp"),
         Ok(can) if can.incremental && can.zero_copy => {
-            Finding::ok(check, "a ring can be set up, and can all that is used")
+            Finding::ok(check, "a ring can be set up, with every feature that the transport uses")
         }
         Ok(can) => Finding::note(
             check,
             format!(
-                "a ring can be set up; incremental buffers: {}, sends without a copy: {}",
+                "a ring can be set up; incremental buffers: {}, zero-copy sends: {}",
                 can.incremental, can.zero_copy
             ),
         )
         .costs("without incremental buffers (Linux 6.12) small receives are copied")
-        .todo("a newer kernel"),
+        .todo("use a newer kernel"),
     };
     finding.touching(Touches::IoUring)
 }

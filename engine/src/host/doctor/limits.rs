@@ -21,11 +21,11 @@ fn files(root: &Root) -> Finding {
     let check = "limits.files";
     let what = |limit: u64| format!("{limit} files may be open at once");
     match soft(root, "Max open files") {
-        None => Finding::unknown(check, "the kernel does not say how many files may be open"),
-        Some(NO_LIMIT) => Finding::ok(check, "as many files as there are may be open"),
+        None => Finding::unknown(check, "the kernel does not report the limit of open files"),
+        Some(NO_LIMIT) => Finding::ok(check, "the number of open files is unlimited"),
         Some(limit) if limit >= ENOUGH_FILES => Finding::ok(check, what(limit)),
         Some(limit) => Finding::note(check, what(limit))
-            .costs("every pair of nodes has a connection: a run with many of them cannot start")
+            .costs("every pair of nodes has a connection, so a run with many nodes cannot start")
             .todo("ulimit -n 65536"),
     }
 }
@@ -34,12 +34,12 @@ fn locked(root: &Root) -> Finding {
     let check = "limits.locked_memory";
     let what = |limit: u64| format!("{} KiB of memory may be locked", limit >> 10);
     match soft(root, "Max locked memory") {
-        None => Finding::unknown(check, "the kernel does not say how much memory may be locked"),
-        Some(NO_LIMIT) => Finding::ok(check, "any memory may be locked"),
+        None => Finding::unknown(check, "the kernel does not report the limit of locked memory"),
+        Some(NO_LIMIT) => Finding::ok(check, "locked memory is unlimited"),
         Some(limit) if limit >= ENOUGH_LOCKED => Finding::ok(check, what(limit)),
         Some(limit) if limit >= USUAL_LOCKED && !counts_rings(root) => Finding::ok(check, what(limit)),
         Some(limit) => Finding::note(check, what(limit))
-            .costs("rings of many nodes do not fit: then a run on uring cannot start, and `tcp` is tokio-tcp")
+            .costs("the rings of many nodes exceed the limit: then a run on uring cannot start, and `tcp` is tokio-tcp")
             .todo("ulimit -l unlimited, or LimitMEMLOCK=infinity in the service's unit"),
     }
 }

@@ -10,9 +10,9 @@ pub(super) fn findings(root: &Root) -> Vec<Finding> {
 fn huge_pages(root: &Root) -> Finding {
     let check = "memory.huge_pages";
     match Tuning::read(root).transparent_hugepages.as_deref() {
-        None => Finding::unknown(check, "the kernel does not say when it makes huge pages"),
+        None => Finding::unknown(check, "the kernel does not report its setting of transparent huge pages"),
         Some("always") => Finding::note(check, "transparent huge pages: always")
-            .costs("the kernel may stop a thread to put pages together, and moves them behind its back: rare stalls in p99.9 and above")
+            .costs("the kernel may stop a thread to compact memory: rare stalls in p99.9 and above")
             .todo("echo madvise > /sys/kernel/mm/transparent_hugepage/enabled"),
         Some(when) => Finding::ok(check, format!("transparent huge pages: {when}")),
     }
@@ -21,14 +21,14 @@ fn huge_pages(root: &Root) -> Finding {
 fn swap(root: &Root) -> Finding {
     let check = "memory.swap";
     let (Some(total), Some(free)) = (root.kib(MEMINFO, "SwapTotal"), root.kib(MEMINFO, "SwapFree")) else {
-        return Finding::unknown(check, "the kernel does not say whether it swaps");
+        return Finding::unknown(check, "the kernel does not report swap");
     };
     match (total, total.saturating_sub(free)) {
-        (0, _) => Finding::ok(check, "there is none"),
+        (0, _) => Finding::ok(check, "there is no swap"),
         (_, 0) => Finding::ok(check, "nothing is swapped out"),
         (_, used) => Finding::warn(check, format!("{} MiB are swapped out", used >> 10))
-            .costs("what comes back from a disk takes milliseconds")
-            .todo("end what takes the memory; then swapoff -a"),
+            .costs("reading a swapped page takes milliseconds")
+            .todo("stop the programs that use the memory; then swapoff -a"),
     }
 }
 
@@ -37,21 +37,21 @@ fn available(root: &Root) -> Finding {
     let (Some(total), Some(free)) =
         (root.kib(MEMINFO, "MemTotal").filter(|&total| total > 0), root.kib(MEMINFO, "MemAvailable"))
     else {
-        return Finding::unknown(check, "the kernel does not say how much memory there is");
+        return Finding::unknown(check, "the kernel does not report the size of memory");
     };
     let share = |(total, free): &(u64, u64)| *free as f64 / *total as f64 * 100.0;
     let machine = (total, free);
     let least =
         limits(root).into_iter().chain([machine]).min_by(|a, b| share(a).total_cmp(&share(b))).unwrap_or(machine);
-    let whose = if least == machine { "" } else { " that this container may have" };
+    let whose = if least == machine { "" } else { " that this container may use" };
     let share = share(&least);
     let what = format!("{share:.0} % of {} MiB{whose} are available", least.0 >> 10);
     if share >= 10.0 {
         return Finding::ok(check, what);
     }
     Finding::warn(check, what)
-        .costs("the kernel takes pages back while it runs, and threads wait for that")
-        .todo("end what takes the memory")
+        .costs("the kernel reclaims pages during a run, and threads wait for that")
+        .todo("stop the programs that use the memory")
 }
 
 /// Returns the memory limits of this process's control groups, in KiB: the limit, and what is left of it. The page
@@ -75,12 +75,10 @@ fn limits(root: &Root) -> Vec<(u64, u64)> {
 fn balancing(root: &Root) -> Finding {
     let check = "memory.numa_balancing";
     match root.number::<u8>("/proc/sys/kernel/numa_balancing") {
-        None => Finding::unknown(check, "the kernel does not move memory between nodes, or does not say so"),
-        Some(0) => Finding::ok(check, "memory stays where it is"),
-        Some(_) => Finding::note(check, "the kernel moves memory after the threads that use it")
-            .costs(
-                "it takes pages away for a moment to see who asks for them: each time a fault in the middle of the run",
-            )
+        None => Finding::unknown(check, "the kernel has no NUMA balancing, or does not report it"),
+        Some(0) => Finding::ok(check, "NUMA balancing is off"),
+        Some(_) => Finding::note(check, "NUMA balancing is on: the kernel moves pages to the threads that use them")
+            .costs("the kernel unmaps pages to sample their use, which causes page faults during a run")
             .todo("sysctl -w kernel.numa_balancing=0"),
     }
 }

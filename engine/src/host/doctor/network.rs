@@ -21,18 +21,20 @@ pub(super) fn findings(root: &Root) -> Vec<Finding> {
 fn congestion(root: &Root) -> Finding {
     let check = "network.congestion";
     let finding = match root.word("/proc/sys/net/ipv4/tcp_congestion_control") {
-        None => Finding::unknown(check, "the kernel does not say how it controls congestion"),
+        None => Finding::unknown(check, "the kernel does not report its TCP congestion control"),
         Some(own) if own == USUAL => Finding::ok(check, own),
         Some(own) if may_set(root, USUAL) => {
-            Finding::ok(check, format!("runs have {USUAL}; the system's own is {own}"))
+            Finding::ok(check, format!("runs use {USUAL}; the system's default is {own}"))
         }
         Some(own) => {
-            let what = format!("runs have {own}, the system's own, since only root may set {USUAL}");
+            let what = format!("runs use {own}, the system's default, since only root may set {USUAL}");
             let finding = if own.starts_with("bbr") {
-                let cost = "a timer a socket paces it: frames of 1 KiB over loopback lost a third of their throughput";
+                let cost =
+                    "it paces each socket with a timer: frames of 1 KiB over loopback lost a third of their throughput";
                 Finding::warn(check, what).costs(cost)
             } else {
-                Finding::note(check, what).costs("figures compare with those of runs that have the same")
+                Finding::note(check, what)
+                    .costs("figures are comparable only with runs that use the same congestion control")
             };
             let allowed = root.word(ALLOWED).unwrap_or_default();
             let all = format!("{allowed} {USUAL}");
@@ -60,10 +62,13 @@ const ENOUGH: u64 = 7_500_000;
 
 fn buffer(root: &Root, name: &str, check: &str) -> Finding {
     match root.number::<u64>(&format!("/proc/sys/net/core/{name}")) {
-        None => Finding::unknown(check, "the kernel does not say how much a socket may hold"),
+        None => Finding::unknown(check, "the kernel does not report the limit of a socket's buffer"),
         Some(bytes) if bytes >= ENOUGH => Finding::ok(check, format!("a socket may hold {} KiB", bytes >> 10)),
         Some(bytes) => Finding::note(check, format!("a socket may hold {} KiB", bytes >> 10))
-            .costs("what arrives while a node does something else is dropped, and QUIC takes that for congestion (quic-go, \"UDP Buffer Sizes\")")
+            .costs(
+                "datagrams that arrive while a node is busy are dropped, and QUIC treats that as congestion (quic-go, \
+                 \"UDP Buffer Sizes\")",
+            )
             .todo(format!("sysctl -w net.core.{name}={ENOUGH}")),
     }
 }
@@ -74,10 +79,12 @@ fn tcp_buffer(root: &Root) -> Finding {
     let most =
         root.text("/proc/sys/net/ipv4/tcp_rmem").and_then(|text| text.split_whitespace().nth(2)?.parse::<u64>().ok());
     match most {
-        None => Finding::unknown(check, "the kernel does not say how far it lets a receiver's buffer grow"),
-        Some(bytes) if bytes >= 4 << 20 => Finding::ok(check, format!("a receiver's may grow to {} KiB", bytes >> 10)),
-        Some(bytes) => Finding::note(check, format!("a receiver's may grow to {} KiB only", bytes >> 10))
-            .costs("over a link that is far away, throughput is that much a round trip at most")
+        None => Finding::unknown(check, "the kernel does not report the limit of TCP's receive buffer"),
+        Some(bytes) if bytes >= 4 << 20 => {
+            Finding::ok(check, format!("a receive buffer may grow to {} KiB", bytes >> 10))
+        }
+        Some(bytes) => Finding::note(check, format!("a receive buffer may grow to {} KiB only", bytes >> 10))
+            .costs("a connection carries at most one buffer per round trip, which limits throughput over long links")
             .todo("sysctl -w net.ipv4.tcp_rmem='4096 131072 6291456'"),
     }
 }
@@ -85,10 +92,10 @@ fn tcp_buffer(root: &Root) -> Finding {
 fn slow_start(root: &Root) -> Finding {
     let check = "network.slow_start";
     match root.number::<u8>("/proc/sys/net/ipv4/tcp_slow_start_after_idle") {
-        None => Finding::unknown(check, "the kernel does not say whether an idle connection starts slowly again"),
-        Some(0) => Finding::ok(check, "a connection that was idle goes on as it was"),
-        Some(_) => Finding::note(check, "a connection that was idle starts slowly again")
-            .costs("over links that are far away, a burst after a pause takes more round trips")
+        None => Finding::unknown(check, "the kernel does not report whether TCP restarts slow start after idling"),
+        Some(0) => Finding::ok(check, "an idle connection keeps its congestion window"),
+        Some(_) => Finding::note(check, "an idle connection restarts slow start")
+            .costs("over long links, a burst after a pause takes more round trips")
             .todo("sysctl -w net.ipv4.tcp_slow_start_after_idle=0"),
     }
 }

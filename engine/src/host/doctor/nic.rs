@@ -28,11 +28,11 @@ fn card_itself(root: &Root, card: &str) -> Finding {
     let receiving = queues.iter().filter(|queue| queue.starts_with("rx-")).count();
     let speed = root.number::<u64>(&format!("{NET}/{card}/speed"));
     let speed = speed.map_or_else(String::new, |speed| format!(", {speed} Mbit/s"));
-    let what = format!("{card}: {receiving} queues to receive{speed}");
+    let what = format!("{card}: {receiving} receive queues{speed}");
     match (receiving, root.cores().len()) {
-        (0, _) => Finding::unknown(check, format!("{card} does not say how many queues it has")),
+        (0, _) => Finding::unknown(check, format!("{card} does not report its number of queues")),
         (1, cores) if cores > 1 => {
-            Finding::note(check, what).costs("one core takes in everything for all others").todo(format!(
+            Finding::note(check, what).costs("one core receives the packets of all others").todo(format!(
                 "ethtool -L {card} combined {cores}, or echo a mask of cores > {NET}/{card}/queues/rx-0/rps_cpus"
             ))
         }
@@ -62,16 +62,16 @@ fn interrupts(root: &Root, card: &str) -> Finding {
     bound.sort();
     bound.dedup();
     match &bound[..] {
-        [] => Finding::unknown(check, format!("{card}: the kernel does not say which cores it interrupts")),
+        [] => Finding::unknown(check, format!("{card}: the kernel does not report which cores handle its interrupts")),
         [one] if numbers.len() > 1 && one.parse::<u32>().is_ok() => {
             Finding::note(check, format!("{card}: all of its {} interrupts go to core {one}", numbers.len()))
-                .costs("that core's node is stopped for every packet of all others")
+                .costs("every packet interrupts the node on that core")
                 .todo(format!(
                     "echo CORES > /proc/irq/{}/smp_affinity_list, and so on, on cores that no node is pinned to",
                     numbers[0]
                 ))
         }
-        several => Finding::ok(check, format!("{card}: they go to cores {}", several.join(" and "))),
+        several => Finding::ok(check, format!("{card}: its interrupts go to cores {}", several.join(" and "))),
     }
 }
 
@@ -82,7 +82,7 @@ pub(super) fn offloads(root: &Root) -> Vec<Finding> {
         let asked = Command::new("ethtool").args(["-k", &card]).stdin(Stdio::null()).stderr(Stdio::null()).output();
         let said = asked.ok().filter(|asked| asked.status.success() && root.is_real());
         let finding = match said {
-            None => Finding::unknown(check, format!("{card}: there is no ethtool to ask")),
+            None => Finding::unknown(check, format!("{card}: ethtool is not available")),
             Some(said) => judge_offloads(&card, &String::from_utf8_lossy(&said.stdout)),
         };
         finding.touching(Touches::OtherHosts)
@@ -101,13 +101,13 @@ fn judge_offloads(card: &str, said: &str) -> Finding {
     };
     let off: Vec<&str> = OFFLOADS.into_iter().filter(|name| is(name, "off")).collect();
     if off.is_empty() && OFFLOADS.iter().any(|name| !is(name, "on")) {
-        return Finding::unknown(check, format!("{card}: ethtool does not say what it does for the kernel"));
+        return Finding::unknown(check, format!("{card}: ethtool does not report its offloads"));
     }
     if off.is_empty() {
         return Finding::ok(check, format!("{card}: packets go through the kernel in batches, both ways"));
     }
     Finding::note(check, format!("{card}: {} are off", off.join(", ")))
-        .costs("every packet goes through the kernel alone")
+        .costs("the kernel handles each packet separately")
         .todo(format!("ethtool -K {card} tso on gso on gro on"))
 }
 

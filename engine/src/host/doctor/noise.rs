@@ -19,37 +19,36 @@ fn pressure(root: &Root) -> Finding {
         (0.0..=100.0).contains(&share).then_some(share)
     });
     let Some(share) = waiting else {
-        return Finding::unknown(check, "the kernel does not say how often somebody waits for a core (psi=1 at boot)");
+        return Finding::unknown(check, "the kernel does not report CPU pressure (psi=1 at boot)");
     };
-    let what = format!("somebody waited for a core in {share:.0} % of the last ten seconds");
+    let what = format!("tasks waited for a core in {share:.0} % of the last ten seconds");
     if share < BUSY_PERCENT {
         return Finding::ok(check, what);
     }
     Finding::warn(check, what)
-        .costs("others run here now: nodes will wait for cores too, and figures are of a smaller machine")
-        .todo("top, and end what runs; or wait until it is done")
+        .costs("other programs are running: nodes will wait for cores too, as on a smaller machine")
+        .todo("find them with top, and stop them; or wait until they finish")
 }
 
 fn steal(root: &Root) -> Finding {
     let check = "noise.steal";
     match deltas::stolen_since_boot(root) {
-        None => Finding::unknown(check, "the kernel does not say how much time its host took"),
+        None => Finding::unknown(check, "the kernel does not report stolen time"),
         Some(share) if share < 0.001 => Finding::ok(check, "the host took none of this machine's time"),
-        Some(share) => Finding::note(
-            check,
-            format!("since it was started, the host took {:.1} % of this machine's time", share * 100.0),
-        )
-        .costs("stolen milliseconds are in p99 and above, and nothing here can keep them out")
-        .todo("a run says in its manifest how much was stolen while it ran; repeat those with much"),
+        Some(share) => {
+            Finding::note(check, format!("since boot, the host took {:.1} % of this machine's time", share * 100.0))
+                .costs("stolen time raises p99 and above, and cannot be prevented from within this machine")
+                .todo("a run's manifest records the time stolen during it; repeat runs that lost much")
+        }
     }
 }
 
 fn quota(root: &Root) -> Finding {
     let check = "noise.quota";
     match quota_cores(root) {
-        None => Finding::ok(check, "no limit on how much of the cores this process may use"),
-        Some(cores) => Finding::warn(check, format!("this process may use {cores:.2} cores' time, and is stopped when that is used up"))
-            .costs("a stop lasts for the rest of a period, most often 100 ms: it is all that p99 shows")
+        None => Finding::ok(check, "this process has no CPU quota"),
+        Some(cores) => Finding::warn(check, format!("this process has a CPU quota of {cores:.2} cores, and is throttled when that is used up"))
+            .costs("throttling lasts for the rest of a period, usually 100 ms, and dominates p99")
             .todo("run without a limit on CPU time (docker run without --cpus; cpu.max of its group: max), and limit cores instead: taskset, --cpuset-cpus"),
     }
 }

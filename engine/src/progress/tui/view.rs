@@ -88,7 +88,7 @@ impl View {
         frame.render_widget(Paragraph::new(self.figures()), figures);
         let said: Vec<Line<'_>> = self.lines.iter().map(|line| Line::raw(line.as_str())).collect();
         frame.render_widget(Paragraph::new(said), lines);
-        frame.render_widget(Line::raw("q stops, and keeps what was finished"), foot);
+        frame.render_widget(Line::raw("q stops, and keeps finished points"), foot);
     }
 
     fn bar(&self) -> Gauge<'_> {

@@ -210,7 +210,7 @@ impl<M: Machine> Applier<'_, M> {
     }
 
     fn fail(&self) -> ! {
-        panic!("{}: a snapshot that cannot be read", self.id)
+        panic!("replica {}: the state machine cannot read a snapshot", self.id)
     }
 }
 

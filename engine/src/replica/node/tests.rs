@@ -307,7 +307,7 @@ fn a_follower_acknowledges_before_it_applies_many_commands_and_still_takes_snaps
 }
 
 #[test]
-#[should_panic(expected = "cannot be read")]
+#[should_panic(expected = "cannot read a snapshot")]
 fn a_broken_snapshot_stops_the_node() {
     restore(&mut alone(SnapshotPolicy::NEVER), &Bytes::from_static(b"nothing of ours").into());
 }

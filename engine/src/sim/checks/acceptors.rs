@@ -75,7 +75,7 @@ impl Acceptors {
             && !same(value, body)
         {
             let detail = format!(
-                "n{node} accepts ballot {ballot} in slot {slot}; something else was chosen there under ballot {first}"
+                "n{node} accepts ballot {ballot} in slot {slot}; another value was chosen there under ballot {first}"
             );
             return Err(Violation::new(property::CHOSEN_ONCE, detail));
         }
@@ -176,7 +176,7 @@ impl Acceptors {
     pub(super) fn on_learned(&self, slot: Slot, body: &Payload) -> Result<(), Violation> {
         let what = match self.chosen.get(&slot) {
             Some((_, chosen)) if same(chosen, body) => return Ok(()),
-            Some((ballot, _)) => format!("what was chosen there, under ballot {ballot}, is something else"),
+            Some((ballot, _)) => format!("another value was chosen there under ballot {ballot}"),
             None => "nothing was chosen there".into(),
         };
         Err(Violation::new(property::LEARNED_IS_CHOSEN, format!("slot {slot} is learned; {what}")))

@@ -52,12 +52,12 @@ impl Agreement {
     pub(super) fn on_commit(&mut self, node: usize, view: &View, logs: &Logs) -> Result<(), Violation> {
         let before = std::mem::replace(&mut self.nodes[node].committed, view.committed);
         if view.committed < before {
-            let detail = format!("n{node} went back from slot {before} to slot {}", view.committed);
+            let detail = format!("n{node} lowered its committed slot from {before} to {}", view.committed);
             return Err(Violation::new(property::COMMITTED_NEVER_CHANGES, detail));
         }
         for slot in before.0 + 1..=view.committed.0 {
             let Some(stamp) = logs.stamp(node, slot) else {
-                let detail = format!("n{node} takes slot {slot} for committed, and has nothing there");
+                let detail = format!("n{node} reports slot {slot} as committed, but has no entry there");
                 return Err(Violation::new(property::COMMITTED_NEVER_CHANGES, detail));
             };
             match self.chosen.get(slot as usize - 1) {
@@ -65,13 +65,13 @@ impl Agreement {
                 Some(chosen) if self.by_value(chosen, logs.entry(slot, stamp)) => {}
                 Some(chosen) => {
                     let detail = format!(
-                        "n{node} takes slot {slot} of term {stamp} for committed; it was chosen in term {}",
+                        "n{node} reports slot {slot} of term {stamp} as committed, but it was chosen in term {}",
                         chosen.stamp
                     );
                     return Err(Violation::new(property::COMMITTED_NEVER_CHANGES, detail));
                 }
                 None => {
-                    let (kind, body) = logs.entry(slot, stamp).expect("what stands in a log was noted");
+                    let (kind, body) = logs.entry(slot, stamp).expect("every entry of a log was recorded");
                     self.chosen.push(Chosen { stamp, committed_in: view.term, kind, body: body.clone() });
                 }
             }

@@ -147,7 +147,7 @@ impl Ledger {
         let Client { batches, told, .. } = &mut self.clients[(client - self.first_client) as usize];
         let is_stale = read.as_ref().is_some_and(|read| read.mode == ReadMode::Stale);
         let after = if is_stale { *told } else { self.acknowledged };
-        assert_eq!(batches.len() as u64, sequence, "a client counts its batches");
+        assert_eq!(batches.len() as u64, sequence, "a client must number its batches consecutively");
         batches.push(Batch { after, chosen: None, read, stored: PeerSet::EMPTY });
     }
 
@@ -182,7 +182,7 @@ impl Ledger {
             return Err(Violation::new(property::CLIENT_ORDER, detail));
         }
         let results = self.model.apply(slot, Commands::new(&head, body));
-        self.batch(client, sequence).expect("it was found just now").chosen = Some((slot, results));
+        self.batch(client, sequence).expect("the batch was looked up above").chosen = Some((slot, results));
         let settled = &mut self.clients[(client - self.first_client) as usize].settled;
         *settled = head.settled().max(*settled);
         self.order.push(Applied::new(&head, Commands::new(&head, body)));
@@ -196,7 +196,8 @@ impl Ledger {
         if snapshot == Given::snapshot(&self.model.snapshot(slot.0 as usize)) {
             return Ok(());
         }
-        let detail = format!("n{node} is given a snapshot of slot {slot}, which does not hold what the map held there");
+        let detail =
+            format!("n{node} is given a snapshot of slot {slot}, which differs from the state of the map at that slot");
         Err(Violation::new(property::STATE_MACHINE_SAFETY, detail))
     }
 
@@ -215,7 +216,7 @@ impl Ledger {
         } else if earlier.iter().any(|earlier| earlier.name() == batch.name()) {
             (property::APPLIED_AT_MOST_ONCE, " again")
         } else {
-            (property::STATE_MACHINE_SAFETY, ", which is not the next")
+            (property::STATE_MACHINE_SAFETY, ", which is not the next chosen batch")
         };
         Err(Violation::new(property, format!("n{node} applies batch {sequence} of client n{client}{how}")))
     }
@@ -231,7 +232,7 @@ impl Ledger {
         let what = format!("client n{client} was told at {now} that batch {sequence} is applied");
         let stored = self.batch(client, sequence).map_or(PeerSet::EMPTY, |batch| batch.stored);
         if !self.are_quorum(stored) {
-            let detail = format!("{what}; only these had it in their journals: {stored:?}");
+            let detail = format!("{what}; only these replicas had it in their journals: {stored:?}");
             return Err(Violation::new(property::ACKNOWLEDGED_IS_KEPT, detail));
         }
         let chosen = self.batch(client, sequence).and_then(|batch| batch.chosen.as_ref());
@@ -244,7 +245,8 @@ impl Ledger {
                 Ok(())
             }
             Some((slot, results)) => {
-                let detail = format!("{what} with {told:?}; one map in slot order answers {results:?} (slot {slot})");
+                let detail =
+                    format!("{what} with {told:?}; applying the slots in order gives {results:?} (slot {slot})");
                 Err(Violation::new(property::REPLIES_AGREE, detail))
             }
         }
@@ -259,12 +261,15 @@ impl Ledger {
         slot: Slot,
         now: Nanos,
     ) -> Result<(), Violation> {
-        let what = format!("client n{client} was told at {now} what batch {sequence} has read as of slot {slot}");
+        let what = format!("client n{client} got the answer to read batch {sequence} at {now}, as of slot {slot}");
         let slot = slot.0 as usize;
         let Some((after, Read { mode, body })) =
             self.batch(client, sequence).and_then(|batch| Some((batch.after, batch.read.clone()?)))
         else {
-            return Err(Violation::new(property::LINEARIZABLE_READS, format!("{what}; it is no such batch")));
+            return Err(Violation::new(
+                property::LINEARIZABLE_READS,
+                format!("{what}; the client sent no such batch of reads"),
+            ));
         };
         let stale = mode == ReadMode::Stale;
         let property = if stale { property::STALE_READS } else { property::LINEARIZABLE_READS };
@@ -273,13 +278,13 @@ impl Ledger {
             return Err(Violation::new(property, detail));
         }
         if slot < after {
-            let detail = format!("{what}; it was asked after slot {after} was answered");
+            let detail = format!("{what}; the read was sent after slot {after} was answered");
             return Err(Violation::new(property, detail));
         }
-        let head = BatchHead::read(&body).expect("a batch, as it was sent");
+        let head = BatchHead::read(&body).expect("a recorded batch has a valid head");
         let results = self.model.read(slot, Commands::new(&head, &body));
         if *results != *told {
-            let detail = format!("{what}, namely {told:?}; one map in slot order answers {results:?} there");
+            let detail = format!("{what}; the answer is {told:?}, but applying the slots in order gives {results:?}");
             return Err(Violation::new(property, detail));
         }
         // Stale reads do not oblige other clients' reads to be as new.

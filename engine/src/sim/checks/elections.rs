@@ -52,7 +52,7 @@ impl Elections {
             let name = |vote: Option<NodeId>| vote.map_or_else(|| "nobody".into(), |id| id.to_string());
             let (then, now) = (name(vote), name(view.voted_for));
             let detail =
-                format!("n{node} had voted for {then} in term {term}, and has for {now} in term {}", view.term);
+                format!("n{node} had voted for {then} in term {term}, and now for {now} in term {}", view.term);
             return Err(Violation::new(property::ELECTION_SAFETY, detail));
         }
         if self.check_leader(node, view)? { complete(node, view.term, chosen, logs) } else { Ok(()) }
@@ -100,9 +100,9 @@ fn complete(node: usize, term: u64, chosen: &[Chosen], logs: &Logs) -> Result<()
     if found == Some(chosen[last].stamp) {
         return Ok(());
     }
-    let found = found.map_or_else(|| "nothing".into(), |stamp| format!("one of term {stamp}"));
+    let found = found.map_or_else(|| "nothing".into(), |stamp| format!("an entry of term {stamp}"));
     let detail = format!(
-        "n{node} leads term {term} and has {found} in slot {}, where one of term {} was committed in term {}",
+        "n{node} leads term {term} and has {found} in slot {}, where an entry of term {} was committed in term {}",
         last + 1,
         chosen[last].stamp,
         chosen[last].committed_in

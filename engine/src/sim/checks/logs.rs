@@ -91,11 +91,15 @@ impl Logs {
         }
         if keep < seen {
             if led.is_some() && led == mirror.leads {
-                let detail = format!("n{node} leads term {} and cut its log from slot {seen} to {keep}", view.term);
+                let detail =
+                    format!("n{node} leads term {} and truncated its log from slot {seen} to {keep}", view.term);
                 return Err(Violation::new(property::LEADER_APPEND_ONLY, detail));
             }
             if keep < mirror.committed.0 {
-                let detail = format!("n{node} cut its log after slot {keep}; it had committed {}", mirror.committed);
+                let detail = format!(
+                    "n{node} truncated its log after slot {keep}, although it had committed slot {}",
+                    mirror.committed
+                );
                 return Err(Violation::new(property::COMMITTED_NEVER_CHANGES, detail));
             }
             mirror.stamps.truncate(keep as usize);
@@ -123,10 +127,12 @@ impl Logs {
             let Some((stamp, Some((kind, body)))) = read(Slot(slot)) else {
                 if slot <= view.trimmed.0 {
                     // Every simulated node has a disk, and no sync ends in the turn that began it.
-                    let detail = format!("n{node} let slot {slot} go in the turn that wrote it: it was not durable");
+                    let detail =
+                        format!("n{node} trimmed slot {slot} in the turn that wrote it, before it was durable");
                     return Err(Violation::new(property::ACKNOWLEDGED_IS_KEPT, detail));
                 }
-                let detail = format!("n{node} says that its log ends at {}, and has nothing in {slot}", view.last);
+                let detail =
+                    format!("n{node} reports that its log ends at slot {}, but has no entry in slot {slot}", view.last);
                 return Err(Violation::new(property::LOG_MATCHING, detail));
             };
             let mirror = &mut self.nodes[node].stamps;
@@ -150,7 +156,7 @@ impl Logs {
         let what = if seen.kind != entry.kind || !same(&seen.body, &entry.body) {
             "another batch"
         } else if seen.prev != entry.prev && self.paper != Paper::Paxos {
-            "another log before it"
+            "another log prefix"
         } else {
             return Ok(());
         };
@@ -175,7 +181,7 @@ impl Logs {
             let Some((stamp, Some((kind, body)))) = read(Slot(slot)) else { continue };
             let prev = if slot == 1 { 0 } else { self.nodes[node].stamps[slot as usize - 2] };
             if self.nodes[node].stamps[slot as usize - 1] != stamp {
-                let detail = format!("n{node} changed slot {slot} and not what follows");
+                let detail = format!("n{node} overwrote slot {slot} without truncating the slots after it");
                 return Err(Violation::new(property::LOG_MATCHING, detail));
             }
             self.note(node, slot, Entry { stamp, prev, kind, body: body.clone() })?;

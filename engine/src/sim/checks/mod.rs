@@ -190,7 +190,7 @@ impl Checks {
     pub fn on_records<P: CheckedProtocol>(&mut self, node: usize, records: &[Record]) -> Result<(), Violation> {
         for (lsn, vote) in records.iter().filter_map(|record| Some((record.lsn, P::vote(record)?))) {
             if !self.ledger.was_asked(vote.body) {
-                let detail = format!("n{node} accepts in slot {} what no client asked for", vote.slot);
+                let detail = format!("n{node} accepts a value in slot {} that no client proposed", vote.slot);
                 return Err(Violation::new(property::CHOSEN_IS_PROPOSED, detail));
             }
             self.acceptors.on_vote(node, lsn, &vote)?;
@@ -301,7 +301,7 @@ fn learners_only_learn(node: usize, view: &View, members: Option<Membership>) ->
     if !view.leads || !learns {
         return Ok(());
     }
-    let detail = format!("n{node} leads term {}, and is a learner", view.term);
+    let detail = format!("n{node} leads term {}, although it is a learner", view.term);
     Err(Violation::new(property::LEARNERS_ONLY_LEARN, detail))
 }
 

@@ -57,7 +57,7 @@ impl Primaries {
             return Err(Violation::new(property::LOCAL_PRIMARY_ORDER, detail));
         }
         if !self.established.contains_key(&epoch(stamp)) {
-            let detail = format!("slot {slot} holds {}, and that epoch never had a primary", text(stamp));
+            let detail = format!("slot {slot} holds {}, but that epoch never had a primary", text(stamp));
             return Err(Violation::new(property::PRIMARY_INTEGRITY, detail));
         }
         let later = self.established.range(epoch(stamp) + 1..).find(|&(_, &initial)| slot > initial);

@@ -18,14 +18,14 @@ pub(super) fn plan(space: &Space, plan: &Plan) -> String {
     }
     let _ = writeln!(text, "  {:20} {}", "the default", plan.default.text());
     let (tried, all) = (plan.candidates.len(), space.combinations);
-    let thinned = if tried < all { format!(" of {all}, the grid being thinned out,") } else { String::new() };
+    let thinned = if tried < all { format!(" of {all}, sampled from the grid,") } else { String::new() };
     let length = match plan.goal {
         Goal::MaxThroughput => format!("runs of up to {} s", plan.full),
         Goal::MinTraffic => format!("up to {} trials each", plan.full),
     };
     let _ = writeln!(
         text,
-        "{tried} candidates{thinned} sorted out by {length}; at most 3 and the default confirmed by {} runs each",
+        "{tried} candidates{thinned} screened by {length}; at most 3 and the default confirmed by {} runs each",
         plan.repetitions
     );
     text
@@ -148,18 +148,21 @@ fn sentence(outcome: &Outcome, space: &Space, plan: &Plan) -> String {
                 each.versus_default.as_ref().is_some_and(|versus| versus.verdict.starts_with("inconclusive"))
             };
             let more = if outcome.contenders.iter().any(unclear) {
-                format!(" More runs may show more: --set run.repetitions={}.", 2 * plan.repetitions)
+                format!(" More repetitions may show a difference: --set run.repetitions={}.", 2 * plan.repetitions)
             } else {
                 String::new()
             };
-            format!("No better than the default: nothing that was tried is shown to do more under {slo}.{more}")
+            format!("No better than the default: no candidate was shown to be better under {slo}.{more}")
         }
         Finding::NotFound { why } => {
-            format!("Not found: nothing that was tried holds {slo} ({why}). Allow more, or offer it less.")
+            format!("Not found: no candidate holds {slo} ({why}). Relax the SLO, or lower the load.")
         }
         Finding::GeneratorLimited { why } => {
-            let more =
-                if plan.slo.accepts_send_lag() { "allow more" } else { "--accept-send-lag counts what holds even so" };
+            let more = if plan.slo.accepts_send_lag() {
+                "relax the SLO"
+            } else {
+                "--accept-send-lag accepts runs that hold the SLO despite the lag"
+            };
             format!(
                 "Generator-limited: the cluster could not be measured under {slo} ({why}). {}; {more}.",
                 relief_of_clients(space)
@@ -181,10 +184,10 @@ fn recommendation(best: &Contender, plan: &Plan) -> String {
     let value = value_text(plan.goal, best.value().unwrap_or_default());
     let what = match plan.goal {
         Goal::MaxThroughput => format!("sustains {value} commands/s"),
-        Goal::MinTraffic => format!("takes a traffic of {value}"),
+        Goal::MinTraffic => format!("has a traffic of {value}"),
     };
     let beside = match best.versus_default.as_ref().map(|versus| versus.ratio) {
-        Some(Some(ratio)) => format!("{ratio:.2} times what the default does"),
+        Some(Some(ratio)) => format!("{ratio:.2} times the default's"),
         _ => "and the default does not hold it".into(),
     };
     format!("Recommended: {}\nIt {what} under {}, {beside}.", best.settings, plan.slo)

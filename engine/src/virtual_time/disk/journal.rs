@@ -87,7 +87,7 @@ impl Disk {
     /// Returns the records that a restarted node finds. A damaged durable record is an error, not a torn tail: if the node
     /// cut it off, it would forget its promises.
     pub(crate) fn read(&self) -> Result<&[Record], Rotten> {
-        debug_assert!(self.is_idle(), "nothing is under way while a node is down");
+        debug_assert!(self.is_idle(), "no write may be pending while a node is down");
         if self.rotten { Err(Rotten) } else { Ok(&self.records) }
     }
 }

@@ -183,10 +183,10 @@ impl Content {
             }
             Kind::Peel => {
                 let (checksum, settled, low) = (from.word()?, Age::read(from)?, Age::read(from)?);
-                reject(low > settled, "peeled in the wrong direction")?;
+                reject(low > settled, "the peel-back range is reversed")?;
                 Self::Peel { checksum, settled, low, entries: read_entries(from)? }
             }
-            _ => return Err("no letter of a database"),
+            _ => return Err("the letter does not belong to a database"),
         })
     }
 }

@@ -88,7 +88,7 @@ impl Encoded for Entry {
             return Ok(Self::item(stamp, from.bytes()?));
         }
         let activated = stamp.time + from.number()?;
-        reject(activated >= LIMIT, "a time beyond reach")?;
+        reject(activated >= LIMIT, "the activation time is out of range")?;
         let mut sites = Vec::new();
         for _ in 0..from.count()? {
             let site = from.node()?;

@@ -130,7 +130,7 @@ impl Database {
     /// If there are more than 2^20 - 1, which is all ticks of a round.
     pub fn load(&mut self, items: impl IntoIterator<Item = (Bytes, Bytes)>) {
         for (time, (key, value)) in (1..).zip(items) {
-            assert!(time < TICKS, "written before the first round");
+            assert!(time < TICKS, "the initial items must fit before the first round");
             self.put(key, Entry::item(Stamp { time, node: NodeId(0) }, value));
         }
     }
@@ -182,7 +182,7 @@ impl Database {
         if self.dormant.get(&key).is_some_and(|certificate| entry.stamp < certificate.stamp) {
             // The certificate is reactivated. Its old timestamp keeps it from cancelling later items, and its new
             // activation timestamp makes it spread (section 2.2).
-            let certificate = self.dormant.remove(&key).expect("it was found there");
+            let certificate = self.dormant.remove(&key).expect("the dormant certificate was looked up above");
             let activated = self.round * TICKS;
             self.put(key, Entry { activated, ..certificate });
             return false;
@@ -207,7 +207,7 @@ impl Database {
             if !self.is_over(age.time) {
                 break;
             }
-            let certificate = self.take(&key).expect("it is listed");
+            let certificate = self.take(&key).expect("a listed key has a certificate");
             if certificate.sites.contains(&self.id) {
                 self.dormant.insert(key, certificate);
             }
