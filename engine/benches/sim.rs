@@ -9,7 +9,7 @@
 use std::time::Duration;
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
-use quorumbench::sim::{Fault, ScenarioOverrides, protocols};
+use quorumbench::sim::{ScenarioOverrides, SimFault, protocols};
 use quorumbench::spec::ProtocolName;
 
 /// The same allocator as in the binary, so that the figures apply to it.
@@ -19,7 +19,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 fn events(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("event");
     group.throughput(Throughput::Elements(1));
-    for (name, without) in [("calm", Fault::ALL.to_vec()), ("swarm", Vec::new())] {
+    for (name, without) in [("calm", SimFault::ALL.to_vec()), ("swarm", Vec::new())] {
         let overrides = ScenarioOverrides { without, ..ScenarioOverrides::default() };
         group.bench_function(name, |bencher| {
             // Runs whole worlds until the requested number of events is reached, and scales the time to that number.

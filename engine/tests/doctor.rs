@@ -7,7 +7,7 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::time::Duration;
 
-use quorumbench::host::doctor::{Counts, DOCTOR_SCHEMA, Deltas, Finding, Level, Touches, examine};
+use quorumbench::host::doctor::{Counts, DOCTOR_SCHEMA, Deltas, Finding, Severity, Touches, examine};
 use quorumbench::host::{Root, Tuning};
 use quorumbench::results::StoredRun;
 use serde_json::Value as Json;
@@ -124,50 +124,50 @@ impl Machine {
 #[test]
 fn a_good_machine_is_good() {
     for finding in Machine::good().findings() {
-        assert_eq!(finding.level, Level::Ok, "{finding:?}");
+        assert_eq!(finding.level, Severity::Ok, "{finding:?}");
         assert!(finding.cost.is_empty() && finding.todo.is_empty() && !finding.what.is_empty(), "{finding:?}");
     }
 }
 
 /// A file, its new content, and the finding with its level that this causes.
-const BAD: &[(&str, &str, &str, Level)] = &[
-    ("/sys/devices/system/cpu/cpu1/cpufreq/scaling_governor", "powersave", "cpu.governor", Level::Warn),
-    ("/sys/devices/system/cpu/intel_pstate/no_turbo", "0", "cpu.turbo", Level::Note),
-    ("/sys/devices/system/cpu/smt/active", "1", "cpu.smt", Level::Note),
-    ("/sys/devices/system/cpu/isolated", "\n", "cpu.isolated", Level::Note),
-    ("/sys/devices/system/cpu/nohz_full", "1", "cpu.isolated", Level::Note),
-    ("/sys/devices/system/cpu/cpu0/cpuidle/state1/disable", "0", "cpu.idle", Level::Note),
-    ("/sys/devices/system/cpu/cpu0/cpuidle/state1/name", "haltpoll idle", "cpu.idle", Level::Warn),
-    ("/sys/devices/system/clocksource/clocksource0/current_clocksource", "hpet", "cpu.clocksource", Level::Warn),
-    ("/sys/devices/system/node/node1/cpulist", "2-3", "cpu.numa", Level::Note),
-    ("/proc/cmdline", "quiet mitigations=off", "cpu.mitigations", Level::Note),
-    ("/proc/cpuinfo", "flags\t: fpu hypervisor sse2", "cpu.virtual", Level::Note),
-    ("/sys/devices/system/cpu/cpu1/thermal_throttle/core_throttle_count", "7", "cpu.heat", Level::Note),
-    ("/sys/kernel/mm/transparent_hugepage/enabled", "[always] madvise never", "memory.huge_pages", Level::Note),
-    ("/proc/meminfo", "SwapTotal: 2000000 kB\nSwapFree: 1000000 kB", "memory.swap", Level::Warn),
-    ("/proc/meminfo", "MemTotal: 2000000 kB\nMemAvailable: 100000 kB", "memory.available", Level::Warn),
-    ("/proc/sys/kernel/numa_balancing", "1", "memory.numa_balancing", Level::Note),
-    ("/proc/pressure/cpu", "some avg10=41.50 avg60=1 avg300=1 total=5", "noise.pressure", Level::Warn),
-    ("/proc/stat", "cpu  100 0 100 700 0 0 0 100 0 0", "noise.steal", Level::Note),
-    ("/sys/fs/cgroup/user.slice/mine/cpu.max", "150000 100000", "noise.quota", Level::Warn),
-    ("/sys/fs/cgroup/user.slice/cpu.max", "150000 100000", "noise.quota", Level::Warn),
-    ("/proc/self/limits", "Max open files            1024                 4096 files", "limits.files", Level::Note),
+const BAD: &[(&str, &str, &str, Severity)] = &[
+    ("/sys/devices/system/cpu/cpu1/cpufreq/scaling_governor", "powersave", "cpu.governor", Severity::Warn),
+    ("/sys/devices/system/cpu/intel_pstate/no_turbo", "0", "cpu.turbo", Severity::Note),
+    ("/sys/devices/system/cpu/smt/active", "1", "cpu.smt", Severity::Note),
+    ("/sys/devices/system/cpu/isolated", "\n", "cpu.isolated", Severity::Note),
+    ("/sys/devices/system/cpu/nohz_full", "1", "cpu.isolated", Severity::Note),
+    ("/sys/devices/system/cpu/cpu0/cpuidle/state1/disable", "0", "cpu.idle", Severity::Note),
+    ("/sys/devices/system/cpu/cpu0/cpuidle/state1/name", "haltpoll idle", "cpu.idle", Severity::Warn),
+    ("/sys/devices/system/clocksource/clocksource0/current_clocksource", "hpet", "cpu.clocksource", Severity::Warn),
+    ("/sys/devices/system/node/node1/cpulist", "2-3", "cpu.numa", Severity::Note),
+    ("/proc/cmdline", "quiet mitigations=off", "cpu.mitigations", Severity::Note),
+    ("/proc/cpuinfo", "flags\t: fpu hypervisor sse2", "cpu.virtual", Severity::Note),
+    ("/sys/devices/system/cpu/cpu1/thermal_throttle/core_throttle_count", "7", "cpu.heat", Severity::Note),
+    ("/sys/kernel/mm/transparent_hugepage/enabled", "[always] madvise never", "memory.huge_pages", Severity::Note),
+    ("/proc/meminfo", "SwapTotal: 2000000 kB\nSwapFree: 1000000 kB", "memory.swap", Severity::Warn),
+    ("/proc/meminfo", "MemTotal: 2000000 kB\nMemAvailable: 100000 kB", "memory.available", Severity::Warn),
+    ("/proc/sys/kernel/numa_balancing", "1", "memory.numa_balancing", Severity::Note),
+    ("/proc/pressure/cpu", "some avg10=41.50 avg60=1 avg300=1 total=5", "noise.pressure", Severity::Warn),
+    ("/proc/stat", "cpu  100 0 100 700 0 0 0 100 0 0", "noise.steal", Severity::Note),
+    ("/sys/fs/cgroup/user.slice/mine/cpu.max", "150000 100000", "noise.quota", Severity::Warn),
+    ("/sys/fs/cgroup/user.slice/cpu.max", "150000 100000", "noise.quota", Severity::Warn),
+    ("/proc/self/limits", "Max open files            1024                 4096 files", "limits.files", Severity::Note),
     (
         "/proc/self/limits",
         "Max locked memory         65536                65536 bytes",
         "limits.locked_memory",
-        Level::Note,
+        Severity::Note,
     ),
-    ("/proc/sys/net/ipv4/tcp_congestion_control", "bbr", "network.congestion", Level::Warn),
-    ("/proc/sys/net/core/rmem_max", "212992", "network.receive_buffer", Level::Note),
-    ("/proc/sys/net/core/wmem_max", "212992", "network.send_buffer", Level::Note),
-    ("/proc/sys/net/ipv4/tcp_rmem", "4096 87380 174760", "network.tcp_buffer", Level::Note),
-    ("/proc/sys/net/ipv4/tcp_slow_start_after_idle", "1", "network.slow_start", Level::Note),
-    ("/proc/irq/31/smp_affinity_list", "0", "nic.interrupts", Level::Note),
-    ("/proc/sys/kernel/io_uring_disabled", "2", "io_uring.allowed", Level::Note),
-    ("/sys/dev/block/8:0/queue/write_cache", "write through", "disk.write_cache", Level::Note),
-    ("/sys/dev/block/8:0/queue/scheduler", "none [bfq]", "disk.scheduler", Level::Note),
-    ("/sys/class/dmi/id/product_name", "t3.medium", "cloud.instance", Level::Warn),
+    ("/proc/sys/net/ipv4/tcp_congestion_control", "bbr", "network.congestion", Severity::Warn),
+    ("/proc/sys/net/core/rmem_max", "212992", "network.receive_buffer", Severity::Note),
+    ("/proc/sys/net/core/wmem_max", "212992", "network.send_buffer", Severity::Note),
+    ("/proc/sys/net/ipv4/tcp_rmem", "4096 87380 174760", "network.tcp_buffer", Severity::Note),
+    ("/proc/sys/net/ipv4/tcp_slow_start_after_idle", "1", "network.slow_start", Severity::Note),
+    ("/proc/irq/31/smp_affinity_list", "0", "nic.interrupts", Severity::Note),
+    ("/proc/sys/kernel/io_uring_disabled", "2", "io_uring.allowed", Severity::Note),
+    ("/sys/dev/block/8:0/queue/write_cache", "write through", "disk.write_cache", Severity::Note),
+    ("/sys/dev/block/8:0/queue/scheduler", "none [bfq]", "disk.scheduler", Severity::Note),
+    ("/sys/class/dmi/id/product_name", "t3.medium", "cloud.instance", Severity::Warn),
 ];
 
 #[test]
@@ -179,39 +179,39 @@ fn each_fault_is_found_and_says_what_it_costs_and_what_to_do() {
         assert_eq!(finding.level, *level, "{path}: {finding:?}");
         assert!(!finding.cost.is_empty() && !finding.todo.is_empty(), "{finding:?}");
         let others =
-            machine.findings().into_iter().filter(|other| other.check != *check && other.level > Level::Unknown);
+            machine.findings().into_iter().filter(|other| other.check != *check && other.level > Severity::Unknown);
         assert_eq!(others.collect::<Vec<_>>(), [], "{path}");
     }
     let one_queue = Machine::good().without("/sys/class/net/eth0/queues/rx-1").finding("nic.queues");
-    assert_eq!(one_queue.level, Level::Note, "{one_queue:?}");
+    assert_eq!(one_queue.level, Severity::Note, "{one_queue:?}");
     let allowed = |allowed: &[u8]| {
         let machine = Machine::good().with("/proc/sys/net/ipv4/tcp_congestion_control", b"bbr");
         machine.with("/proc/sys/net/ipv4/tcp_allowed_congestion_control", allowed)
     };
-    assert_eq!(allowed(b"reno bbr cubic\n").finding("network.congestion").level, Level::Ok);
+    assert_eq!(allowed(b"reno bbr cubic\n").finding("network.congestion").level, Severity::Ok);
     let not_allowed = allowed(b"reno bbr\n");
     let advice = not_allowed.finding("network.congestion").todo;
     assert!(advice.ends_with("tcp_allowed_congestion_control='reno bbr cubic'"), "{advice}");
     let root = not_allowed
         .with("/proc/self/status", b"Name:\tx\nCapEff:\t000001ffffffffff\n")
         .with("/proc/sys/net/ipv4/tcp_available_congestion_control", b"reno bbr cubic\n");
-    assert_eq!(root.finding("network.congestion").level, Level::Ok);
+    assert_eq!(root.finding("network.congestion").level, Severity::Ok);
     // Version 1 of control groups uses other files.
     let old = Machine::good()
         .with("/proc/self/cgroup", b"3:cpuset:/\n1:cpu,cpuacct:/mine\n")
         .with("/sys/fs/cgroup/cpu/mine/cpu.cfs_quota_us", b"50000")
         .with("/sys/fs/cgroup/cpu/mine/cpu.cfs_period_us", b"100000");
-    assert_eq!(old.finding("noise.quota").level, Level::Warn);
+    assert_eq!(old.finding("noise.quota").level, Severity::Warn);
 }
 
 #[test]
 fn cores_that_are_kept_awake_are_fine() {
     let deep = || Machine::good().with("/sys/devices/system/cpu/cpu0/cpuidle/state1/disable", b"0");
-    assert_eq!(deep().finding("cpu.idle").level, Level::Note);
-    assert_eq!(deep().with("/dev/cpu_dma_latency", &0_i32.to_ne_bytes()).finding("cpu.idle").level, Level::Ok);
+    assert_eq!(deep().finding("cpu.idle").level, Severity::Note);
+    assert_eq!(deep().with("/dev/cpu_dma_latency", &0_i32.to_ne_bytes()).finding("cpu.idle").level, Severity::Ok);
     let nobody = deep().with("/dev/cpu_dma_latency", &2_000_000_000_i32.to_ne_bytes());
-    assert_eq!(nobody.finding("cpu.idle").level, Level::Note);
-    assert_eq!(deep().with("/proc/cmdline", b"idle=poll").finding("cpu.idle").level, Level::Ok);
+    assert_eq!(nobody.finding("cpu.idle").level, Severity::Note);
+    assert_eq!(deep().with("/proc/cmdline", b"idle=poll").finding("cpu.idle").level, Severity::Ok);
 }
 
 #[test]
@@ -221,15 +221,15 @@ fn interrupts_are_found_by_the_name_of_the_device_too() {
     symlink(root.path("/sys/devices/virtio2"), root.path("/sys/class/net/eth0/device")).expect("a link");
     let machine = machine
         .with("/proc/interrupts", b" 30: 1 PCI virtio2-input.0\n 31: 1 PCI virtio2-output.0\n 7: 1 virtio22-x\n");
-    assert_eq!(machine.finding("nic.interrupts").level, Level::Ok);
-    assert_eq!(machine.with("/proc/irq/31/smp_affinity_list", b"0").finding("nic.interrupts").level, Level::Note);
+    assert_eq!(machine.finding("nic.interrupts").level, Severity::Ok);
+    assert_eq!(machine.with("/proc/irq/31/smp_affinity_list", b"0").finding("nic.interrupts").level, Severity::Note);
 }
 
 /// Missing files give unknown findings. A missing quota means that there is none.
 #[test]
 fn of_a_machine_that_says_nothing_nothing_is_known() {
     for finding in Machine::blank().findings() {
-        let expected = if finding.check == "noise.quota" { Level::Ok } else { Level::Unknown };
+        let expected = if finding.check == "noise.quota" { Severity::Ok } else { Severity::Unknown };
         assert_eq!(finding.level, expected, "{finding:?}");
     }
 }
@@ -253,7 +253,7 @@ fn garbage_is_unknown_and_never_shown() {
     // Directories in place of files.
     let machine =
         Machine::blank().with("/proc/stat/x", b"").with("/proc/cpuinfo/x", b"").with("/proc/interrupts/x", b"");
-    assert!(machine.findings().iter().all(|finding| finding.level <= Level::Unknown));
+    assert!(machine.findings().iter().all(|finding| finding.level <= Severity::Unknown));
 }
 
 #[test]
@@ -265,8 +265,8 @@ fn a_containers_memory_is_what_it_may_have() {
         machine.with("/sys/fs/cgroup/user.slice/memory.stat", stat.as_bytes()).finding("memory.available")
     };
     let full = limited(950_000_000, 0);
-    assert!(full.level == Level::Warn && full.what.starts_with("5 % of 953 MiB"), "{full:?}");
-    assert_eq!(limited(950_000_000, 500_000_000).level, Level::Ok, "the kernel takes its cache back");
+    assert!(full.level == Severity::Warn && full.what.starts_with("5 % of 953 MiB"), "{full:?}");
+    assert_eq!(limited(950_000_000, 500_000_000).level, Severity::Ok, "the kernel takes its cache back");
 }
 
 #[test]
@@ -278,7 +278,7 @@ fn locked_memory_is_short_where_the_kernel_counts_rings() {
     };
     assert_eq!(
         ["6.1.0-1-amd64", "6.13.9", "6.14.0", "6.18.44-x"].map(limit),
-        [Level::Ok, Level::Ok, Level::Note, Level::Note]
+        [Severity::Ok, Severity::Ok, Severity::Note, Severity::Note]
     );
 }
 
@@ -287,7 +287,7 @@ fn a_firmware_that_names_no_family_leaves_the_credits_unknown() {
     for (vendor, product) in [("Xen", "HVM domU"), ("Alibaba Cloud", "Alibaba Cloud ECS")] {
         let machine = Machine::good().with("/sys/class/dmi/id/sys_vendor", vendor.as_bytes());
         let finding = machine.with("/sys/class/dmi/id/product_name", product.as_bytes()).finding("cloud.instance");
-        assert!(finding.level == Level::Unknown && finding.what.contains("credits"), "{finding:?}");
+        assert!(finding.level == Severity::Unknown && finding.what.contains("credits"), "{finding:?}");
     }
 }
 
@@ -419,7 +419,7 @@ fn a_run_keeps_what_was_found_and_what_happened() {
     let run = desk.only_run("results");
     let manifest = manifest(&run);
     let findings: Vec<Finding> = serde_json::from_value(manifest["doctor"]["findings"].clone()).expect("findings");
-    let profile = if cfg!(debug_assertions) { Level::Warn } else { Level::Ok };
+    let profile = if cfg!(debug_assertions) { Severity::Warn } else { Severity::Ok };
     assert!(findings.iter().any(|finding| finding.check == "build.profile" && finding.level == profile));
     assert!(findings.iter().any(|finding| finding.check == "cpu.distance"), "the run has measured it");
     assert!(!findings.iter().any(|finding| finding.check == "disk.sync"), "nobody has written there");

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
 use quorumbench::sim::runner::run_many;
-use quorumbench::sim::{Cluster, Fault, Outcome, ScenarioOverrides, protocols, report, swim};
+use quorumbench::sim::{ScenarioOverrides, SeedOutcome, SimCluster, SimFault, protocols, report, swim};
 use quorumbench::spec::{ProtocolName, ReadsMode};
 use quorumbench_protocols::commit::Scheme;
 use quorumbench_protocols::mutant::{Mutant, Switch};
@@ -36,7 +36,7 @@ fn worlds(mutant: Mutant) -> ScenarioOverrides {
         Mutant::MP4 => (3, 1, ReadsMode::Log, "early-timeout delay reordering clog"),
         _ => return ScenarioOverrides::default(),
     };
-    let cluster = Cluster {
+    let cluster = SimCluster {
         replicas,
         observers: 0,
         window,
@@ -46,8 +46,8 @@ fn worlds(mutant: Mutant) -> ScenarioOverrides {
         heartbeat_ns: 10_000_000,
         quorums: Quorums::majorities(replicas),
     };
-    let strong: Vec<Fault> = faults.split(' ').map(|name| Fault::named(name).expect("a fault")).collect();
-    let without = Fault::ALL.iter().copied().filter(|fault| !strong.contains(fault)).collect();
+    let strong: Vec<SimFault> = faults.split(' ').map(|name| SimFault::named(name).expect("a fault")).collect();
+    let without = SimFault::ALL.iter().copied().filter(|fault| !strong.contains(fault)).collect();
     ScenarioOverrides { cluster: Some(cluster), strong, without, reads: Some(reads), ..ScenarioOverrides::default() }
 }
 
@@ -57,11 +57,11 @@ fn of_consensus() -> impl Iterator<Item = (Mutant, ProtocolName)> {
     bugs.map(|mutant| (mutant, ProtocolName::named(mutant.protocol()).expect("a protocol")))
 }
 
-fn run(protocol: ProtocolName, seed: u64, overrides: &ScenarioOverrides) -> Outcome {
+fn run(protocol: ProtocolName, seed: u64, overrides: &ScenarioOverrides) -> SeedOutcome {
     protocols::run(protocol, seed, overrides, None).expect("no floor")
 }
 
-fn first_to_fail(protocol: ProtocolName, overrides: &ScenarioOverrides, seeds: u64) -> Option<Outcome> {
+fn first_to_fail(protocol: ProtocolName, overrides: &ScenarioOverrides, seeds: u64) -> Option<SeedOutcome> {
     let failed = Mutex::new(None);
     run_many(1, seeds, 2, |seed| run(protocol, seed, overrides), &mut |outcome| {
         if outcome.failure.is_some() {

@@ -11,8 +11,8 @@ use std::process::Child;
 
 use quorumbench::results::StoredRun;
 use quorumbench::tune::{
-    Bench, Contender, Finding, Goal, Journal, JournalError, Load, Observation, Outcome, Plan, Settings, Slo, Trial,
-    search,
+    Bench, Contender, Goal, Journal, JournalError, Observation, Plan, Settings, Slo, TrialLoad, TuneConclusion,
+    TuneOutcome, TuneTrial, search,
 };
 use quorumbench_protocols::Prng;
 use quorumbench_testing::wait_until;
@@ -61,20 +61,20 @@ impl Queue {
 impl Bench for Queue {
     type Error = Infallible;
 
-    fn measure(&mut self, trial: &Trial) -> Result<Observation, Infallible> {
+    fn measure(&mut self, trial: &TuneTrial) -> Result<Observation, Infallible> {
         let mut prng = Prng::new(trial.seed);
         let mut noisy = |value: f64| value * (1.0 + self.noise * (2.0 * prng.unit() - 1.0));
         let capacity = noisy(Self::capacity(&trial.settings));
         Ok(match trial.load {
-            Load::Closed => Observation::of_commands(capacity.min(self.generator), 1e6, false),
-            Load::Open { rate } => {
+            TrialLoad::Closed => Observation::of_commands(capacity.min(self.generator), 1e6, false),
+            TrialLoad::Open { rate } => {
                 let p99 = noisy(Self::p99_ns(&trial.settings, rate));
                 let seen = Observation::of_commands(rate.min(capacity), p99, rate > capacity);
                 let is_default = trial.settings.get("batch.commands") == Some("4");
                 let generator = (rate > self.generator || self.biased && is_default).then(|| "it lags".to_owned());
                 Observation { generator, ..seen }
             }
-            Load::Epidemics { .. } => unreachable!("a queue does not spread"),
+            TrialLoad::Epidemics { .. } => unreachable!("a queue does not spread"),
         })
     }
 }
@@ -99,7 +99,7 @@ fn plan(candidates: Vec<Settings>, slo: &str, seed: u64) -> Plan {
     }
 }
 
-fn found(plan: &Plan, bench: &mut Queue) -> Outcome {
+fn found(plan: &Plan, bench: &mut Queue) -> TuneOutcome {
     let Ok(outcome) = search(plan, bench);
     outcome
 }
@@ -126,11 +126,13 @@ struct Unsteady([f64; 3]);
 impl Bench for Unsteady {
     type Error = Infallible;
 
-    fn measure(&mut self, trial: &Trial) -> Result<Observation, Infallible> {
+    fn measure(&mut self, trial: &TuneTrial) -> Result<Observation, Infallible> {
         let window: usize = trial.settings.get("batch.window").expect("set").parse().expect("a number");
         let highest = self.0[window.ilog2() as usize];
         let luck = 0.8 + 0.4 * Prng::new(trial.seed).unit();
-        let Load::Open { rate } = trial.load else { return Ok(Observation::of_commands(1.4 * highest, 1e6, false)) };
+        let TrialLoad::Open { rate } = trial.load else {
+            return Ok(Observation::of_commands(1.4 * highest, 1e6, false));
+        };
         Ok(Observation::of_commands(rate, 30e6 * rate / (highest * luck), false))
     }
 }
@@ -145,12 +147,12 @@ fn chance_neither_hides_the_best_nor_recommends_what_has_no_effect() {
             let plan = Plan { default: windows[default].clone(), ..plan(windows.to_vec(), "p99<30ms", seed) };
             let Ok(outcome) = search(&plan, &mut Unsteady([30.0, 110.0, 290.0]));
             let expected = match default {
-                0 => Finding::Found { settings: windows[2].clone() },
-                _ => Finding::NoBetter,
+                0 => TuneConclusion::Found { settings: windows[2].clone() },
+                _ => TuneConclusion::NoBetter,
             };
             assert_eq!(outcome.finding, expected, "{seed}: {outcome:?}");
             let Ok(outcome) = search(&plan, &mut Unsteady([100.0; 3]));
-            recommended_for_nothing += usize::from(outcome.finding != Finding::NoBetter);
+            recommended_for_nothing += usize::from(outcome.finding != TuneConclusion::NoBetter);
         }
     }
     assert!(recommended_for_nothing <= 4, "{recommended_for_nothing} of 80 searches");
@@ -169,7 +171,7 @@ fn no_setting_dominates_the_pareto_front() {
 #[test]
 fn an_unreachable_slo_finds_nothing() {
     let outcome = found(&plan(grid(), "p99<1ms", 1), &mut QUEUE.clone());
-    let Finding::NotFound { why } = &outcome.finding else { panic!("{outcome:?}") };
+    let TuneConclusion::NotFound { why } = &outcome.finding else { panic!("{outcome:?}") };
     assert!(why.starts_with("p99 "), "{why}");
     assert!(outcome.recommended().is_none() && outcome.front.is_empty());
 }
@@ -180,17 +182,17 @@ fn a_generator_that_is_the_limit_is_no_finding() {
     let fast: Vec<_> = grid().into_iter().filter(|each| Queue::highest(each, 5e6) > 30_000.0).collect();
     assert!(fast.len() > 3);
     let outcome = found(&plan(fast, "p99<5ms", 1), &mut Queue { generator: 20_000.0, ..QUEUE });
-    assert!(matches!(&outcome.finding, Finding::GeneratorLimited { why } if why == "it lags"), "{outcome:?}");
+    assert!(matches!(&outcome.finding, TuneConclusion::GeneratorLimited { why } if why == "it lags"), "{outcome:?}");
     // A generator that cannot send at all gives no result either.
     let outcome = found(&plan(grid(), "p99<5ms", 1), &mut Queue { generator: 0.0, ..QUEUE });
-    assert!(matches!(outcome.finding, Finding::GeneratorLimited { .. }), "{outcome:?}");
+    assert!(matches!(outcome.finding, TuneConclusion::GeneratorLimited { .. }), "{outcome:?}");
     // If the generator is too slow for every run with the default, the default's limit is unknown, and nothing can be
     // compared with it.
     let outcome = found(&plan(grid(), "p99<5ms", 1), &mut Queue { biased: true, ..QUEUE });
-    assert!(matches!(outcome.finding, Finding::GeneratorLimited { .. }), "{outcome:?}");
+    assert!(matches!(outcome.finding, TuneConclusion::GeneratorLimited { .. }), "{outcome:?}");
     // If the default's limit is below the generator's, faster settings are better, but by an unknown factor.
     let outcome = found(&plan(grid(), "p99<5ms", 1), &mut Queue { generator: 20_000.0, ..QUEUE });
-    assert!(matches!(outcome.finding, Finding::Found { .. }), "{outcome:?}");
+    assert!(matches!(outcome.finding, TuneConclusion::Found { .. }), "{outcome:?}");
     assert!(outcome.notes.iter().any(|note| note.contains("may sustain more")), "{:?}", outcome.notes);
 }
 
@@ -213,11 +215,11 @@ fn settings_no_better_than_the_default_are_not_recommended() {
     let alike: Vec<_> = (0..6).map(|value| Settings::from([("load.clients", value.to_string())])).collect();
     for seed in 0..40 {
         let outcome = found(&plan(alike.clone(), "p99<5s", seed), &mut Queue { noise: 0.03, ..QUEUE });
-        assert_eq!(outcome.finding, Finding::NoBetter, "{seed}: {outcome:?}");
+        assert_eq!(outcome.finding, TuneConclusion::NoBetter, "{seed}: {outcome:?}");
     }
     let best = grid().into_iter().max_by(|a, b| Queue::highest(a, 5e6).total_cmp(&Queue::highest(b, 5e6)));
     let outcome = found(&Plan { default: best.expect("some"), ..plan(grid(), "p99<5ms", 1) }, &mut QUEUE.clone());
-    assert_eq!(outcome.finding, Finding::NoBetter, "{outcome:?}");
+    assert_eq!(outcome.finding, TuneConclusion::NoBetter, "{outcome:?}");
 }
 
 /// Rumors that reach more nodes with more copies: the residue is e^-copies, and every two copies save a round.
@@ -226,8 +228,8 @@ struct Rumors;
 impl Bench for Rumors {
     type Error = Infallible;
 
-    fn measure(&mut self, trial: &Trial) -> Result<Observation, Infallible> {
-        let Load::Epidemics { trials } = trial.load else { unreachable!("no commands") };
+    fn measure(&mut self, trial: &TuneTrial) -> Result<Observation, Infallible> {
+        let TrialLoad::Epidemics { trials } = trial.load else { unreachable!("no commands") };
         let copies: f64 = trial.settings.get("copies").expect("it is set").parse().expect("a number");
         let mut prng = Prng::new(trial.seed);
         let mut noisy = |value: f64| value * (1.0 + 0.2 * (2.0 * prng.unit() - 1.0) / (trials as f64).sqrt());
@@ -237,7 +239,7 @@ impl Bench for Rumors {
     }
 }
 
-fn rumors(slo: &str, default: u32) -> Outcome {
+fn rumors(slo: &str, default: u32) -> TuneOutcome {
     let copies = |copies: u32| Settings::from([("copies", copies.to_string())]);
     let plan = Plan {
         goal: Goal::MinTraffic,
@@ -252,13 +254,13 @@ fn rumors(slo: &str, default: u32) -> Outcome {
 
 #[test]
 fn the_cheapest_rumor_that_reaches_enough_is_found() {
-    let found = |copies: u32| Finding::Found { settings: Settings::from([("copies", copies.to_string())]) };
+    let found = |copies: u32| TuneConclusion::Found { settings: Settings::from([("copies", copies.to_string())]) };
     // e^-9 is 1.2e-4 and e^-10 is 4.5e-5.
     assert_eq!(rumors("residue<1e-4", 19).finding, found(10));
     assert_eq!(rumors("residue<1e-4", 1).finding, found(10), "cheaper, and not good enough, is no default to beat");
     assert_eq!(rumors("residue<1e-4,rounds_mean<11.8", 19).finding, found(17));
-    assert_eq!(rumors("residue<1e-4", 10).finding, Finding::NoBetter);
-    let Finding::NotFound { why } = rumors("residue<1e-9,rounds_mean<99", 1).finding else { panic!("found") };
+    assert_eq!(rumors("residue<1e-4", 10).finding, TuneConclusion::NoBetter);
+    let TuneConclusion::NotFound { why } = rumors("residue<1e-9,rounds_mean<99", 1).finding else { panic!("found") };
     // e^-19 is 5.6e-9: the largest number of copies comes closest.
     assert!(why.starts_with("residue 5") && why.ends_with("e-9"), "{why}");
 }
@@ -275,7 +277,7 @@ struct Gone;
 impl Bench for Mortal<'_> {
     type Error = Gone;
 
-    fn measure(&mut self, trial: &Trial) -> Result<Observation, Gone> {
+    fn measure(&mut self, trial: &TuneTrial) -> Result<Observation, Gone> {
         self.left = self.left.checked_sub(1).ok_or(Gone)?;
         self.measured.set(self.measured.get() + 1);
         let Ok(seen) = QUEUE.clone().measure(trial);
@@ -295,7 +297,7 @@ fn a_search_that_is_interrupted_anywhere_goes_on_to_the_same_end() {
         search(&plan, &mut journal)
     };
     let whole = run("whole", usize::MAX).expect("nobody interrupts");
-    assert!(matches!(whole.finding, Finding::Found { .. }));
+    assert!(matches!(whole.finding, TuneConclusion::Found { .. }));
     let steps = measured.replace(0);
     assert!(steps > 50, "{steps}");
     for dies_after in 0..steps {

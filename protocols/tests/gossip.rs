@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 use quorumbench_protocols::gossip::message::Message;
 use quorumbench_protocols::gossip::{
-    Acts, Config, Exchange, Gossip, Interest, Judging, Mongering, Partners, Pulls, Stages, Stop, Style, Toss,
+    Acts, Exchange, Gossip, GossipConfig, Interest, Judging, Mongering, Partners, Pulls, Stages, Stop, Style, Toss,
 };
 use quorumbench_protocols::{Change, Delivery, Frame, Head, Input, Nanos, NodeId, Outbox, Payload, Prng, Slot};
 
@@ -34,9 +34,9 @@ struct Bench {
 }
 
 impl Bench {
-    fn new(nodes: u32, change: impl Fn(&mut Config)) -> Self {
+    fn new(nodes: u32, change: impl Fn(&mut GossipConfig)) -> Self {
         let node = |id| {
-            let mut config = Config::new(NodeId(id), nodes);
+            let mut config = GossipConfig::new(NodeId(id), nodes);
             (config.first_cycle, config.interval, config.turns) = (Nanos(CYCLE), CYCLE, CYCLE / 2);
             change(&mut config);
             let is_tree = matches!(config.style, Style::Plumtree { .. });
@@ -133,7 +133,7 @@ fn a_rumor_is_told_answered_and_forgotten() {
 
 #[test]
 fn a_pulling_node_sends_feedback() {
-    let change = |config: &mut Config| (config.style, config.exchange) = (Style::Rumor(K), Exchange::Pull);
+    let change = |config: &mut GossipConfig| (config.style, config.exchange) = (Style::Rumor(K), Exchange::Pull);
     let mut bench = Bench::new(2, change);
     bench.submit(1, "news");
     assert_eq!(bench.turn(0), ["n0 to n1: Ask", "n1 to n0: Rumor 2 answer", "n0 to n1: Feedback 2 answer useful"]);

@@ -1,11 +1,13 @@
 //! Rumors backed up by anti-entropy (Demers et al. 1987, section 1.5), and partners that cannot know a rumor from this node.
 
 use quorumbench_protocols::gossip::message::Message;
-use quorumbench_protocols::gossip::{Backup, Config, Gossip, Interest, Mongering, Partners, Pulls, Stop, Style, Toss};
+use quorumbench_protocols::gossip::{
+    Backup, Gossip, GossipConfig, Interest, Mongering, Partners, Pulls, Stop, Style, Toss,
+};
 use quorumbench_protocols::{Frame, Input, Nanos, NodeId, Outbox, Payload, Slot};
 
 /// Rules by which a rumor is pushed in `k` cycles.
-fn config(id: u32, nodes: u32, k: u64) -> Config {
+fn config(id: u32, nodes: u32, k: u64) -> GossipConfig {
     let mongering = Mongering {
         interest: Interest::Blind,
         stop: Stop::Counter,
@@ -15,7 +17,7 @@ fn config(id: u32, nodes: u32, k: u64) -> Config {
         toss: Toss::After,
         minimize: false,
     };
-    Config { style: Style::Rumor(mongering), first_cycle: Nanos(1), ..Config::new(NodeId(id), nodes) }
+    GossipConfig { style: Style::Rumor(mongering), first_cycle: Nanos(1), ..GossipConfig::new(NodeId(id), nodes) }
 }
 
 fn step(node: &mut Gossip, now: Nanos, input: Input<'_>) -> Vec<Frame> {
@@ -57,7 +59,7 @@ fn section_1_5_a_backup_sends_one_digest_every_few_cycles() {
 #[test]
 fn partners_exclude_the_sender_and_earlier_partners_together() {
     for seed in 0..20 {
-        let mut node = Gossip::new(Config { partners: Partners::NotSenderNorSent, ..config(0, 5, 9) }, seed);
+        let mut node = Gossip::new(GossipConfig { partners: Partners::NotSenderNorSent, ..config(0, 5, 9) }, seed);
         let head = Message::Rumor { number: Slot(2), is_answer: false }.head(NodeId(1), NodeId(0));
         step(&mut node, Nanos::ZERO, Input::Frame(&Frame { head, body: Payload::EMPTY }));
         let mut partners = [(); 3].map(|()| Message::recipient(&turn(&mut node)[0].head).0);

@@ -4,7 +4,7 @@ use crate::support;
 
 use bytes::Bytes;
 use quorumbench_protocols::raft::Raft;
-use quorumbench_protocols::raft::membership::Members;
+use quorumbench_protocols::raft::membership::RaftMembers;
 use quorumbench_protocols::raft::message::{Chunk, Message};
 use quorumbench_protocols::{Config, DeliveryKind, Frame, Head, Input, Lsn, NodeId, Payload, PeerSet, Protocol, Slot};
 use support::bench::{Bench, accepted, probe};
@@ -12,7 +12,7 @@ use support::cluster::{Cluster, read};
 
 /// Sends the snapshot of `slot` from the leader n1 in one part.
 fn hear_snapshot(bench: &mut Bench, term: u64, slot: u64, stamp: u64, text: &str) {
-    let body = [Members::of(PeerSet::first(3)).bytes(), Bytes::from(text.to_owned())].into_iter();
+    let body = [RaftMembers::of(PeerSet::first(3)).bytes(), Bytes::from(text.to_owned())].into_iter();
     let body: Payload = body.collect();
     let chunk = Chunk { term, slot: Slot(slot), stamp, offset: 0, total: body.len() as u64 };
     let head = Head { from: NodeId(1), body_len: body.len() as u32, ..Message::Chunk(chunk).head() };

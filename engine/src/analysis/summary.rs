@@ -12,8 +12,12 @@ mod typed;
 pub use crate::text::{thousands, time_text};
 use tables::Tables;
 pub use typed::{
-    Row, convergence_table, epidemic_table, epidemic_warnings, fault_table, rows, table, verdict, warnings_text,
+    SummaryRow, convergence_table, epidemic_table, epidemic_warnings, fault_table, rows, table, verdict, warnings_text,
 };
+
+// Former name.
+#[doc(hidden)]
+pub use SummaryRow as Row;
 
 /// The tables of a run, and the warnings that they leave out, a line each.
 #[derive(Debug, Default)]

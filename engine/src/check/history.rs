@@ -22,6 +22,10 @@ use std::io::{self, BufRead, Write};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+// Former name.
+#[doc(hidden)]
+pub use OperationOutcome as Outcome;
+
 /// Kind of a client operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -37,7 +41,7 @@ pub enum Op {
 /// Client's knowledge of whether an operation took effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Outcome {
+pub enum OperationOutcome {
     /// Took effect between invocation and return.
     Ok,
     /// Never took effect, and never will.
@@ -62,7 +66,7 @@ pub struct Operation {
     /// Return time; `None` while the operation is pending.
     pub return_ns: Option<u64>,
     /// Client's knowledge of the effect.
-    pub result: Outcome,
+    pub result: OperationOutcome,
 }
 
 /// Operations of any number of clients on any number of keys.
@@ -88,13 +92,13 @@ impl Operation {
         match (self.op, &self.value, self.result) {
             (Op::Put, None, _) => return Some("a put must have a value"),
             (Op::Delete, Some(_), _) => return Some("a delete must not have a value"),
-            (Op::Get, Some(_), Outcome::Fail | Outcome::Info) => {
+            (Op::Get, Some(_), OperationOutcome::Fail | OperationOutcome::Info) => {
                 return Some("a get whose result is not \"ok\" must not have a value");
             }
             _ => {}
         }
         match self.return_ns {
-            None if self.result != Outcome::Info => Some("a pending operation must have the result \"info\""),
+            None if self.result != OperationOutcome::Info => Some("a pending operation must have the result \"info\""),
             Some(returned) if returned < self.invoke_ns => Some("the operation returns before it is invoked"),
             _ => None,
         }
@@ -186,7 +190,7 @@ struct Line {
     invoke_ns: u64,
     #[serde(deserialize_with = "Option::deserialize")]
     return_ns: Option<u64>,
-    result: Outcome,
+    result: OperationOutcome,
 }
 
 impl From<&Operation> for Line {

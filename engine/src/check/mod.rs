@@ -21,5 +21,9 @@ pub mod linearizability;
 pub mod transactions;
 pub mod witness;
 
-pub use history::{History, HistoryError, Op, Operation, Outcome};
-pub use linearizability::{Limits, Report, Verdict};
+pub use history::{History, HistoryError, Op, Operation, OperationOutcome};
+pub use linearizability::{Limits, LinearizabilityReport, Verdict};
+
+// Former names.
+#[doc(hidden)]
+pub use {LinearizabilityReport as Report, OperationOutcome as Outcome};

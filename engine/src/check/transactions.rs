@@ -10,7 +10,7 @@ use quorumbench_protocols::Payload;
 use quorumbench_protocols::commit::{Bank, History, Scheme, Span, TxnId, Verdict};
 use serde::{Deserialize, Serialize};
 
-use super::witness::{Applied, Asked, Trace, Violation, content, digest};
+use super::witness::{Applied, Asked, Trace, WitnessViolation, content, digest};
 use crate::load::bank::{BankCommand, BankResult, decode};
 use crate::load::batch::{BatchHead, Commands};
 use crate::measure::TransactionRecording;
@@ -29,8 +29,8 @@ pub(crate) enum Note {
 /// of [`History::check`], unless the scheme is `none`, which promises nothing. Returns their history.
 ///
 /// # Errors
-/// The first [`Violation`].
-pub fn verify(trace: &Trace, recording: &TransactionRecording, scheme: Scheme) -> Result<History, Violation> {
+/// The first [`WitnessViolation`].
+pub fn verify(trace: &Trace, recording: &TransactionRecording, scheme: Scheme) -> Result<History, WitnessViolation> {
     let mut history = History::default();
     let mut bodies = BTreeMap::new();
     for note in decode(&recording.transcript) {
@@ -49,14 +49,14 @@ pub fn verify(trace: &Trace, recording: &TransactionRecording, scheme: Scheme) -
         for (batch, asked) in log.into_iter().filter(|(batch, _)| batch.commands > 0) {
             let body =
                 bodies.remove(&(group, batch.client, batch.sequence)).filter(|body| content(body) == batch.content);
-            body.ok_or(Violation::Invented(batch))
+            body.ok_or(WitnessViolation::Invented(batch))
                 .and_then(|body| replay(&mut bank, group, (batch, asked), &body, &mut history))
-                .map_err(|violation| Violation::InGroup { group, breach: Box::new(violation) })?;
+                .map_err(|violation| WitnessViolation::InGroup { group, breach: Box::new(violation) })?;
         }
         surplus += bank.surplus();
     }
     if scheme != Scheme::None {
-        history.check(surplus).map_err(Violation::Transaction)?;
+        history.check(surplus).map_err(WitnessViolation::Transaction)?;
     }
     Ok(history)
 }
@@ -68,7 +68,7 @@ fn replay(
     (batch, asked): (Applied, Asked),
     body: &Payload,
     history: &mut History,
-) -> Result<(), Violation> {
+) -> Result<(), WitnessViolation> {
     let head = BatchHead { commands: batch.commands, ..BatchHead::default() };
     let mut commands = Commands::new(&head, body);
     let mut results = BytesMut::new();
@@ -81,7 +81,7 @@ fn replay(
     }
     let replayed = digest(&results.freeze().into());
     if asked.answered_ns != Asked::UNANSWERED && asked.told != replayed {
-        return Err(Violation::ToldOtherwise { batch, asked, replayed });
+        return Err(WitnessViolation::ToldOtherwise { batch, asked, replayed });
     }
     Ok(())
 }

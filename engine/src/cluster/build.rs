@@ -11,14 +11,14 @@ use super::orders::AppliedSlots;
 use super::replica::{MeasuredStore, Replica};
 use super::setup::NodeSetup;
 use crate::replica::machine::{Bank, Kv, Machine, Null};
-use crate::replica::node::{MemoryLog, Node, SnapshotPolicy, Storage};
+use crate::replica::node::{MemoryLog, Node, SnapshotPolicy, StorageMode};
 use crate::spec::{EntryName, MachineName, Point};
 
 /// The functions that build replicas of one protocol.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Builder {
-    build: fn(&Point, NodeId, u64, Storage) -> Box<dyn Replica>,
-    restart: fn(&Point, NodeId, u64, Storage, Vec<MemoryLog>) -> Recovered,
+    build: fn(&Point, NodeId, u64, StorageMode) -> Box<dyn Replica>,
+    restart: fn(&Point, NodeId, u64, StorageMode, Vec<MemoryLog>) -> Recovered,
     recover: fn(&Point, NodeId, u64, Vec<Record>) -> Recovered,
     try_settings: fn(&Point) -> Result<(), SettingError>,
     snapshot_record: Option<u8>,
@@ -48,16 +48,21 @@ impl Builder {
     }
 }
 
-/// Builds replica `id` of `point`'s cluster, with an empty log. With [`Storage::Deferred`], the caller writes its records to
+/// Builds replica `id` of `point`'s cluster, with an empty log. With [`StorageMode::Deferred`], the caller writes its records to
 /// disk.
-pub(super) fn build(point: &Point, id: NodeId, seed: u64, storage: Storage) -> Box<dyn Replica> {
+pub(super) fn build(point: &Point, id: NodeId, seed: u64, storage: StorageMode) -> Box<dyn Replica> {
     if let Some(propagation) = point.cluster.protocol.propagation() {
         return Box::new(MeasuredStore::new(point, &config(point, id, 0), propagation, seed));
     }
     (Builder::at(point).build)(point, id, seed, storage)
 }
 
-fn build_as<P: Protocol + Send + 'static>(point: &Point, id: NodeId, seed: u64, storage: Storage) -> Box<dyn Replica> {
+fn build_as<P: Protocol + Send + 'static>(
+    point: &Point,
+    id: NodeId,
+    seed: u64,
+    storage: StorageMode,
+) -> Box<dyn Replica> {
     by_machine!(point.cluster.machine, M => {
         let make = |group| {
             let protocol = P::new(&config(point, id, group), seed_of(point, seed, group));
@@ -73,7 +78,7 @@ pub(super) fn restart_from_memory(
     point: &Point,
     id: NodeId,
     seed: u64,
-    storage: Storage,
+    storage: StorageMode,
     last: &mut dyn Replica,
     incarnations: &mut Incarnations,
 ) -> io::Result<Option<Box<dyn Replica>>> {
@@ -92,7 +97,7 @@ fn restart_as<P: Protocol + Send + 'static>(
     point: &Point,
     id: NodeId,
     seed: u64,
-    storage: Storage,
+    storage: StorageMode,
     logs: Vec<MemoryLog>,
 ) -> Recovered {
     by_machine!(point.cluster.machine, M => {
@@ -135,7 +140,7 @@ fn recover_as<P: Protocol + Send + 'static>(point: &Point, id: NodeId, seed: u64
     by_machine!(point.cluster.machine, M => {
         let make = |group, records: &[Record]| {
             let protocol = P::recover(&config(point, id, group), seed_of(point, seed, group), records)?;
-            Ok(node::<P, M>(point, id, group, Storage::Deferred, protocol))
+            Ok(node::<P, M>(point, id, group, StorageMode::Deferred, protocol))
         };
         if point.cluster.groups == 1 {
             return Ok(Box::new(make(0, &records)?));
@@ -173,7 +178,7 @@ fn node<P: Protocol, M: Machine>(
     point: &Point,
     id: NodeId,
     group: u16,
-    storage: Storage,
+    storage: StorageMode,
     mut protocol: P,
 ) -> Node<P, M> {
     protocol.configure(&point.settings).expect("the protocol took these settings when the config was read");
@@ -259,7 +264,9 @@ impl ReplicaWithLog {
     pub(super) fn make(setup: NodeSetup, point: &Point, run: u64, incarnations: &Incarnations) -> io::Result<Self> {
         let place = LogPlace::of(point, run, setup.id(), || Builder::at(point).snapshot_record);
         let (mut replica, log) = match (place, &incarnations.reached) {
-            (None, _) if incarnations.count == 0 => (build(point, setup.id(), setup.seed, Storage::Immediate), None),
+            (None, _) if incarnations.count == 0 => {
+                (build(point, setup.id(), setup.seed, StorageMode::Immediate), None)
+            }
             (None, _) => {
                 return Err(io::Error::other(
                     "a replica cannot restart without a log on disk; set `storage.durability` to \"fsync\"",
@@ -269,7 +276,7 @@ impl ReplicaWithLog {
                 if incarnations.count > 0 {
                     place.clear()?;
                 }
-                (build(point, setup.id(), setup.seed, Storage::Deferred), Some(place.create()?))
+                (build(point, setup.id(), setup.seed, StorageMode::Deferred), Some(place.create()?))
             }
             (Some(place), Some(reached)) => {
                 let (log, recovered) = place.open()?;

@@ -24,7 +24,7 @@ use crate::check::witness::ReplicaTrace;
 use crate::packets::{LinkLoss, Network};
 use crate::process::error::DriveError;
 use crate::process::ports::{ReservedPort, bind_again};
-use crate::replica::node::Storage;
+use crate::replica::node::StorageMode;
 use crate::spec::{Durability, FaultKind, Point};
 
 /// A cluster with its clients, with a thread for each node or for each core.
@@ -251,7 +251,7 @@ impl FaultTarget for Threads {
         }
         let mut next = None;
         if self.point.storage.durability == Durability::None {
-            let (last, storage) = (&mut *replica, Storage::Immediate);
+            let (last, storage) = (&mut *replica, StorageMode::Immediate);
             next = build::restart_from_memory(
                 &self.point,
                 setup.id(),

@@ -20,7 +20,11 @@ use crate::results::PointResult;
 
 mod view;
 
-pub use view::View;
+pub use view::TuiView;
+
+// Former name.
+#[doc(hidden)]
+pub use TuiView as View;
 
 /// Terminal in full-screen mode, until left or dropped.
 ///
@@ -28,7 +32,7 @@ pub use view::View;
 #[derive(Debug)]
 pub struct Screen {
     terminal: Terminal<CrosstermBackend<Stderr>>,
-    view: View,
+    view: TuiView,
     /// Messages to print after leaving the full screen.
     lines: VecDeque<String>,
     interrupted: Arc<AtomicBool>,
@@ -61,7 +65,7 @@ impl Screen {
             .and_then(|()| execute!(stderr(), EnterAlternateScreen))
             .and_then(|()| Terminal::new(CrosstermBackend::new(stderr())));
         let terminal = terminal.inspect_err(|_| give_back())?;
-        Ok(Self { terminal, view: View::default(), lines: VecDeque::new(), interrupted })
+        Ok(Self { terminal, view: TuiView::default(), lines: VecDeque::new(), interrupted })
     }
 
     /// Shows a message, and keeps it for printing later.

@@ -184,7 +184,9 @@ impl HostList {
                     }
                 },
                 _ => {
-                    return Err(wrong("unknown key; the keys are reach, network, folder, program and [[hosts]]".into()));
+                    return Err(wrong(
+                        "unknown key; the keys are reach, network, folder, program and [[hosts]]".into(),
+                    ));
                 }
             }
         }

@@ -40,6 +40,10 @@ use reads::ReadQueue;
 use service::{Answer, Applier, Service};
 pub use snapshots::SnapshotPolicy;
 
+// Former name.
+#[doc(hidden)]
+pub use StorageMode as Storage;
+
 /// A replica. Fill [`inbox`](Self::inbox), call [`turn`](Self::turn), send
 /// [`transmits`](Self::transmits); come back at [`deadline`](Self::deadline) at the latest.
 #[derive(Debug)]
@@ -64,7 +68,7 @@ pub struct Node<P, M> {
     probes: BTreeMap<NodeId, LeaderProbe>,
     /// A copy of the records, if the node is to restart from its memory.
     pub(crate) memory_log: Option<MemoryLog>,
-    storage: Storage,
+    storage: StorageMode,
     /// The last record reported durable since the last turn.
     durable: Option<Lsn>,
     snapshots: SnapshotPolicy,
@@ -103,7 +107,7 @@ impl TurnWork {
 
 /// When a node's records are durable.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Storage {
+pub enum StorageMode {
     /// At once: there is no disk, and memory stands in for it.
     #[default]
     Immediate,
@@ -177,11 +181,11 @@ const MAX_WAITING: usize = 1 << 17;
 impl<P: Protocol, M: Machine> Node<P, M> {
     /// Creates a replica without a disk, which takes snapshots only when the protocol asks for them.
     pub fn new(id: NodeId, protocol: P) -> Self {
-        Self::with_storage(id, protocol, Storage::Immediate)
+        Self::with_storage(id, protocol, StorageMode::Immediate)
     }
 
     /// Creates a replica around a new or recovered protocol.
-    pub fn with_storage(id: NodeId, protocol: P, storage: Storage) -> Self {
+    pub fn with_storage(id: NodeId, protocol: P, storage: StorageMode) -> Self {
         Self {
             inbox: Vec::new(),
             id,
@@ -245,7 +249,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         self.stats.turns += 1;
         self.turn_start = (now, self.handled());
         let reads_records = self.service.tracer.is_on() || self.memory_log.is_some();
-        self.outbox.merges_records = self.storage == Storage::Immediate && !reads_records;
+        self.outbox.merges_records = self.storage == StorageMode::Immediate && !reads_records;
         self.step_inbox(now);
         if let Some(lsn) = self.durable.take() {
             self.service.tracer.on_durable(lsn);
@@ -279,7 +283,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
                 continue;
             }
             let admissible = !self.service.waiting.is_empty() && self.protocol.room() > 0;
-            let settled = self.outbox.records.is_empty() || self.storage == Storage::Deferred;
+            let settled = self.outbox.records.is_empty() || self.storage == StorageMode::Deferred;
             if settled && !admissible {
                 break;
             }
@@ -323,7 +327,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         &mut self.outbox.transmits
     }
 
-    /// Records to make durable after the last turn, in order. With [`Storage::Deferred`] the driver takes them after each
+    /// Records to make durable after the last turn, in order. With [`StorageMode::Deferred`] the driver takes them after each
     /// turn; otherwise the list is always empty.
     pub fn records(&mut self) -> &mut Vec<Record> {
         &mut self.outbox.records
@@ -332,7 +336,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
     /// Takes the position that the log may now begin at, if it has changed: earlier records are no longer needed.
     pub fn take_release(&mut self) -> Option<Lsn> {
         // Without a disk there is no log to truncate.
-        self.outbox.release.take().filter(|_| self.storage == Storage::Deferred)
+        self.outbox.release.take().filter(|_| self.storage == StorageMode::Deferred)
     }
 
     /// Reports all records up to and including `lsn` as durable; the protocol learns of it in the next turn.
@@ -509,7 +513,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
     /// Without a disk, reports all written records as durable at once. They are kept only for a restart, because they
     /// are a second copy of the log.
     fn make_durable(&mut self, now: Nanos) {
-        if self.storage == Storage::Deferred {
+        if self.storage == StorageMode::Deferred {
             return;
         }
         while let Some(last) = self.outbox.records.last() {

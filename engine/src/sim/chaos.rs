@@ -6,36 +6,36 @@ use quorumbench_protocols::{Feature, Nanos, NodeId, PeerSet, Prng};
 use super::checked_protocol::CheckedProtocol;
 use super::checks::Violation;
 use super::client::Client;
-use super::fault::Fault;
+use super::fault::SimFault;
 use super::swarm::pick;
 use super::trace::What;
 use super::world::{Event, World};
 
 /// Faults that recur at random times. The others apply to a frame, a sync or a whole seed.
-const RECURRING: [Fault; 17] = [
-    Fault::Clog,
-    Fault::Partition,
-    Fault::OneWay,
-    Fault::Bridge,
-    Fault::Pause,
-    Fault::SlowNode,
-    Fault::Crash,
-    Fault::Blackout,
-    Fault::Rot,
-    Fault::EarlyTimeout,
-    Fault::Transfer,
-    Fault::ClientAway,
-    Fault::AddLearner,
-    Fault::Promote,
-    Fault::Remove,
-    Fault::Replace,
-    Fault::Deposed,
+const RECURRING: [SimFault; 17] = [
+    SimFault::Clog,
+    SimFault::Partition,
+    SimFault::OneWay,
+    SimFault::Bridge,
+    SimFault::Pause,
+    SimFault::SlowNode,
+    SimFault::Crash,
+    SimFault::Blackout,
+    SimFault::Rot,
+    SimFault::EarlyTimeout,
+    SimFault::Transfer,
+    SimFault::ClientAway,
+    SimFault::AddLearner,
+    SimFault::Promote,
+    SimFault::Remove,
+    SimFault::Replace,
+    SimFault::Deposed,
 ];
 
 impl<P: CheckedProtocol> World<P> {
     /// Plans the first occurrence of each recurring fault, and counts the faults that are present from the start.
     pub(super) fn plan_faults(&mut self) {
-        for fault in [Fault::Drift, Fault::TinyWindow, Fault::SingleCommand] {
+        for fault in [SimFault::Drift, SimFault::TinyWindow, SimFault::SingleCommand] {
             self.stats.injected[fault] += u64::from(self.scenario.strengths[fault] > 0);
         }
         for fault in RECURRING {
@@ -43,7 +43,7 @@ impl<P: CheckedProtocol> World<P> {
         }
     }
 
-    fn plan_fault(&mut self, fault: Fault) {
+    fn plan_fault(&mut self, fault: SimFault) {
         if let Some(interval) = self.scenario.interval(fault) {
             let at = self.now + 1 + self.prng.below(2 * interval);
             self.queue.push(at, Event::Fault(fault));
@@ -51,35 +51,35 @@ impl<P: CheckedProtocol> World<P> {
     }
 
     /// Injects a fault, and plans its next occurrence.
-    pub(super) fn on_fault(&mut self, fault: Fault) -> Result<(), Violation> {
+    pub(super) fn on_fault(&mut self, fault: SimFault) -> Result<(), Violation> {
         if !self.faults_enabled {
             return Ok(());
         }
         self.plan_fault(fault);
         match fault {
-            Fault::Clog => self.clog(),
-            Fault::Partition => self.part(false),
-            Fault::Bridge => self.part(true),
-            Fault::OneWay => self.cut_one_way(),
-            Fault::Pause => self.pause(),
-            Fault::SlowNode => self.slow_down(),
-            Fault::Crash => self.crash_one(),
-            Fault::Blackout => self.black_out(),
-            Fault::Rot => self.rot(),
-            Fault::EarlyTimeout => return self.leap(),
-            Fault::Transfer => return self.transfer(),
-            Fault::ClientAway => self.send_away(),
-            Fault::AddLearner | Fault::Promote | Fault::Remove | Fault::Replace => {
+            SimFault::Clog => self.clog(),
+            SimFault::Partition => self.part(false),
+            SimFault::Bridge => self.part(true),
+            SimFault::OneWay => self.cut_one_way(),
+            SimFault::Pause => self.pause(),
+            SimFault::SlowNode => self.slow_down(),
+            SimFault::Crash => self.crash_one(),
+            SimFault::Blackout => self.black_out(),
+            SimFault::Rot => self.rot(),
+            SimFault::EarlyTimeout => return self.leap(),
+            SimFault::Transfer => return self.transfer(),
+            SimFault::ClientAway => self.send_away(),
+            SimFault::AddLearner | SimFault::Promote | SimFault::Remove | SimFault::Replace => {
                 let id = self.victim();
                 return self.reconfigure(id, fault);
             }
-            Fault::Deposed => return self.depose(),
+            SimFault::Deposed => return self.depose(),
             _ => {}
         }
         Ok(())
     }
 
-    pub(super) fn injected(&mut self, fault: Fault, node: NodeId, other: NodeId) {
+    pub(super) fn injected(&mut self, fault: SimFault, node: NodeId, other: NodeId) {
         self.stats.injected[fault] += 1;
         self.note(node, What::Fault(fault, other));
     }
@@ -118,7 +118,7 @@ impl<P: CheckedProtocol> World<P> {
                 self.tell(to, from, up);
             }
         }
-        self.injected(Fault::Clog, from, to);
+        self.injected(SimFault::Clog, from, to);
     }
 
     fn hold(&mut self, from: NodeId, to: NodeId, held_for: u64) {
@@ -137,7 +137,7 @@ impl<P: CheckedProtocol> World<P> {
         for frame in self.network.unclog(from, to) {
             self.queue.push(self.now + 1, Event::Arrive(to, frame));
         }
-        self.note(from, What::Healed(Fault::Clog, to));
+        self.note(from, What::Healed(SimFault::Clog, to));
     }
 
     /// Splits nodes and clients into two groups that cannot hear each other, except perhaps through one node that hears
@@ -146,7 +146,7 @@ impl<P: CheckedProtocol> World<P> {
         let side = self.prng.next_u64();
         let bridge = bridged.then(|| self.anyone());
         self.cut_apart(side, bridge);
-        let fault = if bridged { Fault::Bridge } else { Fault::Partition };
+        let fault = if bridged { SimFault::Bridge } else { SimFault::Partition };
         self.end_partition_later(fault, bridge.unwrap_or_default(), bridge.unwrap_or_default());
     }
 
@@ -171,10 +171,10 @@ impl<P: CheckedProtocol> World<P> {
         } else {
             (0..self.replicas.len() as u32).for_each(|id| self.network.cut(from, NodeId(id)));
         }
-        self.end_partition_later(Fault::OneWay, from, to);
+        self.end_partition_later(SimFault::OneWay, from, to);
     }
 
-    fn end_partition_later(&mut self, fault: Fault, node: NodeId, other: NodeId) {
+    fn end_partition_later(&mut self, fault: SimFault, node: NodeId, other: NodeId) {
         let nanos = self.a_while();
         self.join_after(nanos);
         self.injected(fault, node, other);
@@ -190,7 +190,7 @@ impl<P: CheckedProtocol> World<P> {
         // Once faults are disabled, the remaining cuts are permanent.
         if partition == self.partitions && self.faults_enabled {
             self.network.join_all();
-            self.note(NodeId(0), What::Healed(Fault::Partition, NodeId(0)));
+            self.note(NodeId(0), What::Healed(SimFault::Partition, NodeId(0)));
         }
     }
 
@@ -199,7 +199,7 @@ impl<P: CheckedProtocol> World<P> {
         let replica = &mut self.replicas[id.0 as usize];
         if replica.is_up() {
             replica.held_until = replica.held_until.max(until);
-            self.injected(Fault::Pause, id, id);
+            self.injected(SimFault::Pause, id, id);
         }
     }
 
@@ -211,7 +211,7 @@ impl<P: CheckedProtocol> World<P> {
         if replica.is_up() {
             replica.turn_ns = turn_ns;
             self.queue.push(until, Event::SpeedUp(id, replica.incarnation));
-            self.injected(Fault::SlowNode, id, id);
+            self.injected(SimFault::SlowNode, id, id);
         }
     }
 
@@ -252,7 +252,7 @@ impl<P: CheckedProtocol> World<P> {
         }
     }
 
-    fn crash_for_a_while(&mut self, id: NodeId, fault: Fault) {
+    fn crash_for_a_while(&mut self, id: NodeId, fault: SimFault) {
         if !self.replicas[id.0 as usize].is_up() {
             return;
         }
@@ -260,7 +260,7 @@ impl<P: CheckedProtocol> World<P> {
         self.crash_for(id, down_for, fault);
     }
 
-    pub(super) fn crash_for(&mut self, id: NodeId, down_for: u64, fault: Fault) {
+    pub(super) fn crash_for(&mut self, id: NodeId, down_for: u64, fault: SimFault) {
         self.crash(id);
         self.queue.push(self.now + down_for, Event::Restart(id, self.replicas[id.0 as usize].incarnation));
         self.injected(fault, id, id);
@@ -270,7 +270,7 @@ impl<P: CheckedProtocol> World<P> {
     /// votes, or to grant one. Some nodes crash at this moment and return before the election is over, which tests whether
     /// they remember their vote.
     pub(super) fn on_new_term(&mut self, id: NodeId) {
-        let one_in = [0, 8, 4, 2][self.scenario.strengths[Fault::Crash] as usize];
+        let one_in = [0, 8, 4, 2][self.scenario.strengths[SimFault::Crash] as usize];
         if self.faults_enabled && one_in > 0 && self.prng.below(one_in) == 0 {
             let at = self.now + self.a_moment();
             self.queue.push(at, Event::Crash(id, self.replicas[id.0 as usize].incarnation));
@@ -280,14 +280,14 @@ impl<P: CheckedProtocol> World<P> {
     /// Handles a node that has just become leader. Some new leaders are silenced at once, and some crash before they have
     /// told everyone, so logs diverge and the next leader finds slots of an old term (Raft paper, figure 8).
     pub(super) fn on_elected(&mut self, id: NodeId) {
-        let in_four = u64::from(self.scenario.strengths[Fault::ShortReign]);
+        let in_four = u64::from(self.scenario.strengths[SimFault::ShortReign]);
         if !self.faults_enabled || in_four == 0 || self.prng.below(4) >= in_four {
             return;
         }
         if self.prng.below(2) == 0 {
             self.silence(id);
         } else {
-            self.stats.injected[Fault::ShortReign] += 1;
+            self.stats.injected[SimFault::ShortReign] += 1;
             let at = self.now + self.part_of_timeout(&[100, 10, 2]);
             self.queue.push(at, Event::Crash(id, self.replicas[id.0 as usize].incarnation));
         }
@@ -295,20 +295,20 @@ impl<P: CheckedProtocol> World<P> {
 
     /// Cuts the links to most of the others from a node that leads, or is about to.
     pub(super) fn silence(&mut self, id: NodeId) {
-        self.stats.injected[Fault::ShortReign] += 1;
+        self.stats.injected[SimFault::ShortReign] += 1;
         for other in (0..self.replicas.len() as u32).map(NodeId).filter(|&other| other != id) {
             if self.prng.below(4) > 0 {
                 self.network.cut(id, other);
             }
         }
-        self.end_partition_later(Fault::OneWay, id, id);
+        self.end_partition_later(SimFault::OneWay, id, id);
     }
 
     pub(super) fn on_crash(&mut self, id: NodeId, incarnation: u32) {
         let replica = &self.replicas[id.0 as usize];
         if self.faults_enabled && replica.is_up() && replica.incarnation == incarnation {
             let down_for = self.a_moment();
-            self.crash_for(id, down_for, Fault::Crash);
+            self.crash_for(id, down_for, SimFault::Crash);
         }
     }
 
@@ -325,17 +325,17 @@ impl<P: CheckedProtocol> World<P> {
 
     fn crash_one(&mut self) {
         let id = self.victim();
-        self.crash_for_a_while(id, Fault::Crash);
+        self.crash_for_a_while(id, SimFault::Crash);
     }
 
     fn black_out(&mut self) {
-        (0..self.replicas.len() as u32).for_each(|id| self.crash_for_a_while(NodeId(id), Fault::Blackout));
+        (0..self.replicas.len() as u32).for_each(|id| self.crash_for_a_while(NodeId(id), SimFault::Blackout));
     }
 
     /// Crashes a node whose sync has failed. The contents of its disk are unknown, so it has to read them again.
     pub(super) fn on_sync_failed(&mut self, id: NodeId, incarnation: u32) {
         if self.replicas[id.0 as usize].incarnation == incarnation {
-            self.crash_for_a_while(id, Fault::DiskFailure);
+            self.crash_for_a_while(id, SimFault::DiskFailure);
         }
     }
 
@@ -346,12 +346,12 @@ impl<P: CheckedProtocol> World<P> {
         let replica = &mut self.replicas[id.0 as usize];
         if enough && !replica.rotten && replica.is_up() && replica.disk.rot() {
             if self.scenario.mutant.is(Mutant::R17) {
-                self.crash_for_a_while(id, Fault::Rot);
+                self.crash_for_a_while(id, SimFault::Rot);
                 return;
             }
             replica.rotten = true;
             self.crash(id);
-            self.injected(Fault::Rot, id, id);
+            self.injected(SimFault::Rot, id, id);
         }
     }
 
@@ -373,8 +373,8 @@ impl<P: CheckedProtocol> World<P> {
             return Ok(());
         }
         self.replicas[id.0 as usize].clock.leap(nanos);
-        self.stats.injected[Fault::EarlyTimeout] += 1;
-        self.turn(id, What::Fault(Fault::EarlyTimeout, id))
+        self.stats.injected[SimFault::EarlyTimeout] += 1;
+        self.turn(id, What::Fault(SimFault::EarlyTimeout, id))
     }
 
     /// Asks a node to hand over leadership. A node that does not lead must tolerate the request.
@@ -382,8 +382,8 @@ impl<P: CheckedProtocol> World<P> {
         let (id, target) = (self.victim(), self.anyone());
         let Some(node) = &mut self.replicas[id.0 as usize].node else { return Ok(()) };
         node.transfer(target);
-        self.stats.injected[Fault::Transfer] += 1;
-        self.turn(id, What::Fault(Fault::Transfer, target))
+        self.stats.injected[SimFault::Transfer] += 1;
+        self.turn(id, What::Fault(SimFault::Transfer, target))
     }
 
     /// Deposes the leader without its knowledge, while clients still send it reads. It either hands over leadership, or is
@@ -400,7 +400,7 @@ impl<P: CheckedProtocol> World<P> {
         }
         let deaf_at = self.now + if hands_over { self.a_moment() } else { self.prng.below(timeout) };
         self.queue.push(deaf_at, Event::Deafen(id));
-        self.turn(id, What::Fault(Fault::Deposed, heir))
+        self.turn(id, What::Fault(SimFault::Deposed, heir))
     }
 
     /// Isolates a node from the frames of other nodes for a while: they are either dropped or held back.
@@ -411,7 +411,7 @@ impl<P: CheckedProtocol> World<P> {
         let others = (0..self.replicas.len() as u32).map(NodeId).filter(|&other| other != id);
         if self.prng.below(2) == 0 {
             others.for_each(|other| self.network.cut(other, id));
-            self.end_partition_later(Fault::Deposed, id, id);
+            self.end_partition_later(SimFault::Deposed, id, id);
             return;
         }
         for other in others {
@@ -420,14 +420,14 @@ impl<P: CheckedProtocol> World<P> {
                 self.hold(other, id, held_for);
             }
         }
-        self.injected(Fault::Deposed, id, id);
+        self.injected(SimFault::Deposed, id, id);
     }
 
     fn send_away(&mut self) {
         let at = self.prng.below(self.clients.len() as u64) as usize;
         self.clients[at].away_until = self.now + self.a_while();
         let id = NodeId((self.replicas.len() + at) as u32);
-        self.injected(Fault::ClientAway, id, id);
+        self.injected(SimFault::ClientAway, id, id);
     }
 
     /// Ends the first phase. A majority is healed, and the other nodes stay broken for good, each in its own way: if all of
@@ -493,11 +493,11 @@ impl<P: CheckedProtocol> World<P> {
         }
         let bears_links = P::FEATURES.contains(&Feature::PartialLinks);
         let all = [
-            (Paused, Fault::Pause, true),
-            (Mute, Fault::OneWay, bears_links),
-            (Deaf, Fault::OneWay, bears_links),
-            (Bridged, Fault::Bridge, bears_links && self.may_bridge()),
-            (Crashed, Fault::Crash, true),
+            (Paused, SimFault::Pause, true),
+            (Mute, SimFault::OneWay, bears_links),
+            (Deaf, SimFault::OneWay, bears_links),
+            (Bridged, SimFault::Bridge, bears_links && self.may_bridge()),
+            (Crashed, SimFault::Crash, true),
         ];
         let drawn = all.into_iter().filter(|&(_, fault, is_borne)| is_borne && self.scenario.strengths[fault] > 0);
         drawn.map(|(lasting, ..)| lasting).collect()
@@ -516,15 +516,15 @@ impl<P: CheckedProtocol> World<P> {
         match pick(&mut self.prng, lasting) {
             Lasting::Paused => {
                 self.replicas[id.0 as usize].held_until = Nanos::NEVER;
-                self.note(id, What::Fault(Fault::Pause, id));
+                self.note(id, What::Fault(SimFault::Pause, id));
             }
             Lasting::Mute => {
                 everyone().for_each(|other| self.network.cut(id, other));
-                self.note(id, What::Fault(Fault::OneWay, id));
+                self.note(id, What::Fault(SimFault::OneWay, id));
             }
             Lasting::Deaf => {
                 everyone().for_each(|other| self.network.cut(other, id));
-                self.note(id, What::Fault(Fault::Partition, id));
+                self.note(id, What::Fault(SimFault::Partition, id));
             }
             Lasting::Bridged if self.may_bridge() => {
                 let bridge = NodeId(healthy[self.prng.below(healthy.len() as u64) as usize] as u32);
@@ -532,7 +532,7 @@ impl<P: CheckedProtocol> World<P> {
                     self.network.cut(id, other);
                     self.network.cut(other, id);
                 }
-                self.note(id, What::Fault(Fault::Bridge, bridge));
+                self.note(id, What::Fault(SimFault::Bridge, bridge));
             }
             // A running node stops for ever in its current state; one that is down is handled below.
             Lasting::Frozen if self.replicas[id.0 as usize].is_up() => {
@@ -544,7 +544,7 @@ impl<P: CheckedProtocol> World<P> {
                 }
                 // Invalidates a restart that is already planned.
                 self.replicas[id.0 as usize].incarnation += 1;
-                self.note(id, What::Fault(Fault::Crash, id));
+                self.note(id, What::Fault(SimFault::Crash, id));
             }
         }
     }

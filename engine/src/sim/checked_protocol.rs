@@ -4,6 +4,10 @@ use quorumbench_protocols::{DeliveryKind, Feature, Frame, Head, NodeId, Payload,
 
 use crate::spec::ReadsMode;
 
+// Former name.
+#[doc(hidden)]
+pub use NodeView as View;
+
 /// A protocol that the simulator can check. It shows its state in terms that all ordered protocols share.
 ///
 /// The methods are only getters. Checkers trust them about *state* (a log, a commit, a role); whether that state is allowed
@@ -15,7 +19,7 @@ pub trait CheckedProtocol: Protocol + Send + 'static {
     const ABILITIES: Abilities;
 
     /// Returns the state of the node.
-    fn view(&self) -> View;
+    fn view(&self) -> NodeView;
 
     /// Returns the term, ballot or epoch in which `slot` was written, if the slot is kept or was the last one trimmed.
     fn stamp(&self, slot: Slot) -> Option<u64>;
@@ -159,7 +163,7 @@ impl Abilities {
 
 /// State of a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct View {
+pub struct NodeView {
     /// Current term, ballot or epoch.
     pub term: u64,
     /// Letter for its role in traces.

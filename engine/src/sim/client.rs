@@ -17,9 +17,13 @@ use crate::load::{CommandStream, KvCommand, Mix};
 use crate::measure::Window;
 use crate::spec::{Keys, ReadsMode};
 
+// Former names.
+#[doc(hidden)]
+pub use {SimClientOptions as ClientOptions, SimOperation as Operation};
+
 /// Behaviour of the clients.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ClientOptions {
+pub struct SimClientOptions {
     /// Number of clients.
     pub count: usize,
     /// Maximum number of commands in a batch.
@@ -42,7 +46,7 @@ pub struct ClientOptions {
     pub duplicates: u64,
 }
 
-impl ClientOptions {
+impl SimClientOptions {
     /// Maximum number of keys.
     pub const MAX_KEYS: u64 = 62;
     /// See [`Self::MAX_KEYS`].
@@ -52,7 +56,7 @@ impl ClientOptions {
 
 /// An operation of a client and its result, from which histories are made.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Operation {
+pub struct SimOperation {
     /// The client's node id.
     pub client: u32,
     /// Command, with its result.
@@ -72,7 +76,8 @@ pub(super) const fn key_byte(key: u8) -> u8 {
     KEYS[key as usize]
 }
 
-const KEYS: &[u8; ClientOptions::MAX_KEYS as usize] = b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789";
+const KEYS: &[u8; SimClientOptions::MAX_KEYS as usize] =
+    b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789";
 
 /// A command and its result. Each value is a number that no other command writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -90,7 +95,7 @@ pub(super) struct Client {
     id: NodeId,
     measured: client::Client,
     replicas: u64,
-    options: ClientOptions,
+    options: SimClientOptions,
     prng: Prng,
     /// True once the client has found the cluster.
     loads: bool,
@@ -98,7 +103,7 @@ pub(super) struct Client {
     batches: Vec<Range<usize>>,
     /// Batches below this sequence were given up, unless they were answered.
     given_up_below: u64,
-    pub(super) operations: Vec<Operation>,
+    pub(super) operations: Vec<SimOperation>,
     /// Frames to send, with their recipients.
     pub(super) outbox: Vec<(NodeId, Frame)>,
     pub(super) duplicates: u64,
@@ -127,7 +132,7 @@ const DELETES: f64 = 0.125;
 const NEVER: Window = Window { from: Nanos(u64::MAX / 2), until: Nanos(u64::MAX / 2 + 1) };
 
 impl Client {
-    pub(super) fn new(id: NodeId, replicas: usize, anywhere: bool, options: ClientOptions, mut prng: Prng) -> Self {
+    pub(super) fn new(id: NodeId, replicas: usize, anywhere: bool, options: SimClientOptions, mut prng: Prng) -> Self {
         let client_options = client::ClientOptions {
             id,
             replicas,
@@ -297,7 +302,7 @@ impl Client {
         let stale = self.options.mode == ReadsMode::Stale && mode.is_some();
         let mut commands = Commands::new(batch, &frame.body);
         while let Some((key, command)) = commands.next_command().map(parse) {
-            self.operations.push(Operation { client: self.id.0, command, key, invoked: now, returned: None, stale });
+            self.operations.push(SimOperation { client: self.id.0, command, key, invoked: now, returned: None, stale });
         }
         self.batches.push(first..self.operations.len());
     }

@@ -6,7 +6,7 @@
 use quorumbench_protocols::{NodeId, Slot};
 
 use super::checked_protocol::CheckedProtocol;
-use super::fault::Fault;
+use super::fault::SimFault;
 use super::replica::Replica;
 use super::world::World;
 
@@ -20,7 +20,7 @@ pub(super) struct CrashOnCommit {
 
 impl<P: CheckedProtocol> World<P> {
     fn draws_overwrite(&mut self) -> bool {
-        let in_four = u64::from(self.scenario.strengths[Fault::Overwrite]);
+        let in_four = u64::from(self.scenario.strengths[SimFault::Overwrite]);
         self.faults_enabled && in_four > 0 && self.prng.below(4) < in_four
     }
 
@@ -47,7 +47,7 @@ impl<P: CheckedProtocol> World<P> {
         if let Some(slot) = self.leave_with_majority(id) {
             self.crash_on_commit = Some(CrashOnCommit { node: id, incarnation, slot });
             self.join_after(2 * nanos);
-            self.injected(Fault::Overwrite, id, id);
+            self.injected(SimFault::Overwrite, id, id);
         }
     }
 
@@ -82,7 +82,7 @@ impl<P: CheckedProtocol> World<P> {
             return;
         }
         let down_for = self.a_moment();
-        self.crash_for(node, down_for, Fault::Overwrite);
+        self.crash_for(node, down_for, SimFault::Overwrite);
         self.network.join_all();
         self.mute(leader);
     }

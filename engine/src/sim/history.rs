@@ -6,15 +6,15 @@
 use bytes::Bytes;
 
 use super::checks::{Violation, property};
-use super::client::{Command, Operation, key_byte};
-use crate::check::history::{self, History, Op, Outcome};
+use super::client::{Command, SimOperation, key_byte};
+use crate::check::history::{self, History, Op, OperationOutcome};
 use crate::check::linearizability::{self, Limits, Verdict};
 
 /// Search limits, far above what a correct seed needs, and still only about a second.
 const LIMITS: Limits = Limits { steps: 30_000_000, memory_bytes: 64 << 20 };
 
 /// Returns the history of all client operations but stale reads, by invocation time. Unanswered ones may have taken effect.
-pub(super) fn of<'a>(operations: impl Iterator<Item = &'a Operation>) -> History {
+pub(super) fn of<'a>(operations: impl Iterator<Item = &'a SimOperation>) -> History {
     let mut history: History = operations.filter(|operation| !operation.stale).map(noted).collect();
     history.sort();
     history
@@ -34,7 +34,7 @@ pub fn judge(history: &History) -> Result<(), Violation> {
     Err(Violation::new(property, report.to_string()))
 }
 
-fn noted(operation: &Operation) -> history::Operation {
+fn noted(operation: &SimOperation) -> history::Operation {
     let (op, value) = match operation.command {
         Command::Get(found) => (Op::Get, found),
         Command::Put(value) => (Op::Put, Some(value)),
@@ -47,7 +47,7 @@ fn noted(operation: &Operation) -> history::Operation {
         value: value.map(|value| value.to_string().into()),
         invoke_ns: operation.invoked.0,
         return_ns: operation.returned.map(|at| at.0),
-        result: if operation.returned.is_some() { Outcome::Ok } else { Outcome::Info },
+        result: if operation.returned.is_some() { OperationOutcome::Ok } else { OperationOutcome::Info },
     }
 }
 
@@ -56,9 +56,9 @@ mod tests {
     use super::*;
     use quorumbench_protocols::Nanos;
 
-    fn operation(command: Command, invoked: u64, returned: Option<u64>) -> Operation {
+    fn operation(command: Command, invoked: u64, returned: Option<u64>) -> SimOperation {
         let (invoked, returned) = (Nanos(invoked), returned.map(Nanos));
-        Operation { client: 3, command, key: 1, invoked, returned, stale: false }
+        SimOperation { client: 3, command, key: 1, invoked, returned, stale: false }
     }
 
     #[test]
@@ -67,7 +67,7 @@ mod tests {
             operation(Command::Get(None), 5, Some(8)),
             operation(Command::Put(7), 1, Some(9)),
             operation(Command::Delete, 12, None),
-            Operation { stale: true, ..operation(Command::Get(None), 13, Some(14)) },
+            SimOperation { stale: true, ..operation(Command::Get(None), 13, Some(14)) },
         ];
         let mut written = Vec::new();
         of(operations.iter()).write(&mut written).expect("a Vec takes everything");

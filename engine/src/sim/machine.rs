@@ -5,7 +5,7 @@ use std::task::Poll;
 use bytes::BytesMut;
 use quorumbench_protocols::Payload;
 
-use super::checks::{Applied, Given};
+use super::checks::{AppliedBatch, Given};
 use crate::load::batch::{BatchHead, Commands};
 use crate::replica::machine::{Kv, Machine};
 
@@ -19,7 +19,7 @@ pub(super) struct Watched {
 
 impl Machine for Watched {
     fn apply(&mut self, head: &BatchHead, commands: Commands<'_>, results: &mut BytesMut) {
-        self.given.push(Given::Batch(Applied::new(head, commands.clone())));
+        self.given.push(Given::Batch(AppliedBatch::new(head, commands.clone())));
         self.kv.apply(head, commands, results);
     }
 

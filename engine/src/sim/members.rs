@@ -3,9 +3,9 @@
 
 use quorumbench_protocols::{Change, NodeId, PeerSet, Slot};
 
-use super::checked_protocol::{CheckedProtocol, Membership, View, has_majority};
+use super::checked_protocol::{CheckedProtocol, Membership, NodeView, has_majority};
 use super::checks::Violation;
-use super::fault::Fault;
+use super::fault::SimFault;
 use super::replica::Replica;
 use super::swarm::pick;
 use super::trace::What;
@@ -86,7 +86,7 @@ impl<P: CheckedProtocol> World<P> {
     }
 
     /// Asks a node to change the membership, as an operator would. A node that does not lead must refuse.
-    pub(super) fn reconfigure(&mut self, id: NodeId, fault: Fault) -> Result<(), Violation> {
+    pub(super) fn reconfigure(&mut self, id: NodeId, fault: SimFault) -> Result<(), Violation> {
         if self.replicas[id.0 as usize].held_until > self.now {
             return Ok(());
         }
@@ -97,7 +97,7 @@ impl<P: CheckedProtocol> World<P> {
     }
 
     /// Asks a node for a membership change in its next turn. Returns the node that the change concerns.
-    fn ask(&mut self, id: NodeId, fault: Fault) -> Option<NodeId> {
+    fn ask(&mut self, id: NodeId, fault: SimFault) -> Option<NodeId> {
         let members = self.replicas[id.0 as usize].members()?;
         let (target, change, voters) = self.draw_change(id, fault, members);
         // A removal does not wait for a node to catch up. Without this limit, most of a cluster would soon be removed.
@@ -111,19 +111,19 @@ impl<P: CheckedProtocol> World<P> {
     }
 
     /// Counts the requested change, if the node did not refuse it in its turn.
-    pub(super) fn count_change(&mut self, id: NodeId, fault: Fault) {
+    pub(super) fn count_change(&mut self, id: NodeId, fault: SimFault) {
         let node = self.replicas[id.0 as usize].node.as_ref();
         self.stats.injected[fault] += u64::from(node.is_some_and(|node| node.refused().is_none()));
     }
 
     /// Asks some candidates for a membership change in the turn that may make them leaders. They must refuse before they
     /// have committed anything. Some of them are silenced as well, so that they lead without being heard.
-    pub(super) fn ask_candidate(&mut self, id: NodeId) -> Option<Fault> {
-        let strength = |fault: Fault| u64::from(self.scenario.strengths[fault]);
-        let in_four = Fault::MEMBERSHIP.into_iter().map(strength).max().filter(|&in_four| in_four > 0)?;
+    pub(super) fn ask_candidate(&mut self, id: NodeId) -> Option<SimFault> {
+        let strength = |fault: SimFault| u64::from(self.scenario.strengths[fault]);
+        let in_four = SimFault::MEMBERSHIP.into_iter().map(strength).max().filter(|&in_four| in_four > 0)?;
         let replica = &self.replicas[id.0 as usize];
         let hears_votes = replica.node.as_ref().is_some_and(|node| !node.inbox.is_empty());
-        let campaigns = |view: View| view.voted_for == Some(id) && !view.leads;
+        let campaigns = |view: NodeView| view.voted_for == Some(id) && !view.leads;
         if !self.faults_enabled
             || !hears_votes
             || !replica.view().is_some_and(campaigns)
@@ -131,10 +131,10 @@ impl<P: CheckedProtocol> World<P> {
         {
             return None;
         }
-        let drawn: Vec<_> = Fault::MEMBERSHIP.into_iter().filter(|&fault| strength(fault) > 0).collect();
+        let drawn: Vec<_> = SimFault::MEMBERSHIP.into_iter().filter(|&fault| strength(fault) > 0).collect();
         let fault = pick(&mut self.prng, &drawn);
         self.ask(id, fault)?;
-        if self.prng.below(4) < u64::from(self.scenario.strengths[Fault::ShortReign]) {
+        if self.prng.below(4) < u64::from(self.scenario.strengths[SimFault::ShortReign]) {
             self.silence(id);
         }
         Some(fault)
@@ -142,19 +142,19 @@ impl<P: CheckedProtocol> World<P> {
 
     /// Draws a change that a node with these `members` might accept. Returns the node concerned, the change, and the voters
     /// after it.
-    fn draw_change(&mut self, asked: NodeId, fault: Fault, members: Membership) -> (NodeId, Change, PeerSet) {
+    fn draw_change(&mut self, asked: NodeId, fault: SimFault, members: Membership) -> (NodeId, Change, PeerSet) {
         let (all, voters) = (members.all(), members.voters);
         let strangers = PeerSet::first(self.replicas.len()).iter().filter(|&id| !all.contains(id)).collect();
         match fault {
-            Fault::AddLearner => {
+            SimFault::AddLearner => {
                 let id = self.one_of(strangers);
                 (id, Change::AddLearner(id), voters)
             }
-            Fault::Promote => {
+            SimFault::Promote => {
                 let id = self.one_of(members.learners);
                 (id, Change::Promote(id), voters.with(id))
             }
-            Fault::Remove => {
+            SimFault::Remove => {
                 let id = if self.prng.below(2) == 0 { asked } else { self.one_of(all) };
                 (id, Change::Remove(id), voters.without(id))
             }

@@ -55,20 +55,30 @@ pub(crate) use checked_protocol::Carried;
 #[doc(hidden)]
 #[deprecated(note = "it is called CheckedProtocol")]
 pub use checked_protocol::CheckedProtocol as Subject;
-pub use checked_protocol::{Abilities, CheckedProtocol, Membership, Paper, Promised, View, Vote};
+#[doc(hidden)]
+pub use checked_protocol::View;
+pub use checked_protocol::{Abilities, CheckedProtocol, Membership, NodeView, Paper, Promised, Vote};
 pub use checks::Violation;
-pub use client::{ClientOptions, Command, Operation};
+#[doc(hidden)]
+pub use client::{ClientOptions, Operation};
+pub use client::{Command, SimClientOptions, SimOperation};
 pub(crate) use opaque::Opaque;
 pub(crate) use protocols::Simulator;
-pub use runner::{Failure, Outcome, Print};
+#[doc(hidden)]
+pub use runner::Outcome;
+pub use runner::{Failure, Print, SeedOutcome};
+#[doc(hidden)]
+pub use swarm::Cluster;
 #[doc(hidden)]
 pub use swarm::ScenarioOverrides as Wishes;
-pub use swarm::{Cluster, Scenario, ScenarioOverrides};
+pub use swarm::{Scenario, ScenarioOverrides, SimCluster};
 pub(crate) use trial::try_out;
 pub use world::{PerMode, Stats, World};
 
 pub use crate::released::sim::*;
 pub use crate::virtual_time::disk::DiskOptions;
 use crate::virtual_time::fault;
-pub use crate::virtual_time::fault::{Fault, Injected, PerFault, Strength};
+#[doc(hidden)]
+pub use crate::virtual_time::fault::Fault;
+pub use crate::virtual_time::fault::{Injected, PerFault, SimFault, Strength};
 pub use crate::virtual_time::network::LinkOptions;

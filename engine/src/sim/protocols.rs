@@ -3,7 +3,7 @@
 use quorumbench_protocols::Settings;
 
 use super::checked_protocol::{Abilities, CheckedProtocol};
-use super::runner::{self, Outcome, Print};
+use super::runner::{self, Print, SeedOutcome};
 use super::swarm::ScenarioOverrides;
 use crate::spec::{ProtocolName, Spec};
 
@@ -11,7 +11,7 @@ use crate::spec::{ProtocolName, Spec};
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Simulator {
     abilities: Abilities,
-    run: fn(u64, &ScenarioOverrides, Option<&Settings>, Option<Print>) -> Outcome,
+    run: fn(u64, &ScenarioOverrides, Option<&Settings>, Option<Print>) -> SeedOutcome,
 }
 
 impl Simulator {
@@ -22,7 +22,12 @@ impl Simulator {
 
 /// Runs one seed of the protocol of this name, with the defaults of its own keys. Returns `None` for a floor, which survives
 /// no faults, for a protocol that orders nothing, and for a library that is not in this build.
-pub fn run(protocol: ProtocolName, seed: u64, overrides: &ScenarioOverrides, print: Option<Print>) -> Option<Outcome> {
+pub fn run(
+    protocol: ProtocolName,
+    seed: u64,
+    overrides: &ScenarioOverrides,
+    print: Option<Print>,
+) -> Option<SeedOutcome> {
     let settings = if protocol.is_guest() {
         Spec::of_protocol(protocol, &[]).ok()?.points().swap_remove(0).settings
     } else {
@@ -38,7 +43,7 @@ pub(super) fn run_with(
     seed: u64,
     overrides: &ScenarioOverrides,
     print: Option<Print>,
-) -> Option<Outcome> {
+) -> Option<SeedOutcome> {
     let simulator = protocol.card().simulator()?;
     Some((simulator.run)(seed, overrides, protocol.is_guest().then_some(settings), print))
 }

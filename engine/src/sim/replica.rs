@@ -2,13 +2,13 @@
 
 use quorumbench_protocols::{Config, Lsn, Malformed, Nanos, NodeId, Prng, Protocol, Settings, Slot};
 
-use super::checked_protocol::{CheckedProtocol, Membership, Paper, View};
+use super::checked_protocol::{CheckedProtocol, Membership, NodeView, Paper};
 use super::clock::Clock;
 use super::contract::Contract;
 use super::machine::Watched;
 use super::swarm::Scenario;
 use super::tap::Tap;
-use crate::replica::node::{Node, SnapshotPolicy, Storage};
+use crate::replica::node::{Node, SnapshotPolicy, StorageMode};
 use crate::virtual_time::disk::{Disk, Rotten};
 
 pub(super) type Machinery<P> = Node<Tap<P>, Watched>;
@@ -148,7 +148,7 @@ impl<P: CheckedProtocol> Replica<P> {
             protocol.contract = Some(Contract::new(&self.config, P::FEATURES, last));
         }
         let mut node: Node<_, Watched> =
-            Node::with_storage(self.config.id, protocol, Storage::Deferred).with_snapshots(self.snapshots);
+            Node::with_storage(self.config.id, protocol, StorageMode::Deferred).with_snapshots(self.snapshots);
         if self.has_small_steps {
             node.machine_mut().kv.step_bytes = SMALL_STEP_BYTES;
             node.max_commands_before_output = Some(1);
@@ -157,7 +157,7 @@ impl<P: CheckedProtocol> Replica<P> {
         self.node = Some(node.with_forwarding(self.forwards).with_mutant(self.config.mutant));
     }
 
-    pub(super) fn view(&self) -> Option<View> {
+    pub(super) fn view(&self) -> Option<NodeView> {
         self.node.as_ref().map(|node| node.protocol().protocol.view())
     }
 
@@ -165,7 +165,7 @@ impl<P: CheckedProtocol> Replica<P> {
     pub(super) fn truncated(&mut self) -> bool {
         let Some(node) = &self.node else { return false };
         let protocol = &node.protocol().protocol;
-        let View { last, trimmed, .. } = protocol.view();
+        let NodeView { last, trimmed, .. } = protocol.view();
         let (before, stamp) = std::mem::replace(&mut self.tail, (last, protocol.stamp(last)));
         before > trimmed && protocol.stamp(before) != stamp
     }

@@ -4,8 +4,8 @@ use std::fmt::{self, Write as _};
 
 use quorumbench_protocols::quorum::Quorums;
 
-use super::fault::{Fault, Injected};
-use super::runner::{Failure, Outcome};
+use super::fault::{Injected, SimFault};
+use super::runner::{Failure, SeedOutcome};
 use super::swarm::Scenario;
 use super::trace::LEGEND;
 use super::world::{PerMode, Stats};
@@ -24,7 +24,7 @@ pub struct Totals {
 
 impl Totals {
     /// Adds the outcome of a seed.
-    pub fn add(&mut self, outcome: &Outcome) {
+    pub fn add(&mut self, outcome: &SeedOutcome) {
         let (sum, stats) = (&mut self.stats, &outcome.stats);
         self.seeds += 1;
         sum.events += stats.events;
@@ -64,7 +64,7 @@ fn reads(reads: &PerMode) -> String {
 }
 
 fn faults(injected: &Injected) -> String {
-    counts(Fault::ALL.iter().map(|fault| (fault, injected[*fault])))
+    counts(SimFault::ALL.iter().map(|fault| (fault, injected[*fault])))
 }
 
 fn counts<T: fmt::Display>(of: impl Iterator<Item = (T, u64)>) -> String {
@@ -74,7 +74,7 @@ fn counts<T: fmt::Display>(of: impl Iterator<Item = (T, u64)>) -> String {
 }
 
 /// Describes a failing seed, with the command that runs it again.
-pub fn failure(outcome: &Outcome, failure: &Failure, replay: &str) -> String {
+pub fn failure(outcome: &SeedOutcome, failure: &Failure, replay: &str) -> String {
     let Scenario { seed, cluster, first_leader, spares, clients, .. } = &outcome.scenario;
     let mut text = String::new();
     let mut line = |words: std::fmt::Arguments<'_>| {

@@ -9,18 +9,22 @@ use quorumbench_protocols::{Feature, Settings};
 
 use super::checked_protocol::CheckedProtocol;
 use super::checks::{Violation, property};
-use super::fault::Fault;
+use super::fault::SimFault;
 use super::history;
-use super::swarm::{Cluster, Scenario, ScenarioOverrides};
+use super::swarm::{Scenario, ScenarioOverrides, SimCluster};
 use super::world::{Stats, World};
 use crate::check::History;
+
+// Former name.
+#[doc(hidden)]
+pub use SeedOutcome as Outcome;
 
 /// Callback that receives every event, as a line.
 pub type Print = Box<dyn FnMut(&str) + Send>;
 
 /// Outcome of a seed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Outcome {
+pub struct SeedOutcome {
     /// Scenario that the seed drew.
     pub scenario: Scenario,
     /// Statistics of its world.
@@ -43,7 +47,7 @@ pub struct Failure {
 }
 
 /// Runs the world that `seed` draws.
-pub fn run<P: CheckedProtocol>(seed: u64, overrides: &ScenarioOverrides, print: Option<Print>) -> Outcome {
+pub fn run<P: CheckedProtocol>(seed: u64, overrides: &ScenarioOverrides, print: Option<Print>) -> SeedOutcome {
     run_as::<P>(seed, overrides, None, print)
 }
 
@@ -54,18 +58,18 @@ pub(super) fn run_as<P: CheckedProtocol>(
     overrides: &ScenarioOverrides,
     guest: Option<&Settings>,
     print: Option<Print>,
-) -> Outcome {
+) -> SeedOutcome {
     let mut overrides = overrides.clone();
     if guest.is_some() && !P::FEATURES.contains(&Feature::Transfer) {
-        overrides.without.push(Fault::Transfer);
+        overrides.without.push(SimFault::Transfer);
     }
     if P::FEATURES.contains(&Feature::OrderedLinks) {
-        overrides.without.extend([Fault::Reordering, Fault::Duplication]);
+        overrides.without.extend([SimFault::Reordering, SimFault::Duplication]);
     }
     let mut scenario = Scenario::draw(seed, &overrides, &P::ABILITIES);
     if P::FEATURES.contains(&Feature::NeedsPeers) && scenario.cluster.voters() < 2 {
         overrides.cluster =
-            Some(Cluster { replicas: 3, observers: 0, quorums: Quorums::majorities(3), ..scenario.cluster });
+            Some(SimCluster { replicas: 3, observers: 0, quorums: Quorums::majorities(3), ..scenario.cluster });
         scenario = Scenario::draw(seed, &overrides, &P::ABILITIES);
     }
     let mut world = World::<P>::of(scenario.clone(), guest, print);
@@ -84,7 +88,7 @@ pub(super) fn run_as<P: CheckedProtocol>(
     let violation = violation.or_else(|| history::judge(&history).err());
     let failure =
         violation.map(|violation| Failure { violation, states: world.states(), last_events: world.last_events() });
-    Outcome { scenario, stats: world.stats(), history, failure }
+    SeedOutcome { scenario, stats: world.stats(), history, failure }
 }
 
 /// Runs `count` seeds from `first` on with `run_seed`, on `jobs` threads. Passes the outcomes to `each` in the order of the
@@ -95,8 +99,8 @@ pub fn run_many(
     first: u64,
     count: u64,
     jobs: usize,
-    run_seed: impl Fn(u64) -> Outcome + Sync,
-    each: &mut (dyn FnMut(Outcome) + Send),
+    run_seed: impl Fn(u64) -> SeedOutcome + Sync,
+    each: &mut (dyn FnMut(SeedOutcome) + Send),
 ) {
     run_many_while(first, count, jobs, &|| true, run_seed, each);
 }
@@ -108,8 +112,8 @@ pub fn run_many_while(
     count: u64,
     jobs: usize,
     go_on: &(dyn Fn() -> bool + Sync),
-    run_seed: impl Fn(u64) -> Outcome + Sync,
-    each: &mut (dyn FnMut(Outcome) + Send),
+    run_seed: impl Fn(u64) -> SeedOutcome + Sync,
+    each: &mut (dyn FnMut(SeedOutcome) + Send),
 ) {
     let next = AtomicU64::new(first);
     let end = first.saturating_add(count);
@@ -145,12 +149,12 @@ pub fn run_many_while(
 struct InOrder<'a> {
     /// Next seed to pass on; [`u64::MAX`] after a failure.
     next: u64,
-    early: Vec<Outcome>,
-    each: &'a mut (dyn FnMut(Outcome) + Send),
+    early: Vec<SeedOutcome>,
+    each: &'a mut (dyn FnMut(SeedOutcome) + Send),
 }
 
 impl InOrder<'_> {
-    fn take(&mut self, outcome: Outcome) {
+    fn take(&mut self, outcome: SeedOutcome) {
         self.early.push(outcome);
         while let Some(at) = self.early.iter().position(|outcome| outcome.scenario.seed == self.next) {
             let outcome = self.early.swap_remove(at);

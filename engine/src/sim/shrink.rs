@@ -1,20 +1,20 @@
 //! Reduces a failing seed to fewer faults.
 
-use super::fault::Fault;
-use super::runner::Outcome;
+use super::fault::SimFault;
+use super::runner::SeedOutcome;
 use super::swarm::{LENGTH, ScenarioOverrides};
 
 /// Switches faults off one by one, and halves the duration of the first phase, as long as the same property still fails.
 /// Returns the smallest overrides found, and their outcome.
 pub fn shrink(
     overrides: &ScenarioOverrides,
-    failed: &Outcome,
-    run: &dyn Fn(&ScenarioOverrides) -> Outcome,
-) -> (ScenarioOverrides, Outcome) {
-    let property = |outcome: &Outcome| outcome.failure.as_ref().map(|failure| failure.violation.property);
+    failed: &SeedOutcome,
+    run: &dyn Fn(&ScenarioOverrides) -> SeedOutcome,
+) -> (ScenarioOverrides, SeedOutcome) {
+    let property = |outcome: &SeedOutcome| outcome.failure.as_ref().map(|failure| failure.violation.property);
     let wanted = property(failed);
     let mut smallest = (overrides.clone(), failed.clone());
-    let try_out = |overrides: ScenarioOverrides, smallest: &mut (ScenarioOverrides, Outcome)| {
+    let try_out = |overrides: ScenarioOverrides, smallest: &mut (ScenarioOverrides, SeedOutcome)| {
         let outcome = run(&overrides);
         let fails = property(&outcome) == wanted;
         if fails {
@@ -26,7 +26,7 @@ pub fn shrink(
     let mut went = true;
     while went {
         went = false;
-        for &fault in Fault::ALL {
+        for &fault in SimFault::ALL {
             if smallest.1.scenario.strengths[fault] > 0 {
                 let mut fewer = smallest.0.clone();
                 fewer.without.push(fault);

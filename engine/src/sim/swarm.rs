@@ -8,11 +8,15 @@ use quorumbench_protocols::quorum::Quorums;
 use quorumbench_protocols::{NodeId, Prng};
 
 use super::checked_protocol::Abilities;
-use super::client::ClientOptions;
-use super::fault::{Fault, PerFault, Strength};
+use super::client::SimClientOptions;
+use super::fault::{PerFault, SimFault, Strength};
 use crate::spec::{Point, ReadsMode};
 use crate::virtual_time::disk::DiskOptions;
 use crate::virtual_time::network::LinkOptions;
+
+// Former name.
+#[doc(hidden)]
+pub use SimCluster as Cluster;
 
 /// Scenario drawn from a seed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,7 +24,7 @@ pub struct Scenario {
     /// Seed from which all randomness follows.
     pub seed: u64,
     /// Cluster to simulate.
-    pub cluster: Cluster,
+    pub cluster: SimCluster,
     /// Replica that is to lead first. Half of all scenarios have one.
     pub first_leader: Option<NodeId>,
     /// Number of additional nodes that are not members at the start.
@@ -30,7 +34,7 @@ pub struct Scenario {
     /// True if clients send their commands to followers, which forward them.
     pub forwards: bool,
     /// Behaviour of the clients.
-    pub clients: ClientOptions,
+    pub clients: SimClientOptions,
     /// Behaviour of the links, until they are healed.
     pub links: LinkOptions,
     /// Behaviour of the disks, until they are healed.
@@ -49,7 +53,7 @@ pub struct Scenario {
 
 /// Simulated cluster, with the settings that an experiment's config would fix.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Cluster {
+pub struct SimCluster {
     /// Number of replicas.
     pub replicas: usize,
     /// Number of observers, which receive everything but never vote. They are the last replicas.
@@ -72,11 +76,11 @@ pub struct Cluster {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ScenarioOverrides {
     /// Cluster of an experiment.
-    pub cluster: Option<Cluster>,
+    pub cluster: Option<SimCluster>,
     /// Faults to switch off.
-    pub without: Vec<Fault>,
+    pub without: Vec<SimFault>,
     /// Faults to set to their maximum strength, unless they are switched off.
-    pub strong: Vec<Fault>,
+    pub strong: Vec<SimFault>,
     /// Duration of the first phase, in election timeouts.
     pub length: Option<u64>,
     /// Read mode of the clients.
@@ -108,7 +112,7 @@ const READS_DRAWN: &[ReadsMode] =
 
 const MS: u64 = 1_000_000;
 
-impl Cluster {
+impl SimCluster {
     /// Returns the cluster of a point.
     pub(super) fn of(point: &Point) -> Self {
         Self {
@@ -137,17 +141,17 @@ impl Scenario {
         let reads = overrides.reads.unwrap_or_else(|| pick(&mut root.fork(READS), READS_DRAWN));
         let reads = if abilities.reads.contains(&reads) { reads } else { ReadsMode::Log };
         if !abilities.members {
-            Fault::MEMBERSHIP.into_iter().for_each(|fault| strengths[fault] = 0);
+            SimFault::MEMBERSHIP.into_iter().for_each(|fault| strengths[fault] = 0);
         }
         if reads == ReadsMode::Lease {
             // A clock that leaps exceeds any bound on its drift, and a lease guarantees nothing then. Pauses break no lease:
             // a node pauses only between turns, and a turn reads its clock after it has taken the frames that arrived, as
             // the real driver's does. The reads of a turn were therefore sent before the time at which it checks the lease.
-            strengths[Fault::EarlyTimeout] = 0;
+            strengths[SimFault::EarlyTimeout] = 0;
         }
         if reads == ReadsMode::Log {
             // A deposed leader's appends are never committed, which the other faults test as well.
-            strengths[Fault::Deposed] = 0;
+            strengths[SimFault::Deposed] = 0;
         }
         let mut cluster = overrides.cluster.unwrap_or_else(|| cluster(&mut root.fork(2)));
         let any_node = overrides.any_node.unwrap_or_else(|| root.fork(23).below(3) == 0);
@@ -159,10 +163,10 @@ impl Scenario {
         if abilities.quorums && overrides.cluster.is_none() {
             cluster.quorums = quorums(&mut root.fork(21), cluster.voters());
         }
-        if strengths[Fault::TinyWindow] > 0 {
-            cluster.window = [2, 1, 1][strengths[Fault::TinyWindow] as usize - 1];
+        if strengths[SimFault::TinyWindow] > 0 {
+            cluster.window = [2, 1, 1][strengths[SimFault::TinyWindow] as usize - 1];
         }
-        if strengths[Fault::SingleCommand] > 0 {
+        if strengths[SimFault::SingleCommand] > 0 {
             cluster.commands = 1;
         }
         let timeout = cluster.election_timeout_ns;
@@ -175,8 +179,8 @@ impl Scenario {
             clients: clients(&mut root.fork(3), &cluster, &strengths, reads),
             links: links(&mut root.fork(4), timeout, &strengths),
             disk: disk(&mut root.fork(5), timeout, &strengths),
-            snapshot_slots: [LONG_LOG, 100, 20, 3][strengths[Fault::Snapshots] as usize],
-            snapshot_chunk: [64 << 10, 1000, 300, 100][strengths[Fault::Snapshots] as usize],
+            snapshot_slots: [LONG_LOG, 100, 20, 3][strengths[SimFault::Snapshots] as usize],
+            snapshot_chunk: [64 << 10, 1000, 300, 100][strengths[SimFault::Snapshots] as usize],
             strengths,
             safety_ns: overrides.length.unwrap_or(LENGTH) * timeout,
             mutant: overrides.mutant,
@@ -191,24 +195,24 @@ impl Scenario {
 
     /// Returns the names of the faults that were drawn.
     pub(super) fn fault_names(&self) -> Vec<&'static str> {
-        Fault::ALL.iter().filter(|&&fault| self.strengths[fault] > 0).map(|fault| fault.name()).collect()
+        SimFault::ALL.iter().filter(|&&fault| self.strengths[fault] > 0).map(|fault| fault.name()).collect()
     }
 
     /// Returns the percentage of its turns in which a client gives up its batches.
     pub(super) fn gives_up(&self) -> u64 {
-        [0, 1, 5, 20][self.strengths[Fault::ClientGivesUp] as usize]
+        [0, 1, 5, 20][self.strengths[SimFault::ClientGivesUp] as usize]
     }
 
     /// Returns the maximum drift of any clock in parts per million. Nodes are told that they can rely on it.
     pub(super) fn drift_ppm(&self) -> u64 {
-        [0, 100, 5000, 50_000][self.strengths[Fault::Drift] as usize]
+        [0, 100, 5000, 50_000][self.strengths[SimFault::Drift] as usize]
     }
 
     /// Returns the mean time between two occurrences of a recurring fault.
-    pub(super) fn interval(&self, fault: Fault) -> Option<u64> {
+    pub(super) fn interval(&self, fault: SimFault) -> Option<u64> {
         let strength = self.strengths[fault] as usize;
         let timeouts = [15, 6, 2].get(strength.checked_sub(1)?)?;
-        let often = if fault == Fault::Clog { 3 } else { 1 };
+        let often = if fault == SimFault::Clog { 3 } else { 1 };
         Some(timeouts * self.cluster.election_timeout_ns / often)
     }
 }
@@ -216,7 +220,7 @@ impl Scenario {
 fn strengths(root: &Prng, overrides: &ScenarioOverrides) -> PerFault<Strength> {
     let mut strengths = PerFault::default();
     let one_in = pick(&mut root.fork(6), &[2, 3, 5]);
-    for (stream, &fault) in Fault::ALL.iter().enumerate() {
+    for (stream, &fault) in SimFault::ALL.iter().enumerate() {
         let mut prng = root.fork(100 + stream as u64);
         if prng.below(one_in) == 0 {
             strengths[fault] = 1 + prng.below(3) as Strength;
@@ -231,10 +235,10 @@ fn strengths(root: &Prng, overrides: &ScenarioOverrides) -> PerFault<Strength> {
     strengths
 }
 
-fn cluster(prng: &mut Prng) -> Cluster {
+fn cluster(prng: &mut Prng) -> SimCluster {
     let election_timeout_ns = pick(prng, &[10 * MS, 50 * MS, 150 * MS, 300 * MS]);
     let replicas = pick(prng, &[1, 3, 3, 3, 5, 5, 5, 7]);
-    Cluster {
+    SimCluster {
         quorums: Quorums::majorities(replicas),
         observers: 0,
         replicas,
@@ -260,38 +264,38 @@ fn observers(prng: &mut Prng, replicas: usize) -> usize {
 }
 
 /// Draws the first leader, in half of all scenarios. Measured clusters always have one, but protocols must not depend on it.
-fn first_leader(prng: &mut Prng, cluster: &Cluster) -> Option<NodeId> {
+fn first_leader(prng: &mut Prng, cluster: &SimCluster) -> Option<NodeId> {
     let id = prng.below(cluster.voters() as u64) as u32;
     (prng.below(2) == 0).then_some(NodeId(id))
 }
 
-fn spares(prng: &mut Prng, cluster: &Cluster, strengths: &PerFault<Strength>) -> usize {
-    let moves = Fault::MEMBERSHIP.iter().any(|&fault| strengths[fault] > 0);
+fn spares(prng: &mut Prng, cluster: &SimCluster, strengths: &PerFault<Strength>) -> usize {
+    let moves = SimFault::MEMBERSHIP.iter().any(|&fault| strengths[fault] > 0);
     let spares = 1 + prng.below(2) as usize;
     if moves { spares.min(MAX_NODES.saturating_sub(cluster.replicas)) } else { 0 }
 }
 
-fn clients(prng: &mut Prng, cluster: &Cluster, strengths: &PerFault<Strength>, mode: ReadsMode) -> ClientOptions {
+fn clients(prng: &mut Prng, cluster: &SimCluster, strengths: &PerFault<Strength>, mode: ReadsMode) -> SimClientOptions {
     let timeout = cluster.election_timeout_ns;
     let (count, keys) = (pick(prng, &[1, 2, 3, 5]), pick(prng, &[1, 3, 10]));
     let reads = pick(prng, &[10, 50]);
     let interval_ns = timeout / pick(prng, &[2, 5, 10]);
     // Commands of a batch are concurrent, so the search may have to try them in any order.
     let at_once = count * cluster.commands.div_ceil(2);
-    let most = (MAX_AT_ONCE * ClientOptions::MAX_KEYS) as usize / at_once;
+    let most = (MAX_AT_ONCE * SimClientOptions::MAX_KEYS) as usize / at_once;
     let in_flight = pick(prng, &[1, 4, 16]).min(most.max(1));
     let at_once = (at_once * in_flight) as u64;
-    ClientOptions {
+    SimClientOptions {
         count,
         commands: cluster.commands as u64,
         payload: cluster.payload,
-        keys: keys.max(at_once / MAX_AT_ONCE).min(ClientOptions::MAX_KEYS),
+        keys: keys.max(at_once / MAX_AT_ONCE).min(SimClientOptions::MAX_KEYS),
         reads,
         mode,
         interval_ns,
         in_flight,
         resend_ns: timeout * pick(prng, &[1, 2, 4]) / 2,
-        duplicates: [0, 5, 20, 60][strengths[Fault::ClientDuplicate] as usize],
+        duplicates: [0, 5, 20, 60][strengths[SimFault::ClientDuplicate] as usize],
     }
 }
 
@@ -301,12 +305,12 @@ fn links(prng: &mut Prng, timeout: u64, strengths: &PerFault<Strength>) -> LinkO
     LinkOptions {
         delay_min_ns: delay,
         delay_spread_ns: delay * pick(prng, &[0, 1, 1]) + 1,
-        tail_chance: [0, 300, 2000, 8000][level(Fault::Delay)],
+        tail_chance: [0, 300, 2000, 8000][level(SimFault::Delay)],
         tail_ns: timeout * pick(prng, &[1, 2]),
-        loss: [0, 650, 3300, 13_000][level(Fault::Loss)],
-        duplication: [0, 650, 3300, 13_000][level(Fault::Duplication)],
-        reordering: [0, 1000, 5000, 20_000][level(Fault::Reordering)],
-        ns_per_kib: [0, timeout / 2000, timeout / 500, timeout / 100][level(Fault::Bandwidth)],
+        loss: [0, 650, 3300, 13_000][level(SimFault::Loss)],
+        duplication: [0, 650, 3300, 13_000][level(SimFault::Duplication)],
+        reordering: [0, 1000, 5000, 20_000][level(SimFault::Reordering)],
+        ns_per_kib: [0, timeout / 2000, timeout / 500, timeout / 100][level(SimFault::Bandwidth)],
         backlog_ns: timeout / 4,
     }
 }
@@ -317,11 +321,11 @@ fn disk(prng: &mut Prng, timeout: u64, strengths: &PerFault<Strength>) -> DiskOp
     DiskOptions {
         sync_min_ns: sync,
         sync_spread_ns: sync,
-        slow_chance: [0, 300, 2000, 8000][level(Fault::SlowDisk)],
+        slow_chance: [0, 300, 2000, 8000][level(SimFault::SlowDisk)],
         slow_ns: timeout * pick(prng, &[1, 3]),
-        any_order: level(Fault::DiskOrder) > 0,
-        failure: [0, 30, 100, 300][level(Fault::DiskFailure)],
-        torn: level(Fault::TornTail) > 0,
+        any_order: level(SimFault::DiskOrder) > 0,
+        failure: [0, 30, 100, 300][level(SimFault::DiskFailure)],
+        torn: level(SimFault::TornTail) > 0,
     }
 }
 
@@ -345,26 +349,26 @@ mod tests {
     fn spares_are_there_for_those_who_move() {
         for seed in 1..200 {
             let scenario = Scenario::draw(seed, &ScenarioOverrides::default(), &ALL);
-            let moves = Fault::MEMBERSHIP.iter().any(|&fault| scenario.strengths[fault] > 0);
+            let moves = SimFault::MEMBERSHIP.iter().any(|&fault| scenario.strengths[fault] > 0);
             assert!(moves == (scenario.spares > 0) && scenario.spares <= 2 && scenario.nodes() <= MAX_NODES);
         }
         let strong = ScenarioOverrides {
-            strong: vec![Fault::Loss, Fault::Rot],
-            without: vec![Fault::Rot],
+            strong: vec![SimFault::Loss, SimFault::Rot],
+            without: vec![SimFault::Rot],
             ..ScenarioOverrides::default()
         };
         let scenario = Scenario::draw(1, &strong, &ALL);
-        assert_eq!((scenario.strengths[Fault::Loss], scenario.strengths[Fault::Rot]), (3, 0));
+        assert_eq!((scenario.strengths[SimFault::Loss], scenario.strengths[SimFault::Rot]), (3, 0));
     }
 
     #[test]
     fn a_fault_less_changes_nothing_else() {
         for seed in 1..50 {
             let all = Scenario::draw(seed, &ScenarioOverrides::default(), &ALL);
-            let without = ScenarioOverrides { without: vec![Fault::Loss], ..ScenarioOverrides::default() };
+            let without = ScenarioOverrides { without: vec![SimFault::Loss], ..ScenarioOverrides::default() };
             let mut fewer = Scenario::draw(seed, &without, &ALL);
-            assert_eq!(fewer.strengths[Fault::Loss], 0);
-            fewer.strengths[Fault::Loss] = all.strengths[Fault::Loss];
+            assert_eq!(fewer.strengths[SimFault::Loss], 0);
+            fewer.strengths[SimFault::Loss] = all.strengths[SimFault::Loss];
             fewer.links.loss = all.links.loss;
             assert_eq!(fewer, all);
         }
@@ -374,7 +378,7 @@ mod tests {
     fn every_fault_is_drawn_and_left_out() {
         let drawn: Vec<_> =
             (1..100).map(|seed| Scenario::draw(seed, &ScenarioOverrides::default(), &ALL).strengths).collect();
-        for &fault in Fault::ALL {
+        for &fault in SimFault::ALL {
             let on = drawn.iter().filter(|strengths| strengths[fault] > 0).count();
             assert!((10..70).contains(&on), "{fault}: {on}");
         }
@@ -387,7 +391,7 @@ mod tests {
             assert!((1..100).any(|seed| modes(seed) == mode), "nobody reads by {mode}");
             let overrides = ScenarioOverrides { reads: Some(mode), ..ScenarioOverrides::default() };
             let drawn = (1..100).map(|seed| Scenario::draw(seed, &overrides, &ALL));
-            let leaps = drawn.filter(|drawn| drawn.strengths[Fault::EarlyTimeout] > 0).count();
+            let leaps = drawn.filter(|drawn| drawn.strengths[SimFault::EarlyTimeout] > 0).count();
             assert_eq!(leaps == 0, mode == ReadsMode::Lease, "{mode}: {leaps}");
         }
     }

@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 
 use quorumbench_protocols::{Head, Lsn, Nanos, NodeId};
 
-use super::checked_protocol::{CheckedProtocol, Paper, View};
-use super::fault::Fault;
+use super::checked_protocol::{CheckedProtocol, NodeView, Paper};
+use super::fault::SimFault;
 use super::runner::Print;
 use crate::load::request::Request;
 
@@ -17,7 +17,7 @@ pub(super) struct Line {
     pub(super) node: NodeId,
     pub(super) what: What,
     /// State of the node after the event, if it is up and took a turn.
-    pub(super) view: Option<View>,
+    pub(super) view: Option<NodeView>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -37,9 +37,9 @@ pub(super) enum What {
     /// A client took its turn.
     Looks,
     /// A fault was injected. The node is the other one concerned, if any.
-    Fault(Fault, NodeId),
+    Fault(SimFault, NodeId),
     /// A fault was lifted.
-    Healed(Fault, NodeId),
+    Healed(SimFault, NodeId),
     /// The node restarted.
     Restart,
     /// The node cannot restart.
@@ -120,8 +120,8 @@ fn text<P: CheckedProtocol>(line: &Line) -> String {
 }
 
 /// Formats the state of a node in a few letters.
-pub(super) fn state<P: CheckedProtocol>(view: &View) -> String {
-    let View { role, term, committed, last, trimmed, .. } = view;
+pub(super) fn state<P: CheckedProtocol>(view: &NodeView) -> String {
+    let NodeView { role, term, committed, last, trimmed, .. } = view;
     if P::PAPER == Paper::Unknown {
         return format!("{role} c{committed}");
     }

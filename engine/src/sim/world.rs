@@ -9,9 +9,9 @@ use quorumbench_protocols::{Feature, Frame, Head, Lsn, Nanos, NodeId, Payload, P
 
 use super::checked_protocol::{CheckedProtocol, Paper};
 use super::checks::{Checks, Violation, property};
-use super::client::{Client, Command, Operation};
+use super::client::{Client, Command, SimOperation};
 use super::crash_on_commit::CrashOnCommit;
-use super::fault::{Fault, Injected};
+use super::fault::{Injected, SimFault};
 use super::members::MembershipHistory;
 use super::replica::{Lost, MAX_WAITING, Replica};
 use super::runner::Print;
@@ -86,7 +86,7 @@ pub(super) enum Event {
     Synced(NodeId, u32, Lsn),
     SyncFailed(NodeId, u32),
     Client(usize),
-    Fault(Fault),
+    Fault(SimFault),
     Unclog,
     Join(u64),
     SpeedUp(NodeId, u32),
@@ -176,13 +176,13 @@ impl<P: CheckedProtocol> World<P> {
     pub fn stats(&self) -> Stats {
         let answered = |client: &Client| client.operations.iter().filter(|op| op.returned.is_some()).count() as u64;
         let mut reads = PerMode::default();
-        let read = |op: &&Operation| op.returned.is_some() && matches!(op.command, Command::Get(_));
+        let read = |op: &&SimOperation| op.returned.is_some() && matches!(op.command, Command::Get(_));
         reads[self.scenario.clients.mode as usize] = self.operations().filter(read).count() as u64;
         let mut injected = self.stats.injected;
         injected += self.network.injected;
         self.replicas.iter().for_each(|replica| injected += replica.disk.injected);
-        injected[Fault::ClientDuplicate] = self.clients.iter().map(|client| client.duplicates).sum();
-        injected[Fault::ClientGivesUp] = self.clients.iter().map(|client| client.given_up).sum();
+        injected[SimFault::ClientDuplicate] = self.clients.iter().map(|client| client.duplicates).sum();
+        injected[SimFault::ClientGivesUp] = self.clients.iter().map(|client| client.given_up).sum();
         Stats {
             leaders: self.checks.leaders() as u64,
             commands: self.clients.iter().map(answered).sum(),
@@ -196,7 +196,7 @@ impl<P: CheckedProtocol> World<P> {
     }
 
     /// Returns all operations of all clients, answered or not. Those of each client are in the order of invocation.
-    pub fn operations(&self) -> impl Iterator<Item = &Operation> {
+    pub fn operations(&self) -> impl Iterator<Item = &SimOperation> {
         self.clients.iter().flat_map(|client| &client.operations)
     }
 
@@ -324,7 +324,7 @@ impl<P: CheckedProtocol> World<P> {
             return;
         }
         if self.clients[at].given_up > given_up {
-            self.note(id, What::Fault(Fault::ClientGivesUp, id));
+            self.note(id, What::Fault(SimFault::ClientGivesUp, id));
         }
         self.after_client(at);
         self.note(id, What::Looks);
@@ -369,7 +369,7 @@ impl<P: CheckedProtocol> World<P> {
             self.note(id, what);
             return Err(violation);
         }
-        self.stats.injected[Fault::Snapshots] += node.stats().snapshots - snapshots;
+        self.stats.injected[SimFault::Snapshots] += node.stats().snapshots - snapshots;
         if replica.turn_ns > 0 {
             replica.held_until = self.now + replica.turn_ns;
         }

@@ -13,7 +13,7 @@ use serde_json::{Value as Json, json};
 use super::journal::{Journal, JournalError};
 use super::measured::{Measured, TrialError};
 use super::space::Space;
-use super::{Finding, Goal, Outcome, Plan, Slo, search};
+use super::{Goal, Plan, Slo, TuneConclusion, TuneOutcome, search};
 use crate::analysis::compare::cli::percent;
 use crate::bundled;
 use crate::cluster;
@@ -134,7 +134,7 @@ impl TuneArgs {
         }
         if let Some(folder) = before.as_ref().filter(|folder| folder.document["state"] == "complete") {
             let unreadable = |error| format!("{}: its outcome cannot be read: {error}", folder.path.display());
-            let outcome = Outcome::deserialize(&folder.document["outcome"]).map_err(unreadable);
+            let outcome = TuneOutcome::deserialize(&folder.document["outcome"]).map_err(unreadable);
             return Ok(self.show(&outcome.map_err(Failure::usage)?, folder, &space, &plan));
         }
         let spec = &space.spec;
@@ -204,7 +204,7 @@ impl TuneArgs {
         config: &Path,
         dir: &Path,
         interrupted: &AtomicBool,
-    ) -> Result<Outcome, JournalError<TrialError>> {
+    ) -> Result<TuneOutcome, JournalError<TrialError>> {
         let (dir, slo, quiet) = (dir.to_owned(), &plan.slo, self.quiet);
         let path = dir.join("steps.jsonl");
         let bench = Measured { space, slo, config, dir, next: 0, quiet, interrupted };
@@ -218,13 +218,13 @@ impl TuneArgs {
     }
 
     /// Prints the outcome of a search. Returns the exit code.
-    fn show(&self, outcome: &Outcome, Folder { path: dir, document }: &Folder, space: &Space, plan: &Plan) -> u8 {
+    fn show(&self, outcome: &TuneOutcome, Folder { path: dir, document }: &Folder, space: &Space, plan: &Plan) -> u8 {
         let printed =
             print(&if self.json { format!("{document}\n") } else { text::outcome(outcome, space, plan, dir) });
         match outcome.finding {
-            Finding::Found { .. } | Finding::NoBetter => printed,
-            Finding::NotFound { .. } => exit::SLO_MISSED,
-            Finding::GeneratorLimited { .. } => exit::INVALID,
+            TuneConclusion::Found { .. } | TuneConclusion::NoBetter => printed,
+            TuneConclusion::NotFound { .. } => exit::SLO_MISSED,
+            TuneConclusion::GeneratorLimited { .. } => exit::INVALID,
         }
     }
 }
@@ -284,7 +284,7 @@ impl Folder {
         // A journal that differs from the search would differ again after a resume.
         if !matches!(error, JournalError::Differs { .. }) {
             note(&format!(
-                "what was measured is kept; to go on: {} tune --resume {}",
+                "finished runs are kept; to continue: {} tune --resume {}",
                 program::command(),
                 self.path.display()
             ));

@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 use super::halving::epidemics;
 use super::rates::{Ceiling, rounded};
 use super::search::Search;
-use super::slo::Verdict;
-use super::{Bench, Goal, Load, Observation, Phase, Plan, Settings};
+use super::slo::SloVerdict;
+use super::{Bench, Goal, Observation, Plan, SearchPhase, Settings, TrialLoad};
 use crate::analysis::compare::statistics::median;
 use crate::analysis::compare::{self, Design, Judged, Metric, judge};
 
@@ -22,7 +22,7 @@ pub struct Contender {
     pub ceiling: Option<Ceiling>,
     /// Runs by load: at the highest rate, then at lower ones until all runs at one held. The default is also run at rates of
     /// challengers. Empty if no rate held; gossip has one level.
-    pub levels: Vec<Level>,
+    pub levels: Vec<LoadLevel>,
     /// Index of the level at which all runs held, or for gossip most; null if none did.
     pub confirmed: Option<usize>,
     /// Comparison with the default; null for the default itself, or if either was not confirmed.
@@ -31,7 +31,7 @@ pub struct Contender {
 
 /// Runs under one load.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Level {
+pub struct LoadLevel {
     /// Commands offered per second; null for gossip.
     pub rate: Option<f64>,
     /// Commands per second that each run answered, whether or not the SLO held; for gossip, the traffic of each run.
@@ -69,7 +69,7 @@ impl Contender {
     }
 
     /// Returns the confirmed level.
-    pub fn level(&self) -> Option<&Level> {
+    pub fn level(&self) -> Option<&LoadLevel> {
         self.levels.get(self.confirmed?)
     }
 
@@ -82,7 +82,7 @@ impl Contender {
 /// Runs of a finalist, which begin at its highest rate and go to a lower one whenever a run does not hold.
 struct Descent {
     finalist: Contender,
-    levels: Vec<(Load, Vec<(Observation, Verdict)>)>,
+    levels: Vec<(TrialLoad, Vec<(Observation, SloVerdict)>)>,
     /// Set when the next rate would be too low.
     gave_up: bool,
 }
@@ -91,35 +91,35 @@ impl Descent {
     fn new(plan: &Plan, finalist: Contender) -> Self {
         let load = match &finalist.ceiling {
             None => Some(epidemics(plan.full)),
-            Some(ceiling) => ceiling.rate.map(|rate| Load::Open { rate }),
+            Some(ceiling) => ceiling.rate.map(|rate| TrialLoad::Open { rate }),
         };
         Self { finalist, levels: load.into_iter().map(|load| (load, Vec::new())).collect(), gave_up: false }
     }
 
     /// Returns the load of the next run; `None` after the last.
-    fn next(&self, repetitions: usize) -> Option<Load> {
+    fn next(&self, repetitions: usize) -> Option<TrialLoad> {
         let (load, seen) = self.levels.last()?;
         (!self.gave_up && seen.len() < repetitions).then_some(*load)
     }
 
-    fn take(&mut self, seen: Observation, verdict: Verdict, lowest_rate: f64) {
+    fn take(&mut self, seen: Observation, verdict: SloVerdict, lowest_rate: f64) {
         let highest = self.finalist.ceiling.as_ref().and_then(|ceiling| ceiling.rate);
         let Some((load, runs)) = self.levels.last_mut() else { return };
-        let held = verdict == Verdict::Held;
+        let held = verdict == SloVerdict::Held;
         runs.push((seen, verdict));
-        if let (Load::Open { rate }, Some(highest), false) = (*load, highest, held) {
+        if let (TrialLoad::Open { rate }, Some(highest), false) = (*load, highest, held) {
             let lower = rounded(rate * LOWER);
             self.gave_up = lower < lowest_rate.max(highest * LOWEST);
             if !self.gave_up {
-                self.levels.push((Load::Open { rate: lower }, Vec::new()));
+                self.levels.push((TrialLoad::Open { rate: lower }, Vec::new()));
             }
         }
     }
 
     fn contender(self, goal: Goal) -> Contender {
-        let levels: Vec<Level> = self.levels.iter().map(|(load, seen)| level(goal, *load, seen)).collect();
+        let levels: Vec<LoadLevel> = self.levels.iter().map(|(load, seen)| level(goal, *load, seen)).collect();
         // A rate needs all runs to hold it; for epidemics most are enough.
-        let holds = |level: &Level| match goal {
+        let holds = |level: &LoadLevel| match goal {
             Goal::MaxThroughput => level.held == level.values.len(),
             Goal::MinTraffic => level.held * 2 > level.values.len(),
         };
@@ -163,10 +163,10 @@ pub(super) fn confirm<B: Bench>(
 fn run<B: Bench>(
     search: &mut Search<'_, B>,
     settings: &Settings,
-    load: Load,
-) -> Result<(Observation, Verdict), B::Error> {
+    load: TrialLoad,
+) -> Result<(Observation, SloVerdict), B::Error> {
     let seconds = if search.plan.goal == Goal::MinTraffic { 0.0 } else { search.plan.full };
-    search.run(Phase::Confirming, settings, load, seconds)
+    search.run(SearchPhase::Confirming, settings, load, seconds)
 }
 
 /// Next lower rate, as a share of the last.
@@ -174,14 +174,14 @@ const LOWER: f64 = 0.95;
 /// Lowest rate to try, as a share of the finalist's highest.
 const LOWEST: f64 = 0.5;
 
-fn level(goal: Goal, load: Load, seen: &[(Observation, Verdict)]) -> Level {
+fn level(goal: Goal, load: TrialLoad, seen: &[(Observation, SloVerdict)]) -> LoadLevel {
     let (values, delays): (Vec<f64>, Vec<f64>) = seen.iter().map(|(seen, _)| goal.value_and_delay(seen)).unzip();
-    let count = |is: fn(&Verdict) -> bool| seen.iter().filter(|(_, verdict)| is(verdict)).count();
-    Level {
-        rate: if let Load::Open { rate } = load { Some(rate) } else { None },
+    let count = |is: fn(&SloVerdict) -> bool| seen.iter().filter(|(_, verdict)| is(verdict)).count();
+    LoadLevel {
+        rate: if let TrialLoad::Open { rate } = load { Some(rate) } else { None },
         values,
-        held: count(|verdict| *verdict == Verdict::Held),
-        generator_limited: count(|verdict| matches!(verdict, Verdict::GeneratorLimited(_))),
+        held: count(|verdict| *verdict == SloVerdict::Held),
+        generator_limited: count(|verdict| matches!(verdict, SloVerdict::GeneratorLimited(_))),
         late_generator: seen.iter().filter(|(seen, _)| seen.generator.is_some()).count(),
         delay: median(&delays),
     }
@@ -200,11 +200,11 @@ fn against_the_default<B: Bench>(search: &mut Search<'_, B>, contenders: &mut [C
         Goal::MinTraffic => "traffic",
     });
     let metric = metric.expect("compare knows the metric of each goal");
-    let mut challengers: Vec<(usize, Level)> = (0..contenders.len())
+    let mut challengers: Vec<(usize, LoadLevel)> = (0..contenders.len())
         .filter(|&index| index != default)
         .filter_map(|index| Some((index, contenders[index].level()?.clone())))
         .collect();
-    let rate = |level: &Level| level.rate.unwrap_or_default();
+    let rate = |level: &LoadLevel| level.rate.unwrap_or_default();
     challengers.sort_by(|(_, a), (_, b)| rate(a).total_cmp(&rate(b)));
     let samples: Vec<_> =
         challengers.iter().map(|(_, level)| (metric, base.values.as_slice(), level.values.as_slice())).collect();
@@ -231,14 +231,14 @@ fn against_the_default<B: Bench>(search: &mut Search<'_, B>, contenders: &mut [C
 const LUCKY: usize = 5;
 
 /// Runs the default at a challenger's rate, until it is clear whether the default holds it.
-fn try_default<B: Bench>(search: &mut Search<'_, B>, settings: &Settings, rate: f64) -> Result<Level, B::Error> {
-    let (load, repetitions) = (Load::Open { rate }, search.plan.repetitions);
+fn try_default<B: Bench>(search: &mut Search<'_, B>, settings: &Settings, rate: f64) -> Result<LoadLevel, B::Error> {
+    let (load, repetitions) = (TrialLoad::Open { rate }, search.plan.repetitions);
     let lucky = repetitions / LUCKY;
     let mut runs = Vec::new();
     let mut held = 0;
     while held <= lucky && held + repetitions - runs.len() > lucky {
         let (seen, verdict) = run(search, settings, load)?;
-        held += usize::from(verdict == Verdict::Held);
+        held += usize::from(verdict == SloVerdict::Held);
         runs.push((seen, verdict));
     }
     Ok(level(search.plan.goal, load, &runs))
@@ -251,7 +251,7 @@ impl From<Judged> for Versus {
             ratio: finite(judged.ratio),
             interval: judged.interval.map(finite),
             p: judged.p,
-            better: judged.verdict == compare::Verdict::Better,
+            better: judged.verdict == compare::ComparisonVerdict::Better,
             verdict: judged.verdict.to_string(),
         }
     }

@@ -2,8 +2,8 @@
 
 use super::rates::How;
 use super::search::{FINALISTS, Search};
-use super::slo::Verdict;
-use super::{Bench, Goal, Load, Phase, Plan, Settings};
+use super::slo::SloVerdict;
+use super::{Bench, Goal, Plan, SearchPhase, Settings, TrialLoad};
 
 /// Returns the length of the first runs, in seconds or epidemics.
 pub(super) fn first(plan: &Plan) -> f64 {
@@ -38,7 +38,7 @@ pub(super) fn by_rate<B: Bench>(
     while left.len() > FINALISTS {
         let mut ranked = Vec::new();
         for (settings, guess, off) in left {
-            let how = How { phase: Phase::Halving, seconds, tolerance, votes: 1, stride: 1.0 + off };
+            let how = How { phase: SearchPhase::Halving, seconds, tolerance, votes: 1, stride: 1.0 + off };
             let rate = search.ceiling(&settings, guess, how)?.rate;
             // A candidate that holds no rate in a short run may hold one in a longer run.
             let known = (settings, rate.unwrap_or(guess), if rate.is_some() { tolerance } else { 1.0 });
@@ -76,8 +76,8 @@ pub(super) fn by_traffic<B: Bench>(search: &mut Search<'_, B>) -> Result<Vec<Set
     }
     let mut finalists = Vec::new();
     for settings in left.into_iter().chain(fallen) {
-        let (_, verdict) = search.run(Phase::Searching, &settings, epidemics(plan.full), 0.0)?;
-        if verdict == Verdict::Held {
+        let (_, verdict) = search.run(SearchPhase::Searching, &settings, epidemics(plan.full), 0.0)?;
+        if verdict == SloVerdict::Held {
             finalists.push(settings);
         }
         if finalists.len() == FINALISTS {
@@ -95,8 +95,8 @@ fn rank<B: Bench>(search: &mut Search<'_, B>, candidates: &[Settings], trials: f
     let slo = search.plan.slo.clone();
     let mut ranked = Vec::new();
     for settings in candidates {
-        let (seen, verdict) = search.run(Phase::Halving, settings, epidemics(trials), 0.0)?;
-        let excess = if verdict == Verdict::Held { 0.0 } else { slo.excess(&seen).max(f64::MIN_POSITIVE) };
+        let (seen, verdict) = search.run(SearchPhase::Halving, settings, epidemics(trials), 0.0)?;
+        let excess = if verdict == SloVerdict::Held { 0.0 } else { slo.excess(&seen).max(f64::MIN_POSITIVE) };
         ranked.push(((excess, seen.figure("traffic")), settings.clone()));
     }
     ranked
@@ -104,8 +104,8 @@ fn rank<B: Bench>(search: &mut Search<'_, B>, candidates: &[Settings], trials: f
     Ok(ranked.into_iter().map(|(_, settings)| settings).collect())
 }
 
-pub(super) fn epidemics(trials: f64) -> Load {
-    Load::Epidemics { trials: (trials as usize).max(1) }
+pub(super) fn epidemics(trials: f64) -> TrialLoad {
+    TrialLoad::Epidemics { trials: (trials as usize).max(1) }
 }
 
 #[cfg(test)]

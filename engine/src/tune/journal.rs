@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use super::slo::Verdict;
-use super::{Bench, Observation, Slo, Trial};
+use super::slo::SloVerdict;
+use super::{Bench, Observation, Slo, TuneTrial};
 use crate::text::files::MAX_RECORD;
 
 /// A line of `steps.jsonl`: one run.
@@ -17,10 +17,10 @@ pub struct Step {
     pub step: usize,
     /// Trial that was measured.
     #[serde(flatten)]
-    pub trial: Trial,
+    pub trial: TuneTrial,
     /// Verdict on the result.
     #[serde(flatten)]
-    pub verdict: Verdict,
+    pub verdict: SloVerdict,
     /// Result of the run.
     pub seen: Observation,
     /// Folder of the run, relative to that of the search.
@@ -120,7 +120,7 @@ impl<'a, B: Bench> Journal<'a, B> {
 impl<B: Bench> Bench for Journal<'_, B> {
     type Error = JournalError<B::Error>;
 
-    fn measure(&mut self, trial: &Trial) -> Result<Observation, Self::Error> {
+    fn measure(&mut self, trial: &TuneTrial) -> Result<Observation, Self::Error> {
         let index = self.next;
         self.next += 1;
         if let Some(step) = self.steps.get(index) {

@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use serde_json::Value as Json;
 
 use super::journal::run_folder;
-use super::slo::{OWN_NAMES, Slo, Verdict};
+use super::slo::{OWN_NAMES, Slo, SloVerdict};
 use super::space::Space;
-use super::{Bench, Load, Observation, Trial};
+use super::{Bench, Observation, TrialLoad, TuneTrial};
 use crate::figures::{Figure, ResultKind};
 use crate::results::{PointResult, warnings_of};
 use crate::run::{self, Experiment, NoObserver, RunError};
@@ -40,7 +40,7 @@ pub(super) enum TrialError {
 impl Bench for Measured<'_> {
     type Error = TrialError;
 
-    fn measure(&mut self, trial: &Trial) -> Result<Observation, TrialError> {
+    fn measure(&mut self, trial: &TuneTrial) -> Result<Observation, TrialError> {
         // A run of one short point may end without checking for an interruption.
         if self.interrupted.load(Ordering::Relaxed) {
             return Err(TrialError::Run(RunError::Interrupted));
@@ -65,23 +65,23 @@ impl Bench for Measured<'_> {
 }
 
 /// Describes a finished step in one line of text.
-fn line(step: usize, trial: &Trial, seen: &Observation, verdict: &Verdict) -> String {
+fn line(step: usize, trial: &TuneTrial, seen: &Observation, verdict: &SloVerdict) -> String {
     let (phase, settings) = (trial.phase.name(), trial.settings.text());
     let found = match trial.load {
-        Load::Closed => format!("peaks at {} commands/s", thousands(seen.throughput)),
-        Load::Open { rate } => {
+        TrialLoad::Closed => format!("peaks at {} commands/s", thousands(seen.throughput)),
+        TrialLoad::Open { rate } => {
             format!("{} commands/s, p99 {}", thousands(rate), time_text(seen.figure("p99")))
         }
-        Load::Epidemics { trials } => {
+        TrialLoad::Epidemics { trials } => {
             let [traffic, rounds] = ["traffic", "rounds_mean"].map(|figure| digits(seen.figure(figure)));
             format!("{trials} trials, traffic {traffic}, rounds {rounds}")
         }
     };
     let verdict = match (trial.load, verdict) {
-        (Load::Closed, _) => String::new(),
-        (_, Verdict::Held) => ": held".into(),
-        (_, Verdict::Missed(why)) => format!(": missed, {why}"),
-        (_, Verdict::GeneratorLimited(why)) => format!(": generator-limited, {why}"),
+        (TrialLoad::Closed, _) => String::new(),
+        (_, SloVerdict::Held) => ": held".into(),
+        (_, SloVerdict::Missed(why)) => format!(": missed, {why}"),
+        (_, SloVerdict::GeneratorLimited(why)) => format!(": generator-limited, {why}"),
     };
     format!("  {:4} {phase:10} {settings}: {found}{verdict}", step + 1)
 }

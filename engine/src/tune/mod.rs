@@ -12,16 +12,16 @@
 //!
 //! ```
 //! use std::convert::Infallible;
-//! use quorumbench::tune::{Bench, Finding, Goal, Load, Observation, Plan, Settings, Slo, Trial, search};
+//! use quorumbench::tune::{Bench, Goal, Observation, Plan, Settings, Slo, TrialLoad, TuneConclusion, TuneTrial, search};
 //!
 //! /// A server that a larger batch makes faster, and its queue.
 //! struct Queue;
 //! impl Bench for Queue {
 //!     type Error = Infallible;
-//!     fn measure(&mut self, trial: &Trial) -> Result<Observation, Infallible> {
+//!     fn measure(&mut self, trial: &TuneTrial) -> Result<Observation, Infallible> {
 //!         let batch: f64 = trial.settings.get("batch").unwrap().parse().unwrap();
 //!         let capacity = 10_000.0 * batch;
-//!         let Load::Open { rate } = trial.load else { return Ok(Observation::of_commands(capacity, 1e6, false)) };
+//!         let TrialLoad::Open { rate } = trial.load else { return Ok(Observation::of_commands(capacity, 1e6, false)) };
 //!         let p99_ns = 4.6e9 / (capacity - rate).max(1.0);
 //!         Ok(Observation::of_commands(rate.min(capacity), p99_ns, rate > capacity))
 //!     }
@@ -39,7 +39,7 @@
 //!     seed: 1,
 //! };
 //! let Ok(outcome) = search(&plan, &mut Queue);
-//! assert_eq!(outcome.finding, Finding::Found { settings: batch(8) });
+//! assert_eq!(outcome.finding, TuneConclusion::Found { settings: batch(8) });
 //! # Ok::<(), quorumbench::tune::SloError>(())
 //! ```
 
@@ -56,11 +56,18 @@ mod slo;
 mod space;
 mod trial;
 
-pub use confirm::{Contender, Level, Versus};
+pub use confirm::{Contender, LoadLevel, Versus};
 pub use grid::grid;
 pub use journal::{Journal, JournalError, Step};
-pub use outcome::{Finding, Outcome, Tradeoff};
+pub use outcome::{Tradeoff, TuneConclusion, TuneOutcome};
 pub use rates::Ceiling;
 pub use search::{Plan, search};
 pub use slo::{Goal, Slo, SloError};
-pub use trial::{Bench, Load, Observation, Phase, Settings, Trial};
+pub use trial::{Bench, Observation, SearchPhase, Settings, TrialLoad, TuneTrial};
+
+// Former names.
+#[doc(hidden)]
+pub use {
+    LoadLevel as Level, SearchPhase as Phase, TrialLoad as Load, TuneConclusion as Finding, TuneOutcome as Outcome,
+    TuneTrial as Trial,
+};

@@ -7,17 +7,17 @@ use serde::{Deserialize, Serialize};
 use super::confirm::Contender;
 use super::rates::rounded;
 use super::search::Whole;
-use super::slo::Verdict;
-use super::{Goal, Load, Plan, Settings};
+use super::slo::SloVerdict;
+use super::{Goal, Plan, Settings, TrialLoad};
 use crate::analysis::compare::statistics::median;
 use crate::host::Interference;
 use crate::text::thousands;
 
 /// Outcome of a search.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Outcome {
+pub struct TuneOutcome {
     /// Conclusion of the search.
-    pub finding: Finding,
+    pub finding: TuneConclusion,
     /// Finalists with their confirming runs, the default among them.
     pub contenders: Vec<Contender>,
     /// Pareto front of the settings that held in most runs at full length: throughput against p99, or traffic against
@@ -30,7 +30,7 @@ pub struct Outcome {
 /// Conclusion of a search.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "finding", rename_all = "kebab-case")]
-pub enum Finding {
+pub enum TuneConclusion {
     /// Some settings are better than the default.
     Found {
         /// The best settings.
@@ -65,7 +65,7 @@ pub struct Tradeoff {
     pub held: usize,
 }
 
-impl Outcome {
+impl TuneOutcome {
     pub(super) fn new(plan: &Plan, contenders: Vec<Contender>, whole: &[Whole]) -> Self {
         let finding = finding(plan, &contenders, whole);
         let notes = [lowest_rate_note(plan, &contenders), busy_note(whole)]
@@ -79,13 +79,13 @@ impl Outcome {
     /// Returns the recommended contender; `None` if no settings are recommended.
     pub fn recommended(&self) -> Option<&Contender> {
         match &self.finding {
-            Finding::Found { settings } => self.contenders.iter().find(|each| each.settings == *settings),
+            TuneConclusion::Found { settings } => self.contenders.iter().find(|each| each.settings == *settings),
             _ => None,
         }
     }
 }
 
-fn finding(plan: &Plan, contenders: &[Contender], whole: &[Whole]) -> Finding {
+fn finding(plan: &Plan, contenders: &[Contender], whole: &[Whole]) -> TuneConclusion {
     let default_holds = contenders.iter().any(|each| each.is_default && each.confirmed.is_some());
     // If the generator kept the default from holding, nobody knows what the default can do.
     let default_fails = contenders.iter().any(|each| each.is_default && generators_reason(each).is_none());
@@ -105,22 +105,24 @@ fn finding(plan: &Plan, contenders: &[Contender], whole: &[Whole]) -> Finding {
         // Prefers the default of a key that gains nothing.
         let plainer = better.iter().copied().filter(|each| is_plainer(&each.settings, &best.settings, &plan.default));
         let best = plainer.filter(is_as_good).max_by(by_worth).unwrap_or(best);
-        return Finding::Found { settings: best.settings.clone() };
+        return TuneConclusion::Found { settings: best.settings.clone() };
     }
     if let Some(why) = contenders.iter().find_map(generators_reason) {
-        return Finding::GeneratorLimited { why };
+        return TuneConclusion::GeneratorLimited { why };
     }
     if default_holds {
-        return Finding::NoBetter;
+        return TuneConclusion::NoBetter;
     }
     let missed = contenders.iter().find_map(|each| match each.ceiling.as_ref()?.verdict.as_ref()? {
-        Verdict::Missed(why) => Some(why.clone()),
+        SloVerdict::Missed(why) => Some(why.clone()),
         _ => None,
     });
     let runs: Vec<_> = whole.iter().map(|run| &run.seen).collect();
     let absent = plan.slo.never_measured(&runs).filter(|_| !runs.is_empty());
     let missed = absent.or(missed).or_else(|| nearest_miss(plan, whole));
-    Finding::NotFound { why: missed.unwrap_or_else(|| "the SLO did not hold in most of the confirming runs".into()) }
+    TuneConclusion::NotFound {
+        why: missed.unwrap_or_else(|| "the SLO did not hold in most of the confirming runs".into()),
+    }
 }
 
 /// Returns whether `settings` equals `others` with some keys back at their defaults.
@@ -133,7 +135,7 @@ fn is_plainer(settings: &Settings, others: &Settings, default: &Settings) -> boo
 /// Returns the condition missed by the run that came nearest to holding the SLO.
 fn nearest_miss(plan: &Plan, whole: &[Whole]) -> Option<String> {
     let missed = whole.iter().filter_map(|run| match &run.verdict {
-        Verdict::Missed(why) => Some((plan.slo.excess(&run.seen), why)),
+        SloVerdict::Missed(why) => Some((plan.slo.excess(&run.seen), why)),
         _ => None,
     });
     missed.min_by(|(a, _), (b, _)| a.total_cmp(b)).map(|(_, why)| why.clone())
@@ -141,7 +143,7 @@ fn nearest_miss(plan: &Plan, whole: &[Whole]) -> Option<String> {
 
 /// Returns why the generator kept a contender from showing what it can do; `None` if it did not.
 fn generators_reason(contender: &Contender) -> Option<String> {
-    if let Some(Verdict::GeneratorLimited(why)) = contender.ceiling.as_ref().and_then(|each| each.verdict.as_ref()) {
+    if let Some(SloVerdict::GeneratorLimited(why)) = contender.ceiling.as_ref().and_then(|each| each.verdict.as_ref()) {
         return Some(why.clone());
     }
     let unclear = contender.confirmed.is_none() && contender.levels.iter().any(|level| level.generator_limited > 0);
@@ -173,9 +175,9 @@ fn busy_note(whole: &[Whole]) -> Option<String> {
     ))
 }
 
-fn notes(finding: &Finding, contenders: &[Contender]) -> Vec<String> {
+fn notes(finding: &TuneConclusion, contenders: &[Contender]) -> Vec<String> {
     let mut notes = Vec::new();
-    let Finding::Found { settings } = finding else { return notes };
+    let TuneConclusion::Found { settings } = finding else { return notes };
     for each in contenders.iter().filter(|each| each.settings == *settings || each.is_default) {
         let who = if each.is_default { "the default" } else { "the recommendation" };
         if each.ceiling.as_ref().is_some_and(super::Ceiling::is_generators) {
@@ -204,11 +206,11 @@ fn front(goal: Goal, whole: &[Whole]) -> Vec<Tradeoff> {
     let mut groups: BTreeMap<(&Settings, u64), Vec<&Whole>> = BTreeMap::new();
     for run in whole {
         // Positive floats have the same order as their bits.
-        let rate = if let Load::Open { rate } = run.trial.load { rounded(rate).to_bits() } else { 0 };
+        let rate = if let TrialLoad::Open { rate } = run.trial.load { rounded(rate).to_bits() } else { 0 };
         groups.entry((&run.trial.settings, rate)).or_default().push(run);
     }
     let tradeoff = |((settings, _), runs): (&(&Settings, u64), &Vec<&Whole>)| {
-        let held = runs.iter().filter(|run| run.verdict == Verdict::Held).count();
+        let held = runs.iter().filter(|run| run.verdict == SloVerdict::Held).count();
         // Runs that missed the SLO count as well: otherwise a rate would look as good as its luckiest run.
         let (values, delays): (Vec<f64>, Vec<f64>) = runs.iter().map(|run| goal.value_and_delay(&run.seen)).unzip();
         let settings = (*settings).clone();
@@ -229,8 +231,8 @@ fn front(goal: Goal, whole: &[Whole]) -> Vec<Tradeoff> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tune::confirm::{Level, Versus};
-    use crate::tune::{Observation, Phase, Slo, Trial};
+    use crate::tune::confirm::{LoadLevel, Versus};
+    use crate::tune::{Observation, SearchPhase, Slo, TuneTrial};
 
     /// Creates runs of one setting at one rate from their p99 in milliseconds.
     fn runs(batch: u32, rate: f64, p99_ms: &[f64]) -> Vec<Whole> {
@@ -239,7 +241,13 @@ mod tests {
         let run = |&ms: &f64| {
             let seen = Observation::of_commands(rate, ms * 1e6, false);
             let settings = settings.clone();
-            let trial = Trial { phase: Phase::Searching, settings, load: Load::Open { rate }, seconds: 1.0, seed: 1 };
+            let trial = TuneTrial {
+                phase: SearchPhase::Searching,
+                settings,
+                load: TrialLoad::Open { rate },
+                seconds: 1.0,
+                seed: 1,
+            };
             Whole { trial, verdict: slo.verdict(&seen), seen }
         };
         p99_ms.iter().map(run).collect()
@@ -254,7 +262,7 @@ mod tests {
             settings: settings(window, linger),
             is_default: window == 1 && linger == "0s",
             ceiling: None,
-            levels: vec![Level {
+            levels: vec![LoadLevel {
                 rate: Some(rate),
                 values: vec![rate; 5],
                 held: 5,
@@ -285,9 +293,9 @@ mod tests {
         let default = contender(1, "0s", 100.0);
         let best = contender(4, "1ms", 300.0);
         let equal = [default.clone(), best.clone(), contender(4, "0s", 290.0)];
-        assert_eq!(found(&equal), Finding::Found { settings: settings(4, "0s") });
+        assert_eq!(found(&equal), TuneConclusion::Found { settings: settings(4, "0s") });
         let different = [default, best, contender(4, "0s", 200.0)];
-        assert_eq!(found(&different), Finding::Found { settings: settings(4, "1ms") });
+        assert_eq!(found(&different), TuneConclusion::Found { settings: settings(4, "1ms") });
     }
 
     #[test]

@@ -3,8 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use super::search::Search;
-use super::slo::Verdict;
-use super::{Bench, Load, Phase, Plan, Settings};
+use super::slo::SloVerdict;
+use super::{Bench, Plan, SearchPhase, Settings, TrialLoad};
 
 /// Highest rate that a candidate can hold.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -14,20 +14,20 @@ pub struct Ceiling {
     /// Lowest rate that did not hold; `None` if every rate held.
     pub beyond: Option<f64>,
     /// Verdict at the lowest rate that did not hold.
-    pub verdict: Option<Verdict>,
+    pub verdict: Option<SloVerdict>,
 }
 
 impl Ceiling {
     /// Returns whether the generator was the limit, and not the system.
     pub fn is_generators(&self) -> bool {
-        matches!(self.verdict, Some(Verdict::GeneratorLimited(_)))
+        matches!(self.verdict, Some(SloVerdict::GeneratorLimited(_)))
     }
 }
 
 /// Precision and effort of a search for the highest rate.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct How {
-    pub(super) phase: Phase,
+    pub(super) phase: SearchPhase,
     pub(super) seconds: f64,
     /// Accepted gap between the highest rate that held and the lowest that did not, as a share.
     pub(super) tolerance: f64,
@@ -46,12 +46,12 @@ impl Plan {
 
 impl<B: Bench> Search<'_, B> {
     pub(super) fn ceiling(&mut self, settings: &Settings, guess: f64, how: How) -> Result<Ceiling, B::Error> {
-        let (mut low, mut high): (Option<f64>, Option<(f64, Verdict)>) = (None, None);
+        let (mut low, mut high): (Option<f64>, Option<(f64, SloVerdict)>) = (None, None);
         let lowest = self.plan.lowest_rate();
         let (mut rate, mut stride) = (rounded(guess).max(lowest), how.stride);
         loop {
             match self.decide(settings, rate, how)? {
-                Verdict::Held => low = Some(rate),
+                SloVerdict::Held => low = Some(rate),
                 verdict => high = Some((rate, verdict)),
             }
             rate = match (low, &high) {
@@ -71,20 +71,20 @@ impl<B: Bench> Search<'_, B> {
     }
 
     /// Returns the verdict of most runs at this rate. Stops as soon as the majority is clear.
-    fn decide(&mut self, settings: &Settings, rate: f64, how: How) -> Result<Verdict, B::Error> {
+    fn decide(&mut self, settings: &Settings, rate: f64, how: How) -> Result<SloVerdict, B::Error> {
         let majority = how.votes / 2 + 1;
         let (mut held, mut against) = (0, Vec::new());
         loop {
-            match self.run(how.phase, settings, Load::Open { rate }, how.seconds)?.1 {
-                Verdict::Held => held += 1,
+            match self.run(how.phase, settings, TrialLoad::Open { rate }, how.seconds)?.1 {
+                SloVerdict::Held => held += 1,
                 verdict => against.push(verdict),
             }
             if held == majority {
-                return Ok(Verdict::Held);
+                return Ok(SloVerdict::Held);
             }
             if against.len() == majority {
                 // A single run that missed the SLO is enough to blame the system, not the generator.
-                let missed = against.iter().find(|verdict| matches!(verdict, Verdict::Missed(_))).cloned();
+                let missed = against.iter().find(|verdict| matches!(verdict, SloVerdict::Missed(_))).cloned();
                 return Ok(missed.unwrap_or_else(|| against.swap_remove(0)));
             }
         }

@@ -4,10 +4,10 @@ use quorumbench_protocols::Prng;
 
 use super::confirm::{self, Contender};
 use super::halving;
-use super::outcome::Outcome;
+use super::outcome::TuneOutcome;
 use super::rates::How;
-use super::slo::Verdict;
-use super::{Bench, Goal, Load, Observation, Phase, Settings, Slo, Trial};
+use super::slo::SloVerdict;
+use super::{Bench, Goal, Observation, SearchPhase, Settings, Slo, TrialLoad, TuneTrial};
 
 /// Input of a search.
 #[derive(Clone, Debug, PartialEq)]
@@ -37,7 +37,7 @@ pub(super) const FINALISTS: usize = 3;
 ///
 /// # Errors
 /// Returns the error of the bench if a run failed or was interrupted.
-pub fn search<B: Bench>(plan: &Plan, bench: &mut B) -> Result<Outcome, B::Error> {
+pub fn search<B: Bench>(plan: &Plan, bench: &mut B) -> Result<TuneOutcome, B::Error> {
     let mut search = Search { plan, bench, runs: 0, whole: Vec::new() };
     let finalists = match plan.goal {
         Goal::MaxThroughput => search.fastest()?,
@@ -46,15 +46,15 @@ pub fn search<B: Bench>(plan: &Plan, bench: &mut B) -> Result<Outcome, B::Error>
         }
     };
     let contenders = confirm::confirm(&mut search, finalists)?;
-    Ok(Outcome::new(plan, contenders, &search.whole))
+    Ok(TuneOutcome::new(plan, contenders, &search.whole))
 }
 
 /// Run at full length: its trial, result and verdict.
 #[derive(Clone, Debug)]
 pub(super) struct Whole {
-    pub(super) trial: Trial,
+    pub(super) trial: TuneTrial,
     pub(super) seen: Observation,
-    pub(super) verdict: Verdict,
+    pub(super) verdict: SloVerdict,
 }
 
 /// A search in progress.
@@ -70,18 +70,18 @@ impl<B: Bench> Search<'_, B> {
     /// Measures one run, with a seed that no other run has.
     pub(super) fn run(
         &mut self,
-        phase: Phase,
+        phase: SearchPhase,
         settings: &Settings,
-        load: Load,
+        load: TrialLoad,
         seconds: f64,
-    ) -> Result<(Observation, Verdict), B::Error> {
+    ) -> Result<(Observation, SloVerdict), B::Error> {
         // A config can only hold the lower half of all seeds.
         let seed = Prng::new(self.plan.seed).fork(self.runs).next_u64() >> 1;
         self.runs += 1;
-        let trial = Trial { phase, settings: settings.clone(), load, seconds, seed };
+        let trial = TuneTrial { phase, settings: settings.clone(), load, seconds, seed };
         let seen = self.bench.measure(&trial)?;
         let verdict = self.plan.slo.verdict(&seen);
-        if matches!(phase, Phase::Searching | Phase::Confirming) {
+        if matches!(phase, SearchPhase::Searching | SearchPhase::Confirming) {
             self.whole.push(Whole { trial, seen: seen.clone(), verdict: verdict.clone() });
         }
         Ok((seen, verdict))
@@ -94,7 +94,7 @@ impl<B: Bench> Search<'_, B> {
         let mut finalists = Vec::new();
         for (settings, guess, tolerance) in survivors {
             let how = How {
-                phase: Phase::Searching,
+                phase: SearchPhase::Searching,
                 seconds: self.plan.full,
                 tolerance: self.plan.tolerance,
                 votes: 3,
@@ -111,7 +111,7 @@ impl<B: Bench> Search<'_, B> {
         let seconds = halving::first(self.plan);
         let candidates = &self.plan.candidates;
         let guess = |settings: &Settings| {
-            let (seen, _) = self.run(Phase::Guessing, settings, Load::Closed, seconds)?;
+            let (seen, _) = self.run(SearchPhase::Guessing, settings, TrialLoad::Closed, seconds)?;
             Ok((settings.clone(), (OF_THE_PEAK * seen.throughput).max(1.0)))
         };
         candidates.iter().map(guess).collect()

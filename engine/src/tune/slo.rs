@@ -90,7 +90,7 @@ pub struct SloError(String);
 /// Result of checking a run against an SLO.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "verdict", content = "why", rename_all = "kebab-case")]
-pub enum Verdict {
+pub enum SloVerdict {
     /// The SLO held.
     Held,
     /// The SLO did not hold, or the load was not carried; with the reason.
@@ -131,17 +131,17 @@ impl Slo {
 
     /// Returns whether a run was sustainable. No command may be lost, except errors that a condition limits; the offered
     /// load has to be carried; each condition has to hold; and the generator must not be the limit.
-    pub fn verdict(&self, seen: &Observation) -> Verdict {
+    pub fn verdict(&self, seen: &Observation) -> SloVerdict {
         let lost = seen.lost.saturating_sub(self.judged_errors(seen));
         if lost > 0 {
-            return Verdict::Missed(format!("{lost} commands were lost"));
+            return SloVerdict::Missed(format!("{lost} commands were lost"));
         }
         let missed = self.conditions.iter().find(|condition| !condition.holds(seen));
         let missed = if seen.overloaded { Some("overloaded".into()) } else { missed.map(|each| each.found(seen)) };
         match (&seen.generator, missed) {
-            (Some(_), None) if self.accepts_send_lag => Verdict::Held,
-            (Some(why), _) => Verdict::GeneratorLimited(why.clone()),
-            (None, missed) => missed.map_or(Verdict::Held, Verdict::Missed),
+            (Some(_), None) if self.accepts_send_lag => SloVerdict::Held,
+            (Some(why), _) => SloVerdict::GeneratorLimited(why.clone()),
+            (None, missed) => missed.map_or(SloVerdict::Held, SloVerdict::Missed),
         }
     }
 
@@ -250,14 +250,14 @@ mod tests {
     fn conditions_are_read_with_their_units() {
         let slo = Slo::parse("p99<5ms, mean<=1.5us,errors<=0", Goal::MaxThroughput).expect("an SLO");
         let held = |p99, mean, errors| {
-            slo.verdict(&seen(&[("p99", p99), ("mean", mean), ("errors", errors)])) == Verdict::Held
+            slo.verdict(&seen(&[("p99", p99), ("mean", mean), ("errors", errors)])) == SloVerdict::Held
         };
         assert!(held(4_999_999.0, 1500.0, 0.0));
         assert!(!held(5e6, 1500.0, 0.0) && !held(1.0, 1500.1, 0.0) && !held(1.0, 1.0, 1.0));
         let slo = Slo::parse("rounds_p99<12,residue<1e-4,coverage>=0.5", Goal::MinTraffic).expect("an SLO");
         let held = |rounds, residue, coverage| {
             let seen = seen(&[("rounds_p99", rounds), ("residue", residue), ("coverage", coverage)]);
-            slo.verdict(&seen) == Verdict::Held
+            slo.verdict(&seen) == SloVerdict::Held
         };
         assert!(held(11.0, 9e-5, 0.5) && !held(12.0, 0.0, 1.0) && !held(1.0, 1e-4, 1.0) && !held(1.0, 0.0, 0.49));
     }
@@ -300,9 +300,9 @@ mod tests {
             let seen = seen(&[("p99", 1e6), (ERRORS, f64::from(errors))]);
             slo.verdict(&Observation { lost: u64::from(errors) + shed, ..seen })
         };
-        let missed = |why: &str| Verdict::Missed(why.into());
+        let missed = |why: &str| SloVerdict::Missed(why.into());
         assert_eq!(verdict("p99<5ms", 2, 0), missed("2 commands were lost"));
-        assert_eq!(verdict("p99<5ms,errors<3", 2, 0), Verdict::Held);
+        assert_eq!(verdict("p99<5ms,errors<3", 2, 0), SloVerdict::Held);
         assert_eq!(verdict("errors<3", 3, 0), missed("errors 3"));
         assert_eq!(verdict("errors<3", 2, 1), missed("1 commands were lost"), "what was not sent is no error");
     }
@@ -311,16 +311,16 @@ mod tests {
     fn a_run_that_carried_less_or_says_nothing_of_it_does_not_hold() {
         let slo = Slo::parse("p99<5ms", Goal::MaxThroughput).expect("an SLO");
         let fine = Observation::of_commands(10.0, 1.0, false);
-        assert_eq!(slo.verdict(&fine), Verdict::Held);
-        assert!(matches!(slo.verdict(&Observation { overloaded: true, ..fine.clone() }), Verdict::Missed(_)));
-        assert!(matches!(slo.verdict(&Observation { lost: 1, ..fine.clone() }), Verdict::Missed(_)));
-        assert_eq!(slo.verdict(&seen(&[])), Verdict::Missed("no p99".into()));
+        assert_eq!(slo.verdict(&fine), SloVerdict::Held);
+        assert!(matches!(slo.verdict(&Observation { overloaded: true, ..fine.clone() }), SloVerdict::Missed(_)));
+        assert!(matches!(slo.verdict(&Observation { lost: 1, ..fine.clone() }), SloVerdict::Missed(_)));
+        assert_eq!(slo.verdict(&seen(&[])), SloVerdict::Missed("no p99".into()));
         let late = Observation { generator: Some("late".into()), ..fine };
-        let limited = Verdict::GeneratorLimited("late".into());
+        let limited = SloVerdict::GeneratorLimited("late".into());
         assert_eq!(slo.verdict(&late), limited);
         let lenient = slo.accepting_send_lag(true);
-        assert_eq!(lenient.verdict(&late), Verdict::Held);
+        assert_eq!(lenient.verdict(&late), SloVerdict::Held);
         assert_eq!(lenient.verdict(&Observation { overloaded: true, ..late.clone() }), limited);
-        assert!(matches!(lenient.verdict(&Observation { lost: 1, ..late }), Verdict::Missed(_)));
+        assert!(matches!(lenient.verdict(&Observation { lost: 1, ..late }), SloVerdict::Missed(_)));
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::grid::grid;
 use super::slo::Slo;
-use super::{Goal, Load, Plan, Settings, Trial};
+use super::{Goal, Plan, Settings, TrialLoad, TuneTrial};
 use crate::spec::{Arrival, FaultName, Key, Kind, Point, Spec, SpecError, Value, duration_text, protocols_with_trials};
 
 /// A config with tuned keys.
@@ -99,13 +99,13 @@ impl Space {
     }
 
     /// Returns the experiment for a trial: one point, measured once.
-    pub(super) fn experiment(&self, trial: &Trial) -> Result<Spec, SpecError> {
+    pub(super) fn experiment(&self, trial: &TuneTrial) -> Result<Spec, SpecError> {
         let mut sets: Vec<String> = trial.settings.overrides().collect();
         sets.extend([format!("run.seed={}", trial.seed), "run.repetitions=1".into()]);
         match trial.load {
-            Load::Epidemics { trials } => sets.push(format!("{}={trials}", self.point().trials().0.full())),
-            Load::Closed => sets.extend(self.steady_load().into_iter().chain(["load.arrival=closed".into()])),
-            Load::Open { rate } => {
+            TrialLoad::Epidemics { trials } => sets.push(format!("{}={trials}", self.point().trials().0.full())),
+            TrialLoad::Closed => sets.extend(self.steady_load().into_iter().chain(["load.arrival=closed".into()])),
+            TrialLoad::Open { rate } => {
                 let arrival = self.point().load.arrival;
                 let name = if arrival.is_open() { arrival } else { Arrival::Poisson { rate } }.name();
                 sets.extend([format!("load.arrival={name}"), format!("load.rate={rate}")]);
@@ -178,7 +178,7 @@ fn check(spec: &Spec, tuned: &[&'static Key], overrides: &[String], goal: Goal) 
     let points = spec.points();
     let protocol = points[0].cluster.protocol;
     let (fits, other) = match goal {
-        Goal::MaxThroughput => (protocol.orders(), "commands, which only protocols that order have".into()),
+        Goal::MaxThroughput => (protocol.orders(), "commands, which only consensus protocols and floors have".into()),
         Goal::MinTraffic => (!protocol.orders(), format!("trials, which only {} have", protocols_with_trials())),
     };
     if !fits {
@@ -232,7 +232,7 @@ fn thin(axes: &mut [(&'static Key, Vec<Value>, Value)]) {
 
 #[cfg(test)]
 mod tests {
-    use super::super::Phase;
+    use super::super::SearchPhase;
     use super::*;
 
     fn space(text: &str, set: &[&str]) -> Result<Space, String> {
@@ -289,19 +289,19 @@ mod tests {
         // `outstanding` only applies to a closed loop, and the config has an open one.
         assert!(space(text, &["outstanding=77"]).is_err_and(|why| why.contains("does nothing")));
         let space = space(text, &["in_flight_limit=500"]).expect("it is");
-        let trial = |load| Trial {
-            phase: Phase::Halving,
+        let trial = |load| TuneTrial {
+            phase: SearchPhase::Halving,
             settings: Settings::from([("batch.commands", "8".into())]),
             load,
             seconds: 1.0,
             seed: 42,
         };
-        let open = space.experiment(&trial(Load::Open { rate: 1234.5 })).expect("an experiment");
+        let open = space.experiment(&trial(TrialLoad::Open { rate: 1234.5 })).expect("an experiment");
         let point = &open.points()[0];
         assert_eq!((open.points().len(), point.batch.commands, open.run().seed), (1, 8, 42));
         assert_eq!(point.load.arrival, Arrival::Poisson { rate: 1234.5 });
         assert_eq!((open.run().warmup, open.run().duration), (Duration::from_millis(250), Duration::from_secs(1)));
-        let closed = space.experiment(&trial(Load::Closed)).expect("an experiment");
+        let closed = space.experiment(&trial(TrialLoad::Closed)).expect("an experiment");
         assert_eq!(closed.points()[0].load.arrival, Arrival::Closed { outstanding: 1024 });
     }
 
@@ -309,8 +309,13 @@ mod tests {
     fn the_closed_loop_of_a_config_with_a_burst_has_none() {
         let space =
             space("tune = ['commands']\nfaults = [{ at = '1s', kind = 'load', factor = 3 }]", &[]).expect("it is");
-        let trial =
-            Trial { phase: Phase::Guessing, settings: Settings::default(), load: Load::Closed, seconds: 0.0, seed: 1 };
+        let trial = TuneTrial {
+            phase: SearchPhase::Guessing,
+            settings: Settings::default(),
+            load: TrialLoad::Closed,
+            seconds: 0.0,
+            seed: 1,
+        };
         assert!(space.experiment(&trial).is_ok_and(|spec| !spec.points()[0].load.arrival.is_open()));
     }
 }

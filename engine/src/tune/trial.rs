@@ -51,7 +51,7 @@ impl fmt::Display for Settings {
 /// Load of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Load {
+pub enum TrialLoad {
     /// A closed loop with the config's number of commands in flight, which shows the peak.
     Closed,
     /// An open loop.
@@ -69,7 +69,7 @@ pub enum Load {
 /// Purpose of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Phase {
+pub enum SearchPhase {
     /// First estimate of a candidate's highest rate.
     Guessing,
     /// Short run that decides which candidates to keep.
@@ -80,7 +80,7 @@ pub enum Phase {
     Confirming,
 }
 
-impl Phase {
+impl SearchPhase {
     /// Returns the name of the phase.
     pub const fn name(self) -> &'static str {
         match self {
@@ -94,13 +94,13 @@ impl Phase {
 
 /// Run to be measured.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Trial {
+pub struct TuneTrial {
     /// Purpose of the run.
-    pub phase: Phase,
+    pub phase: SearchPhase,
     /// Settings to measure.
     pub settings: Settings,
     /// Load of the run.
-    pub load: Load,
+    pub load: TrialLoad,
     /// Length in seconds; 0 for epidemics, which have no fixed length.
     pub seconds: f64,
     /// Seed of the run. No two runs of a search share one.
@@ -143,5 +143,5 @@ pub trait Bench {
     ///
     /// # Errors
     /// Fails if the run was interrupted or failed, which ends the search.
-    fn measure(&mut self, trial: &Trial) -> Result<Observation, Self::Error>;
+    fn measure(&mut self, trial: &TuneTrial) -> Result<Observation, Self::Error>;
 }

@@ -12,7 +12,7 @@ use std::time::Duration;
 use quorumbench_protocols::mutant::{Mutant, Switch};
 use quorumbench_protocols::{Head, Lsn, Nanos, Prng, Record};
 
-use super::fault::{Fault, Injected};
+use super::fault::{Injected, SimFault};
 
 mod journal;
 
@@ -136,14 +136,14 @@ impl Disk {
         let mut ends = now + options.sync_min_ns + (seconds * 1e9) as u64;
         ends += self.prng.below(options.sync_spread_ns + 1);
         if (draw as u16) < options.slow_chance {
-            self.injected[Fault::SlowDisk] += 1;
+            self.injected[SimFault::SlowDisk] += 1;
             ends += self.prng.below(options.slow_ns + 1);
         }
         ends = ends.max(self.stalled_until);
         if !options.any_order {
             ends = ends.max(self.last_end);
         } else if ends < self.last_end {
-            self.injected[Fault::DiskOrder] += 1;
+            self.injected[SimFault::DiskOrder] += 1;
         }
         self.last_end = self.last_end.max(ends);
         self.syncs.push_back((last, false));

@@ -2,12 +2,16 @@
 
 use quorumbench_protocols::names;
 
+// Former name.
+#[doc(hidden)]
+pub use SimFault as Fault;
+
 /// Strength of a fault in a scenario. Zero is off; each fault defines what the other values mean.
 pub type Strength = u32;
 
 names! {
     /// A kind of fault. `--without` takes its name.
-    Fault {
+    SimFault {
         Loss = "loss": "a frame is lost",
         Duplication = "duplication": "a frame is delivered twice",
         Reordering = "reordering": "a frame is overtaken by later ones",
@@ -45,7 +49,7 @@ names! {
     }
 }
 
-impl Fault {
+impl SimFault {
     /// Number of faults.
     pub const COUNT: usize = Self::ALL.len();
     /// Faults that change the membership.
@@ -54,23 +58,23 @@ impl Fault {
 
 /// A number for each fault, such as its strength in a scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct PerFault<T>([T; Fault::COUNT]);
+pub struct PerFault<T>([T; SimFault::COUNT]);
 
 impl<T: Copy + Default> Default for PerFault<T> {
     fn default() -> Self {
-        Self([T::default(); Fault::COUNT])
+        Self([T::default(); SimFault::COUNT])
     }
 }
 
-impl<T> std::ops::Index<Fault> for PerFault<T> {
+impl<T> std::ops::Index<SimFault> for PerFault<T> {
     type Output = T;
-    fn index(&self, fault: Fault) -> &T {
+    fn index(&self, fault: SimFault) -> &T {
         &self.0[fault as usize]
     }
 }
 
-impl<T> std::ops::IndexMut<Fault> for PerFault<T> {
-    fn index_mut(&mut self, fault: Fault) -> &mut T {
+impl<T> std::ops::IndexMut<SimFault> for PerFault<T> {
+    fn index_mut(&mut self, fault: SimFault) -> &mut T {
         &mut self.0[fault as usize]
     }
 }

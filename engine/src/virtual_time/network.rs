@@ -6,7 +6,7 @@
 use quorumbench_protocols::{Frame, Nanos, NodeId, Prng};
 use quorumbench_transports::shape::{Fate, LinkState};
 
-use super::fault::{Fault, Injected};
+use super::fault::{Injected, SimFault};
 
 /// Behaviour of the links. Chances are in parts of 65,536.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -110,12 +110,12 @@ impl Network {
             return LOST;
         }
         if chance(0, options.loss) {
-            injected[Fault::Loss] += 1;
+            injected[SimFault::Loss] += 1;
             return LOST;
         }
         if options.ns_per_kib > 0 {
             let waits = link.free_at.saturating_since(arrives);
-            injected[Fault::Bandwidth] += u64::from(waits > 0);
+            injected[SimFault::Bandwidth] += u64::from(waits > 0);
             if waits > options.backlog_ns {
                 return LOST;
             }
@@ -125,18 +125,18 @@ impl Network {
         let delay = |prng: &mut Prng| options.delay_min_ns + prng.below(options.delay_spread_ns + 1);
         arrives += delay(&mut self.prng);
         if chance(16, options.tail_chance) {
-            injected[Fault::Delay] += 1;
+            injected[SimFault::Delay] += 1;
             arrives += self.prng.below(options.tail_ns + 1);
         }
         if chance(32, options.reordering) {
-            injected[Fault::Reordering] += 1;
+            injected[SimFault::Reordering] += 1;
             arrives += 3 * delay(&mut self.prng);
         } else if keeps_order {
             arrives = arrives.max(link.last_arrival);
             link.last_arrival = arrives;
         }
         if chance(48, options.duplication) {
-            injected[Fault::Duplication] += 1;
+            injected[SimFault::Duplication] += 1;
             return [arrives, arrives + 2 * delay(&mut self.prng)];
         }
         [arrives, Nanos::NEVER]
@@ -228,16 +228,16 @@ mod tests {
         let half = 1 << 15;
         let (lossy, injected) = arrivals(LinkOptions { loss: half, ..calm.clone() });
         let lost = lossy.iter().filter(|&&arrival| arrival == LOST).count() as u64;
-        assert!(lost == injected[Fault::Loss] && (400..600).contains(&lost));
+        assert!(lost == injected[SimFault::Loss] && (400..600).contains(&lost));
         let (twice, injected) = arrivals(LinkOptions { duplication: half, ..calm.clone() });
         assert_eq!(
             twice.iter().filter(|arrival| arrival[1] < Nanos::NEVER).count() as u64,
-            injected[Fault::Duplication]
+            injected[SimFault::Duplication]
         );
         let (shuffled, _) = arrivals(LinkOptions { reordering: half, ..calm.clone() });
         assert!(shuffled.windows(2).any(|pair| pair[0][0] > pair[1][0]));
         let (narrow, injected) = arrivals(LinkOptions { ns_per_kib: 100, backlog_ns: 1000, ..calm });
-        assert!(narrow.contains(&LOST) && injected[Fault::Bandwidth] > 0);
+        assert!(narrow.contains(&LOST) && injected[SimFault::Bandwidth] > 0);
     }
 
     #[test]

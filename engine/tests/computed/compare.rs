@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use crate::support::desk::{PROGRAM, program};
-use quorumbench::analysis::compare::{Comparison, Design, Metric, Terms, Verdict, judge};
+use quorumbench::analysis::compare::{Comparison, ComparisonVerdict, Design, Metric, Terms, judge};
 use quorumbench::results::StoredRun;
 use quorumbench_protocols::Prng;
 use serde_json::{Value as Json, json};
@@ -29,7 +29,7 @@ fn p99() -> Metric {
 }
 
 /// Returns the share of `of` comparisons whose verdict satisfies `says`.
-fn share(of: usize, seed: u64, effect: f64, repetitions: usize, says: impl Fn(Verdict) -> bool) -> f64 {
+fn share(of: usize, seed: u64, effect: f64, repetitions: usize, says: impl Fn(ComparisonVerdict) -> bool) -> f64 {
     let mut prng = Prng::new(seed);
     let said = (0..of).filter(|_| {
         let (base, new) = (sample(&mut prng, repetitions, 1000.0), sample(&mut prng, repetitions, 1000.0 * effect));
@@ -38,8 +38,8 @@ fn share(of: usize, seed: u64, effect: f64, repetitions: usize, says: impl Fn(Ve
     said.count() as f64 / of as f64
 }
 
-fn differs(verdict: Verdict) -> bool {
-    matches!(verdict, Verdict::Better | Verdict::Worse)
+fn differs(verdict: ComparisonVerdict) -> bool {
+    matches!(verdict, ComparisonVerdict::Better | ComparisonVerdict::Worse)
 }
 
 #[test]
@@ -52,7 +52,13 @@ fn a_thousand_comparisons_of_the_same_raise_few_false_alarms() {
 }
 
 /// Like [`share`], for pairs. The machine's speed varies threefold between pairs, and each measurement by 5 %.
-fn share_of_pairs(of: usize, seed: u64, effect: f64, repetitions: usize, says: impl Fn(Verdict) -> bool) -> f64 {
+fn share_of_pairs(
+    of: usize,
+    seed: u64,
+    effect: f64,
+    repetitions: usize,
+    says: impl Fn(ComparisonVerdict) -> bool,
+) -> f64 {
     let mut prng = Prng::new(seed);
     let said = (0..of).filter(|_| {
         let levels: Vec<f64> = (0..repetitions).map(|_| 1000.0 * 3.0_f64.powf(prng.unit())).collect();
@@ -70,16 +76,16 @@ fn pairs_raise_few_false_alarms_and_catch_a_tenth() {
         let alarms = share_of_pairs(1000, 7, 1.0, repetitions, differs);
         assert!(alarms < 0.05, "{repetitions} pairs: {alarms}");
     }
-    let caught = share_of_pairs(500, 8, 1.1, 10, |verdict| verdict == Verdict::Worse);
+    let caught = share_of_pairs(500, 8, 1.1, 10, |verdict| verdict == ComparisonVerdict::Worse);
     assert!(caught > 0.8, "{caught}");
 }
 
 #[test]
 #[ignore = "long"]
 fn a_tenth_more_is_caught_with_ten_repetitions() {
-    let caught = share(500, 2, 1.1, 10, |verdict| verdict == Verdict::Worse);
+    let caught = share(500, 2, 1.1, 10, |verdict| verdict == ComparisonVerdict::Worse);
     assert!(caught > 0.8, "{caught}");
-    let praised = share(500, 3, 0.9, 10, |verdict| verdict == Verdict::Better);
+    let praised = share(500, 3, 0.9, 10, |verdict| verdict == ComparisonVerdict::Better);
     assert!(praised > 0.8, "{praised}");
 }
 
@@ -110,11 +116,11 @@ fn repetitions_that_are_said_to_be_enough_are() {
         };
         let mut again = Vec::new();
         while again.len() < 100 {
-            if let Verdict::Inconclusive { needs } = compare(pilot) {
+            if let ComparisonVerdict::Inconclusive { needs } = compare(pilot) {
                 again.push(compare(needs));
             }
         }
-        let decided = again.iter().filter(|verdict| !matches!(verdict, Verdict::Inconclusive { .. })).count();
+        let decided = again.iter().filter(|verdict| !matches!(verdict, ComparisonVerdict::Inconclusive { .. })).count();
         assert!(decided >= 80, "{design:?}, {pilot} repetitions at first: {decided} of 100");
     }
 }
@@ -132,7 +138,7 @@ fn changes_that_are_said_to_show_do() {
         };
         let said: Vec<f64> = (0..40).map(|_| compare(0.0).detectable).collect();
         let change = quorumbench::analysis::compare::statistics::median(&said);
-        let seen = (0..100).filter(|_| compare(change).verdict == Verdict::Worse).count();
+        let seen = (0..100).filter(|_| compare(change).verdict == ComparisonVerdict::Worse).count();
         assert!(seen >= 70, "{design:?}, {repetitions} repetitions, {change}: {seen} of 100");
     }
 }
@@ -583,7 +589,7 @@ fn one_row_of_a_table_that_got_slower_is_caught() {
             })
             .collect();
         let samples: Vec<_> = rows.iter().map(|[base, new]| (p99(), base.as_slice(), new.as_slice())).collect();
-        judge(Design::Pairs, &samples, 0.05)[0].verdict == Verdict::Worse
+        judge(Design::Pairs, &samples, 0.05)[0].verdict == ComparisonVerdict::Worse
     });
     let caught = caught.count();
     assert!(caught > 80, "{caught} of 100");
@@ -594,14 +600,16 @@ fn one_row_of_a_table_that_got_slower_is_caught() {
 fn few_repetitions_never_say_the_same() {
     let mut prng = Prng::new(10);
     for repetitions in 1..5 {
-        let same = share(200, 11 + repetitions as u64, 1.0, repetitions, |verdict| verdict == Verdict::Same);
+        let same = share(200, 11 + repetitions as u64, 1.0, repetitions, |verdict| verdict == ComparisonVerdict::Same);
         assert!(same == 0.0, "{repetitions} repetitions: {same}");
     }
     let (base, new) = (sample(&mut prng, 1, 1000.0), sample(&mut prng, 1, 1000.0));
     let judged = judge(Design::Samples, &[(p99(), &base, &new)], 0.05)[0];
-    assert!(judged.interval == [0.0, f64::INFINITY] && matches!(judged.verdict, Verdict::Inconclusive { .. }));
+    assert!(
+        judged.interval == [0.0, f64::INFINITY] && matches!(judged.verdict, ComparisonVerdict::Inconclusive { .. })
+    );
     // Deterministic results are equal after a single repetition.
-    assert_eq!(judge(Design::Samples, &[(p99(), &[5.0], &[5.0])], 0.05)[0].verdict, Verdict::Same);
+    assert_eq!(judge(Design::Samples, &[(p99(), &[5.0], &[5.0])], 0.05)[0].verdict, ComparisonVerdict::Same);
 }
 
 /// The machine's speed varies threefold, and the new program is 15 % slower: pairs show this, independent samples do not.

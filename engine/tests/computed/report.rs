@@ -8,7 +8,7 @@ use std::process::Output;
 
 use crate::support::desk::{all_text, program};
 use quorumbench::analysis::report::Report;
-use quorumbench::analysis::report::document::{Chart, Figure, Section};
+use quorumbench::analysis::report::document::{Chart, ChartGroup, Section};
 use serde_json::{Value as Json, json};
 use support::edit_manifest;
 use support::reported::{
@@ -24,7 +24,7 @@ fn sections(report: &Report) -> Vec<&str> {
     report.document().sections.iter().map(|section| section.id).collect()
 }
 
-fn names(figure: &Figure) -> Vec<&str> {
+fn names(figure: &ChartGroup) -> Vec<&str> {
     figure.legend.iter().map(|key| key.name.as_str()).collect()
 }
 
@@ -335,7 +335,8 @@ fn library_mentions() -> usize {
 fn every_chart_is_an_svg_with_its_lines() {
     for ran in [sweep(), failover(), gossip()] {
         let report = report(&[&ran.finished.dir]);
-        let figures: Vec<&Figure> = report.document().sections.iter().flat_map(|section| &section.figures).collect();
+        let figures: Vec<&ChartGroup> =
+            report.document().sections.iter().flat_map(|section| &section.figures).collect();
         let (bars, charts): (Vec<_>, Vec<_>) =
             report.charts().into_iter().partition(|(name, _)| name.starts_with("answer-"));
         let described = report.document().sections.iter().flat_map(|section| &section.bars);

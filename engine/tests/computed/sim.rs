@@ -7,13 +7,13 @@ use std::sync::{Arc, Mutex};
 
 use crate::support::desk::program;
 use quorumbench::check::History;
-use quorumbench::check::history::{Op, Operation, Outcome as Known};
+use quorumbench::check::history::{Op, Operation, OperationOutcome};
 use quorumbench::sim::checks::property;
 use quorumbench::sim::history::judge;
 use quorumbench::sim::runner::{run, run_many};
 use quorumbench::sim::{
-    Abilities, CheckedProtocol, Cluster, Fault, Injected, Membership, Outcome, Paper, PerMode, Print,
-    ScenarioOverrides, View, protocols, report, shrink,
+    Abilities, CheckedProtocol, Injected, Membership, NodeView, Paper, PerMode, Print, ScenarioOverrides, SeedOutcome,
+    SimCluster, SimFault, protocols, report, shrink,
 };
 use quorumbench::spec::{ProtocolName, ReadsMode};
 use quorumbench_protocols::paxos::Paxos;
@@ -26,7 +26,7 @@ use quorumbench_protocols::{
 };
 
 /// Simulates Raft with this seed, and returns the outcome with the whole trace.
-fn traced(seed: u64) -> (Outcome, String) {
+fn traced(seed: u64) -> (SeedOutcome, String) {
     let trace = Arc::new(Mutex::new(String::new()));
     let sink = trace.clone();
     let print: Print = Box::new(move |line| {
@@ -63,10 +63,10 @@ fn raft_survives_and_every_fault_is_injected() {
         seeds.push(outcome.scenario.seed);
         leaders += outcome.stats.leaders;
         commands += outcome.stats.commands;
-        Fault::ALL.iter().for_each(|&fault| injected[fault] += outcome.stats.injected[fault]);
+        SimFault::ALL.iter().for_each(|&fault| injected[fault] += outcome.stats.injected[fault]);
     });
     assert!(seeds.into_iter().eq(1..=count), "in order");
-    for &fault in Fault::ALL {
+    for &fault in SimFault::ALL {
         assert!(injected[fault] > 0, "{fault} never happened");
     }
     assert!(leaders > 5 * count, "too calm: {leaders} terms were led");
@@ -76,7 +76,7 @@ fn raft_survives_and_every_fault_is_injected() {
 #[test]
 #[ignore = "long"]
 fn abandoned_commands_have_unknown_outcomes_and_some_take_effect() {
-    let overrides = ScenarioOverrides { strong: vec![Fault::ClientGivesUp], ..ScenarioOverrides::default() };
+    let overrides = ScenarioOverrides { strong: vec![SimFault::ClientGivesUp], ..ScenarioOverrides::default() };
     for protocol in [ProtocolName::Raft, ProtocolName::MultiPaxos, ProtocolName::Zab, ProtocolName::Paxos] {
         let (mut unknown, mut happened) = (0, 0);
         let run = |seed| protocols::run(protocol, seed, &overrides, None).expect("no floor");
@@ -87,7 +87,7 @@ fn abandoned_commands_have_unknown_outcomes_and_some_take_effect() {
             let operations = outcome.history.operations();
             let read: BTreeSet<_> =
                 operations.iter().filter(|each| each.op == Op::Get).map(|each| &each.value).collect();
-            let puts = operations.iter().filter(|each| each.op == Op::Put && each.result == Known::Info);
+            let puts = operations.iter().filter(|each| each.op == Op::Put && each.result == OperationOutcome::Info);
             for put in puts {
                 unknown += 1;
                 happened += u64::from(read.contains(&put.value));
@@ -100,7 +100,7 @@ fn abandoned_commands_have_unknown_outcomes_and_some_take_effect() {
 #[test]
 #[ignore = "long"]
 fn members_come_and_go() {
-    let moves = [Fault::AddLearner, Fault::Promote, Fault::Remove, Fault::Replace].to_vec();
+    let moves = [SimFault::AddLearner, SimFault::Promote, SimFault::Remove, SimFault::Replace].to_vec();
     let moving = ScenarioOverrides { strong: moves.clone(), ..ScenarioOverrides::default() };
     let count = 60;
     let outcomes = |jobs| {
@@ -123,7 +123,7 @@ fn members_come_and_go() {
 
 #[test]
 fn overridden_settings_are_not_drawn_at_random() {
-    let cluster = Cluster {
+    let cluster = SimCluster {
         replicas: 5,
         observers: 0,
         window: 16,
@@ -135,7 +135,7 @@ fn overridden_settings_are_not_drawn_at_random() {
     };
     let overrides = ScenarioOverrides {
         cluster: Some(cluster),
-        without: Fault::ALL.to_vec(),
+        without: SimFault::ALL.to_vec(),
         length: Some(10),
         ..ScenarioOverrides::default()
     };
@@ -261,7 +261,7 @@ impl<const FLAW: u8> CheckedProtocol for Broken<FLAW> {
     const PAPER: Paper = Paper::Raft;
     const ABILITIES: Abilities = Raft::ABILITIES;
 
-    fn view(&self) -> View {
+    fn view(&self) -> NodeView {
         self.raft.view()
     }
 
@@ -285,14 +285,14 @@ impl<const FLAW: u8> CheckedProtocol for Broken<FLAW> {
 }
 
 /// Returns the first run that detects the flaw.
-fn found<const FLAW: u8>(within: u64) -> Outcome {
+fn found<const FLAW: u8>(within: u64) -> SeedOutcome {
     let overrides = ScenarioOverrides::default();
     let outcome = (1..=within).map(|seed| run::<Broken<FLAW>>(seed, &overrides, None)).find(|it| it.failure.is_some());
     println!("flaw {FLAW}: seed {:?}", outcome.as_ref().map(|outcome| outcome.scenario.seed));
     outcome.unwrap_or_else(|| panic!("flaw {FLAW} survives {within} seeds"))
 }
 
-fn named(outcome: &Outcome) -> &'static str {
+fn named(outcome: &SeedOutcome) -> &'static str {
     outcome.failure.as_ref().expect("it failed").violation.property
 }
 
@@ -376,7 +376,7 @@ fn every_way_to_read_survives_and_is_counted() {
 }
 
 /// Checks the clients' history of a correct run after `spoil` has changed it.
-fn judged(correct: &Outcome, spoil: impl Fn(&mut [Operation])) -> Option<&'static str> {
+fn judged(correct: &SeedOutcome, spoil: impl Fn(&mut [Operation])) -> Option<&'static str> {
     let mut operations = correct.history.operations().to_vec();
     spoil(&mut operations);
     judge(&operations.into_iter().collect()).err().map(|violation| violation.property)
@@ -427,7 +427,7 @@ fn a_failing_seed_says_all_that_is_known_and_shrinks() {
     let try_out = |seed, overrides: &ScenarioOverrides| run::<Broken<{ flaw::HASTY }>>(seed, overrides, None);
     let mut failing =
         (1..200).map(|seed| try_out(seed, &ScenarioOverrides::default())).filter(|it| it.failure.is_some());
-    let never_alone = |it: &Outcome| it.scenario.cluster.replicas > 1 && it.scenario.spares == 0;
+    let never_alone = |it: &SeedOutcome| it.scenario.cluster.replicas > 1 && it.scenario.spares == 0;
     let outcome = failing.find(never_alone).expect("the flaw is found");
     let seed = outcome.scenario.seed;
     let run = |overrides: &ScenarioOverrides| try_out(seed, overrides);
@@ -439,7 +439,7 @@ fn a_failing_seed_says_all_that_is_known_and_shrinks() {
     }
 
     let (fewer, shrunk) = shrink::shrink(&ScenarioOverrides::default(), &outcome, &run);
-    let drawn = |outcome: &Outcome| Fault::ALL.iter().filter(|&&it| outcome.scenario.strengths[it] > 0).count();
+    let drawn = |outcome: &SeedOutcome| SimFault::ALL.iter().filter(|&&it| outcome.scenario.strengths[it] > 0).count();
     assert_eq!(named(&shrunk), named(&outcome));
     assert!(drawn(&shrunk) < drawn(&outcome), "{} faults, as before", drawn(&shrunk));
     assert_eq!(run(&fewer), shrunk, "the smaller world replays too");

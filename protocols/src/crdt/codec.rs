@@ -45,7 +45,7 @@ pub trait Encoded: Sized {
 
 /// Purpose of encoded bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Part {
+pub enum EncodedPart {
     /// Contents of the value: counts, elements, keys and values.
     Payload,
     /// Data needed to join or order values: replicas, times, causes, lengths.
@@ -57,11 +57,11 @@ pub enum Part {
 /// Size of encoded data: bytes by purpose, and entries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Size {
-    /// Bytes of [`Part::Payload`].
+    /// Bytes of [`EncodedPart::Payload`].
     pub payload: u64,
-    /// Bytes of [`Part::Metadata`].
+    /// Bytes of [`EncodedPart::Metadata`].
     pub metadata: u64,
-    /// Bytes of [`Part::Digest`].
+    /// Bytes of [`EncodedPart::Digest`].
     pub digest: u64,
     /// Entries, as [`Lattice::elements`](super::Lattice::elements) counts them, or operations.
     pub elements: u64,
@@ -101,7 +101,7 @@ pub struct Writer {
 
 impl Writer {
     /// Appends a number: seven bits a byte, the lowest first (LEB128).
-    pub fn number(&mut self, part: Part, mut number: u64) {
+    pub fn number(&mut self, part: EncodedPart, mut number: u64) {
         let before = self.bytes.len();
         while number >= 0x80 {
             self.bytes.push(number as u8 | 0x80);
@@ -112,8 +112,8 @@ impl Writer {
     }
 
     /// Appends `bytes` after their length, which is metadata.
-    pub fn bytes(&mut self, part: Part, bytes: &[u8]) {
-        self.number(Part::Metadata, bytes.len() as u64);
+    pub fn bytes(&mut self, part: EncodedPart, bytes: &[u8]) {
+        self.number(EncodedPart::Metadata, bytes.len() as u64);
         #[expect(
             clippy::disallowed_methods,
             reason = "a state is serialized from its parts, and is not a shared payload"
@@ -124,26 +124,26 @@ impl Writer {
 
     /// Appends a number as eight bytes, the lowest first: for hashes and the like, which would not get shorter as
     /// LEB128.
-    pub fn word(&mut self, part: Part, word: u64) {
+    pub fn word(&mut self, part: EncodedPart, word: u64) {
         self.bytes.extend(word.to_le_bytes());
         self.count(part, 8);
     }
 
     /// Appends a node's id.
-    pub fn node(&mut self, part: Part, node: NodeId) {
+    pub fn node(&mut self, part: EncodedPart, node: NodeId) {
         self.number(part, u64::from(node.0));
     }
 
     /// Appends the number of entries that follow.
-    pub fn count_of(&mut self, part: Part, count: usize) {
+    pub fn count_of(&mut self, part: EncodedPart, count: usize) {
         self.number(part, count as u64);
     }
 
-    fn count(&mut self, part: Part, bytes: usize) {
+    fn count(&mut self, part: EncodedPart, bytes: usize) {
         let of = match part {
-            Part::Payload => &mut self.size.payload,
-            Part::Metadata => &mut self.size.metadata,
-            Part::Digest => &mut self.size.digest,
+            EncodedPart::Payload => &mut self.size.payload,
+            EncodedPart::Metadata => &mut self.size.metadata,
+            EncodedPart::Digest => &mut self.size.digest,
         };
         *of += bytes as u64;
     }
@@ -270,7 +270,7 @@ mod tests {
     fn a_number_is_written_in_one_way() {
         for number in [0, 1, 127, 128, 300, u64::from(u32::MAX), LIMIT - 1] {
             let mut to = Writer::default();
-            to.number(Part::Digest, number);
+            to.number(EncodedPart::Digest, number);
             let mut from = Reader::new(&to.bytes);
             assert_eq!(from.number(), Ok(number));
             assert!(from.is_at_end() && to.size.digest == to.bytes.len() as u64);
@@ -280,7 +280,7 @@ mod tests {
         assert!(Reader::new(&[0x80, 0]).number().is_err(), "0 in two bytes");
         assert!(Reader::new(&[0xff; 12]).number().is_err());
         let mut to = Writer::default();
-        to.number(Part::Payload, LIMIT);
+        to.number(EncodedPart::Payload, LIMIT);
         assert!(Reader::new(&to.bytes).number().is_err());
     }
 }

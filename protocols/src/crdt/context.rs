@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use super::codec::{Encoded, Part, Reader, Writer, ascending};
+use super::codec::{Encoded, EncodedPart, Reader, Writer, ascending};
 use crate::wire::{LIMIT, NodeId, reject};
 
 /// Id of an update: the `count`-th of a replica, from 1.
@@ -17,8 +17,8 @@ pub struct Dot {
 
 impl Encoded for Dot {
     fn write(&self, to: &mut Writer) {
-        to.node(Part::Metadata, self.node);
-        to.number(Part::Metadata, self.count);
+        to.node(EncodedPart::Metadata, self.node);
+        to.number(EncodedPart::Metadata, self.count);
     }
 
     fn read(from: &mut Reader<'_>) -> Result<Self, &'static str> {
@@ -129,14 +129,14 @@ impl FromIterator<Dot> for CausalContext {
 /// Encodes each run as its distance from the one before, and its length.
 impl Encoded for CausalContext {
     fn write(&self, to: &mut Writer) {
-        to.count_of(Part::Metadata, self.runs.len());
+        to.count_of(EncodedPart::Metadata, self.runs.len());
         for (&node, runs) in &self.runs {
-            to.node(Part::Metadata, node);
-            to.count_of(Part::Metadata, runs.len());
+            to.node(EncodedPart::Metadata, node);
+            to.count_of(EncodedPart::Metadata, runs.len());
             let mut end = 0;
             for &(first, last) in runs {
-                to.number(Part::Metadata, first - end);
-                to.number(Part::Metadata, last - first);
+                to.number(EncodedPart::Metadata, first - end);
+                to.number(EncodedPart::Metadata, last - first);
                 end = last;
             }
         }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::codec::{Encoded, Part, Reader, Writer, ascending};
+use super::codec::{Encoded, EncodedPart, Reader, Writer, ascending};
 use super::operations::Counter;
 use super::{Crdt, Lattice};
 use crate::wire::NodeId;
@@ -54,10 +54,10 @@ impl Crdt for GCounter {
 
 impl Encoded for GCounter {
     fn write(&self, to: &mut Writer) {
-        to.count_of(Part::Metadata, self.counts.len());
+        to.count_of(EncodedPart::Metadata, self.counts.len());
         for (&node, &count) in &self.counts {
-            to.node(Part::Metadata, node);
-            to.number(Part::Payload, count);
+            to.node(EncodedPart::Metadata, node);
+            to.number(EncodedPart::Payload, count);
         }
     }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use super::codec::{Encoded, Part, Reader, Writer, ascending};
+use super::codec::{Encoded, EncodedPart, Reader, Writer, ascending};
 use super::operations::MapOperations;
 use super::{Crdt, Lattice};
 use crate::wire::NodeId;
@@ -125,8 +125,8 @@ impl Crdt for LwwMap {
 
 impl Encoded for Stamp {
     fn write(&self, to: &mut Writer) {
-        to.number(Part::Metadata, self.time);
-        to.node(Part::Metadata, self.node);
+        to.number(EncodedPart::Metadata, self.time);
+        to.node(EncodedPart::Metadata, self.node);
     }
 
     fn read(from: &mut Reader<'_>) -> Result<Self, &'static str> {
@@ -137,9 +137,9 @@ impl Encoded for Stamp {
 impl Encoded for Register {
     fn write(&self, to: &mut Writer) {
         self.stamp.write(to);
-        to.number(Part::Metadata, u64::from(self.value.is_some()));
+        to.number(EncodedPart::Metadata, u64::from(self.value.is_some()));
         if let Some(value) = &self.value {
-            to.bytes(Part::Payload, value);
+            to.bytes(EncodedPart::Payload, value);
         }
     }
 
@@ -152,9 +152,9 @@ impl Encoded for Register {
 
 impl Encoded for LwwMap {
     fn write(&self, to: &mut Writer) {
-        to.count_of(Part::Metadata, self.entries.len());
+        to.count_of(EncodedPart::Metadata, self.entries.len());
         for (key, register) in &self.entries {
-            to.bytes(Part::Payload, key);
+            to.bytes(EncodedPart::Payload, key);
             register.write(to);
         }
     }

@@ -41,13 +41,17 @@ use std::fmt::Debug;
 use crate::wire::NodeId;
 
 pub(crate) use codec::ascending;
-pub use codec::{Encoded, Part, Reader, Size, Writer};
+pub use codec::{Encoded, EncodedPart, Reader, Size, Writer};
 pub use context::{CausalContext, Dot};
 pub use g_counter::GCounter;
 pub use lww_map::{LwwMap, MapUpdate, Stamp};
 pub use operations::{Counter, MapOperation, MapOperations, SetOperation, SetOperations};
 pub use or_set::{OrSet, SetUpdate};
 pub use pn_counter::PnCounter;
+
+// Former name.
+#[doc(hidden)]
+pub use EncodedPart as Part;
 
 /// A join-semilattice in which each state is a join of irreducible parts.
 ///

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 
-use super::codec::{Encoded, Part, Reader, Writer, ascending};
+use super::codec::{Encoded, EncodedPart, Reader, Writer, ascending};
 use super::lww_map::Register;
 use super::{Crdt, Dot, LwwMap, MapUpdate, Operations, SetUpdate};
 use crate::wire::{NodeId, reject};
@@ -41,8 +41,8 @@ impl Encoded for Counter {
 }
 
 fn write_signed(number: i128, to: &mut Writer) {
-    to.number(Part::Metadata, u64::from(number < 0));
-    to.number(Part::Payload, u64::try_from(number.unsigned_abs()).expect("a count fits in 64 bits"));
+    to.number(EncodedPart::Metadata, u64::from(number < 0));
+    to.number(EncodedPart::Payload, u64::try_from(number.unsigned_abs()).expect("a count fits in 64 bits"));
 }
 
 fn read_signed(from: &mut Reader<'_>) -> Result<i128, &'static str> {
@@ -136,7 +136,7 @@ impl Operations<SetUpdate> for SetOperations {
 }
 
 fn write_dots(dots: &BTreeSet<Dot>, to: &mut Writer) {
-    to.count_of(Part::Metadata, dots.len());
+    to.count_of(EncodedPart::Metadata, dots.len());
     dots.iter().for_each(|dot| dot.write(to));
 }
 
@@ -152,8 +152,8 @@ fn read_dots(from: &mut Reader<'_>) -> Result<BTreeSet<Dot>, &'static str> {
 
 impl Encoded for SetOperation {
     fn write(&self, to: &mut Writer) {
-        to.bytes(Part::Payload, &self.element);
-        to.number(Part::Metadata, u64::from(self.is_added));
+        to.bytes(EncodedPart::Payload, &self.element);
+        to.number(EncodedPart::Metadata, u64::from(self.is_added));
         write_dots(&self.observed, to);
     }
 
@@ -166,9 +166,9 @@ impl Encoded for SetOperation {
 
 impl Encoded for SetOperations {
     fn write(&self, to: &mut Writer) {
-        to.count_of(Part::Metadata, self.elements.len());
+        to.count_of(EncodedPart::Metadata, self.elements.len());
         for (element, dots) in &self.elements {
-            to.bytes(Part::Payload, element);
+            to.bytes(EncodedPart::Payload, element);
             write_dots(dots, to);
         }
     }
@@ -218,7 +218,7 @@ impl Operations<MapUpdate> for MapOperations {
 
 impl Encoded for MapOperation {
     fn write(&self, to: &mut Writer) {
-        to.bytes(Part::Payload, &self.key);
+        to.bytes(EncodedPart::Payload, &self.key);
         self.register.write(to);
     }
 

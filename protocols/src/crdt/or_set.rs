@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 
-use super::codec::{Encoded, Part, Reader, Writer, ascending};
+use super::codec::{Encoded, EncodedPart, Reader, Writer, ascending};
 use super::operations::SetOperations;
 use super::{CausalContext, Crdt, Dot, Lattice};
 use crate::wire::{NodeId, reject};
@@ -125,10 +125,10 @@ impl Crdt for OrSet {
 
 impl Encoded for OrSet {
     fn write(&self, to: &mut Writer) {
-        to.count_of(Part::Metadata, self.elements.len());
+        to.count_of(EncodedPart::Metadata, self.elements.len());
         for (element, dots) in &self.elements {
-            to.bytes(Part::Payload, element);
-            to.count_of(Part::Metadata, dots.len());
+            to.bytes(EncodedPart::Payload, element);
+            to.count_of(EncodedPart::Metadata, dots.len());
             dots.iter().for_each(|dot| dot.write(to));
         }
         self.context.write(to);

@@ -5,7 +5,7 @@ use crate::prng::Prng;
 
 /// The nodes to choose from: all others, or a view.
 #[derive(Clone, Copy, Debug)]
-pub struct Choice<'a> {
+pub struct Candidates<'a> {
     /// The node that chooses.
     pub node: u32,
     /// Nodes in the cluster, with ids from 0.
@@ -19,7 +19,7 @@ pub struct Choice<'a> {
 /// Random draws before the remaining nodes are searched one by one.
 const TRIES: usize = 64;
 
-impl Choice<'_> {
+impl Candidates<'_> {
     /// Draws a node that is not in `met`. One that `avoids` accepts is drawn only if no other is left. `None` if all
     /// were met.
     pub fn draw(&self, met: &[u32], avoids: impl Fn(u32) -> bool, prng: &mut Prng) -> Option<u32> {
@@ -78,7 +78,7 @@ mod tests {
         let (mut prng, nodes) = (Prng::new(1), 4);
         let ring = Places::new(nodes, nodes, |distance| 1 << (62 - 2 * distance));
         for (places, view) in [(None, None), (Some(&ring), None), (None, Some(&[0, 1, 2][..]))] {
-            let choice = Choice { node: 3, nodes, places, view };
+            let choice = Candidates { node: 3, nodes, places, view };
             for _ in 0..100 {
                 assert_eq!(choice.draw(&[0], |partner| partner == 1, &mut prng), Some(2));
                 assert_eq!(choice.draw(&[0, 2], |partner| partner == 1, &mut prng), Some(1));
@@ -91,7 +91,7 @@ mod tests {
     #[test]
     fn those_that_are_left_are_as_probable_as_they_are_near() {
         let ring = Places::new(6, 6, |distance| [6 << 40, 3 << 40, 1 << 40][distance as usize - 1]);
-        let choice = Choice { node: 0, nodes: 6, places: Some(&ring), view: None };
+        let choice = Candidates { node: 0, nodes: 6, places: Some(&ring), view: None };
         let (mut prng, mut drawn) = (Prng::new(1), [0; 6]);
         (0..20_000).for_each(|_| drawn[choice.any(|partner| partner > 1, &mut prng).expect("some") as usize] += 1);
         // Expected weights of nodes 2 to 5, at distances 2, 3, 2 and 1.

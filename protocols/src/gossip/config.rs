@@ -8,7 +8,7 @@ use crate::wire::{Nanos, NodeId};
 
 /// A node's id, and the rules, which are the same for all nodes of a cluster.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Config {
+pub struct GossipConfig {
     /// This node.
     pub id: NodeId,
     /// Nodes in the cluster, with ids from 0.
@@ -41,7 +41,7 @@ pub struct Config {
     pub turns: u64,
 }
 
-impl Config {
+impl GossipConfig {
     /// Push anti-entropy among `nodes` nodes, with cycles of a second that begin at time zero.
     pub fn new(id: NodeId, nodes: u32) -> Self {
         Self {

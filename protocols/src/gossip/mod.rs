@@ -5,7 +5,7 @@
 //! A rumor is an update on its way. It begins at the node that is stepped [`Input::Submit`], and every node, that one
 //! included, delivers it once, under its number.
 //!
-//! Time passes in **cycles** of [`Config::interval`]. Messages received in a cycle take effect at its end: only then
+//! Time passes in **cycles** of [`GossipConfig::interval`]. Messages received in a cycle take effect at its end: only then
 //! does a node lose interest in a rumor, or begin to spread a new one. Once in a cycle, at a random moment of its first
 //! part, a node has its **turn**: it chooses partners and contacts them. A contact is a few messages, so the rest of
 //! the cycle must be longer than a few one-way trips.
@@ -24,7 +24,7 @@
 //!
 //! # Not a `Protocol`
 //!
-//! [`Protocol`](crate::Protocol) describes a replicated log: its [`Config`](crate::Config) names voters among 64 ids,
+//! [`Protocol`](crate::Protocol) describes a replicated log: its [`GossipConfig`](crate::Config) names voters among 64 ids,
 //! and a node has a window of batches, knows a leader and is rebuilt from its records. None of that fits thousands of
 //! nodes that gossip. They are driven the same way, though: by [`step`](Gossip::step), [`flush`](Gossip::flush) and
 //! [`deadline`](Gossip::deadline), with the same [`Input`] and [`Outbox`], and frames of the same shape.
@@ -33,12 +33,12 @@
 //!
 //! ```
 //! use bytes::Bytes;
-//! use quorumbench_protocols::gossip::{Config, Gossip};
+//! use quorumbench_protocols::gossip::{Gossip, GossipConfig};
 //! use quorumbench_protocols::{Frame, Input, Nanos, NodeId, Outbox};
 //!
 //! # fn main() -> Result<(), quorumbench_protocols::Malformed> {
 //! let mut nodes = [0, 1].map(|id| {
-//!     let config = Config { first_cycle: Nanos(1), ..Config::new(NodeId(id), 2) };
+//!     let config = GossipConfig { first_cycle: Nanos(1), ..GossipConfig::new(NodeId(id), 2) };
 //!     Gossip::new(config, id.into())
 //! });
 //! let mut out = Outbox::default();
@@ -82,19 +82,23 @@ use crate::io::{Input, Outbox};
 use crate::prng::Prng;
 use crate::wire::{Frame, Head, Malformed, Nanos, NodeId, Payload, Recipients, Slot, reject};
 
-pub use self::choice::{Choice, other};
+pub use self::choice::{Candidates, other};
 pub use self::config::{
-    Acts, Backup, Config, Exchange, Interest, Judging, Mongering, Partners, Pulls, Stop, Style, Toss,
+    Acts, Backup, Exchange, GossipConfig, Interest, Judging, Mongering, Partners, Pulls, Stop, Style, Toss,
 };
 pub use self::median::Stages;
 pub use self::places::Places;
+
+// Former names.
+#[doc(hidden)]
+pub use {Candidates as Choice, GossipConfig as Config};
 
 /// A node that gossips.
 ///
 /// Steps, flushes and errors work as in [`Protocol`](crate::Protocol).
 #[derive(Clone, Debug)]
 pub struct Gossip {
-    config: Config,
+    config: GossipConfig,
     backup: Option<Backup>,
     prng: Prng,
     /// Current cycle, counted from 1; 0 before the first. Messages of earlier cycles have taken effect.
@@ -125,7 +129,7 @@ impl Gossip {
     /// # Panics
     /// If `config` has fewer than two nodes, or not this one, or a cycle that takes no time, or turns that
     /// take longer than a cycle.
-    pub fn new(config: Config, seed: u64) -> Self {
+    pub fn new(config: GossipConfig, seed: u64) -> Self {
         assert!(
             config.nodes > 1 && config.id.0 < config.nodes,
             "SWIM needs at least two nodes, and an id below their number"
@@ -238,7 +242,7 @@ impl Gossip {
         let passed = now.saturating_since(self.config.first_cycle).div_ceil(self.config.interval);
         let first_cycle = self.config.first_cycle.later(passed.saturating_mul(self.config.interval));
         let (config, peers) = (self.config.clone(), self.peers.take());
-        let fresh = Self::new(Config { first_cycle, ..config }, seed);
+        let fresh = Self::new(GossipConfig { first_cycle, ..config }, seed);
         *self = Self { contacts: self.contacts, peers: peers.map(|_| Vec::new()), backup: self.backup, ..fresh };
         self.plan_turn(Nanos::ZERO);
     }
@@ -340,7 +344,7 @@ impl Gossip {
             Style::Rumor(_) => self.config.exchange.pulls() || self.backup.is_some(),
         };
         if self.turn_at == Nanos::NEVER && (always || self.spreads()) {
-            let Config { first_cycle, interval, turns, acts, .. } = self.config;
+            let GossipConfig { first_cycle, interval, turns, acts, .. } = self.config;
             let mut drawn =
                 |cycle: u64| first_cycle.later(cycle.saturating_mul(interval)).later(self.prng.below(turns.max(1)));
             let had_none = acts == Acts::SameCycle && self.turned < self.cycle;

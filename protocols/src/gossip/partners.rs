@@ -1,8 +1,8 @@
 //! Contacts of a node: choice of partners, connection limit and hunting.
 
 use super::Gossip;
-use super::choice::Choice;
-use super::config::{Config, Partners, Style};
+use super::choice::Candidates;
+use super::config::{GossipConfig, Partners, Style};
 use super::message::Message;
 use crate::io::{Outbox, Transmit};
 use crate::wire::{NodeId, Payload};
@@ -158,7 +158,7 @@ impl Gossip {
 }
 
 /// Returns the nodes among which a node with this `view` chooses.
-pub(super) fn choice<'a>(config: &'a Config, view: Option<&'a [u32]>) -> Choice<'a> {
+pub(super) fn choice<'a>(config: &'a GossipConfig, view: Option<&'a [u32]>) -> Candidates<'a> {
     let places = if let Partners::Near(places) = &config.partners { Some(&**places) } else { None };
-    Choice { node: config.id.0, nodes: config.nodes, places, view }
+    Candidates { node: config.id.0, nodes: config.nodes, places, view }
 }

@@ -387,7 +387,7 @@ impl Protocol for Paxos {
             Input::Read { id, mode: ReadMode::Stale } => reads::serve(id, self.learner.delivered, out),
             Input::Read { id, .. } => reads::refuse(id, out),
             Input::Reconfigure(change) => {
-                out.refused.push(Refusal { change, why: "Paxos does not support changes of membership" })
+                out.refused.push(Refusal { change, why: "Paxos does not support changes of membership" });
             }
             Input::Transfer(_) => {}
         }

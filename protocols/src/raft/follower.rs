@@ -1,6 +1,6 @@
 //! The follower: writes the slots that its leader sends, and answers once in each flush.
 
-use super::membership::Members;
+use super::membership::RaftMembers;
 use super::message::{APPEND, Accept, Append, Chunk, Message, Probe, Received, Reject};
 use super::replica::Replica;
 use crate::io::Outbox;
@@ -139,7 +139,8 @@ impl Follower {
         }
         if let Some(snapshot) = self.arriving.add(frame.head.from, &chunk.part(), &frame.body) {
             // Each frame was checked on its own, so the first bytes may still be no membership.
-            let Some(members) = Members::read(&snapshot.body.slice(0, Members::BYTES.min(snapshot.body.len()))) else {
+            let Some(members) = RaftMembers::read(&snapshot.body.slice(0, RaftMembers::BYTES.min(snapshot.body.len())))
+            else {
                 return;
             };
             self.matched = chunk.slot;

@@ -1,6 +1,6 @@
 //! The leader: takes batches, sends them to its followers, and commits those that a majority holds.
 
-use super::membership::Members;
+use super::membership::RaftMembers;
 use super::message::{Accept, Chunk, Message, Probe, Received, Reject};
 use super::progress::{AfterReject, Progress};
 use super::replica::Replica;
@@ -223,7 +223,7 @@ impl Leader {
         if reached > replica.committed && of_this_term {
             replica.committed = reached;
         }
-        let Members { outgoing, learners, .. } = replica.members;
+        let RaftMembers { outgoing, learners, .. } = replica.members;
         let slowest = if outgoing.is_empty() && learners.is_empty() {
             Slot(self.sorted[0])
         } else {
@@ -280,7 +280,7 @@ impl Leader {
             sorted.extend(voters.iter().map(|id| value(self, id)));
             quorum::reached_by_majority(&mut sorted)
         };
-        let Members { voters, outgoing, .. } = replica.electorate();
+        let RaftMembers { voters, outgoing, .. } = replica.electorate();
         let mut least = reached(voters);
         if !outgoing.is_empty() {
             least = least.min(reached(outgoing));

@@ -8,9 +8,13 @@ use bytes::Bytes;
 use crate::quorum;
 use crate::wire::{NodeId, Payload, PeerSet, Slot};
 
+// Former name.
+#[doc(hidden)]
+pub use RaftMembers as Members;
+
 /// A membership, as stored in a CONFIG slot and at the start of a snapshot.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Members {
+pub struct RaftMembers {
     /// The voters.
     pub voters: PeerSet,
     /// The previous voters during a joint configuration, otherwise empty. Decisions then need a majority of these too
@@ -20,7 +24,7 @@ pub struct Members {
     pub learners: PeerSet,
 }
 
-impl Members {
+impl RaftMembers {
     /// Size of the encoding in bytes.
     pub const BYTES: usize = 24;
 
@@ -69,7 +73,7 @@ impl Members {
 }
 
 /// `[n0 n1 n2]`, with the outgoing voters after a `/` and the learners after a `+`.
-impl fmt::Display for Members {
+impl fmt::Display for RaftMembers {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let names = |set: PeerSet| set.iter().map(|id| id.to_string()).collect::<Vec<_>>().join(" ");
         write!(f, "[{}", names(self.voters))?;
@@ -87,17 +91,17 @@ impl fmt::Display for Members {
 #[derive(Clone, Debug)]
 pub(super) struct Memberships {
     /// The memberships with their slots, ascending; never empty.
-    entries: VecDeque<(Slot, Members)>,
+    entries: VecDeque<(Slot, RaftMembers)>,
 }
 
 impl Memberships {
     /// Starts with the initial membership, or with that of a snapshot of `slot`.
-    pub(super) fn new(slot: Slot, members: Members) -> Self {
+    pub(super) fn new(slot: Slot, members: RaftMembers) -> Self {
         Self { entries: VecDeque::from([(slot, members)]) }
     }
 
     /// The membership in force.
-    pub(super) fn current(&self) -> Members {
+    pub(super) fn current(&self) -> RaftMembers {
         self.entries.back().map(|&(_, members)| members).unwrap_or_default()
     }
 
@@ -107,12 +111,12 @@ impl Memberships {
     }
 
     /// The membership as of `slot`, which must not be trimmed.
-    pub(super) fn at(&self, slot: Slot) -> Members {
+    pub(super) fn at(&self, slot: Slot) -> RaftMembers {
         let written = self.entries.iter().rev().find(|&&(at, _)| at <= slot);
         written.or(self.entries.front()).map(|&(_, members)| members).unwrap_or_default()
     }
 
-    pub(super) fn write(&mut self, slot: Slot, members: Members) {
+    pub(super) fn write(&mut self, slot: Slot, members: RaftMembers) {
         self.entries.push_back((slot, members));
     }
 
@@ -136,15 +140,15 @@ mod tests {
 
     #[test]
     fn members_round_trip_and_invalid_ones_are_rejected() {
-        let members = Members {
+        let members = RaftMembers {
             voters: PeerSet::from_bits(0b0111),
             outgoing: PeerSet::from_bits(0b0011),
             learners: PeerSet::from_bits(0b1000),
         };
-        assert_eq!(Members::read(&members.bytes().into()), Some(members));
-        assert_eq!(Members::read(&members.bytes().slice(1..).into()), None);
-        let both = Members { learners: PeerSet::first(1), ..members };
-        assert_eq!(Members::read(&both.bytes().into()), None, "a learner that votes");
-        assert_eq!(Members::read(&Members::default().bytes().into()), None, "nobody");
+        assert_eq!(RaftMembers::read(&members.bytes().into()), Some(members));
+        assert_eq!(RaftMembers::read(&members.bytes().slice(1..).into()), None);
+        let both = RaftMembers { learners: PeerSet::first(1), ..members };
+        assert_eq!(RaftMembers::read(&both.bytes().into()), None, "a learner that votes");
+        assert_eq!(RaftMembers::read(&RaftMembers::default().bytes().into()), None, "nobody");
     }
 }

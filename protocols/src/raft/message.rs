@@ -1,6 +1,6 @@
 //! Raft's messages, and their encoding in the six words of a head.
 
-use super::membership::Members;
+use super::membership::RaftMembers;
 use crate::io::DeliveryKind;
 use crate::transfer::Part;
 use crate::wire::{Frame, Head, Malformed, Slot, reject, within_reach};
@@ -211,10 +211,10 @@ impl Chunk {
     /// Kept out of the hot path of appends.
     #[cold]
     fn check(&self, frame: &Frame) -> Result<(), &'static str> {
-        let members = || frame.body.slice(0, frame.body.len().min(Members::BYTES));
+        let members = || frame.body.slice(0, frame.body.len().min(RaftMembers::BYTES));
         reject(self.stamp > self.term, "an entry's term is above the leader's term")?;
         self.part().check(frame.head.body_len.into())?;
-        reject(self.offset == 0 && Members::read(&members()).is_none(), "the body is not a valid membership")
+        reject(self.offset == 0 && RaftMembers::read(&members()).is_none(), "the body is not a valid membership")
     }
 }
 
@@ -309,7 +309,7 @@ impl Message {
                 reject(append.entry_term == 0, "term zero is valid only for slot zero")?;
                 reject(append.kind == DeliveryKind::Noop && head.body_len > 0, "a no-op has a body")?;
                 reject(
-                    append.kind == DeliveryKind::Config && Members::read(&frame.body).is_none(),
+                    append.kind == DeliveryKind::Config && RaftMembers::read(&frame.body).is_none(),
                     "the body is not a valid membership",
                 )?;
                 reject(append.entry_term > append.term, "an entry's term is above the leader's term")?;

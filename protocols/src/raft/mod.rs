@@ -27,7 +27,7 @@ mod snapshot;
 use self::election::{Campaign, Stage};
 use self::follower::{Follower, contradicts};
 use self::leader::Leader;
-use self::membership::Members;
+use self::membership::RaftMembers;
 use self::message::{Append, Chunk, Message, Probe};
 use self::replica::Replica;
 use crate::feature::Feature;
@@ -108,7 +108,7 @@ impl Raft {
     }
 
     /// The membership in force: the last one in the log, committed or not.
-    pub fn members(&self) -> Members {
+    pub fn members(&self) -> RaftMembers {
         self.replica.members
     }
 
@@ -458,7 +458,7 @@ impl Protocol for Raft {
     }
 
     fn committed_members(&self) -> Option<(PeerSet, PeerSet)> {
-        let Members { voters, outgoing, learners } = self.members();
+        let RaftMembers { voters, outgoing, learners } = self.members();
         (outgoing.is_empty() && self.members_slot() <= self.committed()).then_some((voters, learners))
     }
 

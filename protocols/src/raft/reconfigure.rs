@@ -2,7 +2,7 @@
 //! voters by way of a joint configuration (paper, section 6).
 
 use super::leader::{Leader, write};
-use super::membership::Members;
+use super::membership::RaftMembers;
 use super::message::Message;
 use super::progress::Progress;
 use super::replica::Replica;
@@ -38,31 +38,31 @@ impl Leader {
         Ok(())
     }
 
-    fn changed(&self, replica: &Replica, now: Nanos, change: Change) -> Result<Members, &'static str> {
-        let Members { voters, learners, .. } = replica.members;
+    fn changed(&self, replica: &Replica, now: Nanos, change: Change) -> Result<RaftMembers, &'static str> {
+        let RaftMembers { voters, learners, .. } = replica.members;
         let unless = |wrong, why| if wrong { Err(why) } else { Ok(()) };
         match change {
             Change::AddLearner(id) => {
                 unless(id.0 as usize >= PeerSet::CAPACITY, "the node id is out of range")?;
                 unless(replica.members.all().contains(id), "the node is already a member")?;
-                Ok(Members { learners: learners.with(id), ..replica.members })
+                Ok(RaftMembers { learners: learners.with(id), ..replica.members })
             }
             Change::Promote(id) => {
                 unless(!learners.contains(id), "the node is not a learner")?;
                 unless(!self.has_caught_up(replica, now, id), "the learner has not caught up")?;
-                Ok(Members { voters: voters.with(id), learners: learners.without(id), ..replica.members })
+                Ok(RaftMembers { voters: voters.with(id), learners: learners.without(id), ..replica.members })
             }
             Change::Remove(id) => {
                 unless(!replica.members.all().contains(id), "the node is not a member")?;
                 unless(voters.without(id).is_empty(), "the change would leave no voter")?;
-                Ok(Members { voters: voters.without(id), learners: learners.without(id), ..replica.members })
+                Ok(RaftMembers { voters: voters.without(id), learners: learners.without(id), ..replica.members })
             }
             Change::Replace { voters: new } => {
                 unless(new.is_empty(), "the change would leave no voter")?;
                 unless(new == voters, "the new voters are the current ones")?;
                 let fit = |id| voters.contains(id) || (learners.contains(id) && self.has_caught_up(replica, now, id));
                 unless(!new.iter().all(fit), "a new voter has not caught up")?;
-                Ok(Members { voters: new, outgoing: voters, learners: learners.minus(new) })
+                Ok(RaftMembers { voters: new, outgoing: voters, learners: learners.minus(new) })
             }
         }
     }
@@ -78,7 +78,7 @@ impl Leader {
         matched >= least && matched + (replica.window * windows) as u64 >= replica.log.last()
     }
 
-    fn write_members(&mut self, replica: &mut Replica, now: Nanos, members: Members, out: &mut Outbox) {
+    fn write_members(&mut self, replica: &mut Replica, now: Nanos, members: RaftMembers, out: &mut Outbox) {
         let before = replica.peers;
         write(replica, DeliveryKind::Config, &members.bytes().into(), out);
         // A node may come back with another log, so nothing known of it from an earlier membership counts.
@@ -98,13 +98,13 @@ impl Leader {
     /// so that nobody has to wait for a timeout.
     #[must_use]
     pub(super) fn conclude(&mut self, replica: &mut Replica, now: Nanos, out: &mut Outbox) -> bool {
-        let Members { voters, outgoing, learners } = replica.members;
+        let RaftMembers { voters, outgoing, learners } = replica.members;
         let settled = outgoing.is_empty() && voters.contains(replica.id);
         if settled || replica.memberships.slot() > replica.committed || !replica.has_committed_in_term() {
             return true;
         }
         if !outgoing.is_empty() {
-            self.write_members(replica, now, Members { voters, outgoing: PeerSet::EMPTY, learners }, out);
+            self.write_members(replica, now, RaftMembers { voters, outgoing: PeerSet::EMPTY, learners }, out);
             return true;
         }
         if let Some(heir) = voters.iter().max_by_key(|&id| self.matched(replica, id)) {

@@ -1,6 +1,6 @@
 //! The state common to all roles: log, term and vote, membership, and election timer.
 
-use super::membership::{Members, Memberships};
+use super::membership::{Memberships, RaftMembers};
 use super::message::{Append, Candidacy, HARD_STATE, Message, NO_VOTE, SNAPSHOT};
 use crate::io::{Config, DeliveryKind, Outbox, Record};
 use crate::journal::Journal;
@@ -15,7 +15,7 @@ pub(super) struct Replica {
     pub(super) id: NodeId,
     pub(super) group: u16,
     /// The membership in force.
-    pub(super) members: Members,
+    pub(super) members: RaftMembers,
     /// All members except this node.
     pub(super) peers: PeerSet,
     pub(super) memberships: Memberships,
@@ -38,7 +38,7 @@ pub(super) struct Replica {
 
 impl Replica {
     pub(super) fn new(config: &Config, seed: u64) -> Self {
-        let members = Members { learners: config.observers.minus(config.voters), ..Members::of(config.voters) };
+        let members = RaftMembers { learners: config.observers.minus(config.voters), ..RaftMembers::of(config.voters) };
         Self {
             id: config.id,
             group: config.group,
@@ -52,7 +52,7 @@ impl Replica {
             voted_for: None,
             log: SlotLog::default(),
             journal: Journal::new(config),
-            snapshots: Snapshots::new(config, Members::BYTES),
+            snapshots: Snapshots::new(config, RaftMembers::BYTES),
             committed: Slot::ZERO,
             delivered: Slot::ZERO,
             timer: ElectionTimer::new(config.election_timeout, seed).of_first_leader(config),
@@ -150,9 +150,9 @@ impl Replica {
     }
 
     /// The membership whose majorities decide.
-    pub(super) fn electorate(&self) -> Members {
-        let Members { voters, outgoing, .. } = self.members;
-        if self.mutant.is(Mutant::R15a) { Members::of(voters | outgoing) } else { self.members }
+    pub(super) fn electorate(&self) -> RaftMembers {
+        let RaftMembers { voters, outgoing, .. } = self.members;
+        if self.mutant.is(Mutant::R15a) { RaftMembers::of(voters | outgoing) } else { self.members }
     }
 
     /// Returns whether a slot of this term is committed. Only then does a leader know how much of its log is (paper,
@@ -169,7 +169,7 @@ impl Replica {
 
     /// Appends an entry. A membership is in force as soon as it is in the log (paper, section 6).
     fn append(&mut self, entry: Entry) -> Slot {
-        let members = (entry.kind == DeliveryKind::Config).then(|| Members::read(&entry.body)).flatten();
+        let members = (entry.kind == DeliveryKind::Config).then(|| RaftMembers::read(&entry.body)).flatten();
         let slot = self.log.append(entry);
         if let Some(members) = members {
             self.memberships.write(slot, members);

@@ -1,7 +1,7 @@
 //! Snapshots and compaction (thesis, chapter 5). A snapshot replaces the beginning of the log, both in the journal and
 //! for a follower that is too far behind.
 
-use super::membership::{Members, Memberships};
+use super::membership::{Memberships, RaftMembers};
 use super::message::SNAPSHOT;
 use super::replica::Replica;
 use crate::io::{Outbox, Record, Snapshot};
@@ -12,7 +12,7 @@ impl Replica {
     /// Takes the driver's state machine as of `slot`. The snapshot's body begins with the membership as of that slot.
     #[cold]
     pub(super) fn take_snapshot(&mut self, slot: Slot, body: &Payload, out: &mut Outbox) {
-        let len = Members::BYTES + body.len();
+        let len = RaftMembers::BYTES + body.len();
         let Some(stamp) = self.snapshots.stamp(&self.log, self.delivered, slot, len) else { return };
         let members = self.memberships.at(slot).bytes();
         let body = std::iter::once(&members).chain(body.pieces()).cloned().collect();
@@ -24,7 +24,7 @@ impl Replica {
 
     /// Replaces the log by a leader's snapshot, because the log is too short or differs. The snapshot is neither
     /// acknowledged nor delivered until it is durable.
-    pub(super) fn install(&mut self, snapshot: Snapshot, members: Members, out: &mut Outbox) {
+    pub(super) fn install(&mut self, snapshot: Snapshot, members: RaftMembers, out: &mut Outbox) {
         let late = self.mutant.is(Mutant::R11a);
         assert!(late || snapshot.slot > self.committed, "a snapshot must be ahead of the committed slots");
         self.journal.truncate_after(self.committed);
@@ -39,7 +39,7 @@ impl Replica {
         self.journal.head(SNAPSHOT, words)
     }
 
-    fn become_snapshot(&mut self, snapshot: &Snapshot, members: Members) {
+    fn become_snapshot(&mut self, snapshot: &Snapshot, members: RaftMembers) {
         if self.mutant.is(Mutant::R11b) && self.log.last() >= snapshot.slot {
             self.log.trim_to(snapshot.slot);
         } else {
@@ -54,10 +54,10 @@ impl Replica {
     pub(super) fn replay_snapshot(&mut self, record: &Record) -> Option<()> {
         let [slot, stamp, term, vote, ..] = record.head.words;
         let slot = Slot(slot);
-        if slot < self.log.trimmed() || record.body.len() < Members::BYTES {
+        if slot < self.log.trimmed() || record.body.len() < RaftMembers::BYTES {
             return None;
         }
-        let members = Members::read(&record.body.slice(0, Members::BYTES))?;
+        let members = RaftMembers::read(&record.body.slice(0, RaftMembers::BYTES))?;
         self.take_hard_state(term, vote);
         let snapshot = Snapshot { slot, stamp, body: record.body.clone() };
         if self.log.stamp(slot) == Some(stamp) {

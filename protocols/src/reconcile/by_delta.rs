@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use super::{Kind, Letter, Merged, Replica, open};
-use crate::crdt::{Crdt, Part};
+use super::{Letter, LetterKind, Merged, Replica, open};
+use crate::crdt::{Crdt, EncodedPart};
 use crate::wire::{Malformed, NodeId};
 
 /// A replica that buffers the deltas it learns, and sends them on until each neighbour has acknowledged them: algorithm
@@ -115,8 +115,8 @@ impl<C: Crdt> Replica for ByDelta<C> {
                 *acknowledged = next;
                 continue;
             };
-            out.push(Letter::new(to, Kind::Delta, delta.elements(), |writer| {
-                writer.number(Part::Metadata, next);
+            out.push(Letter::new(to, LetterKind::Delta, delta.elements(), |writer| {
+                writer.number(EncodedPart::Metadata, next);
                 delta.write(writer);
             }));
         }
@@ -127,8 +127,8 @@ impl<C: Crdt> Replica for ByDelta<C> {
     fn receive(&mut self, from: NodeId, letter: &[u8], out: &mut Vec<Letter>) -> Result<Merged, Malformed> {
         let next = self.next();
         let content = open(letter, |kind, reader| match kind {
-            Kind::Delta => Ok(Content::Delta(reader.number()?, C::read(reader)?)),
-            Kind::DeltaHeard => match reader.number()? {
+            LetterKind::Delta => Ok(Content::Delta(reader.number()?, C::read(reader)?)),
+            LetterKind::DeltaHeard => match reader.number()? {
                 number if number <= next => Ok(Content::Heard(number)),
                 _ => Err("the acknowledged delta was never sent"),
             },
@@ -136,7 +136,9 @@ impl<C: Crdt> Replica for ByDelta<C> {
         })?;
         match content {
             Content::Delta(number, delta) => {
-                out.push(Letter::new(from, Kind::DeltaHeard, 0, |writer| writer.number(Part::Digest, number)));
+                out.push(Letter::new(from, LetterKind::DeltaHeard, 0, |writer| {
+                    writer.number(EncodedPart::Digest, number);
+                }));
                 let news = delta.difference(&self.state);
                 let merged = Merged { elements: delta.elements(), news: news.elements() };
                 if !news.is_bottom() {

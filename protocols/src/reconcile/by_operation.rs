@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use super::{Kind, Letter, Merged, Replica, open};
-use crate::crdt::{Crdt, Dot, Encoded, Operations, Part, Reader, Writer};
+use super::{Letter, LetterKind, Merged, Replica, open};
+use crate::crdt::{Crdt, Dot, Encoded, EncodedPart, Operations, Reader, Writer};
 use crate::wire::{Malformed, NodeId, reject};
 
 /// A replica that stores operations and forwards them, with vector clocks, until each neighbour has reported their
@@ -65,7 +65,7 @@ impl Clock {
         self.counts.iter().all(|(&node, &count)| other.has(Dot { node, count }))
     }
 
-    fn write(&self, part: Part, to: &mut Writer) {
+    fn write(&self, part: EncodedPart, to: &mut Writer) {
         to.count_of(part, self.counts.len());
         for (&node, &count) in &self.counts {
             to.node(part, node);
@@ -87,7 +87,7 @@ impl Clock {
 impl<O: Encoded> Encoded for Caused<O> {
     fn write(&self, to: &mut Writer) {
         self.id.write(to);
-        self.after.write(Part::Metadata, to);
+        self.after.write(EncodedPart::Metadata, to);
         self.operation.write(to);
     }
 
@@ -185,14 +185,14 @@ enum Content<C: Crdt> {
 }
 
 impl<C: Crdt> Content<C> {
-    fn read(kind: Kind, from: &mut Reader<'_>) -> Result<Self, &'static str> {
+    fn read(kind: LetterKind, from: &mut Reader<'_>) -> Result<Self, &'static str> {
         match kind {
-            Kind::Operations => {
+            LetterKind::Operations => {
                 let count = from.count()?;
                 (0..count).map(|_| Caused::read(from)).collect::<Result<_, _>>().map(Self::Operations)
             }
-            Kind::OperationsHeard => Clock::read(from).map(Self::Heard),
-            Kind::Snapshot => Ok(Self::Snapshot(C::Operations::read(from)?, Clock::read(from)?)),
+            LetterKind::OperationsHeard => Clock::read(from).map(Self::Heard),
+            LetterKind::Snapshot => Ok(Self::Snapshot(C::Operations::read(from)?, Clock::read(from)?)),
             _ => Err("the letter does not belong to synchronization by operations"),
         }
     }
@@ -217,16 +217,16 @@ impl<C: Crdt> Replica for ByOperation<C> {
         self.trim();
         for (&to, known) in &self.neighbours {
             if !self.trimmed.is_below(known) {
-                out.push(Letter::new(to, Kind::Snapshot, 1, |writer| {
+                out.push(Letter::new(to, LetterKind::Snapshot, 1, |writer| {
                     self.state.write(writer);
-                    self.delivered.write(Part::Metadata, writer);
+                    self.delivered.write(EncodedPart::Metadata, writer);
                 }));
                 continue;
             }
             let news: Vec<_> = self.log.iter().filter(|caused| !known.has(caused.id)).collect();
             if !news.is_empty() {
-                out.push(Letter::new(to, Kind::Operations, news.len() as u64, |writer| {
-                    writer.count_of(Part::Metadata, news.len());
+                out.push(Letter::new(to, LetterKind::Operations, news.len() as u64, |writer| {
+                    writer.count_of(EncodedPart::Metadata, news.len());
                     news.iter().for_each(|caused| caused.write(writer));
                 }));
             }
@@ -258,7 +258,9 @@ impl<C: Crdt> Replica for ByOperation<C> {
             }
         };
         let delivered = &self.delivered;
-        out.push(Letter::new(from, Kind::OperationsHeard, 0, |writer| delivered.write(Part::Digest, writer)));
+        out.push(Letter::new(from, LetterKind::OperationsHeard, 0, |writer| {
+            delivered.write(EncodedPart::Digest, writer);
+        }));
         Ok(merged)
     }
 

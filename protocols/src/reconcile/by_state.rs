@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Kind, Letter, Merged, Replica, open};
+use super::{Letter, LetterKind, Merged, Replica, open};
 use crate::crdt::Crdt;
 use crate::wire::{Malformed, NodeId};
 
@@ -38,13 +38,13 @@ impl<C: Crdt> Replica for ByState<C> {
 
     fn tick(&mut self, _: u64, out: &mut Vec<Letter>) {
         let Some(&first) = self.neighbours.first() else { return };
-        let letter = Letter::new(first, Kind::State, self.state.elements(), |to| self.state.write(to));
+        let letter = Letter::new(first, LetterKind::State, self.state.elements(), |to| self.state.write(to));
         out.extend(self.neighbours.iter().map(|&to| Letter { to, ..letter.clone() }));
     }
 
     fn receive(&mut self, _: NodeId, letter: &[u8], _: &mut Vec<Letter>) -> Result<Merged, Malformed> {
         let state = open(letter, |kind, from| match kind {
-            Kind::State => C::read(from),
+            LetterKind::State => C::read(from),
             _ => Err("the letter does not belong to synchronization by states"),
         })?;
         let news = state.difference(&self.state).elements();

@@ -20,7 +20,7 @@ use std::fmt::Debug;
 
 use bytes::Bytes;
 
-use crate::crdt::{Part, Reader, Size, Writer};
+use crate::crdt::{EncodedPart, Reader, Size, Writer};
 use crate::wire::{Malformed, NodeId};
 
 pub use by_delta::{ByDelta, DeltaOptions};
@@ -71,9 +71,10 @@ pub struct Letter {
 impl Letter {
     /// Encodes a letter of `elements` entries or operations. The kind counts as metadata, or as digest in a letter that
     /// holds nothing else.
-    pub(crate) fn new(to: NodeId, kind: Kind, elements: u64, write: impl FnOnce(&mut Writer)) -> Self {
+    pub(crate) fn new(to: NodeId, kind: LetterKind, elements: u64, write: impl FnOnce(&mut Writer)) -> Self {
         let mut writer = Writer::default();
-        writer.number(if kind.is_digest() { Part::Digest } else { Part::Metadata }, u64::from(kind as u8));
+        writer
+            .number(if kind.is_digest() { EncodedPart::Digest } else { EncodedPart::Metadata }, u64::from(kind as u8));
         write(&mut writer);
         let Writer { bytes, size } = writer;
         Self { to, bytes: bytes.into(), size: Size { elements, ..size } }
@@ -92,7 +93,7 @@ pub struct Merged {
 /// Kind of a letter, encoded in front of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
-pub(crate) enum Kind {
+pub(crate) enum LetterKind {
     State = 1,
     Delta,
     DeltaHeard,
@@ -108,7 +109,7 @@ pub(crate) enum Kind {
     Peel,
 }
 
-impl Kind {
+impl LetterKind {
     const ALL: [Self; 13] = [
         Self::State,
         Self::Delta,
@@ -133,11 +134,11 @@ impl Kind {
 /// Decodes a whole letter: `read` gets its kind and the rest.
 pub(crate) fn open<T>(
     letter: &[u8],
-    read: impl FnOnce(Kind, &mut Reader<'_>) -> Result<T, &'static str>,
+    read: impl FnOnce(LetterKind, &mut Reader<'_>) -> Result<T, &'static str>,
 ) -> Result<T, Malformed> {
     let mut from = Reader::new(letter);
     let number = from.number().unwrap_or_default();
-    let kind = Kind::ALL.into_iter().find(|kind| *kind as u64 == number);
+    let kind = LetterKind::ALL.into_iter().find(|kind| *kind as u64 == number);
     let all = kind.ok_or("unknown kind of letter").and_then(|kind| {
         let content = read(kind, &mut from)?;
         from.end().map(|()| content)

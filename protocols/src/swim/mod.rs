@@ -13,11 +13,11 @@
 //! A node is driven like one that [gossips](crate::gossip), and its frames name sender and recipient in the same way.
 //!
 //! ```
-//! use quorumbench_protocols::swim::{Config, Status, Swim};
+//! use quorumbench_protocols::swim::{Status, Swim, SwimConfig};
 //! use quorumbench_protocols::{Input, NodeId, Outbox};
 //!
 //! // Nobody answers this node: it pings, finds no third node to ask, and suspects the other at the end of the period.
-//! let mut node = Swim::new(Config::new(NodeId(0), 2), 1);
+//! let mut node = Swim::new(SwimConfig::new(NodeId(0), 2), 1);
 //! for _ in 0..3 {
 //!     node.step(node.deadline(), Input::Timeout, &mut Outbox::default())?;
 //! }
@@ -42,9 +42,13 @@ use crate::wire::{Frame, Head, Malformed, Nanos, NodeId, Recipients, reject};
 
 pub use self::message::{Status, Update};
 
+// Former name.
+#[doc(hidden)]
+pub use SwimConfig as Config;
+
 /// A node's id, and the rules, which are the same for all nodes of a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Config {
+pub struct SwimConfig {
     /// This node.
     pub id: NodeId,
     /// Members of the group, with ids from 0.
@@ -71,7 +75,7 @@ pub struct Config {
     pub mutant: Switch,
 }
 
-impl Config {
+impl SwimConfig {
     /// Rules for about a hundred nodes, with periods of a second that begin at time zero.
     pub fn new(id: NodeId, nodes: u32) -> Self {
         Self {
@@ -112,7 +116,7 @@ pub enum Event {
 /// A node that detects failures. Its memory grows with the members that were ever suspected, not with the group.
 #[derive(Clone, Debug)]
 pub struct Swim {
-    config: Config,
+    config: SwimConfig,
     prng: Prng,
     members: Members,
     order: RoundRobin,
@@ -134,7 +138,7 @@ impl Swim {
     ///
     /// # Panics
     /// If `config` has fewer than two nodes, or not this one, or a timeout that is not within a period.
-    pub fn new(config: Config, seed: u64) -> Self {
+    pub fn new(config: SwimConfig, seed: u64) -> Self {
         assert!(
             config.nodes > 1 && config.id.0 < config.nodes,
             "SWIM needs at least two nodes, and an id below their number"
@@ -208,7 +212,7 @@ impl Swim {
     }
 
     fn check(&self, from: NodeId, message: Message, frame: &Frame) -> Result<(), &'static str> {
-        let Config { id, nodes, group, .. } = self.config;
+        let SwimConfig { id, nodes, group, .. } = self.config;
         reject(frame.head.group != group, "the frame belongs to another group")?;
         reject(gossip::message::Message::recipient(&frame.head) != id, "the frame is addressed to another node")?;
         reject(from == id || from.0 >= nodes, "the sender is not a peer")?;
@@ -259,7 +263,7 @@ impl Swim {
 
     /// Pings the next member that is not dead (sections 3.1 and 4.3).
     fn begin_period(&mut self, now: Nanos, out: &mut Outbox) {
-        let Config { id, nodes, period, ack_timeout, targets, .. } = self.config;
+        let SwimConfig { id, nodes, period, ack_timeout, targets, .. } = self.config;
         // A node that has overslept gives its target a whole period, and makes up for none that it missed.
         let has_overslept = now.saturating_since(self.next_period) > period / 2;
         self.next_period = if has_overslept { now } else { self.next_period }.later(period);
@@ -298,7 +302,7 @@ impl Swim {
 
     /// Takes an update into the list, and passes it on, if it overrides the member's entry (section 4.2).
     fn apply(&mut self, now: Nanos, mut update: Update) {
-        let Config { id, suspicion, period, mutant, .. } = self.config;
+        let SwimConfig { id, suspicion, period, mutant, .. } = self.config;
         let known = self.members.entry(update.member);
         let revives = mutant.is(Mutant::SW2) && (known.status, update.status) == (Status::Dead, Status::Alive);
         if !update.overrides(known) && !revives {
@@ -319,7 +323,7 @@ impl Swim {
     }
 
     fn send(&mut self, message: Message, to: NodeId, out: &mut Outbox) {
-        let Config { id, group, piggyback, transmissions, .. } = self.config;
+        let SwimConfig { id, group, piggyback, transmissions, .. } = self.config;
         let body = message::body(&self.members.piggyback(piggyback, transmissions));
         out.transmit(Recipients::One(to), Head { group, ..message.head(id, to) }, body);
     }

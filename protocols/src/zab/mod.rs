@@ -282,7 +282,7 @@ impl Protocol for Zab {
             (Input::Read { id, mode }, _) => self.on_read(id, mode, out),
             (Input::Snapshot { slot, body }, _) => self.replica.take_snapshot(slot, body, out),
             (Input::Reconfigure(change), _) => {
-                out.refused.push(Refusal { change, why: "ZAB does not support changes of membership" })
+                out.refused.push(Refusal { change, why: "ZAB does not support changes of membership" });
             }
             // ZAB cannot transfer leadership: the best placed voter wins the next election.
             (Input::Transfer(_), _) => {}

@@ -8,7 +8,7 @@ use quorumbench_protocols::floors::{Echo, Star};
 use quorumbench_protocols::log::SlotLog;
 use quorumbench_protocols::multipaxos::{self, MultiPaxos};
 use quorumbench_protocols::paxos::{self, Ballot, Paxos};
-use quorumbench_protocols::raft::membership::Members;
+use quorumbench_protocols::raft::membership::RaftMembers;
 use quorumbench_protocols::raft::message::Message;
 use quorumbench_protocols::raft::{Raft, Role};
 use quorumbench_protocols::zab::message::{Message as ZabMessage, Propose};
@@ -537,9 +537,10 @@ impl<P: Scripted> Cluster<P> {
 
 /// Returns the text of a batch.
 pub fn read(body: &Payload) -> String {
-    let members = (body.len() >= Members::BYTES).then(|| Members::read(&body.slice(0, Members::BYTES))).flatten();
+    let members =
+        (body.len() >= RaftMembers::BYTES).then(|| RaftMembers::read(&body.slice(0, RaftMembers::BYTES))).flatten();
     if let Some(members) = members {
-        return format!("{members}{}", read(&body.slice(Members::BYTES, body.len() - Members::BYTES)));
+        return format!("{members}{}", read(&body.slice(RaftMembers::BYTES, body.len() - RaftMembers::BYTES)));
     }
     body.pieces().iter().map(|piece| String::from_utf8_lossy(piece)).collect()
 }

@@ -3,7 +3,7 @@
 use super::cells::{Cell, Cells, Row};
 use super::troubles::{DISTURBED, is_served};
 use super::words::{self, described, label};
-use crate::analysis::compare::{Design, Verdict, judge};
+use crate::analysis::compare::{ComparisonVerdict, Design, judge};
 use crate::analysis::estimate::{Estimate, fewest_repetitions};
 use crate::analysis::lists::grouped;
 use crate::figures::{Figure, ResultKind, Unit};
@@ -15,7 +15,7 @@ const COMPUTED_THRESHOLD: f64 = 0.01;
 
 /// The result of a row.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Outcome {
+enum Ranking {
     Winner(String),
     /// The best and those that cannot be told from it.
     Tie(Vec<String>),
@@ -30,31 +30,31 @@ pub(super) fn sentence(cells: &Cells<'_>) -> Option<String> {
         // These gaps are those between arrivals.
         return None;
     }
-    let mut outcomes: Vec<(Outcome, &Row<'_>)> =
+    let mut outcomes: Vec<(Ranking, &Row<'_>)> =
         cells.rows.iter().filter_map(|row| Some((outcome(cells, row)?, row))).collect();
     outcomes.first()?;
     if grouped(&outcomes, |(outcome, _)| outcome).len() > MAX_CLAUSES {
         // Ties of different rivals count as one result.
-        let ties = outcomes.iter_mut().filter(|(outcome, _)| matches!(outcome, Outcome::Tie(_)));
-        ties.for_each(|(outcome, _)| *outcome = Outcome::Tie(Vec::new()));
+        let ties = outcomes.iter_mut().filter(|(outcome, _)| matches!(outcome, Ranking::Tie(_)));
+        ties.for_each(|(outcome, _)| *outcome = Ranking::Tie(Vec::new()));
     }
     let all: Vec<_> = cells.rows.iter().map(|row| &row.conditions).collect();
-    let clause = |(outcome, alike): (Outcome, Vec<(Outcome, &Row<'_>)>)| {
+    let clause = |(outcome, alike): (Ranking, Vec<(Ranking, &Row<'_>)>)| {
         let some: Vec<_> = alike.iter().map(|(_, row)| &row.conditions).collect();
         let place = match (described(&some, &all, &cells.axes), &some[..]) {
-            _ if all.len() == 1 || some.len() == all.len() && matches!(outcome, Outcome::Undecided(_)) => String::new(),
+            _ if all.len() == 1 || some.len() == all.len() && matches!(outcome, Ranking::Undecided(_)) => String::new(),
             _ if some.len() == all.len() => format!(", under {} conditions", words::all(all.len())),
             (Some(place), _) => format!(" at {place}"),
             (None, [only]) => format!(" at {}", label(only, &cells.axes)),
             (None, _) => format!(" under {} of {} conditions", some.len(), all.len()),
         };
         match outcome {
-            Outcome::Winner(name) => format!("{name}{place}"),
-            Outcome::Tie(names) if (2..=MAX_TIED).contains(&names.len()) => {
+            Ranking::Winner(name) => format!("{name}{place}"),
+            Ranking::Tie(names) if (2..=MAX_TIED).contains(&names.len()) => {
                 format!("a tie of {}{place}", joined(&names, "and"))
             }
-            Outcome::Tie(_) => format!("a tie for first place{place}"),
-            Outcome::Undecided(why) => format!("{why}{place}"),
+            Ranking::Tie(_) => format!("a tie for first place{place}"),
+            Ranking::Undecided(why) => format!("{why}{place}"),
         }
     };
     let mut kinds = grouped(outcomes, |(outcome, _)| outcome.clone());
@@ -69,7 +69,7 @@ pub(super) fn sentence(cells: &Cells<'_>) -> Option<String> {
 const MAX_TIED: usize = 5;
 const MAX_CLAUSES: usize = 4;
 
-fn outcome(cells: &Cells<'_>, row: &Row<'_>) -> Option<Outcome> {
+fn outcome(cells: &Cells<'_>, row: &Row<'_>) -> Option<Ranking> {
     let figure = cells.figure;
     let has_others = row.cells.iter().any(|cell| cell.point.floor_axis().is_none());
     let rivals = row.cells.iter().filter(|cell| cell.point.floor_axis().is_none() || !has_others);
@@ -85,7 +85,7 @@ fn outcome(cells: &Cells<'_>, row: &Row<'_>) -> Option<Outcome> {
     let are_trials = rivals.iter().all(|(_, estimate)| estimate.is_of_trials);
     let repetitions = rivals.iter().map(|(_, estimate)| estimate.values.len()).min()?;
     let needed = fewest_repetitions();
-    let undecided = |why: String| Some(Outcome::Undecided(why));
+    let undecided = |why: String| Some(Ranking::Undecided(why));
     if own.value.is_infinite() {
         return undecided("none reached a finite value".into());
     } else if rivals.iter().any(|(cell, _)| cell.doubts.contains(&DISTURBED)) {
@@ -104,12 +104,12 @@ fn outcome(cells: &Cells<'_>, row: &Row<'_>) -> Option<Outcome> {
     let tied = rivals.iter().filter(|(_, other)| !beats(figure, own, other, threshold, are_trials));
     let tied: Vec<String> = tied.map(|(cell, _)| name(cell)).collect();
     match best.doubts.first() {
-        _ if tied.len() > 1 => Some(Outcome::Tie(tied)),
+        _ if tied.len() > 1 => Some(Ranking::Tie(tied)),
         Some(doubt) => undecided(format!("no winner (the first is marked: {doubt})")),
         None if own.values.len() < best.point.lines.len() => {
             undecided("no winner (repetitions lack the figure)".into())
         }
-        None => Some(Outcome::Winner(name(best))),
+        None => Some(Ranking::Winner(name(best))),
     }
 }
 
@@ -123,5 +123,6 @@ fn beats(figure: Figure, best: &Estimate, other: &Estimate, threshold: f64, are_
     }
     let is_apart = !(least..=most).contains(&best.value) && !(low..=high).contains(&other.value);
     is_apart
-        && judge(Design::Samples, &[(figure, &other.values, &best.values)], threshold)[0].verdict == Verdict::Better
+        && judge(Design::Samples, &[(figure, &other.values, &best.values)], threshold)[0].verdict
+            == ComparisonVerdict::Better
 }

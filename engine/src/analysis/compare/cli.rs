@@ -7,7 +7,7 @@ use clap::{Args, ValueEnum};
 use serde_json::{Value as Json, json};
 
 use super::markdown::markdown;
-use super::{COUNTED_THRESHOLD, Comparison, Design, Judged, Metric, Row, Terms, Verdict};
+use super::{COUNTED_THRESHOLD, Comparison, ComparisonRow, ComparisonVerdict, Design, Judged, Metric, Terms};
 use crate::analysis::lists::{grouped, listed};
 use crate::figures::Combine;
 use crate::results::{Coordinates, StoredRun, runs_in};
@@ -164,7 +164,7 @@ fn tables(comparison: &Comparison, width: usize) -> String {
     if axes.is_empty() || terminal::fits(&all, width) {
         return terminal::table(all, width);
     }
-    let table = |(point, rows): (&Coordinates, Vec<&Row>)| {
+    let table = |(point, rows): (&Coordinates, Vec<&ComparisonRow>)| {
         let title = visible(&listed(point, |(axis, value)| format!("{axis}={value}"), ", "));
         format!("{}:\n{}", wrap(&title, width, "  "), terminal::table(columns(&rows, &[]), width))
     };
@@ -174,7 +174,7 @@ fn tables(comparison: &Comparison, width: usize) -> String {
 /// Returns a line with the repetitions that would decide the inconclusive rows.
 fn needs(comparison: &Comparison) -> Option<String> {
     let needs = comparison.rows.iter().filter_map(|row| match row.verdict() {
-        Some(Verdict::Inconclusive { needs }) => Some(needs),
+        Some(ComparisonVerdict::Inconclusive { needs }) => Some(needs),
         _ => None,
     });
     let (least, most) = needs.fold((usize::MAX, 0), |(least, most), needs| (least.min(needs), most.max(needs)));
@@ -186,15 +186,15 @@ fn needs(comparison: &Comparison) -> Option<String> {
 }
 
 /// Returns the rows, the most important first.
-pub(super) fn by_importance(comparison: &Comparison) -> Vec<&Row> {
-    let mut rows: Vec<&Row> = comparison.rows.iter().collect();
+pub(super) fn by_importance(comparison: &Comparison) -> Vec<&ComparisonRow> {
+    let mut rows: Vec<&ComparisonRow> = comparison.rows.iter().collect();
     rows.sort_by_key(|row| match (row.verdict(), row.judged.verdict) {
-        (Some(Verdict::Worse), _) => 0,
-        (None, Verdict::Worse) => 1,
-        (Some(Verdict::Inconclusive { .. }), _) => 2,
+        (Some(ComparisonVerdict::Worse), _) => 0,
+        (None, ComparisonVerdict::Worse) => 1,
+        (Some(ComparisonVerdict::Inconclusive { .. }), _) => 2,
         (None, _) => 3,
-        (Some(Verdict::Better), _) => 4,
-        (Some(Verdict::Same), _) => 5,
+        (Some(ComparisonVerdict::Better), _) => 4,
+        (Some(ComparisonVerdict::Same), _) => 5,
     });
     rows
 }
@@ -205,7 +205,7 @@ pub(super) fn axes(comparison: &Comparison) -> Vec<&String> {
 
 pub(super) const FIGURES: [&str; 6] = ["base", "new", "ratio", "95 % interval", "p", "runs"];
 
-fn columns(rows: &[&Row], axes: &[&String]) -> Vec<Column> {
+fn columns(rows: &[&ComparisonRow], axes: &[&String]) -> Vec<Column> {
     let mut columns = Vec::new();
     for &axis in axes {
         columns.push(Column::names(axis, rows.iter().map(|row| row.point.get(axis).cloned().unwrap_or_default())));
@@ -224,7 +224,7 @@ fn commits(base: &StoredRun, new: &StoredRun) -> String {
     if base == new { String::new() } else { format!("Commits: {base} in base, {new} in new\n") }
 }
 
-pub(super) fn figures_of(row: &Row) -> [String; 6] {
+pub(super) fn figures_of(row: &ComparisonRow) -> [String; 6] {
     let judged = &row.judged;
     let [low, high] = judged.interval;
     let [base, new] = row.repetitions;
@@ -253,15 +253,15 @@ fn ratio(judged: &Judged) -> Option<f64> {
 }
 
 /// Returns the verdict without the repetitions needed, which are printed below the table.
-fn short_verdict(row: &Row) -> String {
+fn short_verdict(row: &ComparisonRow) -> String {
     match row.judged.verdict {
-        Verdict::Inconclusive { .. } => format!("inconclusive{}", caveats(row, "warned")),
+        ComparisonVerdict::Inconclusive { .. } => format!("inconclusive{}", caveats(row, "warned")),
         verdict => format!("{verdict}{}", caveats(row, "warned")),
     }
 }
 
 /// Returns the words after a verdict: which side has no result, and `warned` if the runs have warnings.
-pub(super) fn caveats(row: &Row, warned: &str) -> String {
+pub(super) fn caveats(row: &ComparisonRow, warned: &str) -> String {
     let void = match [row.judged.base, row.judged.new].map(|value| row.metric.is_void(value)) {
         [true, false] => ": base has none",
         [false, true] => ": new has none",
@@ -276,9 +276,10 @@ pub(super) fn caveats(row: &Row, warned: &str) -> String {
 
 /// Summarises the comparison in one line.
 pub(super) fn sentence(comparison: &Comparison) -> String {
-    let verdicts: Vec<Option<Verdict>> = comparison.rows.iter().map(Row::verdict).collect();
-    let count = |verdict: Option<Verdict>| verdicts.iter().filter(|&&each| each == verdict).count();
-    let [worse, better, same] = [Verdict::Worse, Verdict::Better, Verdict::Same].map(|verdict| count(Some(verdict)));
+    let verdicts: Vec<Option<ComparisonVerdict>> = comparison.rows.iter().map(ComparisonRow::verdict).collect();
+    let count = |verdict: Option<ComparisonVerdict>| verdicts.iter().filter(|&&each| each == verdict).count();
+    let [worse, better, same] = [ComparisonVerdict::Worse, ComparisonVerdict::Better, ComparisonVerdict::Same]
+        .map(|verdict| count(Some(verdict)));
     let doubtful = count(None);
     let inconclusive = verdicts.len() - worse - better - same - doubtful;
     let doubtful = if doubtful > 0 { format!(", {doubtful} doubtful") } else { String::new() };
@@ -288,16 +289,18 @@ pub(super) fn sentence(comparison: &Comparison) -> String {
 /// Names the smallest detectable change of each metric, at the point where it is largest. Points without valid
 /// results are left out.
 pub(super) fn unseen(comparison: &Comparison) -> Option<String> {
-    let has_values = |row: &&Row| ![row.judged.base, row.judged.new].iter().any(|&value| row.metric.is_void(value));
+    let has_values =
+        |row: &&ComparisonRow| ![row.judged.base, row.judged.new].iter().any(|&value| row.metric.is_void(value));
     let metrics = grouped(comparison.rows.iter().filter(has_values), |row| row.metric.name);
-    let text = |(name, rows): &(&str, Vec<&Row>)| {
+    let text = |(name, rows): &(&str, Vec<&ComparisonRow>)| {
         let detectable = rows.iter().map(|row| row.judged.detectable).fold(0.0, f64::max);
         let size =
             if detectable.is_finite() { format!("{:.0} %", (detectable * 100.0).ceil()) } else { "of any size".into() };
         format!("{name} {size}")
     };
     let changes = metrics.iter().map(text).collect::<Vec<_>>().join(", ");
-    let undecided = if comparison.rows.iter().any(Row::is_decided) { "" } else { "Nothing could be decided. " };
+    let undecided =
+        if comparison.rows.iter().any(ComparisonRow::is_decided) { "" } else { "Nothing could be decided. " };
     let text = format!("{undecided}Smaller changes than these could have passed unseen: {changes}");
     (!metrics.is_empty()).then_some(text)
 }
@@ -305,10 +308,10 @@ pub(super) fn unseen(comparison: &Comparison) -> Option<String> {
 fn json_document(comparison: &Comparison, base: &StoredRun, new: &StoredRun) -> Json {
     let rows = comparison.rows.iter().map(|row| {
         let (name, needs) = match row.judged.verdict {
-            Verdict::Better => ("better", None),
-            Verdict::Worse => ("worse", None),
-            Verdict::Same => ("same", None),
-            Verdict::Inconclusive { needs } => ("inconclusive", Some(needs)),
+            ComparisonVerdict::Better => ("better", None),
+            ComparisonVerdict::Worse => ("worse", None),
+            ComparisonVerdict::Same => ("same", None),
+            ComparisonVerdict::Inconclusive { needs } => ("inconclusive", Some(needs)),
         };
         json!({
             "point": row.point,

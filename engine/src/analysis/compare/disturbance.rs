@@ -4,7 +4,7 @@ use serde_json::Value as Json;
 
 use super::matching::Pair;
 use super::statistics::{ALPHA, signed_rank};
-use super::{Design, Judged, Metric, Verdict};
+use super::{ComparisonVerdict, Design, Judged, Metric};
 
 /// Condition of the machine that slows down measurements, and differed between both sides or was strong on one.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -135,9 +135,9 @@ pub(super) fn doubts(
     judged.detectable = judged.detectable.max(unseen);
     let change = judged.ratio.max(judged.ratio.recip());
     match judged.verdict {
-        Verdict::Worse if change > tolerated(1) => all.clear(),
-        Verdict::Better if change > tolerated(0) => all.clear(),
-        Verdict::Worse | Verdict::Better => {}
+        ComparisonVerdict::Worse if change > tolerated(1) => all.clear(),
+        ComparisonVerdict::Better if change > tolerated(0) => all.clear(),
+        ComparisonVerdict::Worse | ComparisonVerdict::Better => {}
         // Drift leaves no trace, so it casts doubt only on a change.
         _ => all.retain(|each| each.kind != DisturbanceKind::Drift),
     }

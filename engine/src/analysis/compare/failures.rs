@@ -7,7 +7,7 @@ use serde_json::Value as Json;
 
 use super::matching::Pair;
 use super::statistics::ratio;
-use super::{Design, Metric, Row, Terms, Verdict, judge};
+use super::{ComparisonRow, ComparisonVerdict, Design, Metric, Terms, judge};
 use crate::figures::{Scale, void};
 use crate::results::{Coordinates, StoredRun};
 use crate::text::share_text;
@@ -26,7 +26,7 @@ pub(super) fn row(
     new_run: &StoredRun,
     design: Design,
     terms: &Terms,
-) -> Option<Row> {
+) -> Option<ComparisonRow> {
     new_run.manifest.get("program")?;
     let [base, new] = pair.values(design, &failed_share);
     let must_be_whole = design == Design::Pairs && new_run.unfinished().is_none() && !terms.partial;
@@ -43,22 +43,22 @@ pub(super) fn row(
     let tolerated = base.iter().copied().fold(0.0, f64::max) * (1.0 + terms.threshold);
     judged.detectable = judged.detectable.min(ratio(judged.base, tolerated) - 1.0);
     if lost > 0 || judged.new > tolerated {
-        judged.verdict = Verdict::Worse;
+        judged.verdict = ComparisonVerdict::Worse;
     }
     let (warned, disturbances) = Default::default();
-    Some(Row { point, metric: metric(), repetitions, judged, doubtful: false, warned, disturbances })
+    Some(ComparisonRow { point, metric: metric(), repetitions, judged, doubtful: false, warned, disturbances })
 }
 
 /// Puts the rows of failures in place of the counts of errors. If any rose, it removes all rows that look better, and returns
 /// a note.
-pub(super) fn merge(failed: Vec<Row>, rows: &mut Vec<Row>) -> Option<String> {
-    let risen = failed.iter().map(|row| row.judged).filter(|judged| judged.verdict == Verdict::Worse);
+pub(super) fn merge(failed: Vec<ComparisonRow>, rows: &mut Vec<ComparisonRow>) -> Option<String> {
+    let risen = failed.iter().map(|row| row.judged).filter(|judged| judged.verdict == ComparisonVerdict::Worse);
     let worst = risen.max_by(|one, other| one.new.total_cmp(&other.new));
     let points: BTreeSet<&Coordinates> = failed.iter().map(|row| &row.point).collect();
     rows.retain(|row| row.metric != metric() || !points.contains(&row.point));
     rows.extend(failed);
     let [base, new] = [worst?.base, worst?.new].map(share_text);
-    rows.retain(|row| row.judged.verdict != Verdict::Better);
+    rows.retain(|row| row.judged.verdict != ComparisonVerdict::Better);
     Some(format!(
         "the new build failed {new} of a point's commands, and the base {base}: apparent improvements are left out"
     ))

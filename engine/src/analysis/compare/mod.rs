@@ -14,13 +14,13 @@
 //! changes of the machine that affect both sides of a pair cancel out.
 //!
 //! ```
-//! use quorumbench::analysis::compare::{Design, Metric, Verdict, judge};
+//! use quorumbench::analysis::compare::{ComparisonVerdict, Design, Metric, judge};
 //!
 //! let p99 = Metric::named("p99").expect("there is one");
 //! let before = [100.0, 101.0, 102.0, 103.0, 104.0, 105.0];
 //! let after = before.map(|time| time * 1.2);
 //! let judged = judge(Design::Samples, &[(p99, &before, &after)], 0.05);
-//! assert_eq!(judged[0].verdict, Verdict::Worse);
+//! assert_eq!(judged[0].verdict, ComparisonVerdict::Worse);
 //! assert!(judged[0].interval[0] > 1.1);
 //! ```
 
@@ -49,11 +49,15 @@ use matching::{
 use statistics::{ALPHA, benjamini_hochberg, detectable_change, median, observations_needed};
 pub use statistics::{Design, least_observations};
 
+// Former names.
+#[doc(hidden)]
+pub use {ComparisonRow as Row, ComparisonVerdict as Verdict};
+
 /// Comparison of two runs, point by point.
 #[derive(Clone, Debug)]
 pub struct Comparison {
     /// Metrics of each point that both runs have, in the order of the points; then the failures of measured programs.
-    pub rows: Vec<Row>,
+    pub rows: Vec<ComparisonRow>,
     /// Relation between the repetitions of both runs.
     pub design: Design,
     /// Notes that put the comparison in doubt or explain it.
@@ -62,7 +66,7 @@ pub struct Comparison {
 
 /// Comparison of one metric at one point.
 #[derive(Clone, Debug)]
-pub struct Row {
+pub struct ComparisonRow {
     /// Coordinates in which the runs' points differ.
     pub point: Coordinates,
     /// Compared metric.
@@ -79,15 +83,15 @@ pub struct Row {
     pub disturbances: Vec<Disturbance>,
 }
 
-impl Row {
+impl ComparisonRow {
     /// Returns the verdict, unless the machine was disturbed.
-    pub fn verdict(&self) -> Option<Verdict> {
+    pub fn verdict(&self) -> Option<ComparisonVerdict> {
         Some(self.judged.verdict).filter(|_| self.disturbances.is_empty())
     }
 
     /// Returns true if the row has a verdict other than inconclusive.
     pub fn is_decided(&self) -> bool {
-        !matches!(self.verdict(), None | Some(Verdict::Inconclusive { .. }))
+        !matches!(self.verdict(), None | Some(ComparisonVerdict::Inconclusive { .. }))
     }
 }
 
@@ -106,14 +110,14 @@ pub struct Judged {
     /// Not a number for counts of instructions that need no test.
     pub p: f64,
     /// Verdict from these figures.
-    pub verdict: Verdict,
+    pub verdict: ComparisonVerdict,
     /// Smallest change that would be detected in four of five cases: 0.1 for a tenth, infinite if none would.
     pub detectable: f64,
 }
 
 /// Verdict of a comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum ComparisonVerdict {
     /// The new run is better by more than the threshold.
     Better,
     /// The new run is worse by more than the threshold.
@@ -127,7 +131,7 @@ pub enum Verdict {
     },
 }
 
-impl std::fmt::Display for Verdict {
+impl std::fmt::Display for ComparisonVerdict {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Better => f.write_str("better"),
@@ -262,7 +266,7 @@ impl Comparison {
             let disturbances = disturbance::doubts(found, sample.metric, &mut judged, terms.threshold);
             beyond_doubt += usize::from(was_disturbed && disturbances.is_empty());
             let warned = if is_counted { BTreeSet::new() } else { sample.pair.warned() };
-            Row {
+            ComparisonRow {
                 point: only(sample.pair.point, &shown),
                 metric: sample.metric,
                 repetitions: [sample.base.len(), sample.new.len()],
@@ -272,7 +276,7 @@ impl Comparison {
                 disturbances,
             }
         };
-        let mut rows: Vec<Row> = samples.iter().map(row).collect();
+        let mut rows: Vec<ComparisonRow> = samples.iter().map(row).collect();
         if beyond_doubt > 0 {
             let all = rows.len();
             notes.push(format!(
@@ -287,17 +291,17 @@ impl Comparison {
 
     /// Returns true if any metric got worse by more than the disturbances of the machine can explain.
     pub fn has_regressed(&self) -> bool {
-        self.rows.iter().any(|row| row.verdict() == Some(Verdict::Worse))
+        self.rows.iter().any(|row| row.verdict() == Some(ComparisonVerdict::Worse))
     }
 
     /// Returns true if any row is undecided, because of too few repetitions for the noise, or a disturbed machine.
     pub fn is_inconclusive(&self) -> bool {
-        !self.rows.iter().all(Row::is_decided)
+        !self.rows.iter().all(ComparisonRow::is_decided)
     }
 }
 
 /// Returns a note for each kind of disturbance, with the number of rows that it makes doubtful.
-fn disturbed(rows: &[Row]) -> Vec<String> {
+fn disturbed(rows: &[ComparisonRow]) -> Vec<String> {
     let say = |kind: DisturbanceKind| {
         let all = rows.iter().flat_map(|row| &row.disturbances).filter(|each| each.kind == kind);
         let all: Vec<Disturbance> = all.copied().collect();
@@ -335,13 +339,13 @@ pub fn judge(design: Design, samples: &[(Metric, &[f64], &[f64])], threshold: f6
         let differs = p < ALPHA && !(interval[0] <= 1.0 && 1.0 <= interval[1]) && (ratio - 1.0).abs() > threshold;
         let is_void = |values: &[f64]| values.iter().all(|&value| metric.is_void(value));
         let verdict = if is_void(base) != is_void(new) {
-            if is_void(new) { Verdict::Worse } else { Verdict::Better }
+            if is_void(new) { ComparisonVerdict::Worse } else { ComparisonVerdict::Better }
         } else if differs {
-            if (ratio > 1.0) == metric.more_is_better { Verdict::Better } else { Verdict::Worse }
+            if (ratio > 1.0) == metric.more_is_better { ComparisonVerdict::Better } else { ComparisonVerdict::Worse }
         } else if says_the_same(base, new, interval, threshold) {
-            Verdict::Same
+            ComparisonVerdict::Same
         } else {
-            Verdict::Inconclusive { needs: observations_needed(design, fewer, interval, threshold, tests) }
+            ComparisonVerdict::Inconclusive { needs: observations_needed(design, fewer, interval, threshold, tests) }
         };
         let detectable = detectable_change(design, fewer, interval, threshold, tests);
         Judged { base: median(base), new: median(new), ratio, interval, p, verdict, detectable }
@@ -362,9 +366,9 @@ fn judge_exact(base: f64, new: f64, threshold: f64) -> Judged {
     let ratio = statistics::ratio(base, new);
     let detectable = threshold.max(MAX_EXACT_SPREAD);
     let verdict = match ratio - 1.0 {
-        change if change > detectable => Verdict::Worse,
-        change if change < -detectable => Verdict::Better,
-        _ => Verdict::Same,
+        change if change > detectable => ComparisonVerdict::Worse,
+        change if change < -detectable => ComparisonVerdict::Better,
+        _ => ComparisonVerdict::Same,
     };
     Judged { base, new, ratio, interval: [ratio; 2], p: f64::NAN, verdict, detectable }
 }

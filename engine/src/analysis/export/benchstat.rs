@@ -2,13 +2,13 @@
 
 use std::fmt::Write as _;
 
-use super::document::{Document, Labels, percent_encoded};
+use super::document::{ExportFile, Labels, percent_encoded};
 use crate::analysis::compare::{Metric, Unit};
 use crate::figures::ResultKind;
 use crate::results::StoredRun;
 
 /// Returns a line for each point and repetition, after the properties of the host by which benchstat groups.
-pub(super) fn benchstat(run: &StoredRun, metrics: &[Metric]) -> Vec<Document> {
+pub(super) fn benchstat(run: &StoredRun, metrics: &[Metric]) -> Vec<ExportFile> {
     let host = |name: &str| run.fingerprint.get(name).map_or("unknown", String::as_str);
     let mut text = format!("pkg: quorumbench/{}\ncpu: {}\n", word(run.name()), host("cpu"));
     let metrics = || metrics.iter().copied();
@@ -37,7 +37,7 @@ pub(super) fn benchstat(run: &StoredRun, metrics: &[Metric]) -> Vec<Document> {
             }
         }
     }
-    if any { vec![Document::new("bench.txt", text)] } else { Vec::new() }
+    if any { vec![ExportFile::new("bench.txt", text)] } else { Vec::new() }
 }
 
 fn unit(metric: Metric) -> String {

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 
-use super::document::Document;
+use super::document::ExportFile;
 use super::tables::wide_of;
 use super::{Format, export_of, notes};
 use crate::analysis::compare::cli::metric;
@@ -91,7 +91,7 @@ impl ExportArgs {
     }
 
     /// Writes the files. Whether `path` is a file or a folder depends only on the format, never on the data.
-    fn write(&self, path: &Path, documents: &[Document]) -> Result<(), Failure> {
+    fn write(&self, path: &Path, documents: &[ExportFile]) -> Result<(), Failure> {
         let wrong = |is, wanted| {
             Err(Failure::usage(format!("--out {}: the path is {is}, but this format needs {wanted}", path.display())))
         };
@@ -118,7 +118,7 @@ fn one_experiment(runs: &[StoredRun]) -> Result<(), Failure> {
 }
 
 /// Writes a file atomically.
-fn write(path: &Path, document: &Document) -> Result<(), Failure> {
+fn write(path: &Path, document: &ExportFile) -> Result<(), Failure> {
     replace(path, document.text.as_bytes()).map_err(|error| cannot_write(path, &error))
 }
 

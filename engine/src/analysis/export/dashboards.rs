@@ -2,12 +2,12 @@
 
 use serde_json::{Map, Value as Json, json};
 
-use super::document::{Document, Labels, Summary, percent_encoded, summaries};
+use super::document::{ExportFile, Labels, Summary, percent_encoded, summaries};
 use crate::analysis::compare::Metric;
 use crate::results::StoredRun;
 
 /// Returns Bencher's metric format. Names begin with the experiment's, because a project has a single list of benchmarks.
-pub(super) fn bencher(run: &StoredRun, metrics: &[Metric]) -> Vec<Document> {
+pub(super) fn bencher(run: &StoredRun, metrics: &[Metric]) -> Vec<ExportFile> {
     let labels = Labels::of([run]);
     let mut benchmarks = Map::new();
     for (point, lines) in &run.points {
@@ -25,7 +25,7 @@ pub(super) fn bencher(run: &StoredRun, metrics: &[Metric]) -> Vec<Document> {
     if benchmarks.is_empty() {
         return Vec::new();
     }
-    vec![Document::new("bencher.json", format!("{:#}\n", Json::from(benchmarks)))]
+    vec![ExportFile::new("bencher.json", format!("{:#}\n", Json::from(benchmarks)))]
 }
 
 /// Returns Bencher's name of a metric. Bencher has units for two names: `throughput` a second, and `latency` in ns.
@@ -34,7 +34,7 @@ fn measure(metric: Metric) -> &'static str {
 }
 
 /// Returns two files for github-action-benchmark: `customSmallerIsBetter` and `customBiggerIsBetter`.
-pub(super) fn github_action(run: &StoredRun, metrics: &[Metric]) -> Vec<Document> {
+pub(super) fn github_action(run: &StoredRun, metrics: &[Metric]) -> Vec<ExportFile> {
     let labels = Labels::of([run]);
     let mut files = [("smaller-is-better.json", Vec::new()), ("bigger-is-better.json", Vec::new())];
     for (point, lines) in &run.points {
@@ -45,7 +45,7 @@ pub(super) fn github_action(run: &StoredRun, metrics: &[Metric]) -> Vec<Document
             entries.push(entry(&name, &summary));
         }
     }
-    let document = |(name, entries)| Document::new(name, format!("{:#}\n", Json::Array(entries)));
+    let document = |(name, entries)| ExportFile::new(name, format!("{:#}\n", Json::Array(entries)));
     files.into_iter().filter(|(_, entries)| !entries.is_empty()).map(document).collect()
 }
 

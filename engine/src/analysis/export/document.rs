@@ -12,14 +12,14 @@ use crate::results::{Coordinates, StoredRun};
 
 /// File in an export format.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Document {
+pub struct ExportFile {
     /// Name of the file.
     pub name: String,
     /// Content of the file.
     pub text: String,
 }
 
-impl Document {
+impl ExportFile {
     pub(super) fn new(name: impl Into<String>, text: String) -> Self {
         Self { name: name.into(), text }
     }

@@ -7,12 +7,12 @@ use std::time::{Duration, SystemTime};
 use hdrhistogram::Histogram;
 use serde_json::Value as Json;
 
-use super::document::{Document, Labels};
+use super::document::{ExportFile, Labels};
 use crate::results::{StoredRun, decode_histogram, log_head, log_line};
 
 /// Returns a log with the three histograms of each point and repetition, tagged with their names. Their times follow
 /// one another.
-pub(super) fn hlog(run: &StoredRun) -> Vec<Document> {
+pub(super) fn hlog(run: &StoredRun) -> Vec<ExportFile> {
     let start = humantime::parse_rfc3339_weak(run.started()).unwrap_or(SystemTime::UNIX_EPOCH);
     let (mut log, mut since) = (log_head(start), Duration::ZERO);
     let labels = Labels::of([run]);
@@ -30,18 +30,18 @@ pub(super) fn hlog(run: &StoredRun) -> Vec<Document> {
         }
     }
     let text = String::from_utf8(log).expect("an interval log is UTF-8");
-    if any { vec![Document::new("latency.hlog", text)] } else { Vec::new() }
+    if any { vec![ExportFile::new("latency.hlog", text)] } else { Vec::new() }
 }
 
 /// Returns a file with the percentiles of response times for each point and repetition.
-pub(super) fn hgrm(run: &StoredRun) -> Vec<Document> {
+pub(super) fn hgrm(run: &StoredRun) -> Vec<ExportFile> {
     let labels = Labels::of([run]);
     let (mut documents, mut taken) = (Vec::new(), BTreeSet::new());
     for (point, lines) in &run.points {
         let name = free_name(&mut taken, &file_name(&labels.name(run, point)));
         for (number, line) in lines.iter().enumerate() {
             let name = format!("{name}-{number}.hgrm");
-            documents.extend(stored(line, "response").map(|histogram| Document::new(name, distribution(&histogram))));
+            documents.extend(stored(line, "response").map(|histogram| ExportFile::new(name, distribution(&histogram))));
         }
     }
     documents

@@ -37,8 +37,12 @@ mod otava;
 mod prometheus;
 mod tables;
 
-pub use document::Document;
+pub use document::ExportFile;
 pub use tables::wide;
+
+// Former name.
+#[doc(hidden)]
+pub use ExportFile as Document;
 
 /// Format of another tool.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -77,14 +81,14 @@ impl Format {
 
 /// Exports runs, which are sorted from the oldest to the newest, as one file, or several if the format [does
 /// so](Format::makes_several). Returns no file if the runs have no data for the format.
-pub fn export(runs: &[StoredRun], format: Format) -> Vec<Document> {
+pub fn export(runs: &[StoredRun], format: Format) -> Vec<ExportFile> {
     export_of(runs, format, &format.usual_figures())
 }
 
 /// Exports these figures, in the formats that have figures.
-fn export_of(runs: &[StoredRun], format: Format, figures: &[Figure]) -> Vec<Document> {
+fn export_of(runs: &[StoredRun], format: Format, figures: &[Figure]) -> Vec<ExportFile> {
     let each =
-        |one: fn(&StoredRun, &[Figure]) -> Vec<Document>| runs.iter().flat_map(|run| one(run, figures)).collect();
+        |one: fn(&StoredRun, &[Figure]) -> Vec<ExportFile>| runs.iter().flat_map(|run| one(run, figures)).collect();
     match format {
         Format::Hlog => runs.iter().flat_map(histograms::hlog).collect(),
         Format::Hgrm => runs.iter().flat_map(histograms::hgrm).collect(),
@@ -105,11 +109,11 @@ fn notes(runs: &[StoredRun], format: Format, figures: &[Figure]) -> Vec<String> 
 }
 
 /// Returns a document with the manifests and result lines of all runs.
-fn whole(runs: &[StoredRun]) -> Document {
+fn whole(runs: &[StoredRun]) -> ExportFile {
     let run = |run: &StoredRun| {
         let points: Vec<&Json> = run.points.values().flatten().collect();
         json!({"run": run.path.display().to_string(), "manifest": run.manifest, "points": points})
     };
     let document = json!({"schema": EXPORT_SCHEMA, "runs": runs.iter().map(run).collect::<Vec<_>>()});
-    Document::new("run.json", format!("{document}\n"))
+    ExportFile::new("run.json", format!("{document}\n"))
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value as Json;
 
-use super::document::{Document, Labels, summaries};
+use super::document::{ExportFile, Labels, summaries};
 use super::tables::{as_text, csv_text};
 use crate::figures::{Figure, void};
 use crate::results::{Machines, StoredRun};
@@ -53,7 +53,7 @@ impl<'a> History<'a> {
 
     /// Returns the file, with a line for each run: its time, its commit, and the kind of machine as Otava's branch.
     /// So Otava refuses to mix machines, and `--branch` selects one.
-    pub(super) fn documents(&self) -> Vec<Document> {
+    pub(super) fn documents(&self) -> Vec<ExportFile> {
         if self.columns.is_empty() {
             return Vec::new();
         }
@@ -65,7 +65,7 @@ impl<'a> History<'a> {
             let figures = self.columns.iter().map(|column| figures[column].to_string());
             table.push(head.into_iter().chain(figures).collect());
         }
-        vec![Document::new("otava.csv", csv_text(&table))]
+        vec![ExportFile::new("otava.csv", csv_text(&table))]
     }
 
     /// Returns a note for each run that is left out.

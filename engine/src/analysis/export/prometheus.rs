@@ -5,12 +5,12 @@ use std::fmt::Write as _;
 
 use serde_json::Value as Json;
 
-use super::document::{Document, Labels};
+use super::document::{ExportFile, Labels};
 use crate::analysis::compare::{Metric, Unit};
 use crate::results::StoredRun;
 
 /// Returns a gauge for each metric, with a sample for each point and repetition, labelled with the axes that vary.
-pub(super) fn prometheus(run: &StoredRun, metrics: &[Metric]) -> Vec<Document> {
+pub(super) fn prometheus(run: &StoredRun, metrics: &[Metric]) -> Vec<ExportFile> {
     let labels = Labels::of([run]);
     let mut samples = Vec::new();
     for (point, lines) in &run.points {
@@ -38,7 +38,7 @@ pub(super) fn prometheus(run: &StoredRun, metrics: &[Metric]) -> Vec<Document> {
             let _ = writeln!(text, "{name}{{{labels}}} {}", value * scale);
         }
     }
-    if text.is_empty() { Vec::new() } else { vec![Document::new("metrics.prom", text)] }
+    if text.is_empty() { Vec::new() } else { vec![ExportFile::new("metrics.prom", text)] }
 }
 
 /// Returns a metric's name in Prometheus, and the factor for its values: times are in seconds.

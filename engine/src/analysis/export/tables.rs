@@ -2,13 +2,13 @@
 
 use serde_json::Value as Json;
 
-use super::document::{Document, Labels, Summary, summaries};
+use super::document::{ExportFile, Labels, Summary, summaries};
 use crate::analysis::compare::{Metric, Unit};
 use crate::results::{Coordinates, StoredRun};
 
 /// Returns the long form: a line for each point, repetition and metric, with a column for each axis that varies in
 /// any run.
-pub(super) fn csv(runs: &[StoredRun], metrics: &[Metric]) -> Vec<Document> {
+pub(super) fn csv(runs: &[StoredRun], metrics: &[Metric]) -> Vec<ExportFile> {
     let axes = axes_of(runs);
     let ends = ["repetition", "metric", "value", "unit"];
     let mut table = vec![head(&axes, &ends)];
@@ -29,11 +29,11 @@ pub(super) fn csv(runs: &[StoredRun], metrics: &[Metric]) -> Vec<Document> {
 
 /// Returns the wide form for spreadsheets: a line for each point, with a column for each metric. No
 /// file if there are no figures.
-pub fn wide(runs: &[StoredRun]) -> Vec<Document> {
+pub fn wide(runs: &[StoredRun]) -> Vec<ExportFile> {
     wide_of(runs, &Metric::ALL)
 }
 
-pub(super) fn wide_of(runs: &[StoredRun], metrics: &[Metric]) -> Vec<Document> {
+pub(super) fn wide_of(runs: &[StoredRun], metrics: &[Metric]) -> Vec<ExportFile> {
     let axes = axes_of(runs);
     let rows = runs.iter().flat_map(|run| run.points.iter().map(move |(point, lines)| (run, point, lines)));
     let rows: Vec<(Vec<String>, usize, Vec<Summary>)> = rows
@@ -92,8 +92,8 @@ pub(super) fn as_text(text: &str) -> String {
     if is_computed && !is_number { format!("'{text}") } else { text.to_owned() }
 }
 
-fn documents(table: &[Vec<String>]) -> Vec<Document> {
-    if table.len() > 1 { vec![Document::new("run.csv", csv_text(table))] } else { Vec::new() }
+fn documents(table: &[Vec<String>]) -> Vec<ExportFile> {
+    if table.len() > 1 { vec![ExportFile::new("run.csv", csv_text(table))] } else { Vec::new() }
 }
 
 pub(super) fn csv_text(table: &[Vec<String>]) -> String {

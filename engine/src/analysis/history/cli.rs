@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use clap::Args;
 use serde_json::{Value as Json, json};
 
-use super::{History, Series, runs};
+use super::{RunHistory, Series, runs};
 use crate::analysis::compare::Metric;
 use crate::analysis::compare::cli::metric;
 use crate::analysis::compare::statistics::median;
@@ -68,13 +68,13 @@ impl HistoryArgs {
             notes.insert(0, format!("there are no runs in {folder}: {remedy}"));
             return Err(Failure::failed(notes.join("\nnote: ")));
         }
-        let history = History::of(&runs, &metrics, self.significance, self.across_hosts, notes);
+        let history = RunHistory::of(&runs, &metrics, self.significance, self.across_hosts, notes);
         Ok(print(&if self.json { format!("{}\n", document(&history)) } else { text(&history) }))
     }
 }
 
 /// Formats the history for a terminal.
-fn text(history: &History) -> String {
+fn text(history: &RunHistory) -> String {
     let mut text = String::new();
     for series in &history.series {
         let point: Vec<String> = series.point.iter().map(|(axis, value)| format!("{axis}={value}")).collect();
@@ -131,7 +131,7 @@ fn change_texts(series: &Series) -> impl Iterator<Item = String> {
     })
 }
 
-fn document(history: &History) -> Json {
+fn document(history: &RunHistory) -> Json {
     let series = history.series.iter().map(|series| {
         let changes = series.shifts().into_iter().map(|shift| {
             let (at, commit) = (shift.at, &series.values[shift.at].commit);

@@ -30,9 +30,13 @@ pub use changes::change_points;
 use changes::steps;
 use places::{Places, of_counts};
 
+// Former names.
+#[doc(hidden)]
+pub use {RunHistory as History, RunValue as Value};
+
 /// Series from the runs in one folder, oldest to newest.
 #[derive(Clone, Debug)]
-pub struct History {
+pub struct RunHistory {
     /// Series for each point and metric, sorted by point. Each has at least two values.
     pub series: Vec<Series>,
     /// Notes that put the series in doubt or explain them.
@@ -50,14 +54,14 @@ pub struct Series {
     /// Metric of the values.
     pub metric: Metric,
     /// Values of the runs that have the point, in the order of the runs.
-    pub values: Vec<Value>,
+    pub values: Vec<RunValue>,
     /// Index of the first value after each change.
     pub changes: Vec<usize>,
 }
 
 /// Value of one run.
 #[derive(Clone, Debug, PartialEq, serde::Serialize)]
-pub struct Value {
+pub struct RunValue {
     /// Start time of the run, from its manifest.
     pub started: String,
     /// Commit that was measured; empty if unknown.
@@ -104,7 +108,7 @@ impl Shift {
     }
 }
 
-impl History {
+impl RunHistory {
     /// Reads the runs in `folder` and finds changes of `metrics` at each point. `significance` is the chance of
     /// taking noise for a change. Unless `across_hosts`, each kind of machine and build has its own series.
     ///
@@ -200,8 +204,8 @@ struct Figure<'a> {
 }
 
 impl Figure<'_> {
-    fn stored(&self) -> Value {
-        Value { started: self.run.started().into(), commit: self.run.commit.clone(), value: self.value }
+    fn stored(&self) -> RunValue {
+        RunValue { started: self.run.started().into(), commit: self.run.commit.clone(), value: self.value }
     }
 }
 
@@ -228,7 +232,7 @@ fn drop_gains_by_failing(series: &mut Series, figures: &[Figure<'_>]) -> Vec<Str
     for (shift, level) in series.shifts().into_iter().zip(levels.windows(2)) {
         if shift.better && level[1] > level[0] * MORE_FAILED {
             series.changes.retain(|&at| at != shift.at);
-            let Value { started, commit, .. } = &series.values[shift.at];
+            let RunValue { started, commit, .. } = &series.values[shift.at];
             let run = if commit.is_empty() { started.clone() } else { format!("{started} commit {commit}") };
             notes.push(format!("more commands fail from {run}: apparent improvements there are ignored"));
         }

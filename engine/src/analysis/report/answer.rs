@@ -4,14 +4,18 @@ use std::collections::BTreeSet;
 
 use serde_json::Value as Json;
 
-use super::document::{Badge, Document, Level, REPORT_SCHEMA, Section};
+use super::document::{Badge, BadgeLevel, REPORT_SCHEMA, ReportDocument, Section};
 use crate::analysis::answer::Answer;
 use crate::analysis::points::{BadLine, Group, run_names};
 use crate::results::{PointResult, StoredRun, WORLD, voiding_codes};
 
 /// Creates the document of these runs from its sections.
-pub(super) fn document(runs: &[StoredRun], groups: &[Group], sections: Vec<Section>) -> Result<Document, BadLine> {
-    Ok(Document {
+pub(super) fn document(
+    runs: &[StoredRun],
+    groups: &[Group],
+    sections: Vec<Section>,
+) -> Result<ReportDocument, BadLine> {
+    Ok(ReportDocument {
         schema: REPORT_SCHEMA,
         title: run_names(runs).join(" and "),
         asked: runs.iter().map(asked).collect(),
@@ -59,7 +63,7 @@ fn badges(runs: &[StoredRun], groups: &[Group]) -> Vec<Badge> {
             _ => "in rounds, without a clock",
         };
         let text = if world == "real" { "measured".into() } else { format!("computed: {world}") };
-        badges.push(badge(Level::Plain, text, why));
+        badges.push(badge(BadgeLevel::Plain, text, why));
     }
     for closed in [false, true] {
         if commands.points.iter().any(|point| point.is_closed() == closed) {
@@ -68,7 +72,7 @@ fn badges(runs: &[StoredRun], groups: &[Group]) -> Vec<Badge> {
             } else {
                 ("open loop", "commands are sent on schedule, and timed from when they were due")
             };
-            badges.push(badge(Level::Plain, text.into(), why));
+            badges.push(badge(BadgeLevel::Plain, text.into(), why));
         }
     }
     let repetitions: BTreeSet<usize> = points().map(|point| point.lines.len()).collect();
@@ -79,35 +83,43 @@ fn badges(runs: &[StoredRun], groups: &[Group]) -> Vec<Badge> {
             _ => format!("{least} to {most} repetitions"),
         };
         badges.push(match least {
-            0 | 1 if commands.points.is_empty() => badge(Level::Plain, text, "its intervals come from its trials"),
-            0 | 1 => badge(Level::Doubtful, text, "a single run does not show the variation between runs"),
-            _ => badge(Level::Plain, text, "each on a fresh cluster"),
+            0 | 1 if commands.points.is_empty() => badge(BadgeLevel::Plain, text, "its intervals come from its trials"),
+            0 | 1 => badge(BadgeLevel::Doubtful, text, "a single run does not show the variation between runs"),
+            _ => badge(BadgeLevel::Plain, text, "each on a fresh cluster"),
         });
     }
     let results = || commands.results();
     if !commands.points.is_empty() && results().all(PointResult::is_verified) {
         if results().any(|result| result.axis("scheme") == "none" || result.axis("mode") == "stale") {
             let why = "all logs were verified, but stale reads are not linearizable and the scheme none is not atomic";
-            badges.push(badge(Level::Plain, "checked".into(), why));
+            badges.push(badge(BadgeLevel::Plain, "checked".into(), why));
         } else {
-            badges.push(badge(Level::Good, "checked".into(), "every measured run was verified to be linearizable"));
+            badges.push(badge(
+                BadgeLevel::Good,
+                "checked".into(),
+                "every measured run was verified to be linearizable",
+            ));
         }
     }
     badges.extend(void(commands));
     badges.extend(doubtful(commands));
     if runs.iter().any(|run| run.fingerprint.get("profile").is_some_and(|profile| profile == "debug")) {
         badges.push(badge(
-            Level::Bad,
+            BadgeLevel::Bad,
             "debug build".into(),
             "built without optimisation: the figures are not representative",
         ));
     }
     if runs.iter().any(|run| run.commit.ends_with("-dirty")) {
-        badges.push(badge(Level::Doubtful, "uncommitted changes".into(), "built from changes that are not committed"));
+        badges.push(badge(
+            BadgeLevel::Doubtful,
+            "uncommitted changes".into(),
+            "built from changes that are not committed",
+        ));
     }
     if runs.windows(2).any(|pair| !pair[0].differences(&pair[1]).is_empty()) {
         badges.push(badge(
-            Level::Bad,
+            BadgeLevel::Bad,
             "different hosts".into(),
             "runs of different machines or builds are not comparable",
         ));
@@ -120,14 +132,18 @@ fn unfinished(run: &StoredRun) -> Option<Badge> {
     let state = run.unfinished()?;
     let count = |key: &str| run.manifest.get(key).and_then(Json::as_u64).unwrap_or_default();
     let why = run.manifest.get("error").and_then(Json::as_str).unwrap_or("the run did not finish");
-    Some(badge(Level::Bad, format!("{state}: {} of {} points", count("finished_points"), count("planned_points")), why))
+    Some(badge(
+        BadgeLevel::Bad,
+        format!("{state}: {} of {} points", count("finished_points"), count("planned_points")),
+        why,
+    ))
 }
 
 /// Returns a badge if some repetitions answered nothing.
 fn void(commands: &Group) -> Option<Badge> {
     let void = commands.results().filter(|result| result.completed_per_s == 0.0).count();
     let text = format!("{void} of {} runs void", commands.results().count());
-    (void > 0).then(|| badge(Level::Bad, text, "nothing was answered inside the window"))
+    (void > 0).then(|| badge(BadgeLevel::Bad, text, "nothing was answered inside the window"))
 }
 
 fn doubtful(commands: &Group) -> Option<Badge> {
@@ -135,10 +151,10 @@ fn doubtful(commands: &Group) -> Option<Badge> {
     let doubted = commands.results().filter(|result| result.is_doubtful()).count();
     let codes: BTreeSet<&str> = commands.points.iter().flat_map(|point| &point.lines).flat_map(voiding_codes).collect();
     let why = format!("{}: they are drawn hollow, and listed below", Vec::from_iter(codes).join(", "));
-    let level = if doubted < all { Level::Doubtful } else { Level::Bad };
+    let level = if doubted < all { BadgeLevel::Doubtful } else { BadgeLevel::Bad };
     (doubted > 0).then(|| badge(level, format!("{doubted} of {all} runs doubtful"), &why))
 }
 
-fn badge(level: Level, text: String, why: &str) -> Badge {
+fn badge(level: BadgeLevel, text: String, why: &str) -> Badge {
     Badge { text, level, why: why.into() }
 }

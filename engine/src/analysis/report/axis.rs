@@ -1,6 +1,6 @@
 //! Ranges and ticks of axes.
 
-use super::document::{Axis, Unit};
+use super::document::{Axis, ReportUnit};
 use crate::analysis::lists::bounds;
 use crate::figures::{Figure, Scale};
 use crate::text::{digits, short_time_text, thousands, time_text, trimmed};
@@ -10,7 +10,7 @@ const WIDE: f64 = 30.0;
 
 impl Axis {
     /// Creates an axis from zero to beyond all `values`, with round steps.
-    pub(super) fn linear(label: &str, unit: Unit, values: impl IntoIterator<Item = f64>) -> Self {
+    pub(super) fn linear(label: &str, unit: ReportUnit, values: impl IntoIterator<Item = f64>) -> Self {
         let most = values.into_iter().filter(|value| value.is_finite()).fold(0.0, f64::max);
         let most = if most > 0.0 { most } else { 1.0 };
         let power = 10_f64.powf((most / 5.0).log10().floor());
@@ -24,7 +24,7 @@ impl Axis {
     }
 
     /// Creates a logarithmic axis from below all positive `values` to above them.
-    pub(super) fn log(label: &str, unit: Unit, values: impl IntoIterator<Item = f64>) -> Self {
+    pub(super) fn log(label: &str, unit: ReportUnit, values: impl IntoIterator<Item = f64>) -> Self {
         let positive = values.into_iter().filter(|&value| value > 0.0 && value.is_finite());
         let [least, most] = bounds(positive);
         let (least, most) = if most > 0.0 { (least, most) } else { (1.0, 10.0) };
@@ -44,7 +44,7 @@ impl Axis {
     }
 
     /// Creates an axis that is logarithmic if the values are far apart.
-    pub(super) fn fitting(label: &str, unit: Unit, values: &[f64]) -> Self {
+    pub(super) fn fitting(label: &str, unit: ReportUnit, values: &[f64]) -> Self {
         let positive = || values.iter().copied().filter(|&value| value > 0.0);
         let [least, most] = bounds(positive());
         if most > WIDE * least { Self::log(label, unit, positive()) } else { Self::linear(label, unit, positive()) }
@@ -62,7 +62,7 @@ impl Axis {
     }
 }
 
-impl Unit {
+impl ReportUnit {
     pub(super) fn of(figure: Figure) -> Self {
         match figure.scale {
             Scale::PerSecond => Self::PerSecond,
@@ -123,9 +123,9 @@ mod tests {
             [vec![], vec![0.0], vec![3.0], vec![120.0, 130.0], vec![1e-7, 1.0], vec![1.0, 1e9], vec![f64::NAN]]
         {
             for axis in [
-                Axis::linear("", Unit::Number, values.clone()),
-                Axis::log("", Unit::Number, values.clone()),
-                Axis::fitting("", Unit::Number, &values),
+                Axis::linear("", ReportUnit::Number, values.clone()),
+                Axis::log("", ReportUnit::Number, values.clone()),
+                Axis::fitting("", ReportUnit::Number, &values),
             ] {
                 assert!(axis.min < axis.max && (2..=14).contains(&axis.ticks.len()), "{values:?}: {axis:?}");
                 assert!(axis.ticks.iter().all(|tick| (axis.min..=axis.max).contains(tick)), "{axis:?}");
@@ -138,14 +138,14 @@ mod tests {
     #[test]
     fn labels_are_short() {
         let ticks = [
-            (Unit::PerSecond, 20_000.0, "20k"),
-            (Unit::PerSecond, 1_500_000.0, "1.5M"),
-            (Unit::Nanoseconds, 1e6, "1 ms"),
-            (Unit::Nanoseconds, 2.5e9, "2.5 s"),
-            (Unit::Nines, 2.0, "p50"),
-            (Unit::Nines, 1000.0, "p99.9"),
-            (Unit::Share, 0.2, "20 %"),
-            (Unit::Number, 0.5, "0.5"),
+            (ReportUnit::PerSecond, 20_000.0, "20k"),
+            (ReportUnit::PerSecond, 1_500_000.0, "1.5M"),
+            (ReportUnit::Nanoseconds, 1e6, "1 ms"),
+            (ReportUnit::Nanoseconds, 2.5e9, "2.5 s"),
+            (ReportUnit::Nines, 2.0, "p50"),
+            (ReportUnit::Nines, 1000.0, "p99.9"),
+            (ReportUnit::Share, 0.2, "20 %"),
+            (ReportUnit::Number, 0.5, "0.5"),
         ];
         for (unit, value, text) in ticks {
             assert_eq!(unit.tick(value), text);

@@ -1,6 +1,6 @@
 //! The first charts: the cells of the answer, as bars.
 
-use super::document::{Bar, BarGroup, Bars, Key, Section, Unit};
+use super::document::{Bar, BarGroup, Bars, LegendEntry, ReportUnit, Section};
 use super::material::COLOURS;
 use crate::analysis::answer::{Cells, parts};
 use crate::analysis::lists::distinct;
@@ -28,8 +28,11 @@ fn drawn(cells: &Cells<'_>, id: String) -> Bars {
     let all = || cells.shown().flat_map(|row| &row.cells);
     let names = distinct(all().map(|cell| &cell.name));
     let keys: std::collections::BTreeMap<&str, usize> = names.iter().map(String::as_str).zip(0..).collect();
-    let mut legend: Vec<Key> =
-        names.iter().zip(0..).map(|(name, at)| Key { name: name.clone(), colour: at % COLOURS, dash: 0 }).collect();
+    let mut legend: Vec<LegendEntry> = names
+        .iter()
+        .zip(0..)
+        .map(|(name, at)| LegendEntry { name: name.clone(), colour: at % COLOURS, dash: 0 })
+        .collect();
     for cell in all() {
         let key = &mut legend[keys[cell.name.as_str()]];
         if cell.name.is_empty() {
@@ -58,7 +61,7 @@ fn drawn(cells: &Cells<'_>, id: String) -> Bars {
     Bars {
         id,
         title: cells.title() + &fixed.map(|fixed| format!(" at {fixed}")).unwrap_or_default(),
-        unit: Unit::of(figure),
+        unit: ReportUnit::of(figure),
         max: if max > 0.0 { max } else { 1.0 },
         part: if bars().any(|bar| bar.part.is_some()) { "until a new leader".into() } else { String::new() },
         legend,

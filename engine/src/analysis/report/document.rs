@@ -8,12 +8,19 @@ use serde::Serialize;
 
 use crate::analysis::lists::{bounds, median};
 
+// Former names.
+#[doc(hidden)]
+pub use {
+    BadgeLevel as Level, ChartGroup as Figure, ChartSeries as Series, LegendEntry as Key, ReportDocument as Document,
+    ReportUnit as Unit, TableRow as Row,
+};
+
 /// Version of the document.
 pub const REPORT_SCHEMA: &str = "quorumbench.report/1";
 
 /// Whole report, in reading order.
 #[derive(Clone, Debug, Serialize)]
-pub struct Document {
+pub struct ReportDocument {
     /// [`REPORT_SCHEMA`].
     pub schema: &'static str,
     /// Names of the runs.
@@ -34,7 +41,7 @@ pub struct Badge {
     /// Text of one or two words.
     pub text: String,
     /// Colour of the badge.
-    pub level: Level,
+    pub level: BadgeLevel,
     /// Explanation in a sentence.
     pub why: String,
 }
@@ -42,7 +49,7 @@ pub struct Badge {
 /// Meaning of a badge for the runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Level {
+pub enum BadgeLevel {
     Good,
     Plain,
     Doubtful,
@@ -60,7 +67,7 @@ pub struct Section {
     /// Bar charts, shown before the others.
     pub bars: Vec<Bars>,
     /// Line charts.
-    pub figures: Vec<Figure>,
+    pub figures: Vec<ChartGroup>,
     /// Tables, shown after the charts.
     pub tables: Vec<Table>,
 }
@@ -72,13 +79,13 @@ pub struct Bars {
     pub id: String,
     /// Name of the figure, and where it was measured.
     pub title: String,
-    pub unit: Unit,
+    pub unit: ReportUnit,
     /// Right end of the scale, which begins at zero.
     pub max: f64,
     /// Name of the figure shown as the solid part of each bar; empty without parts.
     pub part: String,
     /// Names and colours of the bars.
-    pub legend: Vec<Key>,
+    pub legend: Vec<LegendEntry>,
     /// Groups, in the order of their axis.
     pub groups: Vec<BarGroup>,
 }
@@ -111,19 +118,19 @@ pub struct Bar {
 
 /// Charts with a common legend: a series hidden in one is hidden in all.
 #[derive(Clone, Debug, Serialize)]
-pub struct Figure {
+pub struct ChartGroup {
     /// Id, unique in the document; with a number, part of a file's name.
     pub id: String,
     /// Common title of the charts.
     pub title: String,
     /// Names and styles of the series.
-    pub legend: Vec<Key>,
+    pub legend: Vec<LegendEntry>,
     pub charts: Vec<Chart>,
 }
 
 /// Entry of a legend: the name of a series, and its style.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Key {
+pub struct LegendEntry {
     pub name: String,
     /// Index of the colour in the palette.
     pub colour: usize,
@@ -137,7 +144,7 @@ pub struct Chart {
     pub title: String,
     pub x: Axis,
     pub y: Axis,
-    pub series: Vec<Series>,
+    pub series: Vec<ChartSeries>,
     /// Events marked on the horizontal axis.
     pub marks: Vec<Mark>,
 }
@@ -146,7 +153,7 @@ pub struct Chart {
 #[derive(Clone, Debug, Serialize)]
 pub struct Axis {
     pub label: String,
-    pub unit: Unit,
+    pub unit: ReportUnit,
     pub log: bool,
     pub min: f64,
     pub max: f64,
@@ -157,7 +164,7 @@ pub struct Axis {
 /// Unit of a number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Unit {
+pub enum ReportUnit {
     /// Commands a second.
     PerSecond,
     Nanoseconds,
@@ -176,7 +183,7 @@ pub enum Unit {
 
 /// Line of a chart.
 #[derive(Clone, Debug, Serialize)]
-pub struct Series {
+pub struct ChartSeries {
     /// Index of the legend's entry.
     pub key: usize,
     /// True for curves of many dots: the dots are hidden, and ranges become a band.
@@ -227,19 +234,19 @@ pub struct Table {
     /// Heads of the columns that name a row.
     pub names: Vec<String>,
     pub columns: Vec<Column>,
-    pub rows: Vec<Row>,
+    pub rows: Vec<TableRow>,
 }
 
 /// Column of figures.
 #[derive(Clone, Debug, Serialize)]
 pub struct Column {
     pub title: String,
-    pub unit: Unit,
+    pub unit: ReportUnit,
 }
 
 /// Row of a table.
 #[derive(Clone, Debug, Default, Serialize)]
-pub struct Row {
+pub struct TableRow {
     /// Names of the row, one for each of the table's `names`.
     pub names: Vec<String>,
     /// Cells, one for each column.

@@ -1,6 +1,6 @@
 //! Tables with shaded cells: protocols side by side, and sweeps over two axes.
 
-use super::document::{Cell, Column, Row, Section, Table, Unit};
+use super::document::{Cell, Column, ReportUnit, Section, Table, TableRow};
 use crate::analysis::lists::bounds;
 use crate::analysis::points::{Group, Point, Varied};
 use crate::figures::{COMMANDS, Figure};
@@ -45,16 +45,16 @@ fn ratios(figure: Figure, closed: bool, protocols: &Varied, rows: &[(String, Vec
             point.doubts().into_iter().map(move |doubt| format!("{protocol}: {doubt}"))
         });
         let name = if name.is_empty() { "the only one".into() } else { name.clone() };
-        Row { names: vec![name], cells, doubts: disturbed.into_iter().chain(doubts).collect() }
+        TableRow { names: vec![name], cells, doubts: disturbed.into_iter().chain(doubts).collect() }
     };
-    let mut rows: Vec<Row> = rows.iter().map(of_row).collect();
+    let mut rows: Vec<TableRow> = rows.iter().map(of_row).collect();
     shade(rows.iter_mut().flat_map(|row| &mut row.cells), figure.more_is_better);
     let over = if protocols.values.iter().any(|protocol| protocol == "echo") { "echo's" } else { "the best" };
     Table {
         title: format!("{} over {over}, {} loop", figure.title(), if closed { "closed" } else { "open" }),
         note: "Medians over the repetitions. Grey rows contain a doubtful point.".into(),
         names: vec!["workload".into()],
-        columns: protocols.values.iter().map(|protocol| column(protocol, Unit::Times)).collect(),
+        columns: protocols.values.iter().map(|protocol| column(protocol, ReportUnit::Times)).collect(),
         rows,
     }
 }
@@ -102,21 +102,21 @@ fn heatmap(figure: Figure, name: &str, points: &[&Point], down: &Varied, across:
             Cell { grey, ..Cell::of(point.and_then(|point| point.value(figure))) }
         };
         let cells: Vec<Cell> = across.values.iter().map(cell).collect();
-        Row { names: vec![value.clone()], cells, doubts: Vec::new() }
+        TableRow { names: vec![value.clone()], cells, doubts: Vec::new() }
     };
-    let mut rows: Vec<Row> = down.values.iter().map(of_row).collect();
+    let mut rows: Vec<TableRow> = down.values.iter().map(of_row).collect();
     rows.retain(|row| row.cells.iter().any(|cell| cell.value.is_some()));
     shade(rows.iter_mut().flat_map(|row| &mut row.cells), figure.more_is_better);
     Table {
         title: format!("{}, {} by {}", figure.title(), down.name, across.name),
         note: name.to_owned(),
         names: vec![format!("{} \\ {}", down.name, across.name)],
-        columns: across.values.iter().map(|value| column(value, Unit::of(figure))).collect(),
+        columns: across.values.iter().map(|value| column(value, ReportUnit::of(figure))).collect(),
         rows,
     }
 }
 
-fn column(title: &str, unit: Unit) -> Column {
+fn column(title: &str, unit: ReportUnit) -> Column {
     Column { title: title.into(), unit }
 }
 

@@ -1,6 +1,6 @@
 //! Charts of latency over throughput: response times under each load, and the load that is too much.
 
-use super::document::{Axis, Chart, Dot, Figure, Section, Series, Unit, range};
+use super::document::{Axis, Chart, ChartGroup, ChartSeries, Dot, ReportUnit, Section, range};
 use super::material::lines;
 use crate::analysis::lists::median;
 use crate::analysis::points::{Group, LOAD, Point, Varied};
@@ -28,29 +28,29 @@ pub(super) fn section(group: &Group) -> Option<Section> {
     Section { figures, ..Section::new("latency", "Latency and throughput", &text) }.unless_empty()
 }
 
-fn figure(index: usize, title: String, points: &[&Point], together: &[&Varied]) -> Figure {
+fn figure(index: usize, title: String, points: &[&Point], together: &[&Varied]) -> ChartGroup {
     let (legend, lines) = lines(points, together);
     let has_staleness = points.iter().any(|point| point.value(figures::Figure::known(MERGING[0])).is_some());
     let charts = RESPONSE.iter().chain(MERGING.iter().filter(|_| has_staleness)).map(|name| {
         let measure = figures::Figure::known(name);
-        let series: Vec<Series> = (0..).zip(&lines).map(|(key, line)| series(key, line, measure)).collect();
+        let series: Vec<ChartSeries> = (0..).zip(&lines).map(|(key, line)| series(key, line, measure)).collect();
         let all = |of: fn(&Dot) -> (f64, Option<[f64; 2]>)| {
             let dots = series.iter().flat_map(|series| &series.dots).map(of);
             dots.flat_map(|(value, range)| [value].into_iter().chain(range.into_iter().flatten())).collect::<Vec<_>>()
         };
-        let x = Axis::fitting("commands/s answered", Unit::PerSecond, &all(|dot| (dot.x, dot.x_range)));
-        let y = Axis::log(&measure.title(), Unit::of(measure), all(|dot| (dot.y, dot.y_range)));
+        let x = Axis::fitting("commands/s answered", ReportUnit::PerSecond, &all(|dot| (dot.x, dot.x_range)));
+        let y = Axis::log(&measure.title(), ReportUnit::of(measure), all(|dot| (dot.y, dot.y_range)));
         Chart { title: format!("{} by throughput", measure.title()), x, y, series, marks: Vec::new() }
     });
-    Figure { id: format!("latency-{}", index + 1), title, legend, charts: charts.collect() }
+    ChartGroup { id: format!("latency-{}", index + 1), title, legend, charts: charts.collect() }
 }
 
 /// Returns a line through the points, sorted by load.
-fn series(key: usize, line: &[&Point], measure: figures::Figure) -> Series {
+fn series(key: usize, line: &[&Point], measure: figures::Figure) -> ChartSeries {
     let mut line = line.to_vec();
     // The sort is stable, so points with equal load keep their order.
     line.sort_by(|a, b| load(a).total_cmp(&load(b)));
-    Series { key, dense: false, dots: line.iter().filter_map(|point| dot(point, measure)).collect() }
+    ChartSeries { key, dense: false, dots: line.iter().filter_map(|point| dot(point, measure)).collect() }
 }
 
 fn load(point: &Point) -> f64 {

@@ -1,6 +1,6 @@
 //! Points divided into charts and lines.
 
-use super::document::Key;
+use super::document::LegendEntry;
 use crate::analysis::lists::grouped;
 use crate::analysis::points::{Group, LED_BY, Point, RUN, Varied};
 use crate::figures::Figure;
@@ -57,7 +57,7 @@ const SPEAK_FOR_THEMSELVES: [&str; 9] =
     ["protocol", "transport", RUN, WORLD, "style", "exchange", "type", "crdt_sync", "arrival"];
 
 /// Groups points into the lines of a chart. Returns the legend, and the points of each line.
-pub(super) fn lines<'a>(points: &[&'a Point], axes: &[&Varied]) -> (Vec<Key>, Vec<Vec<&'a Point>>) {
+pub(super) fn lines<'a>(points: &[&'a Point], axes: &[&Varied]) -> (Vec<LegendEntry>, Vec<Vec<&'a Point>>) {
     let lines = grouped(points.iter().copied(), |point| label(point, axes));
     let (names, lines): (Vec<_>, Vec<_>) = lines.into_iter().unzip();
     let mut floors = 0;
@@ -67,9 +67,9 @@ pub(super) fn lines<'a>(points: &[&'a Point], axes: &[&Varied]) -> (Vec<Key>, Ve
         *next += 1;
         let name = if name.is_empty() { line[0].axis("protocol").to_owned() } else { name };
         if line[0].is_floor() {
-            Key { name: format!("{name} (floor)"), colour: COLOURS, dash: 1 + (*next - 1) % 2 }
+            LegendEntry { name: format!("{name} (floor)"), colour: COLOURS, dash: 1 + (*next - 1) % 2 }
         } else {
-            Key { name, colour: (*next - 1) % COLOURS, dash: 0 }
+            LegendEntry { name, colour: (*next - 1) % COLOURS, dash: 0 }
         }
     });
     (keys.collect(), lines)

@@ -1,6 +1,6 @@
 //! Report of runs as an HTML page: question, answer, reliability, and charts.
 //!
-//! A [`Report`] shows one stored run, or several side by side. Its [`Document`] holds the lines of each chart and
+//! A [`Report`] shows one stored run, or several side by side. Its [`ReportDocument`] holds the lines of each chart and
 //! every figure, exactly as stored. The page and the SVGs draw the same document.
 //!
 //! The page is one file that needs no network: it contains the plotting library, and a policy forbids everything
@@ -30,7 +30,7 @@ mod trials;
 
 pub use super::points::BadLine;
 use super::points::{Group, groups};
-use document::Document;
+use document::ReportDocument;
 
 /// First parts of the ids of figures: the ids of sections that have figures, except those of trials.
 const FIGURES: [&str; 4] = ["answer", "latency", "percentiles", "timeline"];
@@ -38,7 +38,7 @@ const FIGURES: [&str; 4] = ["answer", "latency", "percentiles", "timeline"];
 /// Report of one or several runs, as a page and as SVGs.
 #[derive(Clone, Debug)]
 pub struct Report {
-    document: Document,
+    document: ReportDocument,
     /// Notes on parts that the report lacks, with their causes.
     notes: Vec<String>,
 }
@@ -77,7 +77,7 @@ impl Report {
     }
 
     /// Returns the content of the report.
-    pub fn document(&self) -> &Document {
+    pub fn document(&self) -> &ReportDocument {
         &self.document
     }
 
@@ -91,7 +91,7 @@ impl Report {
         let bars = self.document.sections.iter().flat_map(|section| &section.bars);
         let bars = bars.map(|bars| (bars.id.clone(), svg::bars(bars)));
         let figures = self.document.sections.iter().flat_map(|section| &section.figures);
-        let of_figure = |figure: &document::Figure| {
+        let of_figure = |figure: &document::ChartGroup| {
             let name = |at: usize| {
                 if figure.charts.len() > 1 { format!("{}-{}", figure.id, at + 1) } else { figure.id.clone() }
             };

@@ -5,7 +5,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use sha2::{Digest, Sha256};
 
-use super::document::Document;
+use super::document::ReportDocument;
 
 /// uPlot 1.6.32, by Leon Sorokin, under the MIT licence. `vendor/` has the licence and the files' checksums.
 const LIBRARY: &str = include_str!("vendor/uPlot.iife.min.js");
@@ -27,7 +27,7 @@ struct Page<'a> {
 }
 
 /// Renders a document as an HTML page.
-pub(super) fn html(document: &Document) -> String {
+pub(super) fn html(document: &ReportDocument) -> String {
     let page = Page {
         policy: policy(),
         version: env!("CARGO_PKG_VERSION"),

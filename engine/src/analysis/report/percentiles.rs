@@ -2,7 +2,7 @@
 
 use hdrhistogram::Histogram;
 
-use super::document::{Axis, Chart, Dot, Figure, Section, Series, Unit};
+use super::document::{Axis, Chart, ChartGroup, ChartSeries, Dot, ReportUnit, Section};
 use super::material::lines;
 use crate::analysis::points::{Group, Point};
 use crate::results::decode_histogram;
@@ -13,15 +13,19 @@ pub(super) fn section(group: &Group) -> Option<Section> {
     let (together, facets) = group.facets(&[]);
     let figure = |(index, (title, points)): (usize, (String, Vec<&Point>))| {
         let (legend, lines) = lines(&points, &together);
-        let series: Vec<Series> = lines.iter().enumerate().filter_map(|(key, line)| curve(key, line[0])).collect();
+        let series: Vec<ChartSeries> = lines.iter().enumerate().filter_map(|(key, line)| curve(key, line[0])).collect();
         let dots = || series.iter().flat_map(|series| &series.dots);
-        let mut x = Axis::log("percentile", Unit::Nines, dots().map(|dot| dot.x));
+        let mut x = Axis::log("percentile", ReportUnit::Nines, dots().map(|dot| dot.x));
         x.min = 1.0;
         x.ticks = (1..=7).map(|nines| 10_f64.powi(nines)).filter(|&tick| tick <= x.max).collect();
         x.ticks.insert(0, 2.0);
-        let y = Axis::log("response time", Unit::Nanoseconds, dots().flat_map(|dot| dot.y_range.unwrap_or([dot.y; 2])));
+        let y = Axis::log(
+            "response time",
+            ReportUnit::Nanoseconds,
+            dots().flat_map(|dot| dot.y_range.unwrap_or([dot.y; 2])),
+        );
         let chart = Chart { title: "Response time by percentile".into(), x, y, series, marks: Vec::new() };
-        Figure { id: format!("percentiles-{}", index + 1), title, legend, charts: vec![chart] }
+        ChartGroup { id: format!("percentiles-{}", index + 1), title, legend, charts: vec![chart] }
     };
     let figures = facets.into_iter().enumerate().map(figure).filter(|figure| !figure.charts[0].series.is_empty());
     let text = "From the full histograms; each repetition's percentile is one observation, the line is their median, and the \
@@ -42,7 +46,7 @@ fn quantiles(count: u64) -> Vec<f64> {
     quantiles
 }
 
-fn curve(key: usize, point: &Point) -> Option<Series> {
+fn curve(key: usize, point: &Point) -> Option<ChartSeries> {
     let answered = point.results.iter().filter(|result| result.response_ns.if_any().is_some());
     let histograms: Vec<Histogram<u64>> =
         answered.filter_map(|result| decode_histogram(&result.histograms.response)).collect();
@@ -53,7 +57,7 @@ fn curve(key: usize, point: &Point) -> Option<Series> {
         let doubts = if count < needed { vec![format!("{count} commands; it needs {needed}")] } else { Vec::new() };
         Some(Dot { doubts, ..Dot::of(1.0 / (1.0 - quantile), &each)? })
     };
-    Some(Series { key, dense: true, dots: quantiles(count).into_iter().filter_map(dot).collect() })
+    Some(ChartSeries { key, dense: true, dots: quantiles(count).into_iter().filter_map(dot).collect() })
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use serde_json::Value as Json;
 
-use super::document::{Cell, Column, Row, Section, Table, Unit};
+use super::document::{Cell, Column, ReportUnit, Section, Table, TableRow};
 use super::tables;
 use crate::analysis::lists::{distinct, grouped};
 use crate::analysis::points::{Group, Point, run_names};
@@ -124,11 +124,11 @@ fn plain(value: &Json) -> String {
 }
 
 /// Returns a table whose columns have no units; `None` without rows.
-fn table(title: &str, note: &str, names: Vec<String>, heads: &[impl ToString], rows: Vec<Row>) -> Option<Table> {
-    let columns = heads.iter().map(|head| Column { title: head.to_string(), unit: Unit::Number }).collect();
+fn table(title: &str, note: &str, names: Vec<String>, heads: &[impl ToString], rows: Vec<TableRow>) -> Option<Table> {
+    let columns = heads.iter().map(|head| Column { title: head.to_string(), unit: ReportUnit::Number }).collect();
     (!rows.is_empty()).then(|| Table { title: title.into(), note: note.into(), names, columns, rows })
 }
 
-fn row(names: Vec<String>, cells: impl IntoIterator<Item = Cell>) -> Row {
-    Row { names, cells: cells.into_iter().collect(), doubts: Vec::new() }
+fn row(names: Vec<String>, cells: impl IntoIterator<Item = Cell>) -> TableRow {
+    TableRow { names, cells: cells.into_iter().collect(), doubts: Vec::new() }
 }

@@ -8,7 +8,7 @@ use plotters::coord::ranged1d::{KeyPointHint, NoDefaultFormatting, Ranged, Value
 use plotters::prelude::*;
 use plotters::style::text_anchor::{HPos, Pos, VPos};
 
-use super::document::{Axis, Bar, Bars, Chart, Figure, Key, Mark, Series};
+use super::document::{Axis, Bar, Bars, Chart, ChartGroup, ChartSeries, LegendEntry, Mark};
 use super::material::COLOURS;
 
 /// Colours of the page on a white background; the last is for floors.
@@ -63,12 +63,12 @@ fn font(size: u32) -> TextStyle<'static> {
 }
 
 /// Draws a line chart.
-pub(super) fn svg(figure: &Figure, chart: &Chart) -> String {
+pub(super) fn svg(figure: &ChartGroup, chart: &Chart) -> String {
     let height = SIZE.1.max(60 + ROW * figure.legend.len() as u32);
     image(&format!("{}. {}", chart.title, figure.title), height, &|root| draw(root, figure, chart))
 }
 
-fn draw(root: &Drawing<'_>, figure: &Figure, chart: &Chart) -> Drawn {
+fn draw(root: &Drawing<'_>, figure: &ChartGroup, chart: &Chart) -> Drawn {
     let (body, legend) = root.margin(36, 8, 6, 6).split_horizontally(SIZE.0 - 12 - LEGEND);
     let mut plane = ChartBuilder::on(&body)
         .x_label_area_size(44)
@@ -170,7 +170,7 @@ impl ValueFormatter<f64> for Scale {
     }
 }
 
-fn draw_series(plane: &mut Plane<'_, '_>, series: &Series, key: &Key) -> Drawn {
+fn draw_series(plane: &mut Plane<'_, '_>, series: &ChartSeries, key: &LegendEntry) -> Drawn {
     let colour = PALETTE[key.colour.min(COLOURS)];
     let line = ShapeStyle::from(&colour).stroke_width(2);
     let thin = ShapeStyle::from(&colour).stroke_width(1);
@@ -245,7 +245,13 @@ fn label_places(chart: &Chart) -> Vec<Option<LabelPlace>> {
 }
 
 /// Draws an event as a vertical line with its label.
-fn draw_mark(plane: &mut Plane<'_, '_>, chart: &Chart, label: Option<LabelPlace>, mark: &Mark, key: &Key) -> Drawn {
+fn draw_mark(
+    plane: &mut Plane<'_, '_>,
+    chart: &Chart,
+    label: Option<LabelPlace>,
+    mark: &Mark,
+    key: &LegendEntry,
+) -> Drawn {
     let (x, bottom, top) = (mark.x, chart.y.min, chart.y.max);
     let colour = PALETTE[key.colour.min(COLOURS)];
     plane.draw_series(DashedLineSeries::new([(x, bottom), (x, top)], 3, 3, ShapeStyle::from(&colour)))?;
@@ -259,7 +265,7 @@ fn draw_mark(plane: &mut Plane<'_, '_>, chart: &Chart, label: Option<LabelPlace>
     Ok(())
 }
 
-fn draw_legend(area: &Drawing<'_>, figure: &Figure) -> Drawn {
+fn draw_legend(area: &Drawing<'_>, figure: &ChartGroup) -> Drawn {
     for (row, key) in (0..).zip(&figure.legend) {
         let y = 14 + row * ROW.cast_signed();
         let colour = PALETTE[key.colour.min(COLOURS)];

@@ -1,6 +1,6 @@
 //! Tables of figures, with a row for each point or fault.
 
-use super::document::{Cell, Column, Row, Section, Table, Unit};
+use super::document::{Cell, Column, ReportUnit, Section, Table, TableRow};
 use crate::analysis::points::{Group, Point};
 use crate::analysis::rows::{self, columns, rows};
 use crate::figures::{self, Figure, IN_REPORTS};
@@ -49,7 +49,7 @@ fn filled(group: &Group, asked: &[Figure], table: &figures::Table) -> Option<Tab
             let value = row.estimate(figure).map(|estimate| estimate.value).filter(|value| value.is_finite());
             Cell { grey: row.point.too_few(figure).is_some(), ..Cell::of(value) }
         };
-        Row {
+        TableRow {
             names: names(group, row.point)
                 .into_iter()
                 .chain(chosen)
@@ -61,7 +61,7 @@ fn filled(group: &Group, asked: &[Figure], table: &figures::Table) -> Option<Tab
     };
     let column = |&(figure, is_theory): &(Figure, bool)| Column {
         title: if is_theory { "theory".into() } else { figure.title() },
-        unit: Unit::of(figure),
+        unit: ReportUnit::of(figure),
     };
     let chosen = choices.iter().map(|&name| name.to_owned());
     Some(Table {

@@ -8,7 +8,7 @@ use std::path::Path;
 use serde::Deserialize;
 use serde_json::Value as Json;
 
-use super::document::{Axis, Chart, Dot, Figure, Mark, Section, Series, Unit};
+use super::document::{Axis, Chart, ChartGroup, ChartSeries, Dot, Mark, ReportUnit, Section};
 use super::material::lines;
 use super::tables;
 use crate::analysis::lists::median;
@@ -53,12 +53,12 @@ pub(super) fn section(
         }
         let marks: Vec<Mark> = lines.iter().enumerate().flat_map(|(key, line)| marks(key, line[0])).collect();
         let charts = vec![
-            chart("Throughput over time", "commands/s answered", Unit::PerSecond, &steps, &marks, |step| {
+            chart("Throughput over time", "commands/s answered", ReportUnit::PerSecond, &steps, &marks, |step| {
                 Some(step.rate)
             }),
-            chart("p99 over time", "p99 response time", Unit::Nanoseconds, &steps, &marks, |step| step.p99_ns),
+            chart("p99 over time", "p99 response time", ReportUnit::Nanoseconds, &steps, &marks, |step| step.p99_ns),
         ];
-        figures.push(Figure { id: format!("timeline-{}", figures.len() + 1), title, legend, charts });
+        figures.push(ChartGroup { id: format!("timeline-{}", figures.len() + 1), title, legend, charts });
     }
     let text = "Each repetition is a line, in steps of a second, and of 50 ms around faults. The peak in which a backlog is \
                 answered may leave the chart. Dashed from top to bottom: elections and faults, with the replica's id; those of \
@@ -74,23 +74,23 @@ pub(super) fn section(
 fn chart(
     title: &str,
     label: &str,
-    unit: Unit,
+    unit: ReportUnit,
     lines: &[(usize, Vec<Step>)],
     marks: &[Mark],
     of: fn(&Step) -> Option<f64>,
 ) -> Chart {
-    let mut series: Vec<Series> = Vec::new();
+    let mut series: Vec<ChartSeries> = Vec::new();
     for &(key, ref steps) in lines {
         // Steps without the figure leave a gap in the line.
         for stretch in steps.split(|step| of(step).is_none()).filter(|stretch| !stretch.is_empty()) {
             let dot = |step: &Step| Some(Dot { x: step.middle, y: of(step)?, ..Dot::default() });
-            series.push(Series { key, dense: true, dots: stretch.iter().filter_map(dot).collect() });
+            series.push(ChartSeries { key, dense: true, dots: stretch.iter().filter_map(dot).collect() });
         }
     }
     let ends = lines.iter().flat_map(|(_, steps)| steps).map(|step| step.end);
-    let x = Axis::linear("since the measured window began", Unit::Seconds, ends);
+    let x = Axis::linear("since the measured window began", ReportUnit::Seconds, ends);
     let values: Vec<f64> = series.iter().flat_map(|series| &series.dots).map(|dot| dot.y).collect();
-    let mut y = if unit == Unit::Nanoseconds {
+    let mut y = if unit == ReportUnit::Nanoseconds {
         Axis::log(label, unit, values)
     } else {
         // The backlog of an outage is answered in one step, whose peak would flatten the rest.

@@ -2,7 +2,7 @@
 
 use serde_json::Value as Json;
 
-use super::document::{Axis, Chart, Dot, Figure, Key, Section, Series, Unit};
+use super::document::{Axis, Chart, ChartGroup, ChartSeries, Dot, LegendEntry, ReportUnit, Section};
 use super::material::{divide, lines};
 use crate::analysis::points::{Group, Point, Varied};
 use crate::figures::{self, Growth, RESULT_KINDS};
@@ -24,12 +24,13 @@ pub(super) fn coverage(group: &Group) -> Option<Section> {
     let (together, apart) = divide(&group.axes_but(&[]), &[WORLD]);
     let figure = |(index, (title, points)): (usize, (String, Vec<&Point>))| {
         let (legend, lines) = lines(&points, &together);
-        let series: Vec<Series> = lines.iter().enumerate().map(|(key, line)| curve(key, line[0], of.pointer)).collect();
+        let series: Vec<ChartSeries> =
+            lines.iter().enumerate().map(|(key, line)| curve(key, line[0], of.pointer)).collect();
         let last = series.iter().flat_map(|series| &series.dots).map(|dot| dot.x);
-        let x = Axis::linear(of.step, Unit::Number, last);
-        let y = Axis::linear("nodes reached", Unit::Share, [1.0]);
+        let x = Axis::linear(of.step, ReportUnit::Number, last);
+        let y = Axis::linear("nodes reached", ReportUnit::Share, [1.0]);
         let chart = Chart { title: of.title.into(), x, y, series, marks: Vec::new() };
-        Figure { id: format!("{}-{}", of.id, index + 1), title: titled(title), legend, charts: vec![chart] }
+        ChartGroup { id: format!("{}-{}", of.id, index + 1), title: titled(title), legend, charts: vec![chart] }
     };
     let figures = group.apart(&apart).into_iter().enumerate().map(figure).collect();
     let text = format!(
@@ -43,7 +44,7 @@ fn titled(label: String) -> String {
     if label.is_empty() { "All points".into() } else { label }
 }
 
-fn curve(key: usize, point: &Point, pointer: &str) -> Series {
+fn curve(key: usize, point: &Point, pointer: &str) -> ChartSeries {
     let shares =
         |line: &Json| line.pointer(pointer)?.as_array().map(|all| all.iter().filter_map(Json::as_f64).collect());
     let curves: Vec<Vec<f64>> = point.lines.iter().filter_map(shares).collect();
@@ -55,7 +56,7 @@ fn curve(key: usize, point: &Point, pointer: &str) -> Series {
         let runs = curves.iter().filter_map(|curve| Some([x, *curve.get(round)?])).collect();
         Some(Dot { runs, ..Dot::of(x, &each)? })
     };
-    Series { key, dense: true, dots: (0..rounds).filter_map(dot).collect() }
+    ChartSeries { key, dense: true, dots: (0..rounds).filter_map(dot).collect() }
 }
 
 /// Charts a figure by number of nodes, with the values that theory predicts.
@@ -74,12 +75,12 @@ pub(super) fn growth(group: &Group) -> Option<Section> {
     Section { figures, ..Section::new(of.figure, of.title, &[&text]) }.unless_empty()
 }
 
-fn growth_figure(growth: &Growth, index: usize, title: String, points: &[&Point], together: &[&Varied]) -> Figure {
+fn growth_figure(growth: &Growth, index: usize, title: String, points: &[&Point], together: &[&Varied]) -> ChartGroup {
     let figure = figures::Figure::known(growth.figure);
     let (mut legend, lines) = lines(points, together);
-    let mut series: Vec<Series> = Vec::new();
+    let mut series: Vec<ChartSeries> = Vec::new();
     for (key, line) in lines.iter().enumerate() {
-        series.push(Series {
+        series.push(ChartSeries {
             key,
             dense: false,
             dots: line.iter().filter_map(|point| measured(point, figure)).collect(),
@@ -90,16 +91,16 @@ fn growth_figure(growth: &Growth, index: usize, title: String, points: &[&Point]
         if !dots.is_empty() {
             let name = &legend[of].name;
             let name = if name.is_empty() { "theory".into() } else { format!("{name}: theory") };
-            legend.push(Key { name, colour: legend[of].colour, dash: 1 });
-            series.push(Series { key: legend.len() - 1, dense: true, dots });
+            legend.push(LegendEntry { name, colour: legend[of].colour, dash: 1 });
+            series.push(ChartSeries { key: legend.len() - 1, dense: true, dots });
         }
     }
     let dots = || series.iter().flat_map(|series| &series.dots);
-    let x = Axis::log("nodes", Unit::Number, dots().map(|dot| dot.x));
+    let x = Axis::log("nodes", ReportUnit::Number, dots().map(|dot| dot.x));
     let tops = dots().map(|dot| dot.y_range.map_or(dot.y, |range| range[1]));
-    let y = Axis::fitting(growth.label, Unit::Number, &tops.collect::<Vec<_>>());
+    let y = Axis::fitting(growth.label, ReportUnit::Number, &tops.collect::<Vec<_>>());
     let chart = Chart { title: growth.title.into(), x, y, series, marks: Vec::new() };
-    Figure { id: format!("{}-{}", growth.figure, index + 1), title: titled(title), legend, charts: vec![chart] }
+    ChartGroup { id: format!("{}-{}", growth.figure, index + 1), title: titled(title), legend, charts: vec![chart] }
 }
 
 fn nodes(point: &Point) -> Option<f64> {

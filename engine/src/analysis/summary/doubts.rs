@@ -14,10 +14,10 @@ use crate::text::terminal::wrap;
 /// Warnings of a table's repetitions, by kind.
 pub(super) struct Doubts<'a> {
     rows: &'a [&'a Point],
-    kinds: Vec<Kind<'a>>,
+    kinds: Vec<WarningGroup<'a>>,
 }
 
-struct Kind<'a> {
+struct WarningGroup<'a> {
     code: &'a str,
     /// First warning of this kind.
     example: &'a str,
@@ -34,7 +34,7 @@ impl<'a> Doubts<'a> {
         let kinds = grouped(warnings, |warning| code_of(warning)).into_iter().map(|(code, alike)| {
             let noted = rows.iter().filter(|row| is_noted(row, code)).count();
             let letter = if noted > 0 && noted < rows.len() { letters.next() } else { None };
-            Kind { code, example: alike[0], runs: alike.len(), letter }
+            WarningGroup { code, example: alike[0], runs: alike.len(), letter }
         });
         Self { rows, kinds: kinds.collect() }
     }

@@ -15,12 +15,12 @@ use crate::spec::Spec;
 
 /// Point with all of its repetitions, or those with the same leader if figures depend on the leader.
 #[derive(Debug)]
-pub struct Row<'a> {
+pub struct SummaryRow<'a> {
     /// Results of the repetitions.
     pub runs: Vec<&'a PointResult>,
 }
 
-impl Row<'_> {
+impl SummaryRow<'_> {
     /// Returns the median of `of` over the repetitions that have a value.
     pub fn median(&self, of: impl Fn(&PointResult) -> Option<f64>) -> Option<f64> {
         median(&self.runs.iter().filter_map(|run| of(run)).filter(|value| !value.is_nan()).collect::<Vec<_>>())
@@ -33,25 +33,25 @@ impl Row<'_> {
 }
 
 /// Groups results by point, in the order of a table: points that differ only in their protocol are neighbours.
-pub fn rows<'a>(points: &'a [PointResult], spec: &Spec) -> Vec<Row<'a>> {
+pub fn rows<'a>(points: &'a [PointResult], spec: &Spec) -> Vec<SummaryRow<'a>> {
     let place = |result: &PointResult| (named(&result.axes).collect::<Vec<_>>(), result.led_by());
     let mut alike: std::collections::BTreeMap<_, _> = grouped(points, |result| place(result)).into_iter().collect();
     let Some(group) = group(points, &spec.resolved()) else { return Vec::new() };
     let mut row = |result: &PointResult| {
         let mut runs = alike.remove(&place(result))?;
         runs.sort_by_key(|run| run.repetition);
-        Some(Row { runs })
+        Some(SummaryRow { runs })
     };
     whole(&group).points().iter().filter_map(|point| row(&point.results[0])).collect()
 }
 
 /// Formats a table with all columns, without control characters, for a terminal.
-pub fn table(rows: &[Row<'_>], spec: &Spec) -> String {
+pub fn table(rows: &[SummaryRow<'_>], spec: &Spec) -> String {
     first_table(results(rows), spec).unwrap_or_default()
 }
 
 /// Formats a table with a row for each point and fault, and tables for the sides of splits; `None` without faults.
-pub fn fault_table(rows: &[Row<'_>], spec: &Spec) -> Option<String> {
+pub fn fault_table(rows: &[SummaryRow<'_>], spec: &Spec) -> Option<String> {
     let group = group(results(rows), &spec.resolved())?;
     let tables = group.family.tables.iter().filter(|table| table.figures[0].is_of_faults());
     let tables: Vec<String> = tables.filter_map(|table| whole(&group).titled(table)).collect();
@@ -75,17 +75,17 @@ pub fn epidemic_warnings(results: &[EpidemicResult], spec: &Spec) -> String {
 }
 
 /// Returns the warnings in words, each kind once, with the number of repetitions that have it.
-pub fn warnings_text(rows: &[Row<'_>]) -> String {
+pub fn warnings_text(rows: &[SummaryRow<'_>]) -> String {
     let Some(group) = group(results(rows), &Json::Null) else { return String::new() };
     Doubts::of(&group.points.iter().collect::<Vec<_>>()).text(" ~ ?", usize::MAX)
 }
 
 /// Returns the answer of these rows, one sentence in each line. The rows themselves show which axes vary.
-pub fn verdict(rows: &[Row<'_>], _varied: &[&str]) -> String {
+pub fn verdict(rows: &[SummaryRow<'_>], _varied: &[&str]) -> String {
     Answer::of(&run(results(rows), &Json::Null)).unwrap_or_default().sentences.join("\n")
 }
 
-fn results<'a>(rows: &[Row<'a>]) -> impl Iterator<Item = &'a PointResult> {
+fn results<'a>(rows: &[SummaryRow<'a>]) -> impl Iterator<Item = &'a PointResult> {
     rows.iter().flat_map(|row| row.runs.iter().copied())
 }
 

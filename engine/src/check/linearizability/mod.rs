@@ -45,6 +45,10 @@ use prepare::Register;
 use reads::ImpossibleRead;
 use search::{Found, Search};
 
+// Former name.
+#[doc(hidden)]
+pub use LinearizabilityReport as Report;
+
 /// Limits of the search of one key, which gives up beyond them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
@@ -84,7 +88,7 @@ pub enum Verdict {
 
 /// Verdict of a check, with the cost of the search.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Report {
+pub struct LinearizabilityReport {
     /// Result of the check.
     pub verdict: Verdict,
     /// Distinct states that the searches visited. A state is the set of linearized operations and the register's value.
@@ -145,7 +149,7 @@ impl fmt::Display for Undecided {
 }
 
 /// Formats the verdict, with advice if it is unknown.
-impl fmt::Display for Report {
+impl fmt::Display for LinearizabilityReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.verdict != Verdict::Unknown {
             return self.verdict.fmt(f);
@@ -162,8 +166,9 @@ pub fn check(history: &History) -> Verdict {
 }
 
 /// Checks `history`, each key within `limits`. A violation of one key is found even if the search of another gives up.
-pub fn check_within(history: &History, limits: Limits) -> Report {
-    let mut report = Report { verdict: Verdict::Linearizable, states: 0, steps: 0, undecided: Vec::new() };
+pub fn check_within(history: &History, limits: Limits) -> LinearizabilityReport {
+    let mut report =
+        LinearizabilityReport { verdict: Verdict::Linearizable, states: 0, steps: 0, undecided: Vec::new() };
     let keys = history.by_key();
     let impossible = keys.iter().find_map(|(&key, operations)| Some((key, reads::impossible_read(operations)?)));
     if let Some((key, ImpossibleRead { read, newest })) = impossible {

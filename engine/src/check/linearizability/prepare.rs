@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 
-use crate::check::history::{Op, Operation, Outcome};
+use crate::check::history::{Op, Operation, OperationOutcome};
 
 /// Effect of an operation on the register, as the search distinguishes them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum RegisterEffect {
     /// A get, which must find its value.
     Read,
     /// A write of a value that some get read.
@@ -22,7 +22,7 @@ pub(super) enum Kind {
 /// An operation that the search has to place.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Item {
-    pub(super) kind: Kind,
+    pub(super) kind: RegisterEffect,
     /// Number of the value; equal values have the same one.
     pub(super) value: u32,
     /// Index into the key's operations.
@@ -54,24 +54,24 @@ impl<'a> Register<'a> {
             *numbers.entry(value.as_ref()).or_insert(next)
         };
         let values: Vec<u32> = operations.iter().map(|each| number(&each.value)).collect();
-        let was_read = |each: &&Operation| each.op == Op::Get && each.result == Outcome::Ok;
+        let was_read = |each: &&Operation| each.op == Op::Get && each.result == OperationOutcome::Ok;
         let read: BTreeSet<u32> =
             operations.iter().zip(&values).filter(|(each, _)| was_read(each)).map(|(_, &value)| value).collect();
         let item = |(operation, (each, &value)): (usize, (&&Operation, &u32))| {
             let kind = match (each.op, each.result) {
-                (_, Outcome::Fail) | (Op::Get, Outcome::Info) => None,
-                (Op::Get, Outcome::Ok) => Some(Kind::Read),
+                (_, OperationOutcome::Fail) | (Op::Get, OperationOutcome::Info) => None,
+                (Op::Get, OperationOutcome::Ok) => Some(RegisterEffect::Read),
                 // Without a read of its value, a write that may not have taken effect cannot change the verdict.
-                (_, Outcome::Info) => read.contains(&value).then_some(Kind::MaybeWrite),
-                (_, Outcome::Ok) if read.contains(&value) => Some(Kind::Write),
-                (_, Outcome::Ok) => Some(Kind::SilentWrite),
+                (_, OperationOutcome::Info) => read.contains(&value).then_some(RegisterEffect::MaybeWrite),
+                (_, OperationOutcome::Ok) if read.contains(&value) => Some(RegisterEffect::Write),
+                (_, OperationOutcome::Ok) => Some(RegisterEffect::SilentWrite),
             };
-            let return_ns = each.return_ns.filter(|_| each.result == Outcome::Ok).unwrap_or(u64::MAX);
+            let return_ns = each.return_ns.filter(|_| each.result == OperationOutcome::Ok).unwrap_or(u64::MAX);
             kind.map(|kind| Item { kind, value, operation, invoke_ns: each.invoke_ns, return_ns })
         };
         let mut items: Vec<Item> = operations.iter().zip(&values).enumerate().filter_map(item).collect();
-        items.sort_by_key(|item| (item.kind == Kind::MaybeWrite, item.invoke_ns, item.return_ns));
-        let required = items.iter().filter(|item| item.kind != Kind::MaybeWrite).count();
+        items.sort_by_key(|item| (item.kind == RegisterEffect::MaybeWrite, item.invoke_ns, item.return_ns));
+        let required = items.iter().filter(|item| item.kind != RegisterEffect::MaybeWrite).count();
         let events = events(&items, required);
         Self { operations, items, required, events }
     }

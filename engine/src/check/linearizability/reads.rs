@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use crate::check::history::{Op, Operation, Outcome};
+use crate::check::history::{Op, Operation, OperationOutcome};
 
 /// A read that no order explains.
 #[derive(Debug)]
@@ -36,10 +36,10 @@ pub(super) fn impossible_read<'a>(operations: &[&'a Operation]) -> Option<Imposs
     let mut writes: BTreeMap<Option<&Bytes>, Vec<Write<'a>>> = BTreeMap::new();
     for &operation in operations {
         match (operation.op, operation.result) {
-            (_, Outcome::Fail) | (Op::Get, Outcome::Info) => {}
-            (Op::Get, Outcome::Ok) => reads.push(operation),
+            (_, OperationOutcome::Fail) | (Op::Get, OperationOutcome::Info) => {}
+            (Op::Get, OperationOutcome::Ok) => reads.push(operation),
             (Op::Put | Op::Delete, result) => {
-                let ended_ns = operation.return_ns.filter(|_| result == Outcome::Ok).unwrap_or(u64::MAX);
+                let ended_ns = operation.return_ns.filter(|_| result == OperationOutcome::Ok).unwrap_or(u64::MAX);
                 writes.entry(operation.value.as_ref()).or_default().push(Write { operation, ended_ns });
             }
         }

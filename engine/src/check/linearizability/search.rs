@@ -18,7 +18,7 @@
 use std::collections::HashSet;
 
 use super::Limits;
-use super::prepare::{ABSENT, Kind, Register};
+use super::prepare::{ABSENT, Register, RegisterEffect};
 
 /// Result of a search.
 #[derive(Debug)]
@@ -149,8 +149,8 @@ impl<'a> Search<'a> {
             self.steps += 1;
             let entry = self.list[from];
             match self.register.items[entry.item].kind {
-                Kind::Write => return Some(from),
-                Kind::MaybeWrite if !self.is_repeated(from) => return Some(from),
+                RegisterEffect::Write => return Some(from),
+                RegisterEffect::MaybeWrite if !self.is_repeated(from) => return Some(from),
                 _ => from = entry.next,
             }
         }
@@ -164,7 +164,7 @@ impl<'a> Search<'a> {
         while at != entry {
             self.steps += 1;
             let earlier = self.register.items[self.list[at].item];
-            if earlier.kind == Kind::MaybeWrite && earlier.value == value {
+            if earlier.kind == RegisterEffect::MaybeWrite && earlier.value == value {
                 return true;
             }
             at = self.list[at].next;
@@ -180,7 +180,7 @@ impl<'a> Search<'a> {
         self.linearize(item);
         self.held = self.register.items[item].value;
         let reads = self.take_reads();
-        if reads == 0 && self.register.items[item].kind == Kind::MaybeWrite {
+        if reads == 0 && self.register.items[item].kind == RegisterEffect::MaybeWrite {
             return false;
         }
         self.take_silent_writes();
@@ -220,19 +220,19 @@ impl<'a> Search<'a> {
     /// Linearizes all gets that can be next and read the current value. Returns their number.
     fn take_reads(&mut self) -> usize {
         let held = self.held;
-        self.take_all(|kind, value| kind == Kind::Read && value == held)
+        self.take_all(|kind, value| kind == RegisterEffect::Read && value == held)
     }
 
     /// Linearizes all writes that can be next and whose value no get read.
     fn take_silent_writes(&mut self) {
-        if self.take_all(|kind, _| kind == Kind::SilentWrite) > 0 {
+        if self.take_all(|kind, _| kind == RegisterEffect::SilentWrite) > 0 {
             self.held = UNREAD;
         }
     }
 
     /// Linearizes all `wanted` items that can be next, and returns their number. One pass is enough, since the only other
     /// entries that this removes, the items' returns, are further ahead.
-    fn take_all(&mut self, wanted: impl Fn(Kind, u32) -> bool) -> usize {
+    fn take_all(&mut self, wanted: impl Fn(RegisterEffect, u32) -> bool) -> usize {
         let before = self.order.len();
         let mut at = self.list[0].next;
         while !self.list[at].returns {
@@ -256,20 +256,21 @@ impl<'a> Search<'a> {
                 _ if at == 0 => return true,
                 Entry { item, returns: true, .. } => break item,
                 Entry { item, next, .. } => {
-                    writes |= self.register.items[item].kind != Kind::Read;
+                    writes |= self.register.items[item].kind != RegisterEffect::Read;
                     at = next;
                 }
             }
         };
         let wanted = self.register.items[first];
-        if wanted.kind != Kind::Read || !writes {
+        if wanted.kind != RegisterEffect::Read || !writes {
             return writes;
         }
         let mut at = self.list[0].next;
         while !self.list[at].returns {
             self.steps += 1;
             let Entry { item, next, .. } = self.list[at];
-            if self.register.items[item].kind != Kind::Read && self.register.items[item].value == wanted.value {
+            if self.register.items[item].kind != RegisterEffect::Read && self.register.items[item].value == wanted.value
+            {
                 return true;
             }
             at = next;

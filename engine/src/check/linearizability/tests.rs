@@ -1,7 +1,7 @@
 //! Tests with hand-made histories, histories of a real register, and a brute-force checker to agree with.
 
 use super::*;
-use crate::check::history::{Op, Outcome};
+use crate::check::history::{Op, OperationOutcome};
 use quorumbench_protocols::Prng;
 
 fn bytes(value: u64) -> Bytes {
@@ -15,7 +15,8 @@ fn history(text: &str) -> History {
         let [client, op, key, value, invoke, returned, result] = words[..] else { panic!("{line}") };
         let optional = |word: &str| Some(word.to_owned()).filter(|word| word != "-");
         let ops = [("put", Op::Put), ("get", Op::Get), ("delete", Op::Delete)];
-        let results = [("ok", Outcome::Ok), ("fail", Outcome::Fail), ("info", Outcome::Info)];
+        let results =
+            [("ok", OperationOutcome::Ok), ("fail", OperationOutcome::Fail), ("info", OperationOutcome::Info)];
         Operation {
             client: client.parse().expect("a number"),
             op: ops.iter().find(|(name, _)| *name == op).expect(op).1,
@@ -165,18 +166,18 @@ fn sampled(shape: &Shape, prng: &mut Prng) -> History {
         let key = bytes(prng.below(shape.keys));
         let op = [Op::Put, Op::Put, Op::Get, Op::Get, Op::Get, Op::Delete][prng.below(6) as usize];
         let result = match prng.below(shape.pending) {
-            0 => Outcome::Info,
-            1 => Outcome::Fail,
-            _ => Outcome::Ok,
+            0 => OperationOutcome::Info,
+            1 => OperationOutcome::Fail,
+            _ => OperationOutcome::Ok,
         };
-        let happens = result == Outcome::Ok || result == Outcome::Info && prng.below(2) == 0;
+        let happens = result == OperationOutcome::Ok || result == OperationOutcome::Info && prng.below(2) == 0;
         let mut value = Some(bytes(prng.below(shape.values))).filter(|_| op == Op::Put);
         match op {
-            Op::Get if result == Outcome::Ok => value = registers.get(&key).cloned().flatten(),
+            Op::Get if result == OperationOutcome::Ok => value = registers.get(&key).cloned().flatten(),
             Op::Put | Op::Delete if happens => drop(registers.insert(key.clone(), value.clone())),
             _ => {}
         }
-        let return_ns = Some(returned).filter(|_| result != Outcome::Info);
+        let return_ns = Some(returned).filter(|_| result != OperationOutcome::Info);
         history.push(Operation { client, op, key, value, invoke_ns, return_ns, result });
     }
     history.sort();
@@ -186,10 +187,10 @@ fn sampled(shape: &Shape, prng: &mut Prng) -> History {
 /// Tries every order of one key's operations, straight from the definition, without a cache or shortcuts.
 fn brute_force(operations: &[Operation]) -> bool {
     fn go(left: &[&Operation], held: Option<&Bytes>) -> bool {
-        if left.iter().all(|each| each.result != Outcome::Ok) {
+        if left.iter().all(|each| each.result != OperationOutcome::Ok) {
             return true;
         }
-        let returns = |each: &&Operation| if each.result == Outcome::Ok { each.return_ns } else { None };
+        let returns = |each: &&Operation| if each.result == OperationOutcome::Ok { each.return_ns } else { None };
         let first_return = left.iter().filter_map(returns).min().unwrap_or(u64::MAX);
         left.iter().enumerate().filter(|(_, each)| each.invoke_ns <= first_return).any(|(index, next)| {
             let rest: Vec<_> = [&left[..index], &left[index + 1..]].concat();
@@ -199,8 +200,9 @@ fn brute_force(operations: &[Operation]) -> bool {
             }
         })
     }
-    let told =
-        |each: &&Operation| each.result != Outcome::Fail && !(each.result == Outcome::Info && each.op == Op::Get);
+    let told = |each: &&Operation| {
+        each.result != OperationOutcome::Fail && !(each.result == OperationOutcome::Info && each.op == Op::Get)
+    };
     go(&operations.iter().filter(told).collect::<Vec<_>>(), None)
 }
 
@@ -227,7 +229,7 @@ fn damage(operations: &mut Vec<Operation>, prng: &mut Prng) {
     let at = prng.below(operations.len() as u64) as usize;
     let operation = &mut operations[at];
     match prng.below(3) {
-        0 if operation.op == Op::Get && operation.result == Outcome::Ok => {
+        0 if operation.op == Op::Get && operation.result == OperationOutcome::Ok => {
             operation.value = [None, Some(bytes(0)), Some(bytes(1)), Some(bytes(9))][prng.below(4) as usize].clone();
         }
         1 => {
@@ -287,7 +289,10 @@ fn one_wrong_read_in_a_long_history_is_found() {
         // The first value that this key ever had. Values are written once, so it cannot return.
         let first = operations.iter().find(|each| each.key == operations[at].key && read(each)).expect("one");
         let hidden_by = |each: &&Operation| {
-            each.key == first.key && each.op == Op::Put && each.result == Outcome::Ok && each.value != first.value
+            each.key == first.key
+                && each.op == Op::Put
+                && each.result == OperationOutcome::Ok
+                && each.value != first.value
         };
         let hidden = operations
             .iter()

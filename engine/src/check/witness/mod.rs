@@ -50,10 +50,14 @@ use crate::spec::{Fault, MachineName, Point, ProtocolName, fewest_voters};
 mod violation;
 
 pub use crate::replica::trace::{Applied, ReplicaTrace, Skipped, Stored, content, digest};
-pub use violation::Violation;
+pub use violation::WitnessViolation;
 #[doc(hidden)]
 #[deprecated(note = "renamed to WitnessViolation")]
-pub use violation::Violation as Breach;
+pub use violation::WitnessViolation as Breach;
+
+// Former name.
+#[doc(hidden)]
+pub use WitnessViolation as Violation;
 
 /// A batch as its client saw it. Its sequence is its index in [`ClientTrace::asked`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -162,11 +166,11 @@ impl Asked {
 #[derive(Clone, Copy, Debug)]
 struct Step {
     batch: Applied,
-    kind: Kind,
+    kind: BatchKind,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Kind {
+enum BatchKind {
     /// Any batch that went through the log, reads included.
     Write,
     /// Reads that bypassed the log.
@@ -195,8 +199,8 @@ impl Trace {
     /// Verifies the run against its own logs, group by group, by replaying it over `machine`.
     ///
     /// # Errors
-    /// The first [`Violation`], in the order of the table above.
-    pub fn verify(&self, machine: MachineName) -> Result<Verified, Violation> {
+    /// The first [`WitnessViolation`], in the order of the table above.
+    pub fn verify(&self, machine: MachineName) -> Result<Verified, WitnessViolation> {
         self.verify_groups(machine, None)
     }
 
@@ -205,16 +209,16 @@ impl Trace {
     ///
     /// # Errors
     /// As [`verify`](Self::verify).
-    pub fn verify_claim(&self, machine: MachineName, claim: Claim) -> Result<Verified, Violation> {
+    pub fn verify_claim(&self, machine: MachineName, claim: Claim) -> Result<Verified, WitnessViolation> {
         let verified = self.verify_groups(machine, Some(claim))?;
         if verified.commands < claim.answered {
-            return Err(Violation::Unrecorded { answered: claim.answered, recorded: verified.commands });
+            return Err(WitnessViolation::Unrecorded { answered: claim.answered, recorded: verified.commands });
         }
         Ok(verified)
     }
 
     /// Returns each group's batches in the order of its log, with what their clients saw.
-    pub(super) fn logs(&self) -> Result<BTreeMap<u16, Vec<(Applied, Asked)>>, Violation> {
+    pub(super) fn logs(&self) -> Result<BTreeMap<u16, Vec<(Applied, Asked)>>, WitnessViolation> {
         let log = |(group, trace): (u16, GroupTrace<'_>)| {
             let order = trace.agreed_order()?;
             trace.exactly_once(&order)?;
@@ -230,13 +234,13 @@ impl Trace {
         groups
     }
 
-    fn verify_groups(&self, machine: MachineName, claim: Option<Claim>) -> Result<Verified, Violation> {
+    fn verify_groups(&self, machine: MachineName, claim: Option<Claim>) -> Result<Verified, WitnessViolation> {
         let groups = self.groups();
         let several = groups.len() > 1;
         let mut sum = Verified::default();
         for (group, trace) in groups {
             let in_group = |violation| {
-                if several { Violation::InGroup { group, breach: Box::new(violation) } } else { violation }
+                if several { WitnessViolation::InGroup { group, breach: Box::new(violation) } } else { violation }
             };
             let Verified { batches, commands } = trace.verify(machine, claim).map_err(in_group)?;
             sum = Verified { batches: sum.batches + batches, commands: sum.commands + commands };
@@ -253,7 +257,7 @@ struct GroupTrace<'a> {
 }
 
 impl GroupTrace<'_> {
-    fn verify(&self, machine: MachineName, claim: Option<Claim>) -> Result<Verified, Violation> {
+    fn verify(&self, machine: MachineName, claim: Option<Claim>) -> Result<Verified, WitnessViolation> {
         let order = self.agreed_order()?;
         self.exactly_once(&order)?;
         if let Some(claim) = claim {
@@ -280,7 +284,7 @@ impl GroupTrace<'_> {
             for &Served { sequence, slot } in &client.served {
                 let asked = client.asked[sequence as usize];
                 let batch = Applied { slot, sequence, client: client.client, commands: asked.commands, content: 0 };
-                let kind = if client.stale { Kind::StaleRead } else { Kind::Read };
+                let kind = if client.stale { BatchKind::StaleRead } else { BatchKind::Read };
                 reads.push((asked.sent_ns, Step { batch, kind }));
             }
         }
@@ -291,7 +295,7 @@ impl GroupTrace<'_> {
             while let Some(read) = reads.next_if(|read| read.batch.slot < batch.slot) {
                 whole.push(read);
             }
-            whole.push(Step { batch, kind: Kind::Write });
+            whole.push(Step { batch, kind: BatchKind::Write });
         }
         whole.extend(reads);
         whole
@@ -299,7 +303,7 @@ impl GroupTrace<'_> {
 
     /// Merges what the replicas applied into one order. For each slot, every replica must have applied the same batch, or
     /// have it in a snapshot.
-    fn agreed_order(&self) -> Result<Vec<Applied>, Violation> {
+    fn agreed_order(&self) -> Result<Vec<Applied>, WitnessViolation> {
         let longest = self.replicas.iter().map(|replica| replica.applied.len()).max();
         let mut order: Vec<Applied> = Vec::with_capacity(longest.unwrap_or_default());
         let mut at = vec![0; self.replicas.len()];
@@ -313,7 +317,7 @@ impl GroupTrace<'_> {
                 match next(&at, replica) {
                     Some(other) if other == batch => at[replica] += 1,
                     Some(other) if other.slot == slot || !self.replicas[replica].skips(slot) => {
-                        return Err(Violation::Diverged {
+                        return Err(WitnessViolation::Diverged {
                             replicas: [first, replica].map(|index| self.replicas[index].replica),
                             applied: [batch, other],
                         });
@@ -324,24 +328,24 @@ impl GroupTrace<'_> {
             order.push(batch);
         }
         match order.windows(2).find(|pair| pair[0].slot >= pair[1].slot) {
-            Some(pair) => Err(Violation::SlotsOutOfOrder { earlier: pair[0], later: pair[1] }),
+            Some(pair) => Err(WitnessViolation::SlotsOutOfOrder { earlier: pair[0], later: pair[1] }),
             None => Ok(order),
         }
     }
 
     /// Checks that every applied batch was sent, that none was applied twice, and that every answered one was applied.
-    fn exactly_once(&self, order: &[Applied]) -> Result<(), Violation> {
+    fn exactly_once(&self, order: &[Applied]) -> Result<(), WitnessViolation> {
         let mut applied: Vec<Vec<bool>> = self.clients.iter().map(|client| vec![false; client.asked.len()]).collect();
         for batch in order {
             let index = self.index(batch.client).filter(|&client| {
                 let asked = self.clients[client].asked.get(batch.sequence as usize);
                 asked.is_some_and(|asked| asked.commands == batch.commands)
             });
-            let Some(index) = index else { return Err(Violation::Invented(*batch)) };
+            let Some(index) = index else { return Err(WitnessViolation::Invented(*batch)) };
             if std::mem::replace(&mut applied[index][batch.sequence as usize], true) {
                 let same = |other: &&Applied| (other.client, other.sequence) == (batch.client, batch.sequence);
                 let first = *order.iter().find(same).expect("a duplicate has an earlier occurrence");
-                return Err(Violation::Twice { first, second: *batch });
+                return Err(WitnessViolation::Twice { first, second: *batch });
             }
         }
         for (client, mut applied) in self.clients.iter().zip(applied) {
@@ -350,12 +354,12 @@ impl GroupTrace<'_> {
                 // A batch of reads is either in the log or bypassed it, and answered once.
                 let &Served { sequence, slot } = read;
                 let batch = Applied { slot, sequence, client: client.client, commands: 0, content: 0 };
-                *place.ok_or(Violation::Invented(batch))? = true;
+                *place.ok_or(WitnessViolation::Invented(batch))? = true;
             }
             let lost = |(asked, applied): (&Asked, bool)| asked.answered_ns != Asked::UNANSWERED && !applied;
             if let Some(sequence) = client.asked.iter().zip(applied).position(lost) {
                 let asked = client.asked[sequence];
-                return Err(Violation::Lost { client: client.client, sequence: sequence as u64, asked });
+                return Err(WitnessViolation::Lost { client: client.client, sequence: sequence as u64, asked });
             }
         }
         Ok(())
@@ -363,7 +367,7 @@ impl GroupTrace<'_> {
 
     /// Checks that a quorum had every answered batch of the log in their logs. A batch that a replica applied or received in
     /// a snapshot also counts as stored there, since the log may have been truncated, or its last records not reported.
-    fn stored_by_quorum(&self, order: &[Applied], claim: Claim) -> Result<(), Violation> {
+    fn stored_by_quorum(&self, order: &[Applied], claim: Claim) -> Result<(), WitnessViolation> {
         let mut holders: Vec<Vec<PeerSet>> =
             self.clients.iter().map(|client| vec![PeerSet::EMPTY; client.asked.len()]).collect();
         for replica in self.replicas.iter().filter(|replica| (replica.replica as usize) < claim.voters) {
@@ -388,7 +392,7 @@ impl GroupTrace<'_> {
                 asked.answered_ns != Asked::UNANSWERED && holders.len() < claim.quorum
             };
             if let Some(at) = client.asked.iter().zip(&holders).position(lacks) {
-                return Err(Violation::StoredByFew {
+                return Err(WitnessViolation::StoredByFew {
                     client: client.client,
                     sequence: at as u64,
                     asked: client.asked[at],
@@ -402,12 +406,12 @@ impl GroupTrace<'_> {
 
     /// Checks that no batch comes after one that was sent when it was already answered: the latest send time so far must not
     /// exceed the batch's answer time. Equal times are allowed.
-    fn real_time(&self, whole: &[Step]) -> Result<(), Violation> {
+    fn real_time(&self, whole: &[Step]) -> Result<(), WitnessViolation> {
         let mut latest: Option<(Applied, Asked)> = None;
-        for Step { batch, .. } in whole.iter().filter(|step| step.kind != Kind::StaleRead) {
+        for Step { batch, .. } in whole.iter().filter(|step| step.kind != BatchKind::StaleRead) {
             let asked = self.asked(batch);
             if let Some(earlier) = latest.filter(|(_, latest)| latest.sent_ns > asked.answered_ns) {
-                return Err(Violation::OutOfTime { earlier, later: (*batch, asked) });
+                return Err(WitnessViolation::OutOfTime { earlier, later: (*batch, asked) });
             }
             if latest.is_none_or(|(_, latest)| asked.sent_ns > latest.sent_ns) {
                 latest = Some((*batch, asked));
@@ -418,14 +422,14 @@ impl GroupTrace<'_> {
 
     /// Checks the same for each client's own batches, by their sequences instead of the clock: the highest sequence so far
     /// must overlap this batch.
-    fn program_order(&self, whole: &[Step]) -> Result<(), Violation> {
+    fn program_order(&self, whole: &[Step]) -> Result<(), WitnessViolation> {
         let mut latest: Vec<Option<Applied>> = vec![None; self.clients.len()];
         for Step { batch, .. } in whole {
             let client = self.index(batch.client).expect("the client of every sent batch has an index");
             let overlapping = u64::from(self.clients[client].asked[batch.sequence as usize].overlapping);
             let knows = |latest: &Applied| overlapping > 0 && latest.sequence >= batch.sequence + overlapping;
             if let Some(earlier) = latest[client].filter(knows) {
-                return Err(Violation::OutOfProgramOrder { earlier, later: *batch });
+                return Err(WitnessViolation::OutOfProgramOrder { earlier, later: *batch });
             }
             if latest[client].is_none_or(|latest| batch.sequence > latest.sequence) {
                 latest[client] = Some(*batch);
@@ -436,7 +440,7 @@ impl GroupTrace<'_> {
 
     /// Replays the order and compares the results. Without `rewrite` the machine ignores the commands, so they are not
     /// generated again.
-    fn replay<M: Machine>(&self, whole: &[Step], rewrite: bool) -> Result<(), Violation> {
+    fn replay<M: Machine>(&self, whole: &[Step], rewrite: bool) -> Result<(), WitnessViolation> {
         let mut machine = M::default();
         let mut results = BytesMut::new();
         let mut writers: Vec<Rewriter<'_>> = self.clients.iter().map(|client| Rewriter::new(client)).collect();
@@ -444,18 +448,18 @@ impl GroupTrace<'_> {
             let client = self.index(batch.client).expect("the client of every sent batch has an index");
             let head = BatchHead { commands: batch.commands, ..BatchHead::default() };
             let body = if rewrite { writers[client].batch(batch.sequence) } else { Payload::EMPTY };
-            if rewrite && *kind == Kind::Write && batch.content != content(&body) {
-                return Err(Violation::Invented(*batch));
+            if rewrite && *kind == BatchKind::Write && batch.content != content(&body) {
+                return Err(WitnessViolation::Invented(*batch));
             }
             let commands = Commands::new(&head, &body);
             match kind {
-                Kind::Write => machine.apply(&head, commands, &mut results),
-                Kind::Read | Kind::StaleRead => machine.read(&head, commands, &mut results),
+                BatchKind::Write => machine.apply(&head, commands, &mut results),
+                BatchKind::Read | BatchKind::StaleRead => machine.read(&head, commands, &mut results),
             }
             let replayed = digest(&results.split().freeze().into());
             let asked = self.asked(batch);
             if asked.answered_ns != Asked::UNANSWERED && asked.told != replayed {
-                return Err(Violation::ToldOtherwise { batch: *batch, asked, replayed });
+                return Err(WitnessViolation::ToldOtherwise { batch: *batch, asked, replayed });
             }
         }
         Ok(())

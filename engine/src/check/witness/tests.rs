@@ -75,7 +75,7 @@ fn kv() -> Trace {
 }
 
 /// Returns the violation that `mutate` causes in a correct run.
-fn after(mutate: impl FnOnce(&mut Trace)) -> Violation {
+fn after(mutate: impl FnOnce(&mut Trace)) -> WitnessViolation {
     let mut trace = kv();
     mutate(&mut trace);
     trace.verify(MachineName::Kv).expect_err("it no longer holds")
@@ -97,18 +97,18 @@ fn an_honest_run_holds() {
 #[test]
 fn replicas_that_diverge_are_found() {
     let violation = after(|trace| trace.replicas[0].applied.swap(10, 11));
-    let Violation::Diverged { replicas: [1, 0], applied } = violation else { panic!("{violation}") };
+    let WitnessViolation::Diverged { replicas: [1, 0], applied } = violation else { panic!("{violation}") };
     assert_ne!(applied[0], applied[1]);
     assert!(
         violation.to_string().starts_with("state machine safety is violated: replica 1 applied batch "),
         "{violation}"
     );
     let violation = after(|trace| trace.replicas[0].applied[20].slot += 1);
-    assert!(matches!(violation, Violation::Diverged { .. }), "the same batch, in another slot: {violation}");
+    assert!(matches!(violation, WitnessViolation::Diverged { .. }), "the same batch, in another slot: {violation}");
     let violation = after(|trace| {
         trace.replicas[0].applied.remove(20);
     });
-    assert!(matches!(violation, Violation::Diverged { .. }), "a batch was left out: {violation}");
+    assert!(matches!(violation, WitnessViolation::Diverged { .. }), "a batch was left out: {violation}");
 }
 
 /// Replaces `count` batches in a replica's trace, after the first `from`, by a snapshot.
@@ -179,7 +179,7 @@ fn a_replica_that_applied_other_commands_under_a_batchs_name_is_found() {
         let mut trace = kv();
         trace.replicas[0].applied[40].content ^= 1;
         let violation = trace.verify(machine).expect_err("one bit is another");
-        let Violation::Diverged { replicas: [0, 1], .. } = violation else { panic!("{violation}") };
+        let WitnessViolation::Diverged { replicas: [0, 1], .. } = violation else { panic!("{violation}") };
         assert!(
             violation.to_string().contains("replica 0 and replica 1 applied different commands as batch "),
             "{violation}"
@@ -200,7 +200,7 @@ fn a_breach_names_the_replica_whatever_its_lives() {
     assert!(trace.verify(MachineName::Kv).is_ok());
     trace.replicas[3].applied.swap(10, 11);
     let violation = trace.verify(MachineName::Kv).expect_err("another order");
-    assert!(matches!(violation, Violation::Diverged { replicas: [0, 2], .. }), "{violation}");
+    assert!(matches!(violation, WitnessViolation::Diverged { replicas: [0, 2], .. }), "{violation}");
 }
 
 #[test]
@@ -222,7 +222,7 @@ fn an_answered_batch_that_a_quorum_never_had_is_found() {
     let found = |trace: &Trace, voters| trace.verify_claim(MachineName::Kv, claim(voters)).map(drop);
     let violation = found(&trace, 3).expect_err("the last three batches were applied by one replica");
     assert_eq!(violation.property(), "nothing acknowledged is lost", "{violation}");
-    assert!(matches!(&violation, Violation::StoredByFew { replicas, .. } if *replicas == [1]), "{violation}");
+    assert!(matches!(&violation, WitnessViolation::StoredByFew { replicas, .. } if *replicas == [1]), "{violation}");
     let store = |trace: &mut Trace, replica: usize| {
         let batches = trace.replicas[1].applied.iter().map(|batch| (batch.client, batch.sequence));
         trace.replicas[replica].stored = batches.map(|(client, sequence)| Stored { sequence, client }).collect();
@@ -243,7 +243,7 @@ fn a_batch_that_is_applied_twice_is_found() {
         order.push(Applied { slot, ..order[40] });
     };
     let violation = after(|trace| all_agree(trace, twice));
-    let Violation::Twice { first, second } = violation else { panic!("{violation}") };
+    let WitnessViolation::Twice { first, second } = violation else { panic!("{violation}") };
     assert_eq!((first.client, first.sequence), (second.client, second.sequence));
     assert!(first.slot < second.slot);
 }
@@ -282,7 +282,7 @@ fn swap(order: &mut [Applied], one: usize, other: usize) {
 fn an_order_that_real_time_forbids_is_found() {
     // The two are far enough apart for the first to be answered before the second is sent.
     let violation = after(|trace| all_agree(trace, |order| swap(order, 30, 90)));
-    let Violation::OutOfTime { earlier, later } = violation else { panic!("{violation}") };
+    let WitnessViolation::OutOfTime { earlier, later } = violation else { panic!("{violation}") };
     assert!(earlier.0.slot < later.0.slot && later.1.answered_ns < earlier.1.sent_ns, "{violation}");
     // Batches overlap if one is answered in the very nanosecond in which the other is sent.
     let asked = |sent_ns, answered_ns| Asked { sent_ns, answered_ns, told: 0, commands: 1, overlapping: 2 };
@@ -318,7 +318,7 @@ fn an_order_that_only_the_results_forbid_is_found() {
         let mut trace = kv();
         all_agree(&mut trace, |order| swap(order, at, at + 1));
         match trace.verify(MachineName::Kv) {
-            Err(Violation::ToldOtherwise { batch, .. }) => {
+            Err(WitnessViolation::ToldOtherwise { batch, .. }) => {
                 assert!(batch.slot >= trace.replicas[1].applied[at].slot, "not before the swap");
                 told += 1;
             }

@@ -10,7 +10,7 @@ use super::{Applied, Asked};
 /// log; clients and replicas are node ids.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[allow(missing_docs)]
-pub enum Violation {
+pub enum WitnessViolation {
     /// Two replicas applied different batches in the same place.
     Diverged { replicas: [u32; 2], applied: [Applied; 2] },
     /// A slot was delivered after a later one, or twice.
@@ -35,10 +35,10 @@ pub enum Violation {
     /// Transactions over the groups lack a property.
     Transaction(commit::Violation),
     /// A violation in one consensus group of several.
-    InGroup { group: u16, breach: Box<Violation> },
+    InGroup { group: u16, breach: Box<WitnessViolation> },
 }
 
-impl Violation {
+impl WitnessViolation {
     /// Returns the name of the violated property.
     pub fn property(&self) -> &'static str {
         match self {
@@ -64,14 +64,14 @@ impl fmt::Display for Applied {
     }
 }
 
-impl fmt::Display for Violation {
+impl fmt::Display for WitnessViolation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} is violated: ", self.property())?;
         self.details(f)
     }
 }
 
-impl Violation {
+impl WitnessViolation {
     fn details(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Transaction(commit::Violation { property, txn }) => {
@@ -129,4 +129,4 @@ impl Violation {
     }
 }
 
-impl std::error::Error for Violation {}
+impl std::error::Error for WitnessViolation {}

@@ -198,7 +198,7 @@ mod tests {
     use crate::load::batch::{BatchHead, Writer};
     use crate::load::request::Request;
     use crate::replica::machine::Null;
-    use crate::replica::node::{SnapshotPolicy, Storage};
+    use crate::replica::node::{SnapshotPolicy, StorageMode};
     use crate::spec::SnapshotBasis;
     use bytes::BytesMut;
     use quorumbench_protocols::floors::Echo;
@@ -263,7 +263,7 @@ mod tests {
     const OFTEN: SnapshotPolicy = SnapshotPolicy { slots: 10, bytes: u64::MAX, of: SnapshotBasis::Delivered };
 
     fn rafts(node: impl Fn(u16) -> Raft) -> Vec<Node<Raft, Null>> {
-        let node = |group| Node::with_storage(NodeId(0), node(group), Storage::Deferred);
+        let node = |group| Node::with_storage(NodeId(0), node(group), StorageMode::Deferred);
         (0..2).map(|group| node(group).in_group(group).with_snapshots(OFTEN)).collect()
     }
 

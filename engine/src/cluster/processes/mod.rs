@@ -63,7 +63,7 @@ pub(super) struct Processes {
     /// True once all nodes have been told to join the replicas.
     introduced: bool,
     /// All nodes, replicas first.
-    nodes: Vec<Node>,
+    nodes: Vec<NodeProcess>,
     network: Network,
     /// Removed last, when no process writes to it any more.
     _logs: Option<LogFolder>,
@@ -78,7 +78,7 @@ const ATTACHES: Duration = Duration::from_micros(500);
 
 /// A child process that runs one node.
 #[derive(Debug)]
-struct Node {
+struct NodeProcess {
     setup: NodeSetup,
     name: String,
     process: Process,
@@ -134,7 +134,7 @@ impl Processes {
         Ok(cluster)
     }
 
-    fn spawn(&self, mut setup: NodeSetup, incarnations: Incarnations) -> Result<Node, DriveError> {
+    fn spawn(&self, mut setup: NodeSetup, incarnations: Incarnations) -> Result<NodeProcess, DriveError> {
         let (mut name, index) = (setup.name(&self.point), setup.id().0 as usize);
         let (mut point, mut epoch_ns) = (Cow::Borrowed(&self.point), self.control.clock().epoch_ns());
         if let Some(hosts) = &self.hosts {
@@ -147,7 +147,7 @@ impl Processes {
         let assignment = Assignment { point, setup, endpoint, incarnations, epoch_ns, address };
         let start = || Process::start(index, self.hosts.as_ref());
         let spawned = self.network.at(setup.id(), start).flatten();
-        let spawned = spawned.and_then(|process| Node::spawn(process, name.clone(), assignment, &self.control));
+        let spawned = spawned.and_then(|process| NodeProcess::spawn(process, name.clone(), assignment, &self.control));
         spawned.map_err(|error| {
             let what = format!("cannot start a process: {error}");
             DriveError::Transport { node: name, source: io::Error::new(error.kind(), what) }
@@ -183,7 +183,7 @@ impl Processes {
             node.past.push(last);
         }
         let (point, control) = (&self.point, &self.control);
-        let report = |node: &mut Node| {
+        let report = |node: &mut NodeProcess| {
             let mut report = None;
             for mut heard in mem::take(&mut node.past) {
                 heard.fetch_held(control)?;
@@ -307,7 +307,7 @@ impl FaultTarget for Processes {
         self.note(EventKind::Restarted, index);
         let node = &mut self.nodes[index];
         let (setup, incarnations, past) = (node.setup, node.incarnations.clone(), mem::take(&mut node.past));
-        self.nodes[index] = Node { past, ..self.spawn(setup, incarnations)? };
+        self.nodes[index] = NodeProcess { past, ..self.spawn(setup, incarnations)? };
         self.nodes[index].tell(&ToNode::Join);
         if let Some(begun) = self.control.begun() {
             self.nodes[index].tell(&ToNode::Begin(begun));
@@ -343,7 +343,7 @@ impl Drop for Processes {
     }
 }
 
-impl Node {
+impl NodeProcess {
     fn spawn(
         (mut process, stream): (Process, UnixStream),
         name: String,

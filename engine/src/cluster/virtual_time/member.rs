@@ -13,7 +13,7 @@ use crate::cluster::meter::CounterSnapshot;
 use crate::cluster::replica::Replica;
 use crate::cluster::roles::{Role, RoleCounter};
 use crate::cluster::setup::{self, RecordOptions};
-use crate::replica::node::{NodeStats, Storage};
+use crate::replica::node::{NodeStats, StorageMode};
 use crate::spec::{Cost, Point};
 use crate::virtual_time::disk::{Disk, Written};
 
@@ -165,8 +165,8 @@ impl Actor {
     }
 }
 
-fn storage(cost: Cost) -> Storage {
-    if disk(cost).is_some() { Storage::Deferred } else { Storage::Immediate }
+fn storage(cost: Cost) -> StorageMode {
+    if disk(cost).is_some() { StorageMode::Deferred } else { StorageMode::Immediate }
 }
 
 /// Creates a replica's disk; `None` where a sync takes no time, so that records are durable at once.

@@ -24,14 +24,14 @@ pub(super) fn findings(commit: &str, debug: bool) -> Vec<Finding> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::Level;
+    use super::super::Severity;
     use super::*;
 
     #[test]
     fn an_unreproducible_build_is_noted() {
         let levels = |commit, debug| findings(commit, debug).iter().map(|finding| finding.level).collect::<Vec<_>>();
-        assert_eq!(levels("abc", false), [Level::Ok, Level::Ok]);
-        assert_eq!(levels("abc-dirty", true), [Level::Warn, Level::Note]);
-        assert_eq!(levels("", false), [Level::Ok, Level::Unknown]);
+        assert_eq!(levels("abc", false), [Severity::Ok, Severity::Ok]);
+        assert_eq!(levels("abc-dirty", true), [Severity::Warn, Severity::Note]);
+        assert_eq!(levels("", false), [Severity::Ok, Severity::Unknown]);
     }
 }

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde_json::{Value as Json, json};
 
-use super::{Finding, Level, examine, try_out};
+use super::{Finding, Severity, examine, try_out};
 use crate::host::fingerprint::{fingerprint_hash, fingerprint_of};
 use crate::host::{self, Root};
 use crate::text::terminal::{fill, width, wrap};
@@ -85,8 +85,12 @@ fn document(findings: &[Finding], host: &Json, fingerprint: &BTreeMap<String, St
 /// Formats the findings for a terminal of `width` columns, the most severe first, each with its cost and remedy.
 fn text(findings: &[Finding], fingerprint: &BTreeMap<String, String>, width: usize) -> String {
     let mut text = String::new();
-    let titles =
-        [(Level::Warn, "Warnings"), (Level::Note, "Notes"), (Level::Unknown, "Unknown"), (Level::Ok, "Passed")];
+    let titles = [
+        (Severity::Warn, "Warnings"),
+        (Severity::Note, "Notes"),
+        (Severity::Unknown, "Unknown"),
+        (Severity::Ok, "Passed"),
+    ];
     for (level, title) in titles {
         let of_level: Vec<&Finding> = findings.iter().filter(|finding| finding.level == level).collect();
         if of_level.is_empty() {
@@ -124,8 +128,8 @@ fn steps(todo: &str, width: usize) -> String {
 
 /// Summarises the findings in one line.
 fn sentence(findings: &[Finding]) -> String {
-    let count = |level: Level| findings.iter().filter(|finding| finding.level == level).count();
-    let (warn, note, unknown) = (count(Level::Warn), count(Level::Note), count(Level::Unknown));
+    let count = |level: Severity| findings.iter().filter(|finding| finding.level == level).count();
+    let (warn, note, unknown) = (count(Severity::Warn), count(Severity::Note), count(Severity::Unknown));
     format!("Of {} checks: {warn} with a warning, {note} with a note, {unknown} unknown.", findings.len())
 }
 

@@ -176,12 +176,12 @@ pub(super) fn distance(round_trip_ns: f64) -> Finding {
 
 #[cfg(test)]
 mod tests {
-    use super::super::Level;
+    use super::super::Severity;
     use super::*;
 
     #[test]
     fn distance_has_classes() {
         let levels = [0.0, 28.0, 64.0, 300.0].map(|ns| distance(ns).level);
-        assert_eq!(levels, [Level::Unknown, Level::Ok, Level::Ok, Level::Warn]);
+        assert_eq!(levels, [Severity::Unknown, Severity::Ok, Severity::Ok, Severity::Warn]);
     }
 }

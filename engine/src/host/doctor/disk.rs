@@ -141,7 +141,7 @@ fn speed(disk: &Disk) -> Finding {
 
 #[cfg(test)]
 mod tests {
-    use super::super::Level;
+    use super::super::Severity;
     use super::*;
     use crate::measure::histogram;
 
@@ -152,26 +152,26 @@ mod tests {
             syncs.saturating_record_n(ns, 100);
             Disk { file_system: file_system.into(), together: syncs.clone(), idle: syncs.clone(), syncs }
         };
-        assert_eq!(speed(&disk("ext4", 100_000)).level, Level::Ok);
-        assert_eq!(speed(&disk("ext4", 900)).level, Level::Warn);
-        assert_eq!(speed(&disk("tmpfs", 100_000)).level, Level::Warn);
+        assert_eq!(speed(&disk("ext4", 100_000)).level, Severity::Ok);
+        assert_eq!(speed(&disk("ext4", 900)).level, Severity::Warn);
+        assert_eq!(speed(&disk("tmpfs", 100_000)).level, Severity::Warn);
         let mut sleepy = disk("ext4", 100_000);
-        assert_eq!(wake_up(&sleepy).level, Level::Ok);
+        assert_eq!(wake_up(&sleepy).level, Severity::Ok);
         sleepy.idle.saturating_record_n(4_000_000, 1000);
-        assert_eq!(wake_up(&sleepy).level, Level::Warn);
+        assert_eq!(wake_up(&sleepy).level, Severity::Warn);
     }
 
     #[test]
     fn memory_is_no_place_for_logs() {
-        assert_eq!(kind(Some("tmpfs")).level, Level::Warn);
-        assert_eq!(kind(Some("nfs")).level, Level::Note);
-        assert_eq!(kind(Some("ext4")).level, Level::Ok);
-        assert!(kind(Some("btrfs")).level == Level::Note && kind(Some("btrfs")).todo.contains("chattr +C"));
-        assert_eq!(kind(None).level, Level::Unknown);
+        assert_eq!(kind(Some("tmpfs")).level, Severity::Warn);
+        assert_eq!(kind(Some("nfs")).level, Severity::Note);
+        assert_eq!(kind(Some("ext4")).level, Severity::Ok);
+        assert!(kind(Some("btrfs")).level == Severity::Note && kind(Some("btrfs")).todo.contains("chattr +C"));
+        assert_eq!(kind(None).level, Severity::Unknown);
     }
 
     #[test]
     fn a_folder_without_a_disk_is_said() {
-        assert_eq!(sync(Path::new("/proc/nowhere"))[0].level, Level::Warn);
+        assert_eq!(sync(Path::new("/proc/nowhere"))[0].level, Severity::Warn);
     }
 }

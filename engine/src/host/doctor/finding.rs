@@ -11,7 +11,7 @@ pub struct Finding {
     /// Stable name of the check: `area.name`.
     pub check: String,
     /// Severity.
-    pub level: Level,
+    pub level: Severity,
     /// Observation.
     pub what: String,
     /// Effect on measurements; empty if there is none.
@@ -25,7 +25,7 @@ pub struct Finding {
 /// Severity of a finding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Level {
+pub enum Severity {
     /// No problem.
     Ok,
     /// This machine does not provide the information.
@@ -82,25 +82,25 @@ impl Touches {
 }
 
 impl Finding {
-    pub(crate) fn new(check: &str, level: Level, what: impl Into<String>) -> Self {
+    pub(crate) fn new(check: &str, level: Severity, what: impl Into<String>) -> Self {
         let (check, what) = (check.to_owned(), what.into());
         Self { check, level, what, cost: String::new(), todo: String::new(), touches: Touches::Timed }
     }
 
     pub(crate) fn ok(check: &str, what: impl Into<String>) -> Self {
-        Self::new(check, Level::Ok, what)
+        Self::new(check, Severity::Ok, what)
     }
 
     pub(crate) fn unknown(check: &str, what: impl Into<String>) -> Self {
-        Self::new(check, Level::Unknown, what)
+        Self::new(check, Severity::Unknown, what)
     }
 
     pub(crate) fn note(check: &str, what: impl Into<String>) -> Self {
-        Self::new(check, Level::Note, what)
+        Self::new(check, Severity::Note, what)
     }
 
     pub(crate) fn warn(check: &str, what: impl Into<String>) -> Self {
-        Self::new(check, Level::Warn, what)
+        Self::new(check, Severity::Warn, what)
     }
 
     pub(crate) fn costs(self, cost: impl Into<String>) -> Self {

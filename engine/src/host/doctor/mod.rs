@@ -27,8 +27,12 @@ mod watch;
 pub use cli::DOCTOR_SCHEMA;
 pub use deltas::{Counts, Deltas};
 pub(crate) use disk::OTHER_FOLDER;
-pub use finding::{Finding, Level, Touches};
+pub use finding::{Finding, Severity, Touches};
 pub(crate) use watch::{Watch, doubts, findings_of};
+
+// Former name.
+#[doc(hidden)]
+pub use Severity as Level;
 
 /// Runs the checks that only read files, in a few milliseconds. `folder` is the place for logs.
 pub fn examine(root: &Root, folder: &Path) -> Vec<Finding> {

@@ -113,7 +113,7 @@ fn judge_offloads(card: &str, said: &str) -> Finding {
 
 #[cfg(test)]
 mod tests {
-    use super::super::Level;
+    use super::super::Severity;
     use super::*;
 
     #[test]
@@ -123,9 +123,9 @@ mod tests {
                 "Features for eth0:\ntcp-segmentation-offload: on\n\ttx-tcp-segmentation: on\ngeneric-segmentation-offload: on\ngeneric-receive-offload: {gro}\n"
             )
         };
-        assert_eq!(judge_offloads("eth0", &all("on")).level, Level::Ok);
+        assert_eq!(judge_offloads("eth0", &all("on")).level, Severity::Ok);
         let off = judge_offloads("eth0", &all("off [fixed]"));
-        assert!(off.level == Level::Note && off.what.contains("generic-receive-offload"), "{off:?}");
-        assert_eq!(judge_offloads("eth0", "\u{0}\u{1}:").level, Level::Unknown);
+        assert!(off.level == Severity::Note && off.what.contains("generic-receive-offload"), "{off:?}");
+        assert_eq!(judge_offloads("eth0", "\u{0}\u{1}:").level, Severity::Unknown);
     }
 }

@@ -8,7 +8,7 @@ use serde_json::{Value as Json, json};
 use super::cli;
 use super::cpu;
 use super::disk;
-use super::{Counts, Deltas, Finding, Level, examine};
+use super::{Counts, Deltas, Finding, Severity, examine};
 use crate::host::disk::Disk;
 use crate::host::{Root, at_home};
 use crate::spec::Point;
@@ -88,7 +88,7 @@ pub(crate) fn doubts(findings: &[Finding], points: &[Point]) -> Vec<String> {
 
 fn of_concern<'a>(findings: &'a [Finding], points: &[Point]) -> impl Iterator<Item = &'a Finding> {
     let concerned = |finding: &&Finding| points.iter().any(|point| finding.touches.concerns(point));
-    findings.iter().filter(|finding| finding.level == Level::Warn).filter(concerned).collect::<Vec<_>>().into_iter()
+    findings.iter().filter(|finding| finding.level == Severity::Warn).filter(concerned).collect::<Vec<_>>().into_iter()
 }
 
 #[cfg(test)]
@@ -122,8 +122,8 @@ mod tests {
             assert_eq!(document["deltas"]["steal_share"], 0.5);
             let all: Vec<Finding> = serde_json::from_value(document["findings"].clone()).expect("findings");
             let checks: Vec<_> = all.iter().map(|finding| (finding.check.as_str(), finding.level)).collect();
-            assert!(checks.contains(&("cpu.distance", Level::Warn)), "the worst of its cores: {checks:?}");
-            assert!(checks.contains(&("during.retransmits", Level::Warn)), "the manifest has all: {checks:?}");
+            assert!(checks.contains(&("cpu.distance", Severity::Warn)), "the worst of its cores: {checks:?}");
+            assert!(checks.contains(&("during.retransmits", Severity::Warn)), "the manifest has all: {checks:?}");
         }
     }
 }

@@ -16,7 +16,7 @@ use crate::text::{thousands, time_text};
 
 /// State of the display.
 #[derive(Debug, Default)]
-pub struct View {
+pub struct TuiView {
     status: Status,
     /// Latest messages, the newest last.
     lines: VecDeque<String>,
@@ -38,7 +38,7 @@ struct Dot {
 const LINES: usize = 6;
 const COLORS: [Color; 6] = [Color::Cyan, Color::Yellow, Color::Green, Color::Magenta, Color::Blue, Color::Red];
 
-impl View {
+impl TuiView {
     /// Adds a message, and drops the oldest if there are too many.
     pub fn say(&mut self, line: String) {
         self.lines.push_back(line);
@@ -180,7 +180,7 @@ mod tests {
         serde_json::from_value(line).expect("a point")
     }
 
-    fn drawn(view: &View, width: u16, height: u16) -> String {
+    fn drawn(view: &TuiView, width: u16, height: u16) -> String {
         let mut terminal = Terminal::new(TestBackend::new(width, height)).expect("a terminal");
         terminal.draw(|frame| view.render(frame)).expect("drawn");
         let buffer = terminal.backend().buffer();
@@ -188,8 +188,8 @@ mod tests {
         rows.map(|row| row.iter().map(ratatui::buffer::Cell::symbol).collect::<String>() + "\n").collect()
     }
 
-    fn view() -> View {
-        let mut view = View::default();
+    fn view() -> TuiView {
+        let mut view = TuiView::default();
         for (protocol, times) in [("echo", 1), ("raft", 3)] {
             for rate in [10_000.0, 20_000.0, 40_000.0] {
                 view.add(
@@ -231,12 +231,12 @@ mod tests {
         }
         let dots = |screen: &str| screen.chars().filter(|c| ('\u{2801}'..='\u{28ff}').contains(c)).count();
         assert!(dots(&screen) > 10, "a curve:\n{screen}");
-        assert_eq!(dots(&drawn(&View::default(), 100, 40)), 0, "no curve before there is a point");
+        assert_eq!(dots(&drawn(&TuiView::default(), 100, 40)), 0, "no curve before there is a point");
     }
 
     #[test]
     fn curves_are_drawn_in_the_order_of_their_load() {
-        let mut view = View::default();
+        let mut view = TuiView::default();
         for rate in [30.0, 10.0, 20.0] {
             view.add(&format!("rate={rate}"), &point("raft", rate, 1));
         }

@@ -2,7 +2,7 @@
 
 use super::service::spoiled;
 use super::*;
-use crate::check::witness::{Trace, Violation};
+use crate::check::witness::{Trace, WitnessViolation};
 use crate::load::batch::Writer;
 use crate::replica::machine::{Kv, KvCommand, Null};
 use crate::spec::{MachineName, SnapshotBasis};
@@ -10,7 +10,7 @@ use bytes::{Bytes, BytesMut};
 use quorumbench_protocols::Config;
 use quorumbench_protocols::floors::{Echo, Star};
 use quorumbench_protocols::raft::Raft;
-use quorumbench_protocols::raft::membership::Members;
+use quorumbench_protocols::raft::membership::RaftMembers;
 use quorumbench_protocols::{Deliver, DeliveryKind};
 use std::sync::Arc;
 
@@ -221,7 +221,7 @@ fn a_batch_is_not_applied_again_after_a_snapshot() {
     node.inbox = vec![submit(3, 0)];
     node.turn(node.deadline());
     let snapshot = node.protocol.snapshot().expect("one a slot").body.clone();
-    let members = Members::BYTES;
+    let members = RaftMembers::BYTES;
     let mut other = alone(SnapshotPolicy::NEVER);
     restore(&mut other, &snapshot.slice(members, snapshot.len() - members));
     assert_eq!((other.machine().applied(), other.stats().restored), (2, 1));
@@ -268,7 +268,7 @@ fn a_node_serves_while_it_takes_a_snapshot_and_recovers_from_it() {
     }
     assert!(sequence > 420, "{sequence}");
     let snapshot = node.protocol.snapshot().expect("the log was kept for it");
-    assert_eq!((snapshot.slot, &snapshot.body.pieces().concat()[Members::BYTES..]), (slot, &expected[..]));
+    assert_eq!((snapshot.slot, &snapshot.body.pieces().concat()[RaftMembers::BYTES..]), (slot, &expected[..]));
     assert_eq!(node.protocol.kept().slots, 0, "the log is trimmed again");
 
     let records = node.memory_log.take().expect("it was set").into_durable();
@@ -355,5 +355,5 @@ fn a_follower_that_applies_other_bytes_under_a_batchs_name_is_found_in_the_trace
     assert_eq!(applied, [(1, 1); 3]);
     assert_eq!(honest.replicas[0].applied, honest.replicas[2].applied);
     let Err(breach) = traces(true).verify(MachineName::Null) else { panic!("replica 2 applied something else") };
-    assert!(matches!(breach, Violation::Diverged { replicas: [0, 2], .. }), "{breach}");
+    assert!(matches!(breach, WitnessViolation::Diverged { replicas: [0, 2], .. }), "{breach}");
 }

@@ -20,7 +20,7 @@ pub struct Acceptors {
     quorum: usize,
     /// Nodes whose votes count, one bit for each.
     pub(super) electorate: u64,
-    nodes: Vec<Node>,
+    nodes: Vec<AcceptorState>,
     /// Votes by slot and ballot.
     ballots: BTreeMap<(Slot, u64), Ballot>,
     /// Chosen values, each with the lowest ballot that chose it.
@@ -29,7 +29,7 @@ pub struct Acceptors {
 
 /// State of an acceptor.
 #[derive(Debug, Default)]
-struct Node {
+struct AcceptorState {
     /// Highest promise that was ever durable, across restarts.
     kept: Promised,
     /// Latest promise seen since the last start.
@@ -55,7 +55,7 @@ impl Acceptors {
         Self {
             quorum,
             electorate: u64::MAX,
-            nodes: (0..nodes).map(|_| Node::default()).collect(),
+            nodes: (0..nodes).map(|_| AcceptorState::default()).collect(),
             ballots: BTreeMap::new(),
             chosen: BTreeMap::new(),
         }

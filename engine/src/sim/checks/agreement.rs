@@ -5,13 +5,13 @@ use quorumbench_protocols::{Delivery, DeliveryKind, Payload, Slot};
 use super::logs::{Logs, same};
 use super::property;
 use super::violation::Violation;
-use crate::sim::checked_protocol::{Paper, View};
+use crate::sim::checked_protocol::{NodeView, Paper};
 
 /// Checks "committed slots never change", "state machine safety", and "delivery in slot order, once".
 #[derive(Debug)]
 pub struct Agreement {
     chosen: Vec<Chosen>,
-    nodes: Vec<Node>,
+    nodes: Vec<NodeProgress>,
     paper: Paper,
 }
 
@@ -38,18 +38,18 @@ impl Chosen {
 
 /// Progress of a node since its last start.
 #[derive(Clone, Copy, Debug, Default)]
-struct Node {
+struct NodeProgress {
     committed: Slot,
     delivered: Slot,
 }
 
 impl Agreement {
     pub(super) fn new(paper: Paper, nodes: usize) -> Self {
-        Self { chosen: Vec::new(), nodes: vec![Node::default(); nodes], paper }
+        Self { chosen: Vec::new(), nodes: vec![NodeProgress::default(); nodes], paper }
     }
 
     /// Checks the slots that a node newly considers committed.
-    pub(super) fn on_commit(&mut self, node: usize, view: &View, logs: &Logs) -> Result<(), Violation> {
+    pub(super) fn on_commit(&mut self, node: usize, view: &NodeView, logs: &Logs) -> Result<(), Violation> {
         let before = std::mem::replace(&mut self.nodes[node].committed, view.committed);
         if view.committed < before {
             let detail = format!("n{node} lowered its committed slot from {before} to {}", view.committed);
@@ -87,7 +87,7 @@ impl Agreement {
 
     /// Checks a slot that a node delivers to its state machine.
     pub(super) fn on_delivery(&mut self, node: usize, delivery: &Delivery) -> Result<(), Violation> {
-        let Node { committed, delivered } = &mut self.nodes[node];
+        let NodeProgress { committed, delivered } = &mut self.nodes[node];
         let slot = delivery.slot;
         if delivery.kind == DeliveryKind::Snapshot && slot > *delivered && slot.0 as usize <= self.chosen.len() {
             *delivered = slot;
@@ -122,7 +122,7 @@ impl Agreement {
 
     /// Resets a node's progress: after a restart it delivers everything again, to an empty state machine.
     pub(super) fn on_restart(&mut self, node: usize) {
-        self.nodes[node] = Node::default();
+        self.nodes[node] = NodeProgress::default();
     }
 
     pub(super) fn chosen(&self) -> &[Chosen] {
@@ -150,8 +150,8 @@ mod tests {
         (agreement, logs)
     }
 
-    fn commits(slot: u64) -> View {
-        View { term: 2, committed: Slot(slot), ..View::default() }
+    fn commits(slot: u64) -> NodeView {
+        NodeView { term: 2, committed: Slot(slot), ..NodeView::default() }
     }
 
     fn delivery(slot: u64, body: &'static [u8]) -> Delivery {

@@ -12,6 +12,10 @@ use crate::load::batch::{BatchHead, Commands};
 use crate::sim::checked_protocol::Membership;
 use crate::sim::checked_protocol::has_majority;
 
+// Former name.
+#[doc(hidden)]
+pub use AppliedBatch as Applied;
+
 /// Checks "applied at most once", "nothing acknowledged is lost", "replies do not contradict", "real-time order", "client
 /// order", "linearizable reads" and "stale reads were once true".
 #[derive(Debug)]
@@ -24,7 +28,7 @@ pub struct Ledger {
     first_client: u32,
     clients: Vec<Client>,
     /// Batches in the order in which they must be applied, each once.
-    order: Vec<Applied>,
+    order: Vec<AppliedBatch>,
     /// Slot of each batch in `order`.
     slots: Vec<usize>,
     /// Number of batches in `order` that each node has applied since its last start.
@@ -66,14 +70,14 @@ struct Batch {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Given {
     /// A batch to apply.
-    Batch(Applied),
+    Batch(AppliedBatch),
     /// A snapshot that replaces the state, as the hash of its bytes.
     Snapshot(u64),
 }
 
 /// A batch that a state machine applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Applied {
+pub struct AppliedBatch {
     client: u32,
     sequence: u64,
     /// Hash of its commands.
@@ -88,7 +92,7 @@ impl Given {
     }
 }
 
-impl Applied {
+impl AppliedBatch {
     pub(in crate::sim) fn new(head: &BatchHead, mut commands: Commands<'_>) -> Self {
         let mut hasher = FxHasher::default();
         while let Some(command) = commands.next_command() {
@@ -185,7 +189,7 @@ impl Ledger {
         self.batch(client, sequence).expect("the batch was looked up above").chosen = Some((slot, results));
         let settled = &mut self.clients[(client - self.first_client) as usize].settled;
         *settled = head.settled().max(*settled);
-        self.order.push(Applied::new(&head, Commands::new(&head, body)));
+        self.order.push(AppliedBatch::new(&head, Commands::new(&head, body)));
         self.slots.push(slot);
         Ok(())
     }
@@ -202,7 +206,7 @@ impl Ledger {
     }
 
     /// Checks a batch that a node's state machine has applied.
-    pub(super) fn on_applied(&mut self, node: usize, batch: Applied) -> Result<(), Violation> {
+    pub(super) fn on_applied(&mut self, node: usize, batch: AppliedBatch) -> Result<(), Violation> {
         let at = self.nodes[node];
         self.nodes[node] += 1;
         let next = self.order.get(at);
@@ -435,7 +439,7 @@ mod tests {
         }
         let applied = |ledger: &mut Ledger, batch: Payload| {
             let head = BatchHead::read(&batch).expect("a batch");
-            let applied = ledger.on_applied(0, Applied::new(&head, Commands::new(&head, &batch)));
+            let applied = ledger.on_applied(0, AppliedBatch::new(&head, Commands::new(&head, &batch)));
             applied.map_err(|violation| violation.property)
         };
         assert_eq!(applied(&mut ledger, batch(1, 0, &[])), Ok(()));
@@ -489,7 +493,11 @@ mod tests {
         for (sequence, settled) in [(0, 0), (2, 2), (1, 0)] {
             assert_eq!(ledger.on_chosen(&put(sequence, settled, b"v")), Ok(()), "{sequence}");
         }
-        assert_eq!(ledger.order.iter().map(Applied::name).collect::<Vec<_>>(), [(1, 0), (1, 2)], "1 came too late");
+        assert_eq!(
+            ledger.order.iter().map(AppliedBatch::name).collect::<Vec<_>>(),
+            [(1, 0), (1, 2)],
+            "1 came too late"
+        );
     }
 
     #[test]

@@ -8,18 +8,18 @@ use super::agreement::Chosen;
 use super::logs::Logs;
 use super::property;
 use super::violation::Violation;
-use crate::sim::checked_protocol::View;
+use crate::sim::checked_protocol::NodeView;
 
 /// Checks Raft's election safety and leader completeness (paper, figure 3).
 #[derive(Debug)]
 pub struct Elections {
     /// Leader of each term: the node, and its number of restarts by then.
     leaders: BTreeMap<u64, (usize, u32)>,
-    nodes: Vec<Node>,
+    nodes: Vec<ElectionState>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-struct Node {
+struct ElectionState {
     starts: u32,
     /// Last term in which it was seen to lead.
     led: u64,
@@ -31,13 +31,13 @@ struct Node {
 
 impl Elections {
     pub(super) fn new(nodes: usize) -> Self {
-        Self { leaders: BTreeMap::new(), nodes: vec![Node::default(); nodes] }
+        Self { leaders: BTreeMap::new(), nodes: vec![ElectionState::default(); nodes] }
     }
 
     pub(super) fn observe(
         &mut self,
         node: usize,
-        view: &View,
+        view: &NodeView,
         chosen: &[Chosen],
         logs: &Logs,
     ) -> Result<(), Violation> {
@@ -59,7 +59,7 @@ impl Elections {
     }
 
     /// Checks that at most one node leads a term. Returns whether this node has just become its leader.
-    pub(super) fn check_leader(&mut self, node: usize, view: &View) -> Result<bool, Violation> {
+    pub(super) fn check_leader(&mut self, node: usize, view: &NodeView) -> Result<bool, Violation> {
         let seen = &mut self.nodes[node];
         if !view.leads || seen.led == view.term {
             return Ok(false);
@@ -76,7 +76,7 @@ impl Elections {
     }
 
     /// Records a durable term and vote: the node may not vote for another node in this term.
-    pub(super) fn on_promise(&mut self, node: usize, view: &View) {
+    pub(super) fn on_promise(&mut self, node: usize, view: &NodeView) {
         self.nodes[node].promised = (view.term, view.voted_for);
     }
 
@@ -84,7 +84,7 @@ impl Elections {
     /// the node had told no other node of it.
     pub(super) fn on_restart(&mut self, node: usize) {
         let seen = &mut self.nodes[node];
-        *seen = Node { starts: seen.starts + 1, promised: seen.promised, ..Node::default() };
+        *seen = ElectionState { starts: seen.starts + 1, promised: seen.promised, ..ElectionState::default() };
     }
 
     pub(super) fn leaders(&self) -> usize {
@@ -115,8 +115,8 @@ mod tests {
     use super::*;
     use crate::sim::checks::logs::tests::{chosen, grow};
 
-    fn leads(term: u64) -> View {
-        View { term, leads: true, ..View::default() }
+    fn leads(term: u64) -> NodeView {
+        NodeView { term, leads: true, ..NodeView::default() }
     }
 
     #[test]
@@ -143,14 +143,14 @@ mod tests {
     fn a_term_that_falls_is_seen() {
         let (mut elections, logs) = (Elections::new(1), Logs::new(1));
         assert_eq!(elections.observe(0, &leads(5), &[], &logs), Ok(()));
-        let back = View { term: 4, ..View::default() };
+        let back = NodeView { term: 4, ..NodeView::default() };
         assert_eq!(elections.observe(0, &back, &[], &logs).map_err(|v| v.property), Err(property::ELECTION_SAFETY));
     }
 
     #[test]
     fn a_vote_that_is_forgotten_or_changed_is_seen() {
         let (mut elections, logs) = (Elections::new(1), Logs::new(1));
-        let view = |term, vote| View { term, voted_for: vote, ..View::default() };
+        let view = |term, vote| NodeView { term, voted_for: vote, ..NodeView::default() };
         elections.on_promise(0, &view(3, Some(NodeId(1))));
         elections.on_restart(0);
         let mut observe = |view| elections.observe(0, &view, &[], &logs).map_err(|violation| violation.property);

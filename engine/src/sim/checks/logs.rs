@@ -7,7 +7,7 @@ use quorumbench_protocols::{DeliveryKind, Payload, Slot};
 use super::agreement::Chosen;
 use super::property;
 use super::violation::Violation;
-use crate::sim::checked_protocol::{Paper, View};
+use crate::sim::checked_protocol::{NodeView, Paper};
 
 /// Checks Raft's leader append-only and log matching (paper, figure 3).
 ///
@@ -69,7 +69,7 @@ impl Logs {
     pub(super) fn observe<'a>(
         &mut self,
         node: usize,
-        view: &View,
+        view: &NodeView,
         chosen: &[Chosen],
         read: impl Fn(Slot) -> Option<Shown<'a>>,
     ) -> Result<(), Violation> {
@@ -115,7 +115,7 @@ impl Logs {
     fn grow<'a>(
         &mut self,
         node: usize,
-        view: &View,
+        view: &NodeView,
         chosen: &[Chosen],
         read: impl Fn(Slot) -> Option<Shown<'a>>,
     ) -> Result<(), Violation> {
@@ -169,7 +169,7 @@ impl Logs {
     fn look_again<'a>(
         &mut self,
         node: usize,
-        view: &View,
+        view: &NodeView,
         read: impl Fn(Slot) -> Option<Shown<'a>>,
     ) -> Result<(), Violation> {
         let mirror = &mut self.nodes[node];
@@ -224,17 +224,17 @@ pub(super) mod tests {
 
     /// Lets `logs` observe a node's log of empty batches with these terms.
     pub(in crate::sim::checks) fn grow(logs: &mut Logs, node: usize, stamps: &[u64]) {
-        observe(logs, node, View::default(), stamps, &Payload::EMPTY).expect("no violation");
+        observe(logs, node, NodeView::default(), stamps, &Payload::EMPTY).expect("no violation");
     }
 
     pub(in crate::sim::checks) fn observe(
         logs: &mut Logs,
         node: usize,
-        view: View,
+        view: NodeView,
         stamps: &[u64],
         body: &Payload,
     ) -> Result<(), &'static str> {
-        let view = View { last: Slot(stamps.len() as u64), ..view };
+        let view = NodeView { last: Slot(stamps.len() as u64), ..view };
         let read =
             |slot: Slot| Some((*stamps.get(slot.0.checked_sub(1)? as usize)?, Some((DeliveryKind::Batch, body))));
         logs.observe(node, &view, &[], read).map_err(|violation| violation.property)
@@ -247,7 +247,7 @@ pub(super) mod tests {
     #[test]
     fn a_leader_that_cuts_its_log_is_seen() {
         let mut logs = Logs::new(2);
-        let leads = |term| View { term, leads: true, ..View::default() };
+        let leads = |term| NodeView { term, leads: true, ..NodeView::default() };
         assert_eq!(observe(&mut logs, 0, leads(2), &[1, 1, 2], &body()), Ok(()));
         assert_eq!(observe(&mut logs, 0, leads(2), &[1, 1], &body()), Err(property::LEADER_APPEND_ONLY));
         assert_eq!(observe(&mut logs, 1, leads(2), &[1, 1], &body()), Ok(()));
@@ -258,7 +258,7 @@ pub(super) mod tests {
     fn one_term_two_batches_are_seen() {
         let mut logs = Logs::new(2);
         grow(&mut logs, 0, &[1, 2]);
-        assert_eq!(observe(&mut logs, 1, View::default(), &[1, 2], &body()), Err(property::LOG_MATCHING));
+        assert_eq!(observe(&mut logs, 1, NodeView::default(), &[1, 2], &body()), Err(property::LOG_MATCHING));
     }
 
     #[test]
@@ -266,13 +266,13 @@ pub(super) mod tests {
         let mut logs = Logs::new(3);
         grow(&mut logs, 0, &[1, 3]);
         grow(&mut logs, 1, &[2, 2]);
-        assert_eq!(observe(&mut logs, 2, View::default(), &[2, 3], &Payload::EMPTY), Err(property::LOG_MATCHING));
+        assert_eq!(observe(&mut logs, 2, NodeView::default(), &[2, 3], &Payload::EMPTY), Err(property::LOG_MATCHING));
     }
 
     #[test]
     fn a_committed_slot_that_is_cut_is_seen() {
         let mut logs = Logs::new(1);
-        let committed = View { committed: Slot(2), ..View::default() };
+        let committed = NodeView { committed: Slot(2), ..NodeView::default() };
         assert_eq!(observe(&mut logs, 0, committed, &[1, 1, 1], &body()), Ok(()));
         assert_eq!(observe(&mut logs, 0, committed, &[1, 1], &body()), Ok(()), "the third was not");
         assert_eq!(observe(&mut logs, 0, committed, &[1, 2], &body()), Err(property::COMMITTED_NEVER_CHANGES));
@@ -280,10 +280,10 @@ pub(super) mod tests {
 
     #[test]
     fn a_slot_that_goes_before_it_can_be_durable_is_seen() {
-        let hasty = View { trimmed: Slot(1), last: Slot(1), ..View::default() };
+        let hasty = NodeView { trimmed: Slot(1), last: Slot(1), ..NodeView::default() };
         let seen = Logs::new(1).observe(0, &hasty, &[], |_| None).map_err(|violation| violation.property);
         assert_eq!(seen, Err(property::ACKNOWLEDGED_IS_KEPT));
-        let liar = View { last: Slot(1), ..View::default() };
+        let liar = NodeView { last: Slot(1), ..NodeView::default() };
         let seen = Logs::new(1).observe(0, &liar, &[], |_| None).map_err(|violation| violation.property);
         assert_eq!(seen, Err(property::LOG_MATCHING));
     }
@@ -294,7 +294,7 @@ pub(super) mod tests {
         grow(&mut logs, 0, &[1; 100]);
         let mut changed = [1; 100];
         changed[50] = 2;
-        let seen = (0..1000).map(|_| observe(&mut logs, 0, View::default(), &changed, &Payload::EMPTY));
+        let seen = (0..1000).map(|_| observe(&mut logs, 0, NodeView::default(), &changed, &Payload::EMPTY));
         assert_eq!(seen.collect::<Result<(), _>>(), Err(property::LOG_MATCHING));
     }
 }

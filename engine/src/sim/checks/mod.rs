@@ -49,7 +49,7 @@ use quorumbench_protocols::{
     Delivery, DeliveryKind, Feature, Frame, Lsn, Nanos, NodeId, PeerSet, Record, Slot, Transmit,
 };
 
-use super::checked_protocol::{CheckedProtocol, Membership, Paper, View};
+use super::checked_protocol::{CheckedProtocol, Membership, NodeView, Paper};
 use crate::load::batch::BatchHead;
 
 pub mod acceptors;
@@ -66,13 +66,17 @@ mod violation;
 use acceptors::Acceptors;
 use agreement::Agreement;
 use commands::Ledger;
-pub use commands::{Applied, Given, Read};
+pub use commands::{AppliedBatch, Given, Read};
 use elections::Elections;
 use logs::Logs;
 pub(super) use logs::same;
 use primary::Primaries;
 use streams::Streams;
 pub use violation::Violation;
+
+// Former name.
+#[doc(hidden)]
+pub use AppliedBatch as Applied;
 
 /// All checkers, with their state.
 #[derive(Debug)]
@@ -296,7 +300,7 @@ fn batches<P: CheckedProtocol>(records: &[Record]) -> impl Iterator<Item = (Lsn,
 }
 
 /// Checks that a learner does not lead. It has no vote, so it must not campaign either.
-fn learners_only_learn(node: usize, view: &View, members: Option<Membership>) -> Result<(), Violation> {
+fn learners_only_learn(node: usize, view: &NodeView, members: Option<Membership>) -> Result<(), Violation> {
     let learns = members.is_some_and(|members| members.learners.contains(NodeId(node as u32)));
     if !view.leads || !learns {
         return Ok(());
@@ -319,9 +323,9 @@ mod tests {
     fn a_learner_that_leads_is_seen() {
         let members =
             Membership { voters: PeerSet::first(3), learners: PeerSet::EMPTY.with(NodeId(3)), ..Membership::default() };
-        let leads = View { term: 2, leads: true, ..View::default() };
+        let leads = NodeView { term: 2, leads: true, ..NodeView::default() };
         let seen = |node, view| learners_only_learn(node, &view, Some(members)).map_err(|violation| violation.property);
-        assert_eq!((seen(2, leads), seen(3, View::default())), (Ok(()), Ok(())));
+        assert_eq!((seen(2, leads), seen(3, NodeView::default())), (Ok(()), Ok(())));
         assert_eq!(seen(3, leads), Err(property::LEARNERS_ONLY_LEARN));
     }
 

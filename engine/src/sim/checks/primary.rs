@@ -7,7 +7,7 @@ use quorumbench_protocols::Slot;
 use super::agreement::Chosen;
 use super::property;
 use super::violation::Violation;
-use crate::sim::checked_protocol::View;
+use crate::sim::checked_protocol::NodeView;
 
 /// Checks local and global primary order, and primary integrity (Junqueira, Reed & Serafini, *Zab*, DSN 2011, section II.B).
 /// Stamps must have the epoch in the high half and its primary's counter in the low half.
@@ -26,7 +26,7 @@ pub struct Primaries {
 impl Primaries {
     pub(super) fn observe(
         &mut self,
-        view: &View,
+        view: &NodeView,
         chosen: &[Chosen],
         stamp: impl Fn(Slot) -> Option<u64>,
     ) -> Result<(), Violation> {
@@ -102,11 +102,11 @@ mod tests {
         let all: Vec<_> = stamps.iter().map(|&stamp| chosen(stamp, epoch(stamp))).collect();
         let mut checked = Primaries::default();
         for &(term, last) in primaries {
-            let view = View { term, leads: true, last: Slot(last as u64), ..View::default() };
+            let view = NodeView { term, leads: true, last: Slot(last as u64), ..NodeView::default() };
             let stamp = |slot: Slot| stamps.get(slot.0 as usize - 1).copied();
             checked.observe(&view, &all[..last], stamp).map_err(|violation| violation.property)?;
         }
-        checked.observe(&View::default(), &all, |_| None).map_err(|violation| violation.property)
+        checked.observe(&NodeView::default(), &all, |_| None).map_err(|violation| violation.property)
     }
 
     #[test]
@@ -139,10 +139,10 @@ mod tests {
         assert_eq!(judge(&[], &stamps), Err(property::PRIMARY_INTEGRITY), "of an epoch without a primary");
         let mut checked = Primaries::default();
         let all = stamps.map(|stamp| chosen(stamp, 1));
-        let view = |term, last| View { term, leads: true, last: Slot(last), ..View::default() };
+        let view = |term, last| NodeView { term, leads: true, last: Slot(last), ..NodeView::default() };
         let stamp = |slot: Slot| stamps.get(slot.0 as usize - 1).copied();
         assert_eq!(checked.observe(&view(1, 0), &[], stamp), Ok(()));
-        assert_eq!(checked.observe(&View::default(), &all, stamp), Ok(()));
+        assert_eq!(checked.observe(&NodeView::default(), &all, stamp), Ok(()));
         let seen = checked.observe(&view(2, 1), &all, stamp).map_err(|violation| violation.property);
         assert_eq!(seen, Err(property::PRIMARY_INTEGRITY), "chosen before it was established");
     }

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use super::super::space::Space;
-use super::super::{Contender, Finding, Goal, Level, Outcome, Plan, Tradeoff};
+use super::super::{Contender, Goal, LoadLevel, Plan, Tradeoff, TuneConclusion, TuneOutcome};
 use crate::spec::Point;
 use crate::text::terminal::{self, Column, width, wrap};
 use crate::text::{digits, thousands, time_text};
@@ -32,7 +32,7 @@ pub(super) fn plan(space: &Space, plan: &Plan) -> String {
 }
 
 /// Describes the outcome of a search.
-pub(super) fn outcome(outcome: &Outcome, space: &Space, plan: &Plan, dir: &Path) -> String {
+pub(super) fn outcome(outcome: &TuneOutcome, space: &Space, plan: &Plan, dir: &Path) -> String {
     let mut text =
         format!("\nThe finalists, in turn, {} runs each:\n{}\n", plan.repetitions, contenders(outcome, plan));
     if !outcome.front.is_empty() {
@@ -86,7 +86,7 @@ fn table(heads: &[(&str, u8)], mut rows: Vec<Vec<String>>) -> String {
     legend + &terminal::table(columns(&rows), width())
 }
 
-fn contenders(outcome: &Outcome, plan: &Plan) -> String {
+fn contenders(outcome: &TuneOutcome, plan: &Plan) -> String {
     let [value, delay] = figures(plan.goal);
     let mut rows = Vec::new();
     for each in &outcome.contenders {
@@ -108,7 +108,7 @@ fn contenders(outcome: &Outcome, plan: &Plan) -> String {
     )
 }
 
-fn level_cells(level: &Level, goal: Goal) -> [String; 4] {
+fn level_cells(level: &LoadLevel, goal: Goal) -> [String; 4] {
     let value = crate::analysis::compare::statistics::median(&level.values);
     [
         level.rate.map(thousands).unwrap_or_default(),
@@ -131,7 +131,7 @@ fn versus_cells(contender: &Contender, level: usize) -> [String; 2] {
     }
 }
 
-fn front(outcome: &Outcome, plan: &Plan) -> String {
+fn front(outcome: &TuneOutcome, plan: &Plan) -> String {
     let [value, delay] = figures(plan.goal);
     let row = |Tradeoff { settings, value, delay, runs, held }: &Tradeoff| {
         vec![settings.text(), value_text(plan.goal, *value), delay_text(plan.goal, *delay), format!("{held} of {runs}")]
@@ -139,11 +139,13 @@ fn front(outcome: &Outcome, plan: &Plan) -> String {
     table(&[("settings", 0), (value, 0), (delay, 0), ("held", 0)], outcome.front.iter().map(row).collect())
 }
 
-fn sentence(outcome: &Outcome, space: &Space, plan: &Plan) -> String {
+fn sentence(outcome: &TuneOutcome, space: &Space, plan: &Plan) -> String {
     let slo = &plan.slo;
     match &outcome.finding {
-        Finding::Found { .. } => outcome.recommended().map(|best| recommendation(best, plan)).unwrap_or_default(),
-        Finding::NoBetter => {
+        TuneConclusion::Found { .. } => {
+            outcome.recommended().map(|best| recommendation(best, plan)).unwrap_or_default()
+        }
+        TuneConclusion::NoBetter => {
             let unclear = |each: &Contender| {
                 each.versus_default.as_ref().is_some_and(|versus| versus.verdict.starts_with("inconclusive"))
             };
@@ -154,10 +156,10 @@ fn sentence(outcome: &Outcome, space: &Space, plan: &Plan) -> String {
             };
             format!("No better than the default: no candidate was shown to be better under {slo}.{more}")
         }
-        Finding::NotFound { why } => {
+        TuneConclusion::NotFound { why } => {
             format!("Not found: no candidate holds {slo} ({why}). Relax the SLO, or lower the load.")
         }
-        Finding::GeneratorLimited { why } => {
+        TuneConclusion::GeneratorLimited { why } => {
             let more = if plan.slo.accepts_send_lag() {
                 "relax the SLO"
             } else {

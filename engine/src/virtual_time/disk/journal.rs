@@ -10,7 +10,7 @@ use zerocopy::IntoBytes;
 
 use super::{Disk, Written};
 use crate::replica::wal::format::{read_record, seal};
-use crate::virtual_time::fault::Fault;
+use crate::virtual_time::fault::SimFault;
 
 /// Error for a damaged durable record. The node that owns it must no longer take part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,7 +48,7 @@ impl Disk {
             };
             image[kept..].fill(0);
         }
-        self.injected[Fault::TornTail] += u64::from(image.iter().any(|&byte| byte != 0));
+        self.injected[SimFault::TornTail] += u64::from(image.iter().any(|&byte| byte != 0));
         self.cut(durable + readable(image.into()));
         if self.mutant.is(Mutant::R16) {
             self.cut(0);

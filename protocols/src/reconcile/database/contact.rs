@@ -9,8 +9,8 @@ use bytes::Bytes;
 
 use super::entry::{Age, Entry};
 use super::{Database, Digest, TICKS};
-use crate::crdt::{Encoded, Part, Reader, Writer, ascending};
-use crate::reconcile::{Kind, Letter, Merged, open};
+use crate::crdt::{Encoded, EncodedPart, Reader, Writer, ascending};
+use crate::reconcile::{Letter, LetterKind, Merged, open};
 use crate::wire::{Malformed, NodeId, reject};
 
 type Entries = BTreeMap<Bytes, Entry>;
@@ -139,13 +139,13 @@ impl Content {
 
     fn to(&self, partner: NodeId) -> Letter {
         let kind = match self {
-            Self::Hello => Kind::Hello,
-            Self::Whole(_) => Kind::Whole,
-            Self::News(_) => Kind::News,
-            Self::Checksum(_) => Kind::Checksum,
-            Self::Recent(_) => Kind::Recent,
-            Self::RecentToo(..) => Kind::RecentToo,
-            Self::Peel { .. } => Kind::Peel,
+            Self::Hello => LetterKind::Hello,
+            Self::Whole(_) => LetterKind::Whole,
+            Self::News(_) => LetterKind::News,
+            Self::Checksum(_) => LetterKind::Checksum,
+            Self::Recent(_) => LetterKind::Recent,
+            Self::RecentToo(..) => LetterKind::RecentToo,
+            Self::Peel { .. } => LetterKind::Peel,
         };
         let elements = self.entries().map_or(0, BTreeMap::len) as u64;
         Letter::new(partner, kind, elements, |to| self.write(to))
@@ -153,35 +153,35 @@ impl Content {
 
     fn write(&self, to: &mut Writer) {
         match self {
-            Self::Checksum(checksum) | Self::RecentToo(_, checksum) => to.word(Part::Digest, *checksum),
+            Self::Checksum(checksum) | Self::RecentToo(_, checksum) => to.word(EncodedPart::Digest, *checksum),
             Self::Peel { checksum, settled, low, .. } => {
-                to.word(Part::Digest, *checksum);
+                to.word(EncodedPart::Digest, *checksum);
                 settled.write(to);
                 low.write(to);
             }
             Self::Hello | Self::Whole(_) | Self::News(_) | Self::Recent(_) => {}
         }
         if let Some(entries) = self.entries() {
-            to.count_of(Part::Metadata, entries.len());
+            to.count_of(EncodedPart::Metadata, entries.len());
             for (key, entry) in entries {
-                to.bytes(Part::Payload, key);
+                to.bytes(EncodedPart::Payload, key);
                 entry.write(to);
             }
         }
     }
 
-    fn read(kind: Kind, from: &mut Reader<'_>) -> Result<Self, &'static str> {
+    fn read(kind: LetterKind, from: &mut Reader<'_>) -> Result<Self, &'static str> {
         Ok(match kind {
-            Kind::Hello => Self::Hello,
-            Kind::Whole => Self::Whole(read_entries(from)?),
-            Kind::News => Self::News(read_entries(from)?),
-            Kind::Checksum => Self::Checksum(from.word()?),
-            Kind::Recent => Self::Recent(read_entries(from)?),
-            Kind::RecentToo => {
+            LetterKind::Hello => Self::Hello,
+            LetterKind::Whole => Self::Whole(read_entries(from)?),
+            LetterKind::News => Self::News(read_entries(from)?),
+            LetterKind::Checksum => Self::Checksum(from.word()?),
+            LetterKind::Recent => Self::Recent(read_entries(from)?),
+            LetterKind::RecentToo => {
                 let checksum = from.word()?;
                 Self::RecentToo(read_entries(from)?, checksum)
             }
-            Kind::Peel => {
+            LetterKind::Peel => {
                 let (checksum, settled, low) = (from.word()?, Age::read(from)?, Age::read(from)?);
                 reject(low > settled, "the peel-back range is reversed")?;
                 Self::Peel { checksum, settled, low, entries: read_entries(from)? }

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use crate::crdt::{Encoded, Part, Reader, Stamp, Writer, ascending};
+use crate::crdt::{Encoded, EncodedPart, Reader, Stamp, Writer, ascending};
 use crate::prng::Prng;
 use crate::wire::{LIMIT, NodeId, reject};
 
@@ -33,9 +33,9 @@ impl Age {
     pub(super) const LAST: Self = Self { time: LIMIT - 1, stamp: Stamp { time: LIMIT - 1, node: NodeId(u32::MAX) } };
 
     pub(super) fn write(self, to: &mut Writer) {
-        to.number(Part::Digest, self.time);
-        to.number(Part::Digest, self.stamp.time);
-        to.node(Part::Digest, self.stamp.node);
+        to.number(EncodedPart::Digest, self.time);
+        to.number(EncodedPart::Digest, self.stamp.time);
+        to.node(EncodedPart::Digest, self.stamp.node);
     }
 
     pub(super) fn read(from: &mut Reader<'_>) -> Result<Self, &'static str> {
@@ -72,13 +72,13 @@ impl Entry {
 impl Encoded for Entry {
     fn write(&self, to: &mut Writer) {
         self.stamp.write(to);
-        to.number(Part::Metadata, u64::from(self.value.is_none()));
+        to.number(EncodedPart::Metadata, u64::from(self.value.is_none()));
         if let Some(value) = &self.value {
-            to.bytes(Part::Payload, value);
+            to.bytes(EncodedPart::Payload, value);
         } else {
-            to.number(Part::Metadata, self.activated - self.stamp.time);
-            to.count_of(Part::Metadata, self.sites.len());
-            self.sites.iter().for_each(|&site| to.node(Part::Metadata, site));
+            to.number(EncodedPart::Metadata, self.activated - self.stamp.time);
+            to.count_of(EncodedPart::Metadata, self.sites.len());
+            self.sites.iter().for_each(|&site| to.node(EncodedPart::Metadata, site));
         }
     }
 
