@@ -362,7 +362,7 @@ fn the_program_says_what_it_found() {
     let said = desk.run(&["doctor", "--path", "."]);
     assert_eq!((said.code, said.err.as_str()), (Some(0), ""), "{said:?}");
     for part in
-        ["cpu.virtual", "io_uring.set_up", "disk.sync", "costs: ", "do: ", "checks, ", "`quorumbench compare` refuses"]
+        ["cpu.virtual", "io_uring.set_up", "disk.sync", "costs: ", "do: ", "checks: ", "`quorumbench compare` refuses"]
     {
         assert!(said.out.contains(part), "no {part} in {}", said.out);
     }

@@ -134,7 +134,7 @@ fn a_run_counts_once_however_many_links_and_copies_there_are() {
         fs::copy(at.path().join("run-3").join(name), copy.join(name)).expect("copied");
     }
     let after = all_text(&history(at.path(), &["--metric", "p99"]));
-    let note = "note: skipped, as copies of other runs or links to them: 2\n";
+    let note = "note: ignored, as copies of other runs or links to them: 2\n";
     assert_eq!(after.replace(note, ""), before);
     assert!(after.contains(note), "{after}");
 }
@@ -236,7 +236,7 @@ fn unreadable_runs_are_reported() {
     twelve_nights(at.path());
     fs::write(at.path().join("run-3/points.jsonl"), "{").expect("written");
     let output = history(at.path(), &[]);
-    assert!(output.status.success() && all_text(&output).contains("note: skipped: "), "{}", all_text(&output));
+    assert!(output.status.success() && all_text(&output).contains("note: ignored: "), "{}", all_text(&output));
     assert_eq!(history(at.path(), &["--significance", "2"]).status.code(), Some(2));
 }
 

@@ -134,7 +134,7 @@ fn a_build_that_answers_nothing_is_named() {
 #[test]
 fn a_program_that_measures_nothing_is_named() {
     let desk = Desk::new(CONFIG);
-    fails(&desk.run(&["run", "x.toml", "--quiet", "--interleave", "/bin/true"]), 2, &["/bin/true: it left no run"]);
+    fails(&desk.run(&["run", "x.toml", "--quiet", "--interleave", "/bin/true"]), 2, &["/bin/true wrote no run"]);
     let base = base(&desk, "exec PROGRAM \"$@\" --no-such-option");
     let said = desk.run(&["run", "x.toml", "--quiet", "--interleave", &base]);
     assert!(said.code == Some(2) && said.err.contains("Both builds must support every key"), "{said:?}");

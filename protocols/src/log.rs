@@ -238,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    #[should_panic(expected = "agreed")]
+    #[should_panic(expected = "cannot be truncated")]
     fn trimmed_entries_cannot_be_overwritten() {
         let mut log = log(&[1, 1]);
         log.trim_to(Slot(2));

@@ -378,7 +378,7 @@ mod tests {
         for (text, expected) in [
             ("reach = 'ssh'\n[[hosts]]\nname = 'n1'", "reach: {host} is missing"),
             ("\nreech = 'ssh {host}'", "line 2: reech: unknown key"),
-            ("folder = 3", "line 1: folder: it must be a text"),
+            ("folder = 3", "line 1: folder: must be a string"),
             ("network = '10.1.0.0'", "line 1: network: \"10.1.0.0\" is not a network"),
             ("network = '10.1.0.0/33'", "is not a network"),
             ("[[hosts]]\nname = 'n1'\nfor = 'all'", "\"all\" is neither"),

@@ -274,7 +274,7 @@ mod tests {
         refused("tune = ['commands']\n[cluster]\nreplicas = [3, 5]", &[], "`replicas` has several values");
         refused("tune = ['commands']", &["protocol=[raft,zab]"], "`protocol` has several values");
         refused("tune = ['gossip.k']", &[], "cluster.protocol is \"raft\"");
-        refused("tune = ['reads.mode']", &[], "`reads.mode` does nothing here");
+        refused("tune = ['reads.mode']", &[], "`reads.mode` has no effect here");
         let alone = "tune = ['batch.linger', 'batch.window']\nbatch = { commands = 1, linger = ['0s', '1ms'], window = [1, 2] }";
         refused(alone, &[], "batch.linger has no effect here");
         refused("tune = ['comands']", &[], "did you mean `batch.commands`?");

@@ -177,8 +177,8 @@ fn a_format_goes_to_a_folder_or_to_a_file() {
     assert_eq!(said.code, Some(0), "{said:?}");
     assert!(spread.path("charts/smaller-is-better.json").is_file());
     assert_eq!(exported("csv", "a.csv").code, Some(0));
-    fails(&exported("hgrm", "a.csv"), 2, &["a.csv: that is no folder"]);
-    fails(&exported("csv", "percentiles"), 2, &["percentiles: that is a folder"]);
+    fails(&exported("hgrm", "a.csv"), 2, &["a.csv: the path is not a folder"]);
+    fails(&exported("csv", "percentiles"), 2, &["percentiles: the path is a folder"]);
     assert_eq!(fs::read_dir(desk.path("percentiles")).expect("a folder").count(), 1);
 }
 

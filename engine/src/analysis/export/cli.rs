@@ -100,7 +100,7 @@ impl ExportArgs {
             return documents.iter().try_for_each(to_file);
         }
         if path.exists() && !path.is_dir() {
-            return wrong("no folder", "one");
+            return wrong("not a folder", "one");
         }
         fs::create_dir_all(path).map_err(|error| cannot_write(path, &error))?;
         documents.iter().try_for_each(|document| write(&path.join(&document.name), document))

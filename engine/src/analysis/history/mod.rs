@@ -288,7 +288,7 @@ fn runs(folder: &Path, notes: &mut Vec<String>) -> io::Result<Vec<StoredRun>> {
             match runs_below(&job) {
                 Ok(runs) => paths.extend(runs),
                 Err(_) if !job.is_dir() || may_be_run(&job) => {}
-                Err(error) => notes.push(format!("skipped: cannot read {}: {error}", job.display())),
+                Err(error) => notes.push(format!("ignored: cannot read {}: {error}", job.display())),
             }
         }
     }
@@ -296,9 +296,9 @@ fn runs(folder: &Path, notes: &mut Vec<String>) -> io::Result<Vec<StoredRun>> {
     let mut all = Vec::new();
     for path in paths {
         match StoredRun::read(&path) {
-            Ok(run) if run.points.is_empty() => notes.push(format!("skipped: {} has no points", path.display())),
+            Ok(run) if run.points.is_empty() => notes.push(format!("ignored: {} has no points", path.display())),
             Ok(run) => all.push(run),
-            Err(error) => notes.push(format!("skipped: {error}")),
+            Err(error) => notes.push(format!("ignored: {error}")),
         }
     }
     all.sort_by(|one, other| (one.started(), &one.path).cmp(&(other.started(), &other.path)));
@@ -313,7 +313,7 @@ fn runs(folder: &Path, notes: &mut Vec<String>) -> io::Result<Vec<StoredRun>> {
         }
     }
     if copies > 0 {
-        notes.push(format!("skipped, as copies of other runs or links to them: {copies}"));
+        notes.push(format!("ignored, as copies of other runs or links to them: {copies}"));
     }
     Ok(runs)
 }
