@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
 use quorumbench::gossip::epidemic::VirtualTime;
-use quorumbench::gossip::population::{Population, EpidemicTrial};
+use quorumbench::gossip::population::{EpidemicTrial, Population};
 use quorumbench::spec::{Gossip, PartnerChoice, Spec};
 use quorumbench_protocols::Prng;
 

@@ -17,7 +17,7 @@ pub use typed::{
 
 // Former name.
 #[doc(hidden)]
-pub use SummaryRow as Row;
+pub use self::SummaryRow as Row;
 
 /// The tables of a run, and the warnings that they leave out, a line each.
 #[derive(Debug, Default)]

@@ -24,7 +24,7 @@ use serde::{Deserialize, Serialize};
 
 // Former name.
 #[doc(hidden)]
-pub use OperationOutcome as Outcome;
+pub use self::OperationOutcome as Outcome;
 
 /// Kind of a client operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -26,4 +26,4 @@ pub use linearizability::{Limits, LinearizabilityReport, Verdict};
 
 // Former names.
 #[doc(hidden)]
-pub use {LinearizabilityReport as Report, OperationOutcome as Outcome};
+pub use self::{LinearizabilityReport as Report, OperationOutcome as Outcome};

@@ -24,7 +24,7 @@ pub use view::TuiView;
 
 // Former name.
 #[doc(hidden)]
-pub use TuiView as View;
+pub use self::TuiView as View;
 
 /// Terminal in full-screen mode, until left or dropped.
 ///

@@ -42,7 +42,7 @@ pub use snapshots::SnapshotPolicy;
 
 // Former name.
 #[doc(hidden)]
-pub use StorageMode as Storage;
+pub use self::StorageMode as Storage;
 
 /// A replica. Fill [`inbox`](Self::inbox), call [`turn`](Self::turn), send
 /// [`transmits`](Self::transmits); come back at [`deadline`](Self::deadline) at the latest.

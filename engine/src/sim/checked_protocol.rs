@@ -6,7 +6,7 @@ use crate::spec::ReadsMode;
 
 // Former name.
 #[doc(hidden)]
-pub use NodeView as View;
+pub use self::NodeView as View;
 
 /// A protocol that the simulator can check. It shows its state in terms that all ordered protocols share.
 ///

@@ -19,7 +19,7 @@ use crate::spec::{Keys, ReadsMode};
 
 // Former names.
 #[doc(hidden)]
-pub use {SimClientOptions as ClientOptions, SimOperation as Operation};
+pub use self::{SimClientOptions as ClientOptions, SimOperation as Operation};
 
 /// Behaviour of the clients.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -17,7 +17,7 @@ use crate::check::History;
 
 // Former name.
 #[doc(hidden)]
-pub use SeedOutcome as Outcome;
+pub use self::SeedOutcome as Outcome;
 
 /// Callback that receives every event, as a line.
 pub type Print = Box<dyn FnMut(&str) + Send>;

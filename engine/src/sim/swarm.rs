@@ -16,7 +16,7 @@ use crate::virtual_time::network::LinkOptions;
 
 // Former name.
 #[doc(hidden)]
-pub use SimCluster as Cluster;
+pub use self::SimCluster as Cluster;
 
 /// Scenario drawn from a seed.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -67,7 +67,7 @@ pub use trial::{Bench, Observation, SearchPhase, Settings, TrialLoad, TuneTrial}
 
 // Former names.
 #[doc(hidden)]
-pub use {
+pub use self::{
     LoadLevel as Level, SearchPhase as Phase, TrialLoad as Load, TuneConclusion as Finding, TuneOutcome as Outcome,
     TuneTrial as Trial,
 };

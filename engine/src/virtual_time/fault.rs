@@ -4,7 +4,7 @@ use quorumbench_protocols::names;
 
 // Former name.
 #[doc(hidden)]
-pub use SimFault as Fault;
+pub use self::SimFault as Fault;
 
 /// Strength of a fault in a scenario. Zero is off; each fault defines what the other values mean.
 pub type Strength = u32;

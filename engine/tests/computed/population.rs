@@ -5,7 +5,7 @@ use crate::support;
 use std::sync::atomic::AtomicBool;
 
 use crate::support::desk::program;
-use quorumbench::gossip::population::{Population, EpidemicTrial, TrialProgress, epidemic};
+use quorumbench::gossip::population::{EpidemicTrial, Population, TrialProgress, epidemic};
 use quorumbench::results::{EPIDEMIC_SCHEMA, Epidemic, EpidemicResult, Spread};
 use quorumbench::spec::{Point, Spec};
 use quorumbench_protocols::Prng;
@@ -205,7 +205,8 @@ fn tossing_before_sending_saves_one_message() {
     );
     for (toss, expected) in [("after", 4.0), ("before", 3.0)] {
         let trials = coins(&format!("k = 4, toss = '{toss}'"));
-        let [sent, reached] = [EpidemicTrial::reached, |trial: &EpidemicTrial| trial.sent].map(|of| trials.iter().map(of).sum::<u64>());
+        let [sent, reached] =
+            [EpidemicTrial::reached, |trial: &EpidemicTrial| trial.sent].map(|of| trials.iter().map(of).sum::<u64>());
         let each = reached as f64 / sent as f64;
         assert!((each - expected).abs() < 0.1, "{toss}: {each} updates from each who knows");
     }
@@ -246,7 +247,8 @@ fn acting_in_the_same_cycle_spreads_faster() {
     }
     // The cycle in which the update arrived is not counted.
     let blind = trials(500, "interest = 'blind', k = 3, acts = 'same-cycle'", 20);
-    let [sent, reached] = [|trial: &EpidemicTrial| trial.sent, EpidemicTrial::reached].map(|of| blind.iter().map(of).sum::<u64>());
+    let [sent, reached] =
+        [|trial: &EpidemicTrial| trial.sent, EpidemicTrial::reached].map(|of| blind.iter().map(of).sum::<u64>());
     let each = sent as f64 / reached as f64;
     assert!((3.3..3.7).contains(&each), "three turns each, and in half of all cases one before: {each}");
 }

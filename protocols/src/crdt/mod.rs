@@ -51,7 +51,7 @@ pub use pn_counter::PnCounter;
 
 // Former name.
 #[doc(hidden)]
-pub use EncodedPart as Part;
+pub use self::EncodedPart as Part;
 
 /// A join-semilattice in which each state is a join of irreducible parts.
 ///

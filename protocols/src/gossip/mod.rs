@@ -91,7 +91,7 @@ pub use self::places::Places;
 
 // Former names.
 #[doc(hidden)]
-pub use {Candidates as Choice, GossipConfig as Config};
+pub use self::{Candidates as Choice, GossipConfig as Config};
 
 /// A node that gossips.
 ///

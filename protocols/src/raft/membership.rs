@@ -10,7 +10,7 @@ use crate::wire::{NodeId, Payload, PeerSet, Slot};
 
 // Former name.
 #[doc(hidden)]
-pub use RaftMembers as Members;
+pub use self::RaftMembers as Members;
 
 /// A membership, as stored in a CONFIG slot and at the start of a snapshot.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

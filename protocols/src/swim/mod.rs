@@ -44,7 +44,7 @@ pub use self::message::{Status, Update};
 
 // Former name.
 #[doc(hidden)]
-pub use SwimConfig as Config;
+pub use self::SwimConfig as Config;
 
 /// A node's id, and the rules, which are the same for all nodes of a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -51,7 +51,7 @@ pub use statistics::{Design, least_observations};
 
 // Former names.
 #[doc(hidden)]
-pub use {ComparisonRow as Row, ComparisonVerdict as Verdict};
+pub use self::{ComparisonRow as Row, ComparisonVerdict as Verdict};
 
 /// Comparison of two runs, point by point.
 #[derive(Clone, Debug)]

@@ -42,7 +42,7 @@ pub use tables::wide;
 
 // Former name.
 #[doc(hidden)]
-pub use ExportFile as Document;
+pub use self::ExportFile as Document;
 
 /// Format of another tool.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]

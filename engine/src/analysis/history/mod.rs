@@ -32,7 +32,7 @@ use places::{Places, of_counts};
 
 // Former names.
 #[doc(hidden)]
-pub use {RunHistory as History, RunValue as Value};
+pub use self::{RunHistory as History, RunValue as Value};
 
 /// Series from the runs in one folder, oldest to newest.
 #[derive(Clone, Debug)]

@@ -10,7 +10,7 @@ use crate::analysis::lists::{bounds, median};
 
 // Former names.
 #[doc(hidden)]
-pub use {
+pub use self::{
     BadgeLevel as Level, ChartGroup as Figure, ChartSeries as Series, LegendEntry as Key, ReportDocument as Document,
     ReportUnit as Unit, TableRow as Row,
 };

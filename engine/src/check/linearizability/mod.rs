@@ -47,7 +47,7 @@ use search::{Found, Search};
 
 // Former name.
 #[doc(hidden)]
-pub use LinearizabilityReport as Report;
+pub use self::LinearizabilityReport as Report;
 
 /// Limits of the search of one key, which gives up beyond them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -57,7 +57,7 @@ pub use violation::WitnessViolation as Breach;
 
 // Former name.
 #[doc(hidden)]
-pub use WitnessViolation as Violation;
+pub use self::WitnessViolation as Violation;
 
 /// A batch as its client saw it. Its sequence is its index in [`ClientTrace::asked`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -32,7 +32,7 @@ pub(crate) use watch::{Watch, doubts, findings_of};
 
 // Former name.
 #[doc(hidden)]
-pub use Severity as Level;
+pub use self::Severity as Level;
 
 /// Runs the checks that only read files, in a few milliseconds. `folder` is the place for logs.
 pub fn examine(root: &Root, folder: &Path) -> Vec<Finding> {

@@ -14,7 +14,7 @@ use crate::sim::checked_protocol::has_majority;
 
 // Former name.
 #[doc(hidden)]
-pub use AppliedBatch as Applied;
+pub use self::AppliedBatch as Applied;
 
 /// Checks "applied at most once", "nothing acknowledged is lost", "replies do not contradict", "real-time order", "client
 /// order", "linearizable reads" and "stale reads were once true".

@@ -76,7 +76,7 @@ pub use violation::Violation;
 
 // Former name.
 #[doc(hidden)]
-pub use AppliedBatch as Applied;
+pub use self::AppliedBatch as Applied;
 
 /// All checkers, with their state.
 #[derive(Debug)]
