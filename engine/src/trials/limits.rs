@@ -50,9 +50,9 @@ pub(crate) fn too_long(point: &Point, takes: Duration, key: &'static Key, trials
         };
         Conflict {
             keys: [key, &NODES],
-            message: format!("{key} {trials} over {} {nodes} would take about {long}", NODES),
+            message: format!("{key} {trials} over {NODES} {nodes} would take about {long}"),
             help: match fit as u64 {
-                0 => format!("a point may take {}: lower {}", duration_text(LONGEST), NODES),
+                0 => format!("a point may take {}: lower {NODES}", duration_text(LONGEST)),
                 fit => format!("a point may take {}: {key} can be about {fit}", duration_text(LONGEST)),
             },
         }

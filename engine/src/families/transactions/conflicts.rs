@@ -18,15 +18,15 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
     let Transactions { participants, accounts, cross, .. } = point.transactions;
     let (protocol, groups) = (point.cluster.protocol, point.cluster.groups);
     let min_bytes = Batch::HEADER_BYTES + Batch::PREFIX_BYTES + Transactions::MAX_COMMAND_BYTES;
-    let bank = format!("{} \"{}\"", MACHINE, MachineName::Bank);
+    let bank = format!("{MACHINE} \"{}\"", MachineName::Bank);
     let (key, wrong, help): (&'static Key, String, String) = if !protocol.has_log() {
-        let help = format!("use a consensus protocol; {} = 1 leaves out replication", COPIES);
+        let help = format!("use a consensus protocol; {COPIES} = 1 leaves out replication");
         (&PROTOCOL, format!("\"{protocol}\", which keeps no log for a participant"), help)
     } else if groups > Members::MAX {
         (&GROUPS, format!("{groups}, each a participant"), format!("it can be at most {}", Members::MAX))
     } else if cross > 0.0 && participants > groups {
-        let help = format!("set it to at least {participants}, or {} to 0", CROSS);
-        (&GROUPS, format!("{groups}, too few for {} {participants}", PARTICIPANTS), help)
+        let help = format!("set it to at least {participants}, or {CROSS} to 0");
+        (&GROUPS, format!("{groups}, too few for {PARTICIPANTS} {participants}"), help)
     } else if point.transactions.customers(groups) == 0 {
         (&ACCOUNTS, format!("{accounts}: each group needs two"), format!("set it to at least {}", 2 * groups))
     } else if point.batch.bytes < min_bytes {
