@@ -4,13 +4,14 @@
 //! followers take what it sent. The contestants alternate in short samples, so that a busy machine slows all alike.
 
 mod omnipaxos;
+mod openraft;
 mod protocol;
 mod raft_rs;
 
 use std::time::Duration;
 
 use bytes::Bytes;
-use quorumbench_libraries::{OmniPaxos, RaftRs};
+use quorumbench_libraries::{OmniPaxos, OpenRaft, RaftRs};
 use quorumbench_protocols::raft::Raft;
 use rustix::time::{ClockId, clock_gettime};
 
@@ -26,6 +27,8 @@ const CONTESTANTS: &[Contestant] = &[
     Contestant { name: "omnipaxos", way: "as in its examples", start: omnipaxos::as_in_examples },
     Contestant { name: "omnipaxos", way: "bare", start: omnipaxos::bare },
     Contestant { name: "omnipaxos", way: "adapter", start: protocol::start::<OmniPaxos> },
+    Contestant { name: "openraft", way: "bare", start: openraft::bare },
+    Contestant { name: "openraft", way: "adapter", start: protocol::start::<OpenRaft> },
 ];
 
 const LOADS: [Load; 4] = [
