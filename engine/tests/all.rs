@@ -53,6 +53,7 @@ mod swim;
 mod terminal;
 mod tidy;
 mod tune;
+mod type_names;
 mod wal;
 mod warnings;
 mod zero_copy;
