@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use quorumbench::replica::wal::{
-    Durability, FileError, FileWrite, FileWritten, Identity, Image, Options, Problem, Recovered, Wal, WalError,
+    FileError, FileWrite, FileWritten, Identity, Image, Options, Problem, Recovered, Wal, WalDurability, WalError,
     WalStats, read,
 };
 use quorumbench_protocols::{Head, Lsn, Nanos, NodeId, Payload, Prng, Record};
@@ -45,10 +45,10 @@ fn acknowledged() -> Vec<Record> {
 fn records_of_any_size_round_trip() {
     let sizes = [0, 1, 63, 64, 65, 383, 384, 385, 447, 512, 1023, 1024, 4095, 4096, 70_000, 3];
     let ways = [
-        (Durability::Fsync, false),
-        (Durability::Fsync, true),
-        (Durability::PageCache, false),
-        (Durability::PageCache, true),
+        (WalDurability::Fsync, false),
+        (WalDurability::Fsync, true),
+        (WalDurability::PageCache, false),
+        (WalDurability::PageCache, true),
     ];
     for (durability, direct) in ways {
         for turn in [1, 3, sizes.len()] {
@@ -400,7 +400,7 @@ fn a_segment_that_cannot_be_prepared_is_the_end() {
 fn with_snapshot(dir: &Path) -> (Options, [Record; 2], PathBuf) {
     let mut snapshot = record(1, 5000);
     snapshot.head.kind = 9;
-    let options = Options { durability: Durability::PageCache, ..small(dir) };
+    let options = Options { durability: WalDurability::PageCache, ..small(dir) };
     (options, [snapshot, record(2, 10)], dir.join("snapshot-00000000000000000001.tmp"))
 }
 

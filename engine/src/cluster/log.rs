@@ -16,7 +16,7 @@ use super::replica::Replica;
 use super::stalls::PendingRecords;
 use crate::host;
 use crate::measure::Window;
-use crate::replica::wal::{Durability, Identity, Options, Recovered, Wal};
+use crate::replica::wal::{Identity, Options, Recovered, Wal, WalDurability};
 use crate::spec::{self, Point};
 
 /// A replica's log. Records appended in a turn are on their way to the disk before the thread waits again, unless they
@@ -48,8 +48,8 @@ impl LogPlace {
         let storage = &point.storage;
         let durability = match storage.durability {
             spec::Durability::None => return None,
-            spec::Durability::PageCache => Durability::PageCache,
-            spec::Durability::Fsync => Durability::Fsync,
+            spec::Durability::PageCache => WalDurability::PageCache,
+            spec::Durability::Fsync => WalDurability::Fsync,
         };
         let options = Options {
             dir: folder(point, run).join(format!("replica-{}", id.0)),

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 
-use crate::check::witness::Violation;
+use crate::check::witness::WitnessViolation;
 use crate::cluster::DriveError;
 use crate::progress::is_same_cause;
 use crate::results::{ConvergenceResult, DetectionResult, EpidemicResult, PointResult, StoreError, read_lines};
@@ -139,7 +139,7 @@ pub enum RunError {
     Unsafe {
         label: String,
         #[source]
-        breach: Box<Violation>,
+        breach: Box<WitnessViolation>,
     },
     #[error(
         "cannot write logs to {folder}: {source}; set `storage.path` to a folder of yours, on a disk with room (or \

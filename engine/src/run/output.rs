@@ -177,7 +177,7 @@ fn object_text(object: &Map<String, Json>, width: usize) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::check::witness::{Applied, Violation};
+    use crate::check::witness::{Applied, WitnessViolation};
 
     fn nothing(failure: Option<RunError>) -> Finished {
         Finished { failure, ..Finished::new(Path::new("x"), 1) }
@@ -203,7 +203,7 @@ mod tests {
     #[test]
     fn a_run_that_was_not_safe_is_invalid() {
         let batch = Applied { slot: 7, sequence: 3, client: 4, commands: 64, content: 0 };
-        let breach = Violation::Twice { first: batch, second: Applied { slot: 9, ..batch } };
+        let breach = WitnessViolation::Twice { first: batch, second: Applied { slot: 9, ..batch } };
         let failure = RunError::Unsafe { label: "rate=10".into(), breach: Box::new(breach) };
         let said = "invalid: rate=10: at most once is violated: batch 3 of client 4 (64 commands, slot 7) was applied again in slot 9";
         assert_eq!(failure.to_string(), said);

@@ -9,12 +9,12 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use quorumbench_protocols::Settings;
 
-use super::fault::Fault;
+use super::fault::SimFault;
 use super::protocols;
 use super::report::{self, Totals};
-use super::runner::{self, Outcome, Print};
+use super::runner::{self, Print, SeedOutcome};
 use super::shrink;
-use super::swarm::{Cluster, ScenarioOverrides};
+use super::swarm::{ScenarioOverrides, SimCluster};
 use crate::bundled;
 use crate::check::History;
 use crate::host;
@@ -58,7 +58,7 @@ pub struct SimArgs {
     history: Option<PathBuf>,
     /// Switches a kind of fault off, such as crash, partition or loss. May be given several times
     #[arg(long, value_name = "FAULT", value_parser = fault_named)]
-    without: Vec<Fault>,
+    without: Vec<SimFault>,
     /// The read mode of the clients [default: random for each seed]
     #[arg(long, value_name = "MODE", value_parser = mode_named)]
     reads: Option<ReadsMode>,
@@ -92,11 +92,11 @@ struct Checked {
     protocol: ProtocolName,
     settings: Settings,
     /// The cluster of a config; `None` if each seed draws its own.
-    cluster: Option<Cluster>,
+    cluster: Option<SimCluster>,
 }
 
 impl Checked {
-    fn of(point: &Point, cluster: Option<Cluster>) -> Self {
+    fn of(point: &Point, cluster: Option<SimCluster>) -> Self {
         Self { protocol: point.cluster.protocol, settings: point.settings.clone(), cluster }
     }
 }
@@ -131,9 +131,9 @@ fn mode_named(name: &str) -> Result<ReadsMode, String> {
     ReadsMode::named(name).ok_or_else(|| format!("there are:\n{}", modes().join("\n")))
 }
 
-fn fault_named(name: &str) -> Result<Fault, String> {
-    let names = || Fault::ALL.iter().map(|fault| format!("  {fault:<17} {}", fault.purpose())).collect::<Vec<_>>();
-    Fault::named(name).ok_or_else(|| format!("there are:\n{}", names().join("\n")))
+fn fault_named(name: &str) -> Result<SimFault, String> {
+    let names = || SimFault::ALL.iter().map(|fault| format!("  {fault:<17} {}", fault.purpose())).collect::<Vec<_>>();
+    SimFault::named(name).ok_or_else(|| format!("there are:\n{}", names().join("\n")))
 }
 
 impl SimArgs {
@@ -261,7 +261,7 @@ impl SimArgs {
             let why = "groups share nothing that could break, so that one is checked";
             return Err(format!("`cluster.groups` {groups}: {why}; say `--set groups=1`"));
         }
-        let mut clusters: Vec<_> = points.iter().map(|point| Checked::of(point, Some(Cluster::of(point)))).collect();
+        let mut clusters: Vec<_> = points.iter().map(|point| Checked::of(point, Some(SimCluster::of(point)))).collect();
         clusters.dedup();
         if let Some(protocol) = self.protocol {
             clusters.retain(|each| each.protocol == protocol);
@@ -311,7 +311,7 @@ impl SimArgs {
         }
     }
 
-    fn report(&self, outcome: &Outcome, clusters: &[Checked]) {
+    fn report(&self, outcome: &SeedOutcome, clusters: &[Checked]) {
         let Some(failure) = &outcome.failure else { return };
         let seed = outcome.scenario.seed;
         say(&report::failure(outcome, failure, &self.replay(seed, &self.without, self.length, clusters)));
@@ -327,7 +327,7 @@ impl SimArgs {
     }
 
     /// Returns the command that runs this seed again.
-    fn replay(&self, seed: u64, without: &[Fault], length: Option<u64>, clusters: &[Checked]) -> String {
+    fn replay(&self, seed: u64, without: &[SimFault], length: Option<u64>, clusters: &[Checked]) -> String {
         let mut command = vec![format!("{} sim", quoted(program::command()))];
         command.extend(self.config.iter().map(|config| quoted(&config.display().to_string())));
         if self.config.is_none() || self.protocol.is_some() {
@@ -348,7 +348,7 @@ fn quoted(word: &str) -> String {
     if word.chars().all(plain) { word.to_owned() } else { format!("'{}'", word.replace('\'', r"'\''")) }
 }
 
-fn run(seed: u64, clusters: &[Checked], overrides: &ScenarioOverrides, trace: bool) -> Outcome {
+fn run(seed: u64, clusters: &[Checked], overrides: &ScenarioOverrides, trace: bool) -> SeedOutcome {
     let print = trace.then(|| Box::new(|line: &str| say(&format!("{line}\n"))) as Print);
     let Checked { protocol, settings, .. } = pick(seed, clusters);
     protocols::run_with(*protocol, settings, seed, overrides, print).expect("floors are refused before")
@@ -429,7 +429,7 @@ mod tests {
         assert_eq!(set.replay(3, &[], None, &clusters), "quorumbench sim x.toml --seed 3 --set 'commands=[1,64]'");
         assert_eq!((quoted("a b.toml"), quoted("it's")), ("'a b.toml'".into(), r"'it'\''s'".into()));
         let many = parse("quorumbench sim --seeds 1000 --jobs 2");
-        let replay = many.replay(17, &[Fault::Rot], Some(5), &clusters);
+        let replay = many.replay(17, &[SimFault::Rot], Some(5), &clusters);
         assert_eq!(replay, "quorumbench sim --protocol raft --seed 17 --without rot --length 5");
     }
 }

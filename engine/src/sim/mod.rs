@@ -4,7 +4,7 @@
 //! under faults drawn from a seed, and checks every published safety property after each event ([`checks`]). The same seed
 //! gives the same bytes of output on every machine.
 //!
-//! A seed draws a [`Scenario`]: a cluster, its clients, and its own subset of the [`Fault`]s. A scenario has two phases. In
+//! A seed draws a [`Scenario`]: a cluster, its clients, and its own subset of the [`SimFault`]s. A scenario has two phases. In
 //! the first, anything may break and heal; this tests safety. In the second, a random majority is healed for good and the
 //! rest stays broken for ever; this tests liveness. Everything that was asked must be answered in bounded time, one node
 //! must lead, and all healthy members must have delivered the same.

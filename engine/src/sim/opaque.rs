@@ -5,7 +5,7 @@ use quorumbench_protocols::{
     SettingError, Settings, Slot,
 };
 
-use super::checked_protocol::{Abilities, CheckedProtocol, Paper, View};
+use super::checked_protocol::{Abilities, CheckedProtocol, NodeView, Paper};
 
 /// A protocol whose deliveries stand for its log, and whose changes of leader stand for terms.
 #[derive(Debug)]
@@ -92,14 +92,21 @@ impl<P: Protocol + Send + 'static> CheckedProtocol for Opaque<P> {
     // The checks of a changing membership need each node's own.
     const ABILITIES: Abilities = Abilities { members: false, ..Abilities::of(P::FEATURES) };
 
-    fn view(&self) -> View {
+    fn view(&self) -> NodeView {
         let leads = self.leader == Some(self.id) && !P::LEADERLESS;
         let role = match self.leader {
             _ if leads => 'L',
             Some(_) => 'F',
             None => '?',
         };
-        View { term: self.term, role, leads, committed: self.delivered, last: self.delivered, ..View::default() }
+        NodeView {
+            term: self.term,
+            role,
+            leads,
+            committed: self.delivered,
+            last: self.delivered,
+            ..NodeView::default()
+        }
     }
 
     fn stamp(&self, _: Slot) -> Option<u64> {

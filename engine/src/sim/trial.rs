@@ -1,9 +1,9 @@
 //! A short simulation without faults, which tells whether a protocol from elsewhere can be measured.
 
 use super::checks::property;
-use super::fault::Fault;
+use super::fault::SimFault;
 use super::protocols;
-use super::swarm::{Cluster, ScenarioOverrides};
+use super::swarm::{ScenarioOverrides, SimCluster};
 use crate::spec::{Point, ReadsMode};
 
 /// Duration of the simulation, in election timeouts.
@@ -22,8 +22,8 @@ pub(crate) fn try_out(points: &[Point]) -> Result<(), String> {
         }
         tried.push(protocol);
         let overrides = ScenarioOverrides {
-            cluster: Some(Cluster { commands: 1, payload: 8, ..Cluster::of(point) }),
-            without: Fault::ALL.to_vec(),
+            cluster: Some(SimCluster { commands: 1, payload: 8, ..SimCluster::of(point) }),
+            without: SimFault::ALL.to_vec(),
             length: Some(LENGTH),
             reads: Some(ReadsMode::Log),
             any_node: Some(false),

@@ -4,7 +4,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use quorumbench::check::transactions;
-use quorumbench::check::witness::{Claim, Violation};
+use quorumbench::check::witness::{Claim, WitnessViolation};
 use quorumbench::cluster::{self, Fault, FaultKind, Outcome, Target};
 use quorumbench::results::{PointResult, TransactionResult};
 use quorumbench::spec::{Point, Spec};
@@ -30,7 +30,7 @@ struct Ran {
     point: Point,
     outcome: Outcome,
     result: TransactionResult,
-    history: Result<History, Violation>,
+    history: Result<History, WitnessViolation>,
 }
 
 impl Ran {

@@ -6,17 +6,17 @@ use quorumbench_protocols::log::SlotLog;
 use quorumbench_protocols::multipaxos::{self, MultiPaxos};
 use quorumbench_protocols::paxos::message::{self as paxos, Proposal};
 use quorumbench_protocols::paxos::{Ballot, Paxos};
-use quorumbench_protocols::raft::membership::Members;
+use quorumbench_protocols::raft::membership::RaftMembers;
 use quorumbench_protocols::raft::message::Message;
 use quorumbench_protocols::raft::{Raft, Role};
 use quorumbench_protocols::zab::{Standing, Zab, message as zab};
 use quorumbench_protocols::{DeliveryKind, Frame, Head, Payload, Protocol, Record, Slot};
 
-use crate::sim::{Abilities, Carried, CheckedProtocol, Membership, Paper, Promised, View, Vote};
+use crate::sim::{Abilities, Carried, CheckedProtocol, Membership, NodeView, Paper, Promised, Vote};
 
 /// Returns the view of a node that has committed all of this log.
-fn view_of(log: &SlotLog) -> View {
-    View { committed: log.last(), trimmed: log.trimmed(), last: log.last(), ..View::default() }
+fn view_of(log: &SlotLog) -> NodeView {
+    NodeView { committed: log.last(), trimmed: log.trimmed(), last: log.last(), ..NodeView::default() }
 }
 
 /// Implements the getters for the log, which all protocols keep in the same way.
@@ -36,14 +36,14 @@ impl CheckedProtocol for Raft {
     const PAPER: Paper = Paper::Raft;
     const ABILITIES: Abilities = Abilities::of(Self::FEATURES);
 
-    fn view(&self) -> View {
+    fn view(&self) -> NodeView {
         let (role, leads) = match self.role() {
             Role::Follower => ('F', false),
             Role::PreCandidate => ('P', false),
             Role::Candidate => ('C', false),
             Role::Leader => ('L', true),
         };
-        View {
+        NodeView {
             term: self.term(),
             role,
             leads,
@@ -56,7 +56,7 @@ impl CheckedProtocol for Raft {
     shows_its_log!();
 
     fn members(&self) -> Option<Membership> {
-        let Members { voters, outgoing, learners } = Raft::members(self);
+        let RaftMembers { voters, outgoing, learners } = Raft::members(self);
         Some(Membership { slot: self.members_slot(), voters, outgoing, learners })
     }
 
@@ -69,8 +69,8 @@ impl CheckedProtocol for Paxos {
     const PAPER: Paper = Paper::Paxos;
     const ABILITIES: Abilities = Abilities::of(Self::FEATURES);
 
-    fn view(&self) -> View {
-        View {
+    fn view(&self) -> NodeView {
+        NodeView {
             term: self.promised().round,
             role: if self.proposes().is_some() { 'P' } else { 'A' },
             voted_for: (self.promised() > Ballot::ZERO).then(|| self.promised().node),
@@ -104,13 +104,13 @@ impl CheckedProtocol for MultiPaxos {
     const PAPER: Paper = Paper::Paxos;
     const ABILITIES: Abilities = Abilities::of(Self::FEATURES);
 
-    fn view(&self) -> View {
+    fn view(&self) -> NodeView {
         let (role, leads) = match self.role() {
             multipaxos::Role::Follower => ('F', false),
             multipaxos::Role::Candidate => ('C', false),
             multipaxos::Role::Leader => ('L', true),
         };
-        View { term: Self::promised(self).word(), role, leads, ..view_of(self.log()) }
+        NodeView { term: Self::promised(self).word(), role, leads, ..view_of(self.log()) }
     }
 
     shows_its_log!();
@@ -141,7 +141,7 @@ impl CheckedProtocol for Zab {
     const PAPER: Paper = Paper::Zab;
     const ABILITIES: Abilities = Abilities::of(Self::FEATURES);
 
-    fn view(&self) -> View {
+    fn view(&self) -> NodeView {
         let role = match self.standing() {
             Standing::Looking => '?',
             Standing::Following => 'F',
@@ -149,7 +149,7 @@ impl CheckedProtocol for Zab {
             Standing::Leading if self.is_established() => 'L',
             Standing::Leading => 'P',
         };
-        View {
+        NodeView {
             term: self.accepted_epoch(),
             role,
             leads: self.is_established(),

@@ -3,7 +3,7 @@
 use hdrhistogram::Histogram;
 use quorumbench_protocols::gossip::message::Message;
 use quorumbench_protocols::mutant::Switch;
-use quorumbench_protocols::swim::{Config, Event, Status, Swim as Node, Update};
+use quorumbench_protocols::swim::{Event, Status, Swim as Node, SwimConfig, Update};
 use quorumbench_protocols::{Frame, Head, Input, Nanos, NodeId, Outbox, Prng, Transmit};
 
 use super::observed::{FailedProbe, Observed, Survivor};
@@ -51,12 +51,12 @@ impl<'a> Nodes<'a> {
     /// Creates a host's nodes. A node's randomness follows from `prng` and its id, wherever it lives.
     pub(super) fn new(point: &'a Point, share: Share, prng: &Prng, mutant: Switch) -> Self {
         let swim = &point.swim;
-        let rules = Config { group: share.group, mutant, ..rules(point) };
+        let rules = SwimConfig { group: share.group, mutant, ..rules(point) };
         let mut timers = Queue::new();
         let member = |id: NodeId| {
             let mut prng = prng.fork(id.0.into());
             let phase = if swim.clocks == Rounds::Asynchronous { prng.below(rules.period) } else { 0 };
-            let node = Node::new(Config { id, first_period: share.start + phase, ..rules }, prng.next_u64());
+            let node = Node::new(SwimConfig { id, first_period: share.start + phase, ..rules }, prng.next_u64());
             timers.push(node.deadline(), id);
             Member { id, node, sent: 0, knows_since: vec![Nanos::NEVER; swim.crashes] }
         };
@@ -215,11 +215,11 @@ impl Member {
 }
 
 /// Returns the configuration that all nodes share, with the id 0.
-fn rules(point: &Point) -> Config {
+fn rules(point: &Point) -> SwimConfig {
     let swim = &point.swim;
     let nodes = point.cluster.nodes as u32;
     let period = swim.period.as_nanos() as u64;
-    Config {
+    SwimConfig {
         period,
         // A period has room for three round trips: one for the ping, two for the indirect ones (section 3.1).
         ack_timeout: period / 3,
@@ -228,6 +228,6 @@ fn rules(point: &Point) -> Config {
         piggyback: swim.piggyback,
         transmissions: swim.retransmit as u32 * f64::from(nodes + 1).ln().ceil() as u32,
         targets: swim.targets,
-        ..Config::new(NodeId(0), nodes)
+        ..SwimConfig::new(NodeId(0), nodes)
     }
 }

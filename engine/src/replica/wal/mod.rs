@@ -56,9 +56,13 @@ mod writer;
 pub use directory::Image;
 pub(crate) use directory::open_to_write;
 pub use error::{Problem, WalError};
-pub use options::{Durability, Identity, Options};
+pub use options::{Identity, Options, WalDurability};
 pub use recovery::{Cut, Recovered, read};
 pub use stats::WalStats;
 pub use writer::Wal;
+
+// Former name.
+#[doc(hidden)]
+pub use self::WalDurability as Durability;
 
 pub use quorumbench_transports::storage::{FileError, FileWrite, FileWritten};

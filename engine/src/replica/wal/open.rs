@@ -16,7 +16,7 @@ use super::format::{BLOCK, DIRECT_BLOCK, Mark, SegmentHeader};
 use super::recovery::{Heed, Recovered, Scan, scan};
 use super::segment_thread::{FileOptions, Segment};
 use super::writer::{Closed, Marks, Start, Wal};
-use super::{Durability, Identity, Options};
+use super::{Identity, Options, WalDurability};
 
 /// Bytes that recovery reads from a segment at a time, unless a batch is larger.
 const WINDOW: u64 = 1 << 20;
@@ -170,7 +170,7 @@ fn put(path: &Path, bytes: &[u8], at: u64, file_options: &FileOptions) -> Result
 
 impl Options {
     pub(super) fn file_options(&self) -> FileOptions {
-        let sync = self.durability == Durability::Fsync;
+        let sync = self.durability == WalDurability::Fsync;
         FileOptions { dir: self.dir.clone(), direct: self.direct, sync, written: Arc::default() }
     }
 

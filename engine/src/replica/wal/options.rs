@@ -11,7 +11,7 @@ pub struct Options {
     /// The node's own directory.
     pub dir: PathBuf,
     /// The condition for a record to be durable.
-    pub durability: Durability,
+    pub durability: WalDurability,
     /// Bypass the page cache (`O_DIRECT`). Blocks are then 4096 bytes instead of 512.
     pub direct: bool,
     /// The longest time that a record waits for others to share its batch.
@@ -32,7 +32,7 @@ impl Options {
     pub fn new(dir: impl Into<PathBuf>) -> Self {
         Self {
             dir: dir.into(),
-            durability: Durability::Fsync,
+            durability: WalDurability::Fsync,
             direct: false,
             linger: Duration::ZERO,
             max_batch: 1 << 20,
@@ -44,7 +44,7 @@ impl Options {
 
 /// The condition for a record to be durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Durability {
+pub enum WalDurability {
     /// Written to the page cache: survives the process, but not a power failure.
     PageCache,
     /// Synced to the disk.

@@ -16,7 +16,7 @@ use super::error::WalError;
 use super::format::{BatchHeader, Mark, SegmentHeader, SnapshotHeader};
 use super::segment_thread::{Done, FileOptions, Segment, SegmentTask, SegmentThread};
 use super::stats::WalStats;
-use super::{Durability, Identity, Options};
+use super::{Identity, Options, WalDurability};
 
 /// A log open for writing. See the [module](super) for the format on disk.
 ///
@@ -292,7 +292,7 @@ impl Wal {
     }
 
     fn syncs(&self) -> bool {
-        self.options.durability == Durability::Fsync
+        self.options.durability == WalDurability::Fsync
     }
 
     fn most_flights(&self) -> usize {

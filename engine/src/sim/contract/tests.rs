@@ -9,7 +9,7 @@ use quorumbench_protocols::{
 };
 
 use crate::sim::runner::run_as;
-use crate::sim::{Fault, Opaque, ScenarioOverrides};
+use crate::sim::{Opaque, ScenarioOverrides, SimFault};
 use crate::spec::ReadsMode;
 
 /// Raft with the breach that the setting `breach` names.
@@ -103,7 +103,7 @@ fn breach(name: &str) -> Settings {
 #[test]
 fn each_broken_rule_is_named() {
     let overrides = ScenarioOverrides {
-        without: Fault::ALL.to_vec(),
+        without: SimFault::ALL.to_vec(),
         length: Some(10),
         reads: Some(ReadsMode::Index),
         ..ScenarioOverrides::default()

@@ -10,7 +10,7 @@ mod virtual_time;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use quorumbench_protocols::gossip::{self, Backup, Config, Mongering};
+use quorumbench_protocols::gossip::{self, Backup, GossipConfig, Mongering};
 use quorumbench_protocols::{Nanos, NodeId, Prng};
 
 use crate::families::gossip::population::{TrialProgress, epidemic_of, places, stages};
@@ -40,7 +40,7 @@ pub fn epidemic(
 /// Configuration shared by all nodes and trials.
 #[derive(Debug)]
 pub(crate) struct Rules {
-    config: Config,
+    config: GossipConfig,
     backup: Option<Backup>,
     /// Set in asynchronous rounds: the cycles of each node have a phase of their own, and its turn comes at their start.
     own_clocks: bool,
@@ -57,7 +57,7 @@ impl Rules {
     }
 
     /// Creates one of the [`members`](Self::members).
-    pub(crate) fn node(&self, config: Config, seed: u64) -> gossip::Gossip {
+    pub(crate) fn node(&self, config: GossipConfig, seed: u64) -> gossip::Gossip {
         let node = gossip::Gossip::new(config, seed);
         if let Some(backup) = self.backup { node.with_backup(backup) } else { node }
     }
@@ -69,22 +69,22 @@ impl Rules {
         first_cycle: Nanos,
         interval: u64,
         prng: &mut Prng,
-    ) -> impl Iterator<Item = (Config, u64)> {
+    ) -> impl Iterator<Item = (GossipConfig, u64)> {
         (0..self.config.nodes).map(move |id| {
             let seed = prng.next_u64();
             let phase = if self.own_clocks { prng.below(interval) } else { 0 };
             let turns = if self.own_clocks { 0 } else { interval / 2 };
             let (id, first_cycle, rules) = (NodeId(id), first_cycle + phase, self.config.clone());
-            (Config { id, first_cycle, interval, turns, ..rules }, seed)
+            (GossipConfig { id, first_cycle, interval, turns, ..rules }, seed)
         })
     }
 }
 
 /// Returns the configuration that all nodes share, with the id 0.
-fn config(nodes: usize, rules: &Gossip) -> Config {
+fn config(nodes: usize, rules: &Gossip) -> GossipConfig {
     // Asynchronous rounds have no common start of a cycle to judge by, so a contact is judged on arrival.
     let at_start = rules.judging == Judging::Snapshot && rules.rounds == Rounds::Synchronous;
-    Config {
+    GossipConfig {
         style: match rules.style {
             Style::DirectMail => gossip::Style::DirectMail,
             Style::AntiEntropy => gossip::Style::AntiEntropy,
@@ -105,7 +105,7 @@ fn config(nodes: usize, rules: &Gossip) -> Config {
         hunt_limit: rules.hunt_limit,
         judging: if at_start { Judging::Snapshot } else { Judging::Arrival },
         acts: rules.acts,
-        ..Config::new(NodeId(0), nodes as u32)
+        ..GossipConfig::new(NodeId(0), nodes as u32)
     }
 }
 

@@ -7,7 +7,7 @@ use std::sync::atomic::AtomicBool;
 use bytes::Bytes;
 use hdrhistogram::Histogram;
 use quorumbench_protocols::gossip::message::Message;
-use quorumbench_protocols::gossip::{Config, Gossip as Node};
+use quorumbench_protocols::gossip::{Gossip as Node, GossipConfig};
 use quorumbench_protocols::{Frame, Head, Input, Nanos, NodeId, Outbox, Payload, Prng, Recipients, Transmit};
 use quorumbench_transports::{Counters, Transport};
 
@@ -131,7 +131,7 @@ impl<'a> Host<'a> {
         for (config, seed) in configs {
             if config.id.0 % self.hosts() == self.id {
                 let view = self.overlay.view(config.id.0);
-                let mut node = self.rules.node(Config { group: plan.number as u16, ..config }, seed);
+                let mut node = self.rules.node(GossipConfig { group: plan.number as u16, ..config }, seed);
                 view.into_iter().for_each(|view| node.set_peers(view));
                 if node.deadline() < Nanos::NEVER {
                     turns.push(node.deadline(), members.len() as u32);

@@ -1,7 +1,7 @@
 //! Choice of partners, among the nodes that a node may talk to and that accept.
 
 use quorumbench_protocols::Prng;
-use quorumbench_protocols::gossip::{Choice, Places, other};
+use quorumbench_protocols::gossip::{Candidates, Places, other};
 
 use super::history::History;
 use super::members::Members;
@@ -85,7 +85,8 @@ impl Partners {
 
     /// Draws such a node where not all are equally likely.
     fn chosen_stranger(&self, node: u32, history: &History, prng: &mut Prng) -> Option<u32> {
-        let choice = Choice { node, nodes: self.nodes, places: self.places.as_ref(), view: self.members.view(node) };
+        let choice =
+            Candidates { node, nodes: self.nodes, places: self.places.as_ref(), view: self.members.view(node) };
         choice.draw(&self.chosen, |partner| history.avoids(node, partner), prng)
     }
 
