@@ -19,13 +19,14 @@ use crate::progress::Planned;
 use crate::remote::{self, Hosts};
 use crate::results::{Ending, RunDir};
 use crate::spec::{CounterName, Emulation, Mover, Placement, Point, ProtocolName, Run, Spec, question};
-use crate::text::{json_text, program, shortened};
+use crate::text::{json_text, shortened};
 
 pub(crate) mod cli;
 mod commands;
 pub(crate) mod external;
 mod figures;
 pub(crate) mod finished;
+mod guests;
 pub(crate) mod hosts;
 pub(crate) mod job;
 mod notes;
@@ -274,22 +275,8 @@ fn manifest(experiment: &Experiment<'_>, planned: usize, points: &[Point], watch
     if let Some(hosts) = hosts_of(points) {
         manifest["hosts"] = hosts.descriptions().into();
     }
-    for protocol in points.iter().map(|point| point.cluster.protocol).filter(|protocol| protocol.is_guest()) {
-        manifest["protocols"][protocol.name()] = described_guest(protocol);
-    }
+    guests::add_guests(&mut manifest, points);
     manifest
-}
-
-/// Describes a protocol from elsewhere, so that a build without it can report the run.
-fn described_guest(protocol: ProtocolName) -> Json {
-    let card = protocol.card();
-    let of_program = program::guest().map(|(name, version)| format!("{name} {version}"));
-    json!({
-        "purpose": card.purpose,
-        "version": card.version.map(str::to_owned).or(of_program),
-        "differences": card.differences,
-        "features": card.features.iter().map(|feature| feature.name()).collect::<Vec<_>>(),
-    })
 }
 
 #[cfg(test)]

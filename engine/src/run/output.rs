@@ -25,7 +25,8 @@ use crate::text::terminal::{self, fill, visible, wrap};
 /// Returns the exit code of the first failure.
 pub(super) fn show(finished: &Finished, spec: &Spec, limits: Option<&Limits>, as_json: bool) -> Result<u8, Failure> {
     let lines = finished.lines();
-    let manifest = json!({"spec": spec.resolved(), "planned_points": finished.planned, "error": finished.error()});
+    let mut manifest = json!({"spec": spec.resolved(), "planned_points": finished.planned, "error": finished.error()});
+    super::guests::add_guests(&mut manifest, &spec.points());
     let run = StoredRun::of_lines(&finished.dir, manifest, lines.clone());
     let answer = Answer::of(&run)?;
     let judgement = limits.map(|limits| limits.judge(&run)).transpose()?;

@@ -17,10 +17,10 @@ pub(crate) fn try_out(points: &[Point]) -> Result<(), String> {
         if let Some(why) = protocol.card().missing() {
             return Err(why);
         }
-        if tried.contains(&protocol) {
+        if tried.contains(&(protocol, &point.settings)) {
             continue;
         }
-        tried.push(protocol);
+        tried.push((protocol, &point.settings));
         let overrides = ScenarioOverrides {
             cluster: Some(SimCluster { commands: 1, payload: 8, ..SimCluster::of(point) }),
             without: SimFault::ALL.to_vec(),

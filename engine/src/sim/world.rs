@@ -228,7 +228,11 @@ impl<P: CheckedProtocol> World<P> {
 
     /// Processes the next event.
     fn step(&mut self) -> Result<(), Violation> {
-        let (at, event) = self.queue.pop().expect("a timer is always pending");
+        let Some((at, event)) = self.queue.pop() else {
+            // A protocol without timers has no events while its clients are idle.
+            self.now += self.scenario.cluster.election_timeout_ns;
+            return Ok(());
+        };
         self.now = self.now.max(at);
         self.stats.events += 1;
         match event {
