@@ -47,7 +47,9 @@ impl Summary {
             summary.tables.extend(tables);
         }
         if let Some(last) = summary.tables.last_mut() {
-            last.extend(guests(run).map(|line| wrap(&line, width, "   ") + "\n"));
+            for line in guests(run) {
+                *last = format!("{}\n{}\n", last.trim_end(), wrap(&line, width, "   "));
+            }
         }
         Ok(summary)
     }
