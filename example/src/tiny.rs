@@ -1,6 +1,6 @@
 //! The core of Raft: figure 2 of Ongaro and Ousterhout, *In Search of an Understandable Consensus Algorithm* (2014).
 //!
-//! One rule keeps it short: every message waits until all records before it are durable. A node sends its own vote and its own
+//! Every message waits until all records before it are durable. A node sends its own vote and its own
 //! acknowledgements to itself, so they wait too.
 
 use std::collections::VecDeque;

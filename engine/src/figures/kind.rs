@@ -12,7 +12,7 @@ pub(crate) struct ResultKind {
     pub(crate) key: &'static str,
     /// The version of its lines.
     pub(crate) schema: &'static str,
-    /// Its experiments, in the words of help texts.
+    /// Name of the experiments, in the words of help texts.
     pub(crate) subject: &'static str,
     /// The name of its benchmarks in an export for benchstat.
     pub(crate) benchmark: &'static str,

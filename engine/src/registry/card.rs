@@ -10,7 +10,7 @@ use crate::sim::cli::SimArgs;
 use crate::sim::{CheckedProtocol, Opaque, Simulator};
 use crate::spec::ExperimentKind;
 
-/// All that the engine knows of a protocol: its name, what it can do, and the functions that build and check it.
+/// The description of a protocol: its name, what it can do, and the functions that build and check it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Card {
     pub(crate) name: &'static str,
@@ -35,7 +35,7 @@ pub(crate) enum Role {
     Led,
     /// Orders commands in a log, which every replica may propose.
     Leaderless,
-    /// Does less than a protocol must, as a baseline.
+    /// Serves as a baseline, and does less than a protocol must.
     Floor,
     /// Answers commands at each replica alone, and merges their writes later.
     Store(Propagation),

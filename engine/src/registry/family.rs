@@ -13,7 +13,7 @@ use crate::spec::{Key, Point};
 /// Protocols or workloads that belong together. A family names what it has, and takes the rest from [`EMPTY`](Self::EMPTY).
 pub(crate) struct Family {
     pub(crate) protocols: &'static [&'static Card],
-    /// Its sections of the config, declared by `table!`.
+    /// The sections of the config, declared by `table!`.
     pub(crate) keys: &'static [&'static Key],
     /// Finds settings that exclude each other. It is asked about the points of all families.
     pub(crate) conflict: fn(&Point) -> Option<Conflict>,

@@ -126,7 +126,7 @@ impl<P: CheckedProtocol> Replica<P> {
         (self.held_until, self.ready_planned, self.wake_at, self.turn_ns) = (Nanos::ZERO, false, Nanos::NEVER, 0);
         self.tail = (Slot::ZERO, None);
         if P::PAPER == Paper::Unknown {
-            // Its terms count from the start of its process.
+            // The terms of such a node count from its last start.
             (self.term, self.led) = (0, 0);
         }
     }

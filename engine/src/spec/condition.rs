@@ -3,7 +3,7 @@
 use super::key::Key;
 use crate::released::Applies;
 
-/// One or two rules, of which at least one must hold.
+/// A condition of one or two rules, of which at least one must hold.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Condition {
     rule: Rule,
@@ -26,7 +26,7 @@ pub(super) struct Rule {
 pub(crate) enum Allows {
     /// Some of the names of a choice.
     Names(fn(&str) -> bool),
-    /// One name of a choice.
+    /// A single name of a choice.
     Name(&'static str),
     /// Any value but the default, which stands for none.
     AboveDefault,

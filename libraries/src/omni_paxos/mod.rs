@@ -32,7 +32,7 @@ use crate::ticker::{FirstElection, Ticker};
 
 /// A node of omnipaxos. Its messages are the library's, in postcard.
 ///
-/// It ticks once a heartbeat, and a round of the election lasts an election timeout.
+/// The node ticks once a heartbeat, and a round of the election lasts an election timeout.
 pub struct OmniPaxos {
     paxos: omnipaxos::OmniPaxos<Batch, SharedStore>,
     store: SharedStore,
@@ -122,7 +122,7 @@ impl OmniPaxos {
 
     /// Campaigns if this node has long been without a leader, while a peer leads with a ballot below this node's promise.
     ///
-    /// That happens if a candidate crashes before a majority has its ballot. The library leaves those that have promised it out for
+    /// A node is left out if a candidate crashes before a majority has its ballot. The library leaves those that have promised it out for
     /// ever: they cannot follow the leader, and do not replace one that the others are content with.
     #[cold]
     fn on_heartbeat(&mut self, reply: &HeartbeatReply) {

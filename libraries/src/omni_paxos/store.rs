@@ -20,7 +20,7 @@ use crate::history::{Cut, History};
 #[derive(Clone, Debug)]
 pub(super) struct SharedStore(Arc<Mutex<Store>>);
 
-/// Everything that omnipaxos wants stored.
+/// The storage of omnipaxos.
 #[derive(Debug)]
 pub(super) struct Store {
     identity: Identity,

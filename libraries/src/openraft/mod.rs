@@ -287,7 +287,7 @@ impl fmt::Debug for OpenRaft {
 
 /// Translates a config. openraft counts in whole milliseconds.
 ///
-/// Its follower campaigns after a lease of `election_timeout_max` and then a timeout drawn from `min..max`. With thirds of
+/// A follower campaigns after a lease of `election_timeout_max` and then a timeout drawn from `min..max`. With thirds of
 /// the config's timeout the shortest wait is the same as in other protocols, and `max` is twice `min` as by default.
 fn settings(config: &Config) -> openraft::Config {
     let heartbeat_interval = (config.heartbeat.0 / NANOS_PER_MILLI).max(1);

@@ -1,6 +1,6 @@
 //! The adapter of [raft-rs](https://github.com/tikv/raft-rs), the Raft of `TiKV`.
 //!
-//! It follows the library's loop for asynchronous writes. A flush takes one `Ready`, records its state and entries, and calls
+//! The adapter follows the library's loop for asynchronous writes. A flush takes one `Ready`, records its state and entries, and calls
 //! `advance_append_async`; [`Input::Durable`] becomes `on_persist_ready`, and frees the messages that waited for it.
 
 mod reads;
@@ -26,7 +26,7 @@ use crate::ticker::{FirstElection, Ticker};
 
 /// A node of raft-rs, with pre-vote and check-quorum. Its messages are the library's, in protobuf.
 ///
-/// Its one setting is the switch `batch-append`. If that is on, as it is by default, the batches of a turn are proposed together,
+/// The only setting is the switch `batch-append`. If that is on, as it is by default, the batches of a turn are proposed together,
 /// and the library merges its appends to a follower. Otherwise each batch has an append of its own.
 pub struct RaftRs {
     node: RawNode<Store>,

@@ -10,7 +10,7 @@ use crate::adapter::{Identity, Journal, contiguous};
 use crate::history::{Cut, History};
 use crate::links::library_id;
 
-/// Everything that raft-rs wants stored, except the commit index, which it learns again after a restart.
+/// The storage of raft-rs, without the commit index, which a node learns again after a restart.
 #[derive(Debug)]
 pub(super) struct Store {
     identity: Identity,
