@@ -48,7 +48,7 @@ OTHER_ROWS = [
 SYNCED = "durability=fsync window=4096 warmup=2500ms duration=1s"
 # Bytes of a command, commands outstanding, and MiB between snapshots. The last is small enough for logs to recycle their
 # segments before the warm-up ends, and at least 64 times the outstanding bytes, which they record again after each snapshot.
-DISK_ROWS = [(16, 1024, 16), (16, 16384, 32), (1000, 4096, 256)]
+DISK_ROWS = [(16, 1024, 16), (16, 16384, 32), (1000, 384, 32), (1000, 4096, 256)]
 SEGMENTS = 4
 LOGS = 3
 PREFIX_BYTES = 4

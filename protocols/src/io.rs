@@ -31,6 +31,7 @@ use crate::wire::{Frame, Head, Lsn, Malformed, Nanos, NodeId, Payload, PeerSet, 
 /// 5. Records are numbered from 1 without a gap. Only output after [`Input::Durable`] may rely on one.
 /// 6. A slot's record has the batch as its body, unless the protocol lists [`Feature::OwnRecords`].
 /// 7. Every [`Input::Read`] is answered, if only with [`ReadOutcome::Refused`].
+/// 8. A [`deadline`](Self::deadline) that has passed moves on after [`Input::Timeout`] and a flush.
 pub trait Protocol: Sized {
     /// Every node takes clients' batches at any time, because the protocol has no leader. Each node then delivers and
     /// answers the batches that were submitted to it.

@@ -62,3 +62,17 @@ fn guests(run: &StoredRun) -> impl Iterator<Item = String> {
         Some(format!(" {name} is {}: {}", about["version"].as_str()?, about["differences"].as_str()?))
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_note_on_a_library_has_a_line_of_its_own() {
+        let reference = concat!(env!("CARGO_MANIFEST_DIR"), "/../results/reference/quickstart");
+        let mut run = StoredRun::read(reference.as_ref()).expect("a run");
+        run.manifest["protocols"] = serde_json::json!({"it": {"version": "it 1.0", "differences": "it differs"}});
+        let tables = Summary::of(&run, &[], 80).expect("tables").tables;
+        assert!(tables.concat().ends_with("\n it is it 1.0: it differs\n"), "{tables:?}");
+    }
+}

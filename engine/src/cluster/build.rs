@@ -33,12 +33,12 @@ impl Builder {
             build: build_as::<P>,
             restart: restart_as::<P>,
             recover: recover_as::<P>,
-            try_settings: |point| P::new(&config(point, NodeId(0), 0), 1).configure(&point.settings),
+            try_settings: try_settings_as::<P>,
             snapshot_record: P::SNAPSHOT_RECORD,
         }
     }
 
-    /// Gives the point's settings to a node that is then dropped.
+    /// Gives the point's settings to a node of each replica, which is then dropped.
     pub(crate) fn try_settings(self, point: &Point) -> Result<(), SettingError> {
         (self.try_settings)(point)
     }
@@ -46,6 +46,12 @@ impl Builder {
     fn at(point: &Point) -> Self {
         point.cluster.protocol.card().builder.expect("only a protocol with replicas of a log gets here")
     }
+}
+
+fn try_settings_as<P: Protocol>(point: &Point) -> Result<(), SettingError> {
+    let ids = (0..point.cluster.replicas as u32).map(NodeId);
+    let mut configs = ids.filter_map(|id| Some(config(point, id, *point.groups_of(id).first()?)));
+    configs.try_for_each(|config| P::new(&config, 1).configure(&point.settings))
 }
 
 /// Builds replica `id` of `point`'s cluster, with an empty log. With [`StorageMode::Deferred`], the caller writes its records to

@@ -5,6 +5,7 @@
 //! of a core share one thread instead. [`measure`] starts the cluster, waits until it answers, loads it and stops it.
 //! The thread that does so is called the conductor.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime};
@@ -19,7 +20,8 @@ use crate::measure::Window;
 use crate::measure::live::Live;
 use crate::packets::Network;
 use crate::remote::{self, HostsReport};
-use crate::spec::{Placement, Point, Run};
+use crate::spec::{Placement, Point, ProtocolName, Run};
+use crate::text::program;
 
 pub use crate::spec::{Fault, FaultKind, Target};
 
@@ -174,7 +176,14 @@ pub(crate) fn measure_placed(
         Placement::Threads => Box::new(Threads::start(point, &setups, &control, network)?),
         Placement::Processes | Placement::Hosts => Box::new(Processes::start(point, &setups, &control, network)?),
     };
-    let conducted = conduct(&mut *cluster, point, run, seed, faults, interrupted, progress)?;
+    let mut conduct = || conduct(&mut *cluster, point, run, seed, faults, interrupted, progress);
+    let conducted = if point.is_virtual() {
+        // Nodes run on this thread, and their panic must end only this point, as that of a thread does.
+        catch_unwind(AssertUnwindSafe(conduct)).map_err(|_| DriveError::Panicked { node: "a node".into() })?
+    } else {
+        conduct()
+    };
+    let conducted = conducted.map_err(|error| of_guest(point.cluster.protocol, error))?;
     let Conducted { own_cpu_ns, core_times, window_closed, plan } = conducted;
     let report = cluster.end()?;
     // This process may run on none of the hosts.
@@ -192,6 +201,21 @@ pub(crate) fn measure_placed(
     };
     let outcome = Outcome { process_cpu_ns, interference, cores, window_closed, ..outcome };
     Ok(Measured { outcome, trace, hosts, stalls })
+}
+
+/// Adds the causes that only a protocol from elsewhere has to a lack of answers.
+fn of_guest(protocol: ProtocolName, error: DriveError) -> DriveError {
+    match error {
+        DriveError::NoAnswer { waited } | DriveError::NoVirtualAnswer { waited } if protocol.is_guest() => {
+            DriveError::at(protocol.name())(std::io::Error::other(format!(
+                "no replica answered a client within {} s; perhaps `cluster.heartbeat` or `cluster.election_timeout` is \
+                 shorter than a round trip, or the protocol has a bug, which `{} sim --protocol {protocol}` looks for",
+                waited.as_secs(),
+                program::command()
+            )))
+        }
+        _ => error,
+    }
 }
 
 /// Returns the congestion control of a point's TCP sockets; `None` without TCP.

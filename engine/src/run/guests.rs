@@ -12,13 +12,38 @@ pub(super) fn add_guests(manifest: &mut Json, points: &[Point]) {
     }
 }
 
+/// Returns a line for each protocol of a manifest that this program has in another version.
+pub(super) fn other_versions(manifest: &Json) -> Vec<String> {
+    let other = |(name, then): (&str, &str)| {
+        let now = version_of(ProtocolName::named(name)?)?;
+        (now != then).then(|| format!("{name}: {then}, and now {now}"))
+    };
+    versions(manifest).filter_map(other).collect()
+}
+
+/// Names the program that has a protocol of a manifest, if this one lacks it.
+pub(super) fn foreign(manifest: &Json) -> Option<String> {
+    let (name, version) = versions(manifest).find(|(name, _)| ProtocolName::named(name).is_none())?;
+    Some(format!("its protocol {name} is part of {version}; resume it with that program"))
+}
+
+/// Returns the protocols of a manifest, each with its program or library.
+fn versions(manifest: &Json) -> impl Iterator<Item = (&str, &str)> {
+    let protocols = manifest["protocols"].as_object().into_iter().flatten();
+    protocols.filter_map(|(name, about)| Some((name.as_str(), about["version"].as_str()?)))
+}
+
+fn version_of(protocol: ProtocolName) -> Option<String> {
+    let of_program = program::guest().map(|(name, version)| format!("{name} {version}"));
+    protocol.card().version.map(str::to_owned).or(of_program)
+}
+
 /// Describes a protocol from elsewhere, so that a build without it can report the run.
 fn described_guest(protocol: ProtocolName) -> Json {
     let card = protocol.card();
-    let of_program = program::guest().map(|(name, version)| format!("{name} {version}"));
     json!({
         "purpose": card.purpose,
-        "version": card.version.map(str::to_owned).or(of_program),
+        "version": version_of(protocol),
         "differences": card.differences,
         "features": card.features.iter().map(|feature| feature.name()).collect::<Vec<_>>(),
     })

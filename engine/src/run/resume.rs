@@ -10,6 +10,7 @@ use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
 use super::commands::runner_of;
+use super::guests;
 use super::{Experiment, Finished, Observer, PointRun, References, ResumeError, Sweep, described, plan, watch};
 use crate::analysis::compare::INTERLEAVED;
 use crate::host::doctor::{doubts, findings_of};
@@ -39,6 +40,9 @@ impl StoppedRun {
         if manifest.get(INTERLEAVED).is_some() {
             return Err(ResumeError::Interleaved(dir.to_owned()));
         }
+        if let Some(why) = guests::foreign(&manifest) {
+            return Err(ReadError::Content { path: dir.join("manifest.json"), line: 1, why }.into());
+        }
         let file = format!("the spec in {}", dir.join("manifest.json").display());
         let spec = Spec::from_resolved(&manifest["spec"], &file).map_err(ResumeError::Spec)?;
         let spec = match chosen(&manifest) {
@@ -60,7 +64,8 @@ impl StoppedRun {
 
     /// Returns a line for each property in which this machine or build differs from those that began the run.
     pub fn differences(&self) -> Vec<String> {
-        differences_to(&self.manifest, &described(&self.spec.points()))
+        [differences_to(&self.manifest, &described(&self.spec.points())), guests::other_versions(&self.manifest)]
+            .concat()
     }
 
     /// Returns true if all figures are computed, and so equal on every machine.

@@ -19,7 +19,7 @@ use crate::bundled;
 use crate::check::History;
 use crate::host;
 use crate::registry::Checker;
-use crate::spec::{Point, ProtocolName, ReadsMode, Spec};
+use crate::spec::{Key, Point, ProtocolName, ReadsMode, Spec};
 use crate::text::console::{exit, fail, note};
 use crate::text::program;
 use crate::text::terminal::{harmless, line_width, wrap};
@@ -241,15 +241,21 @@ impl SimArgs {
 
     /// Returns the settings of a protocol whose clusters the seeds draw.
     fn drawn(&self, protocol: ProtocolName) -> Result<Vec<Checked>, String> {
-        let is_own = |set: &&String| {
-            let name = set.split('=').next().unwrap_or_default().trim();
-            let mut own = Spec::keys().iter().filter(|key| key.is_own && key.section == protocol.name());
-            own.any(|key| key.full() == name || key.coordinate == name)
+        let own: Vec<&Key> =
+            Spec::keys().iter().copied().filter(|key| key.is_own && key.section == protocol.name()).collect();
+        let in_full = |set: &String| {
+            let (name, value) = set.split_once('=').unwrap_or((set, ""));
+            let key = own.iter().find(|key| [&key.full(), key.name, key.coordinate].contains(&name.trim()));
+            key.map(|key| format!("{}={value}", key.full())).ok_or_else(|| {
+                let names: Vec<&str> = own.iter().map(|key| key.name).collect();
+                let keys = if names.is_empty() { "none".into() } else { names.join(", ") };
+                format!(
+                    "--set {set} needs a CONFIG: without one, only keys of [{protocol}] can be set, and it has {keys}"
+                )
+            })
         };
-        if let Some(set) = self.overrides.iter().find(|set| !is_own(set)) {
-            return Err(format!("--set {set} needs a CONFIG: without one, only keys of [{protocol}] can be set"));
-        }
-        let spec = Spec::of_protocol(protocol, &self.overrides).map_err(|error| error.to_string())?;
+        let overrides = self.overrides.iter().map(in_full).collect::<Result<Vec<_>, _>>()?;
+        let spec = Spec::of_protocol(protocol, &overrides).map_err(|error| error.to_string())?;
         Ok(spec.points().iter().map(|point| Checked::of(point, None)).collect())
     }
 

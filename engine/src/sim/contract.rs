@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_protocols::{
-    Config, Delivery, DeliveryKind, Feature, Head, Input, Lsn, NodeId, Outbox, Payload, PeerSet, Record, Slot, Transmit,
+    Config, Delivery, DeliveryKind, Feature, Head, Input, Lsn, NodeId, Outbox, Payload, PeerSet, Record, SettingError,
+    Slot, Transmit,
 };
 
 use super::checks::{Violation, property, same};
@@ -24,6 +25,8 @@ pub(super) struct Contract {
     /// The batches that it took while it led, and has not delivered, by client and sequence.
     submitted: BTreeMap<(u32, u64), Payload>,
     unanswered_reads: BTreeSet<u64>,
+    /// Flushes in a row after which its deadline had passed.
+    overdue_flushes: u32,
     /// The first broken rule.
     pub(super) breach: Option<Violation>,
 }
@@ -60,6 +63,7 @@ impl Contract {
             has_recorded_batch: false,
             submitted: BTreeMap::new(),
             unanswered_reads: BTreeSet::new(),
+            overdue_flushes: 0,
             breach: None,
         }
     }
@@ -75,8 +79,7 @@ impl Contract {
     /// Checks the output since `before`. After a breach it is removed, so that the driver does not fail on it first.
     pub(super) fn on_output(&mut self, leader: Option<NodeId>, before: Lengths, out: &mut Outbox) {
         if let Err((rule, what)) = self.check(before, out) {
-            let detail = format!("{} {what} (rule {rule} of the contract)", self.id);
-            self.breach.get_or_insert(Violation::new(property::CONTRACT, detail));
+            self.fail(&format!("{what} (rule {rule} of the contract)"));
         }
         if self.breach.is_some() {
             out.transmits.truncate(before.transmits);
@@ -87,6 +90,20 @@ impl Contract {
         if leader != Some(self.id) {
             self.submitted.clear();
         }
+    }
+
+    pub(super) fn on_flush(&mut self, is_overdue: bool) {
+        self.overdue_flushes = if is_overdue { self.overdue_flushes + 1 } else { 0 };
+        if self.overdue_flushes == MAX_OVERDUE_FLUSHES {
+            self.fail("keeps a deadline that has passed, and so spins (rule 8 of the contract)");
+        }
+    }
+
+    /// Notes that the node refuses settings which it took in the cluster of the config, or of the defaults.
+    pub(super) fn on_refusal(&mut self, SettingError { name, reason, .. }: &SettingError, voters: usize) {
+        self.fail(&format!(
+            "refuses its settings among {voters} voters: `{name}` {reason}; `sim CONFIG` draws no other clusters than the config's"
+        ));
     }
 
     /// Names a rule that only a later violation shows to be broken.
@@ -110,6 +127,10 @@ impl Contract {
         Some(format!(
             "{id} took batch {sequence} of client n{client}, still leads, and has not delivered it (rule 3 of the contract)"
         ))
+    }
+
+    fn fail(&mut self, what: &str) {
+        self.breach.get_or_insert_with(|| Violation::new(property::CONTRACT, format!("{} {what}", self.id)));
     }
 
     fn check(&mut self, before: Lengths, out: &Outbox) -> Result<(), Breach> {
@@ -179,6 +200,9 @@ fn name_of(batch: &Payload) -> Option<(u32, u64)> {
 fn commands_of(batch: &Payload) -> Payload {
     batch.slice(Batch::HEADER_BYTES, batch.len() - Batch::HEADER_BYTES)
 }
+
+/// Far more flushes than a node needs for work that it has put off.
+const MAX_OVERDUE_FLUSHES: u32 = 10_000;
 
 #[cfg(test)]
 mod tests;

@@ -144,8 +144,10 @@ impl<P: CheckedProtocol> Replica<P> {
     /// Starts a node whose journal ends with the record `last`.
     fn run(&mut self, mut protocol: Tap<P>, last: Lsn) {
         if let Some(settings) = &self.guest {
-            protocol.protocol.configure(settings).expect("the protocol took these settings when they were read");
-            protocol.contract = Some(Contract::new(&self.config, P::FEATURES, last));
+            let contract = protocol.contract.insert(Contract::new(&self.config, P::FEATURES, last));
+            if let Err(error) = protocol.protocol.configure(settings) {
+                contract.on_refusal(&error, self.config.voters.len());
+            }
         }
         let mut node: Node<_, Watched> =
             Node::with_storage(self.config.id, protocol, StorageMode::Deferred).with_snapshots(self.snapshots);

@@ -64,6 +64,9 @@ impl<P: Protocol> Protocol for Tap<P> {
     fn flush(&mut self, now: Nanos, out: &mut Outbox) {
         let before = Lengths::of(out);
         self.protocol.flush(now, out);
+        if let Some(contract) = &mut self.contract {
+            contract.on_flush(self.protocol.deadline() <= now);
+        }
         self.observe(before, out);
     }
 

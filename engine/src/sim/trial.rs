@@ -3,13 +3,15 @@
 use super::checks::property;
 use super::fault::SimFault;
 use super::protocols;
+use super::runner::Failure;
 use super::swarm::{ScenarioOverrides, SimCluster};
 use crate::spec::{Point, ReadsMode};
+use crate::text::console::note;
 
 /// Duration of the simulation, in election timeouts.
 const LENGTH: u64 = 10;
 
-/// Refuses a library that this build lacks, and a protocol that breaks a rule of the contract at once.
+/// Refuses a library that this build lacks, and a protocol that breaks a rule of the contract at once. Notes other failures.
 pub(crate) fn try_out(points: &[Point]) -> Result<(), String> {
     let mut tried = Vec::new();
     for point in points.iter().filter(|point| point.cluster.protocol.is_guest()) {
@@ -30,8 +32,15 @@ pub(crate) fn try_out(points: &[Point]) -> Result<(), String> {
             ..ScenarioOverrides::default()
         };
         let failure = protocols::run_with(protocol, &point.settings, 1, &overrides, None).and_then(|ran| ran.failure);
-        if let Some(failure) = failure.filter(|failure| failure.violation.property == property::CONTRACT) {
-            return Err(format!("{protocol} cannot be measured: {}", failure.violation.detail));
+        let Some(Failure { violation, .. }) = failure else { continue };
+        if violation.property == property::CONTRACT {
+            return Err(format!("{protocol} cannot be measured: {}", violation.detail));
+        }
+        // A library may need other timeouts for the simulator's links than for those of the point.
+        if protocol.card().version.is_none() {
+            note(&format!(
+                "note: {protocol} fails a short simulation without faults, so its figures may mean nothing: {violation}"
+            ));
         }
     }
     Ok(())

@@ -5,7 +5,9 @@
 //! clock or the machine's floating-point arithmetic, so a seed gives the same world on every machine.
 
 use quorumbench_protocols::mutant::Mutant;
-use quorumbench_protocols::{Feature, Frame, Head, Lsn, Nanos, NodeId, Payload, PeerSet, Prng, Settings, Transmit};
+use quorumbench_protocols::{
+    Feature, Frame, Head, Lsn, Nanos, NodeId, Payload, PeerSet, Prng, Protocol, Settings, Transmit,
+};
 
 use super::checked_protocol::{CheckedProtocol, Paper};
 use super::checks::{Checks, Violation, property};
@@ -223,7 +225,18 @@ impl<P: CheckedProtocol> World<P> {
     pub(super) fn explained(&self, violation: Violation) -> Violation {
         let mut nodes = self.replicas.iter().filter_map(|replica| replica.node.as_ref());
         let rule = nodes.find_map(|node| node.protocol().contract.as_ref()?.explain(&violation));
+        let rule = rule.or_else(|| self.lost_leader().filter(|_| violation.property == property::LIVENESS));
         Violation { detail: [violation.detail].into_iter().chain(rule).collect::<Vec<_>>().join("; "), ..violation }
+    }
+
+    /// Names the leader of a guest that was not healed, and that a healed node still follows.
+    fn lost_leader(&self) -> Option<String> {
+        let guests = self.healthy.iter().map(|&at| &self.replicas[at]).filter(|replica| replica.guest.is_some());
+        let mut leaders = guests.filter_map(|replica| replica.node.as_ref()?.protocol().leader());
+        let leader = leaders.find(|leader| !self.healthy.contains(&(leader.0 as usize)))?;
+        Some(format!(
+            "they still follow {leader}; a protocol with a fixed leader needs `--without crash --without pause --without rot`"
+        ))
     }
 
     /// Processes the next event.

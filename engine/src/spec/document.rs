@@ -106,7 +106,7 @@ pub(super) fn unknown_key(section: &str, name: &str) -> Complaint {
         return complaint.help(format!("did you mean `[[{}]]`?", list.name));
     }
     let slip = nearest(name, here).or_else(|| nearest(name, anywhere()));
-    if let Some(key) = keys::all().find(|key| Some(key.name) == slip) {
+    if let Some(key) = keys::all().filter(|key| Some(key.name) == slip).min_by_key(|key| key.section != section) {
         return complaint.help(format!("did you mean {key}?"));
     }
     if section.is_empty() {

@@ -22,6 +22,7 @@ use super::names::{
 use super::own_keys::own_key;
 use super::point::{Arrival, Point};
 use super::value::{Kind, Value};
+use crate::figures::Figure;
 use crate::registry;
 
 impl Key {
@@ -347,14 +348,18 @@ fn built_in() -> Vec<&'static Key> {
     ROWS.iter().chain(registry::families().flat_map(|family| family.keys)).copied().collect()
 }
 
-/// Returns whether `name` means something else among a point's coordinates, or in an override.
+/// Returns whether `name` means something else among a point's coordinates, in an override, or as a column.
 fn is_coordinate(name: &str, keys: &[&Key]) -> bool {
     let is_key = keys.iter().any(|key| key.coordinate == name || key.section == name);
-    is_key || OTHER_COORDINATES.contains(&name) || is_top_level(name)
+    is_key || OTHER_COORDINATES.contains(&name) || is_top_level(name) || Figure::named(name).is_some()
 }
 
-/// Coordinates that faults and results add, and the keys of a question.
-const OTHER_COORDINATES: [&str; 5] = ["case", "world", "led_by", "figures", "by"];
+/// Coordinates that faults and results add, the keys of a question, and the columns of tables and exports.
+#[rustfmt::skip]
+const OTHER_COORDINATES: &[&str] = &[
+    "case", "world", "led_by", "figures", "by", "commit", "counter", "fault", "host", "metric", "notes", "repetition",
+    "repetitions", "theory", "unit", "value", "version",
+];
 
 /// Returns whether a config has a key or table of this name, whatever its protocols.
 pub(crate) fn is_top_level(name: &str) -> bool {

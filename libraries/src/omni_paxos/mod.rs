@@ -213,7 +213,7 @@ impl Protocol for OmniPaxos {
             }
             Input::Read { id, .. } => out.reads.push(ReadAnswer { id, outcome: ReadOutcome::Refused }),
             Input::Transfer(_) => {}
-            Input::Reconfigure(change) => out.refused.push(Refusal { change, why: "the members are fixed" }),
+            Input::Reconfigure(change) => out.refused.push(Refusal { change, why: "the adapter changes no members" }),
         }
         Ok(())
     }

@@ -85,7 +85,7 @@ impl Store {
         match record.head.kind {
             STAGED | SNAPSHOT => return Ok(()),
             ENTRY if after == self.history.log.last() => self.push(record.body.clone()),
-            ENTRY => return Err("a slot out of order"),
+            ENTRY => return Err("an entry that does not continue the log"),
             COMMIT => {
                 let first = earlier.len().checked_sub(staged as usize).ok_or("a change without its records")?;
                 self.replay_change(after, &earlier[first..])?;
@@ -271,7 +271,7 @@ impl Storage<Batch> for SharedStore {
     }
 
     fn set_stopsign(&mut self, _: Option<StopSign>) -> StorageResult<()> {
-        Err("the members are fixed".into())
+        Err("the adapter changes no members".into())
     }
 
     fn get_stopsign(&self) -> StorageResult<Option<StopSign>> {

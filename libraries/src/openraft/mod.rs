@@ -222,7 +222,7 @@ impl Protocol for OpenRaft {
             Input::Read { id, .. } => self.reads.push(id),
             Input::Transfer(target) => self.transfer(target),
             Input::Reconfigure(change) => {
-                out.refused.push(Refusal { change, why: "the members are fixed" });
+                out.refused.push(Refusal { change, why: "the adapter changes no members" });
             }
         }
         Ok(())

@@ -243,7 +243,7 @@ impl Protocol for RaftRs {
                 self.node.transfer_leader(library_id(target));
             }
             Input::Transfer(_) => {}
-            Input::Reconfigure(change) => out.refused.push(Refusal { change, why: "the members are fixed" }),
+            Input::Reconfigure(change) => out.refused.push(Refusal { change, why: "the adapter changes no members" }),
         }
         Ok(())
     }

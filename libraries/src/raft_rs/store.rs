@@ -51,7 +51,9 @@ impl Store {
         let log = &mut self.history.log;
         match head.kind {
             VOTE => (self.term, self.vote) = (term, vote),
-            ENTRY if slot <= log.trimmed() || slot > log.last() + 1 => return Err("a slot out of order"),
+            ENTRY if slot <= log.trimmed() || slot > log.last() + 1 => {
+                return Err("an entry that does not continue the log");
+            }
             ENTRY if log.stamp(slot) == Some(stamp) => {}
             ENTRY => {
                 log.truncate_after(slot - 1);

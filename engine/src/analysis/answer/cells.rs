@@ -72,7 +72,7 @@ pub(super) struct Layout<'a> {
     compared: Vec<&'a Varied>,
     /// Conditions of which each setting is shown.
     across: Vec<&'a Varied>,
-    /// Conditions of which the last setting is shown, however its figures came out.
+    /// Conditions of which the last setting that has a figure is shown, however that came out.
     fixed: Vec<&'a Varied>,
 }
 
@@ -132,16 +132,20 @@ impl<'a> Layout<'a> {
         let filled =
             |ranks: &Vec<Option<usize>>| ranks.iter().zip(&last).map(|(rank, &last)| rank.unwrap_or(last)).collect();
         let settings: BTreeSet<Vec<usize>> = by_ranks.keys().map(filled).collect();
-        let shown = settings.last().map_or(&[][..], |setting| &setting[..self.fixed.len()]);
-        let row = |setting: &Vec<usize>| {
+        let points_of = |setting: &Vec<usize>| {
             let masked =
                 |shape: &Vec<bool>| shape.iter().zip(setting).map(|(has, &rank)| has.then_some(rank)).collect();
             let lists = shapes.iter().filter_map(|shape| by_ranks.get::<Vec<_>>(&masked(shape)));
             let mut points: Vec<&Point> = lists.flatten().copied().collect();
             points.sort_by_cached_key(|point| self.compared.iter().map(|axis| axis.rank(point)).collect::<Vec<_>>());
-            self.row(figure, &points, setting.starts_with(shown))
+            points
         };
-        let rows = settings.iter().map(row).collect();
+        let is_measured =
+            |setting: &&Vec<usize>| points_of(setting).iter().any(|point| point.estimate(figure).is_some());
+        let shown = settings.iter().rfind(is_measured).or(settings.last());
+        let shown = shown.map_or(&[][..], |setting| &setting[..self.fixed.len()]);
+        let rows =
+            settings.iter().map(|setting| self.row(figure, &points_of(setting), setting.starts_with(shown))).collect();
         Cells { figure, part: self.part.clone(), axes: self.axes.clone(), compared: self.compared.clone(), rows }
     }
 

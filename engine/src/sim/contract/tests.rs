@@ -32,7 +32,7 @@ impl Protocol for Breaker {
 
     fn configure(&mut self, settings: &Settings) -> Result<(), SettingError> {
         settings.text("breach")?.clone_into(&mut self.breach);
-        Ok(())
+        if self.breach == "refuses" { Err(SettingError::new("breach", "is refused")) } else { Ok(()) }
     }
 
     fn step(&mut self, now: Nanos, input: Input<'_>, out: &mut Outbox) -> Result<(), Malformed> {
@@ -68,7 +68,7 @@ impl Protocol for Breaker {
     }
 
     fn deadline(&self) -> Nanos {
-        self.raft.deadline()
+        if self.breach == "spins" { Nanos::ZERO } else { self.raft.deadline() }
     }
 
     fn room(&self) -> usize {
@@ -117,11 +117,18 @@ fn each_broken_rule_is_named() {
         ("skips-numbers", 5),
         ("own-records", 6),
         ("drops-reads", 7),
+        ("spins", 8),
     ] {
         let failure = run_as::<Opaque<Breaker>>(1, &overrides, Some(&breach(name)), None).failure;
         let detail = failure.map(|failure| failure.violation.detail).unwrap_or_default();
         assert!(detail.contains(&format!("(rule {rule} of the contract)")), "{name}: {detail}");
     }
+}
+
+#[test]
+fn settings_that_a_node_refuses_are_a_failure_and_no_panic() {
+    let failure = run_as::<Opaque<Breaker>>(1, &ScenarioOverrides::default(), Some(&breach("refuses")), None).failure;
+    assert!(failure.expect("it fails").violation.detail.contains("`breach` is refused"));
 }
 
 #[test]
