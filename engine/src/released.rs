@@ -27,6 +27,17 @@ pub(crate) mod spec {
     pub use crate::families::transactions::settings::Transactions;
 }
 
+pub(crate) mod measure {
+    pub use crate::families::transactions::recording::{TransactionCounts, TransactionRecording};
+}
+
+pub(crate) mod check {
+    /// Verifies the transactions of a measured run, over all of its consensus groups.
+    pub mod transactions {
+        pub use crate::families::transactions::check::verify;
+    }
+}
+
 pub(crate) mod results {
     pub use crate::families::gossip::results::{EPIDEMIC_SCHEMA, Epidemic, EpidemicResult, Newcomers, Theory};
     pub use crate::families::stores::results::{

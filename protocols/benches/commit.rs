@@ -50,7 +50,7 @@ impl Cluster {
 fn transfers(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("transfers");
     group.throughput(Throughput::Elements(USERS));
-    for scheme in [Scheme::None, Scheme::TwoPhase, Scheme::ThreePhase, Scheme::Implicit] {
+    for &scheme in Scheme::ALL {
         for accounts in [1_000, 1_000_000, 1_000_000_000] {
             let mut cluster = Cluster {
                 rules: Rules::of(scheme),

@@ -248,6 +248,24 @@ mutants! {
         found as "a suspected member refutes", in "swim";
     SW2: "an old message that a member is alive brings it back from the dead", seen in "SWIM paper, section 4.2",
         found as "dead members stay dead", in "swim";
+    T7: "the cancel of a branch that was never tried fails", seen in "seata-go #685",
+        found as "AC5", in "tcc";
+    T8: "a try is accepted after its cancel", seen in "tcc-transaction #299",
+        found as "AC2", in "tcc";
+    T9: "a confirm leaves the branch open, and recovery confirms again", seen in "tcc-transaction #131, hmily #71",
+        found as "idempotent receiver", in "tcc";
+    T10: "a try that would overdraw keeps its reservation", seen in "seata #6374",
+        found as "conservation of money", in "tcc";
+    T12: "a timeout compensates while a step is under way", seen in "servicecomb-pack #346",
+        found as "saga guarantee", in "saga";
+    T13: "a saga is closed before its compensations, which its coordinator's death then loses", seen in "servicecomb-pack #635",
+        found as "saga guarantee", in "saga";
+    T14: "the broker never checks back on a half message", seen in "rocketmq #544",
+        found as "published iff committed", in "half-message";
+    T15: "a check-back leaves no tombstone, and the debit commits afterwards", seen in "rocketmq #2694",
+        found as "published iff committed", in "half-message";
+    T16: "the scan of the outbox skips rows below the highest closed one", seen in "eventuous #222",
+        found as "at-least-once delivery", in "outbox";
 }
 
 /// The bug that is switched on in this node, if any.

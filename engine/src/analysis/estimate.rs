@@ -62,10 +62,10 @@ impl Point {
         self.estimate(figure).map(|estimate| estimate.value).filter(|value| value.is_finite())
     }
 
-    /// Returns the value that theory predicts.
+    /// Returns the value that theory predicts, over the repetitions as the figure is.
     pub(super) fn theory(&self, figure: Figure) -> Option<f64> {
-        let place = figure.theory?;
-        super::lists::median(&self.lines.iter().filter_map(|line| line.pointer(place)?.as_f64()).collect::<Vec<_>>())
+        let values = self.lines.iter().filter_map(|line| figure.theory_of(line)).collect();
+        Estimate::of(figure, values).map(|estimate| estimate.value)
     }
 
     /// Returns the commands that a percentile has behind it and those that it needs, if they are too few.

@@ -23,7 +23,7 @@ mod resending;
 
 /// A client's session with one consensus group. Batches are numbered from 0.
 #[derive(Debug)]
-pub(super) struct Lane {
+pub(crate) struct Lane {
     group: u16,
     commands: CommandStream,
     pub(super) route: Route,
@@ -217,9 +217,14 @@ impl Lane {
         (writer.finish().into(), commands, reads)
     }
 
+    /// The sequence of the next batch; `None` while as many are in flight as allowed.
+    pub(crate) fn next_sequence(&self) -> Option<u64> {
+        ((self.flights.len() as u64) < BatchHead::MAX_AHEAD - 1).then(|| self.flights.next_sequence())
+    }
+
     /// Begins the next batch, which must be sent before another is begun.
     #[inline]
-    pub(super) fn begin_batch<'a>(
+    pub(crate) fn begin_batch<'a>(
         &mut self,
         chunk: &'a mut BytesMut,
         reads: bool,
@@ -233,8 +238,8 @@ impl Lane {
         Writer::new(chunk, head)
     }
 
-    /// Sends a batch whose commands are steps of transactions. They are traced, but neither counted nor timed.
-    pub(super) fn send_unmeasured(
+    /// Sends a batch whose commands are a workload's. They are traced, but neither counted nor timed.
+    pub(crate) fn send_unmeasured(
         &mut self,
         now: Nanos,
         (body, commands, reads): (Payload, u32, bool),
@@ -378,7 +383,7 @@ impl Lane {
             }
             match &mut shared.stage {
                 Stage::Searching => self.answered = true,
-                // The empty batches of the search were sent before the recorder existed; transactions record their own.
+                // The empty batches of the search were sent before the recorder existed; a workload records its own.
                 Stage::Loading { .. } if flight.commands == 0 => {}
                 Stage::Loading { recorder, .. } => {
                     let Flight { sent, held_ns, commands, .. } = *flight;

@@ -29,12 +29,12 @@ mod retries;
 mod route;
 mod shared;
 mod spacing;
-mod transactions;
+mod workload;
 
-use lane::Lane;
-use shared::{Setback, Shared, Stage};
+pub(crate) use lane::Lane;
+pub(crate) use shared::{Setback, Shared, Stage};
 use spacing::WindowShare;
-pub(crate) use transactions::TransactionManager;
+pub(crate) use workload::{Health, Workload};
 
 /// A client. It searches for the leader until it is [`ready`](Self::ready). After [`start`](Self::start) it puts load on the
 /// cluster until the window ends and every command is answered or given up.
@@ -65,8 +65,8 @@ pub struct Client {
     timeline: bool,
     /// Live counters of this client, if the run displays them.
     slot: Option<Arc<Slot>>,
-    /// The source of all commands, if users run transactions.
-    transactions: Option<Box<TransactionManager>>,
+    /// The source of all commands, if a family has its own.
+    workload: Option<Box<dyn Workload>>,
 }
 
 /// A client's settings.
@@ -115,11 +115,11 @@ const MAX_REDIRECTS: u8 = 3;
 /// The most commands, or one batch if larger, that a client sends in one turn. They share the turn's time as their time of
 /// sending, so a client that is behind must read the clock often: otherwise its own delay would count as service time
 /// instead of send lag.
-const TURN_COMMANDS: usize = 1024;
+pub(crate) const TURN_COMMANDS: usize = 1024;
 /// The number of chunks to build batches in. Chunks are held by batches in flight, up to [`BatchHead::MAX_AHEAD`], and by
 /// the replicas' logs if they run in the same process.
 const CHUNKS: usize = 16_384;
-const CHUNK_BYTES: usize = 64 << 10;
+pub(crate) const CHUNK_BYTES: usize = 64 << 10;
 
 impl Client {
     /// Creates a client that has not found its cluster yet.
@@ -144,7 +144,7 @@ impl Client {
             full: false,
             timeline: false,
             slot: None,
-            transactions: None,
+            workload: None,
             reserve,
             share: None,
         }
@@ -183,9 +183,9 @@ impl Client {
         self.shared.keeps_fates = true;
     }
 
-    /// Lets users run transactions. The client's own commands only determine how many fit into a batch.
-    pub(crate) fn run_transactions(&mut self, manager: TransactionManager) {
-        self.transactions = Some(Box::new(manager));
+    /// Takes all commands from a workload. The client's own commands only determine how many fit into a batch.
+    pub(crate) fn run(&mut self, workload: Box<dyn Workload>) {
+        self.workload = Some(workload);
     }
 
     /// Sends a group's batches only to these replicas, and first to `leader`.
@@ -198,7 +198,7 @@ impl Client {
         self.lanes.iter_mut().for_each(|lane| lane.on_connection(now, peer, up, &mut self.shared));
     }
 
-    /// Begins or ends a change of the load, or a pause or the death of a client with transactions. Returns whether the client
+    /// Begins or ends a change of the load, or a pause or the death of a client with a workload. Returns whether the client
     /// stopped or went on.
     pub(crate) fn set_fault(&mut self, now: Nanos, kind: FaultKind, on: bool) -> bool {
         if let Some(surge) = Surge::of(kind, now) {
@@ -208,11 +208,12 @@ impl Client {
             }
             return false;
         }
-        let Some(manager) = &mut self.transactions else { return false };
-        let state = if kind == FaultKind::Pause { &mut manager.health.is_paused } else { &mut manager.health.is_down };
+        let Some(workload) = &mut self.workload else { return false };
+        let health = workload.health();
+        let state = if kind == FaultKind::Pause { &mut health.is_paused } else { &mut health.is_down };
         let was_on = std::mem::replace(state, on);
-        if manager.health.is_down {
-            manager.forget(now, &mut self.shared);
+        if health.is_down {
+            workload.forget(now, &mut self.shared);
             self.give_up(now);
         }
         was_on != on
@@ -248,7 +249,7 @@ impl Client {
 
     /// Processes all input, and sends the batches that are due.
     pub fn turn(&mut self, now: Nanos) {
-        if self.transactions.as_mut().is_some_and(|manager| !manager.receive(now, &mut self.inbox)) {
+        if self.workload.as_mut().is_some_and(|workload| !workload.receive(now, &mut self.inbox)) {
             return;
         }
         // An answer that is taken after the limit is too late.
@@ -300,8 +301,8 @@ impl Client {
         };
         let expiry = self.timeout_ns().and_then(|limit| self.lanes.iter().map(|lane| lane.expires_at(limit)).min());
         let next = due.min(self.shared.retry_at).min(self.shared.probe_at).min(expiry.unwrap_or(Nanos::NEVER));
-        match (&self.transactions, &self.shared.stage) {
-            (Some(manager), Stage::Loading { .. }) => manager.deadline(next).min(give_up),
+        match (&self.workload, &self.shared.stage) {
+            (Some(workload), Stage::Loading { .. }) => workload.deadline(next).min(give_up),
             _ => next.min(give_up),
         }
     }
@@ -370,7 +371,7 @@ impl Client {
                     Pace::Open(arrivals) => arrivals.next() < window.until || !self.due.is_empty(),
                 };
                 let is_idle = now >= window.until && !owing && self.shared.in_flight == 0;
-                now >= *give_up_at || is_idle && self.transactions.as_ref().is_none_or(|manager| manager.is_done())
+                now >= *give_up_at || is_idle && self.workload.as_ref().is_none_or(|workload| workload.is_done())
             }
         }
     }
@@ -382,8 +383,8 @@ impl Client {
 
     /// Ends the load and gives up all unanswered commands. Returns the recorder, if the load ever started.
     pub(crate) fn end(mut self, now: Nanos) -> Option<Recorder> {
-        if let Some(manager) = self.transactions.take() {
-            manager.end(now, &mut self.shared);
+        if let Some(workload) = self.workload.take() {
+            workload.end(now, &mut self.shared);
         }
         self.give_up(now);
         self.lanes.iter().for_each(|lane| lane.end_waits(now, &mut self.shared));
@@ -413,9 +414,9 @@ impl Client {
         }
     }
 
-    /// The time limit of a batch. The search for the cluster has none, and the limit of a transaction is its user's.
+    /// The time limit of a batch. The search for the cluster has none, and a workload has its own for users.
     fn timeout_ns(&self) -> Option<u64> {
-        let is_loading = matches!(self.shared.stage, Stage::Loading { .. }) && self.transactions.is_none();
+        let is_loading = matches!(self.shared.stage, Stage::Loading { .. }) && self.workload.is_none();
         self.timeout.filter(|_| is_loading).map(|timeout| timeout.as_nanos() as u64)
     }
 
@@ -430,7 +431,7 @@ impl Client {
 
     /// Returns whether the group has as many batches in flight as allowed.
     fn is_far_ahead(&self, lane: usize) -> bool {
-        self.lanes[lane].flights.len() as u64 >= BatchHead::MAX_AHEAD - 1
+        self.lanes[lane].next_sequence().is_none()
     }
 
     /// Sends an empty batch to every group that was not asked yet.
@@ -443,8 +444,8 @@ impl Client {
     }
 
     fn load(&mut self, now: Nanos) {
-        if let Some(manager) = &mut self.transactions {
-            return manager.load(now, &mut self.lanes, &mut self.shared);
+        if let Some(workload) = &mut self.workload {
+            return workload.load(now, &mut self.lanes, &mut self.shared);
         }
         let Stage::Loading { pace, window, .. } = &mut self.shared.stage else { return };
         match pace {

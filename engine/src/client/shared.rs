@@ -8,35 +8,35 @@ use crate::measure::{Recorder, Window};
 
 /// The state that all consensus groups share.
 #[derive(Debug)]
-pub(super) struct Shared {
-    pub(super) options: ClientOptions,
+pub(crate) struct Shared {
+    pub(crate) options: ClientOptions,
     /// Commands that fill a batch, by count or by bytes.
-    pub(super) full_batch: usize,
-    pub(super) stage: Stage,
+    pub(crate) full_batch: usize,
+    pub(crate) stage: Stage,
     pub(super) transmits: Vec<Transmit>,
     /// Commands in flight, including due ones that are assigned to a group.
-    pub(super) in_flight: usize,
+    pub(crate) in_flight: usize,
     /// The earliest time at which a batch may have to be sent again.
     pub(super) retry_at: Nanos,
     /// Record the fate of each batch in the timeline.
-    pub(super) keeps_fates: bool,
+    pub(crate) keeps_fates: bool,
     /// The longest wait for an answer that needs no explanation; `None` if the client sends no probes.
     pub(super) usual_wait_ns: Option<u64>,
     /// The time at which to look for groups that need a probe.
     pub(super) probe_at: Nanos,
-    /// Batches of transactions that met a setback since the last turn.
-    pub(super) setbacks: Vec<(Setback, Payload)>,
+    /// Batches of a workload that met a setback since the last turn.
+    pub(crate) setbacks: Vec<(Setback, Payload)>,
 }
 
 #[derive(Debug)]
-pub(super) enum Stage {
+pub(crate) enum Stage {
     Searching,
     Loading { pace: Pace, recorder: Box<Recorder>, window: Window, give_up_at: Nanos },
 }
 
 /// An event that delays a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Setback {
+pub(crate) enum Setback {
     Refused,
     Resent,
 }
@@ -78,7 +78,7 @@ impl Shared {
         }
     }
 
-    /// Notes the setback of a batch whose commands are steps of transactions, so that it counts for their users.
+    /// Notes the setback of a batch whose commands are a workload's, so that it counts for their users.
     pub(super) fn note(&mut self, setback: Setback, flight: &Flight) {
         if flight.commands == 0 && matches!(self.stage, Stage::Loading { .. }) {
             self.setbacks.push((setback, flight.body.clone()));

@@ -17,7 +17,6 @@ use serde::{Deserialize, Serialize};
 
 use super::setup::NodeSetup;
 use crate::load::CommandStream;
-use crate::load::bank::BankResult;
 use crate::measure::histogram;
 use crate::packets::Network;
 use crate::process::ports::{ReservedPort, bind, reserve};
@@ -186,7 +185,7 @@ fn longest_answer(point: &Point) -> usize {
         return 0;
     }
     if point.has_transactions() {
-        return (point.batch.commands + BankResult::MAX_UNDECIDED) * BankResult::MAX_BYTES;
+        return Transactions::max_answer_bytes(point.batch.commands);
     }
     let shortest = Batch::PREFIX_BYTES + CommandStream::KV_OVERHEAD;
     let commands = point.batch.commands.min(point.batch.bytes / shortest);

@@ -19,6 +19,7 @@ use crate::load::footprint::Footprint;
 use crate::measure::Window;
 use crate::measure::live::Live;
 use crate::packets::Network;
+use crate::registry;
 use crate::remote::{self, HostsReport};
 use crate::spec::{Placement, Point, ProtocolName, Run};
 use crate::text::program;
@@ -337,8 +338,8 @@ type Until<'a> = dyn FnMut(&mut dyn Cluster) -> Result<Option<Nanos>, DriveError
 
 /// Returns how long clients wait for answers after the window: long enough for a resend to be answered, or a recovery.
 fn drain_limit_ns(point: &Point) -> u64 {
-    let recheck = if point.has_transactions() { point.transactions.recheck } else { Duration::ZERO };
-    (2 * point.load.resend.max(recheck))
+    let longest = registry::families().map(|family| (family.settling_time)(point)).fold(point.load.resend, Duration::max);
+    (2 * longest)
         .max(Duration::from_secs(2))
         .max(point.load.timeout.unwrap_or_default())
         .as_nanos() as u64

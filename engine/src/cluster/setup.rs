@@ -3,10 +3,11 @@
 use quorumbench_protocols::{Nanos, NodeId, Prng, ReadMode};
 use serde::{Deserialize, Serialize};
 
-use crate::client::{Client, ClientOptions, Pace, TransactionManager};
+use crate::client::{Client, ClientOptions, Pace};
 use crate::host;
 use crate::load::footprint::Footprint;
 use crate::load::{Arrivals, CommandStream, Mix, Schedule};
+use crate::registry;
 use crate::spec::{Arrival, MachineName, Point, Transactions};
 
 /// Optional records that nodes keep.
@@ -101,8 +102,8 @@ pub(super) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions
         MachineName::Kv => Mix::Kv { payload: load.payload, reads: load.reads, keys: load.keys },
     };
     let mut client = Client::new(options, CommandStream::new(mix, seed)).with_timeout(load.timeout);
-    if point.has_transactions() {
-        client.run_transactions(TransactionManager::new(point, id, seed, record.trace));
+    if let Some(workload) = registry::families().find_map(|family| (family.workload)(point, id, seed, record.trace)) {
+        client.run(workload);
     }
     if point.is_sharded() {
         for group in 0..point.cluster.groups {

@@ -62,7 +62,7 @@ const FAULT_TABLES: &[Table] = &[
 const RESULTS: &[Figure] = &[
     more("throughput", "/completed_per_s", PerSecond, "commands answered a second").rank(0).compared(),
     less("p50", "/response_ns/p50", Time, "median response time")
-        .rank(0).compared().theory("/transactions/theory/answered_ns"),
+        .rank(0).compared().theory("/transactions/theory/answered_ns").or_theory("/settlement/theory/answered_ns"),
     less("p90", "/response_ns/p90", Time, "90th percentile of response times").rank(ON_REQUEST),
     less("p99", "/response_ns/p99", Time, "99th percentile of response times").rank(0).compared(),
     less("p99.9", "/response_ns/p99_9", Time, "99.9th percentile of response times").rank(3),

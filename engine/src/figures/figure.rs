@@ -26,8 +26,8 @@ pub struct Figure {
     pub(crate) combine: Combine,
     /// Order in which narrow terminals drop the figure: the highest rank first, and never rank 0.
     pub(crate) rank: u8,
-    /// Place of the value that theory predicts.
-    pub(crate) theory: Option<&'static str>,
+    /// Places of the value that theory predicts. The first that a line has counts.
+    theories: [Option<&'static str>; 2],
     /// Place of a number that must be above zero in some line for the terminal to show the figure.
     pub(crate) shown_if: Option<&'static str>,
     /// Place of a flag, or of a count, that puts the figure in doubt.
@@ -131,7 +131,7 @@ pub(crate) const fn less(name: &'static str, place: &'static str, scale: Scale, 
         scale,
         combine: Combine::Median,
         rank: IN_REPORTS,
-        theory: None,
+        theories: [None; 2],
         shown_if: None,
         doubted_if: None,
         is_awaited: |_, _| false,
@@ -166,7 +166,11 @@ impl Figure {
     }
 
     pub(crate) const fn theory(self, place: &'static str) -> Self {
-        Self { theory: Some(place), ..self }
+        Self { theories: [Some(place), None], ..self }
+    }
+
+    pub(crate) const fn or_theory(self, place: &'static str) -> Self {
+        Self { theories: [self.theories[0], Some(place)], ..self }
     }
 
     pub(crate) const fn shown_if(self, place: &'static str) -> Self {
@@ -217,6 +221,11 @@ impl Figure {
         value.or_else(|| {
             (line["faults"][fault]["gap_ns"].is_number() && (self.is_awaited)(line, fault)).then_some(worst)
         })
+    }
+
+    /// Returns the value that theory predicts for a result line.
+    pub(crate) fn theory_of(self, line: &Json) -> Option<f64> {
+        self.theories.into_iter().flatten().find_map(|place| line.pointer(place)?.as_f64())
     }
 
     /// Returns the worse of two values.

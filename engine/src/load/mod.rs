@@ -4,7 +4,6 @@
 //! transport, because the load generator must never be the bottleneck.
 
 mod arrivals;
-pub(crate) mod bank;
 pub mod batch;
 mod commands;
 pub(crate) mod footprint;
@@ -12,10 +11,8 @@ mod kv;
 pub(crate) mod probe;
 pub mod request;
 pub(crate) mod surge;
-mod transfers;
 mod zipf;
 
 pub use arrivals::{Arrivals, Schedule};
 pub use commands::{CommandStream, Mix};
 pub use kv::KvCommand;
-pub(crate) use transfers::Transfers;

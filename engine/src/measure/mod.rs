@@ -8,6 +8,7 @@ use quorumbench_protocols::{Nanos, NodeId};
 use serde::{Deserialize, Serialize};
 
 use crate::measure::live::Slot;
+pub use crate::released::measure::*;
 
 mod answers;
 mod effect;
@@ -17,7 +18,6 @@ pub mod live;
 mod packed;
 mod staleness;
 mod timeline;
-mod transactions;
 pub(crate) mod v2;
 mod waits;
 
@@ -30,7 +30,6 @@ use intervals::merge_intervals;
 pub use packed::Packed;
 pub use staleness::Staleness;
 pub use timeline::{BIN_NS, Bin, SLICE_NS, Timeline};
-pub use transactions::{TransactionCounts, TransactionRecording};
 pub(crate) use waits::{MIN_WAIT_NS, Stream, Wait, WaitTimer};
 
 /// The measurements of one client at a point.
@@ -440,7 +439,7 @@ impl Recording {
     }
 }
 
-fn add(sum: &mut Histogram<u64>, more: &Histogram<u64>) {
+pub(crate) fn add(sum: &mut Histogram<u64>, more: &Histogram<u64>) {
     sum.add(more).expect("all histograms have the same bounds");
 }
 

@@ -2,10 +2,18 @@
 
 use std::time::Duration;
 
+use quorumbench_protocols::NodeId;
+use schemars::{Schema, SchemaGenerator};
+use serde_json::Value as Json;
+
 use super::Card;
 use crate::analysis::answer::troubles::Trouble;
 use crate::bundled::BundledConfig;
+use crate::check::witness::{Trace, WitnessViolation};
+use crate::client::Workload;
+use crate::cluster::Outcome;
 use crate::figures::{ResultKind, Table};
+use crate::results::PointResult;
 use crate::run::runner::Runner;
 use crate::spec::conflict::Conflict;
 use crate::spec::{Key, Point};
@@ -21,6 +29,18 @@ pub(crate) struct Family {
     pub(crate) runner: fn(&Point) -> Option<&'static dyn Runner>,
     pub(crate) trials: Option<Trials>,
     pub(crate) configs: &'static [BundledConfig],
+    /// Returns the source of a client's commands, from the client's id and seed, and whether the run is checked.
+    pub(crate) workload: fn(&Point, NodeId, u64, bool) -> Option<Box<dyn Workload>>,
+    /// Returns the time that its users' work may go on after the window, without a fault.
+    pub(crate) settling_time: fn(&Point) -> Duration,
+    /// Verifies its own properties of a run with commands, after those of the logs.
+    pub(crate) check: fn(&Point, &Outcome, &Trace) -> Result<(), WitnessViolation>,
+    /// Says what the check has shown of these runs, if any is its own.
+    pub(crate) checked: fn(&[&PointResult]) -> Option<Checked>,
+    /// Returns its warnings about a result of commands.
+    pub(crate) warnings: fn(&Point, &PointResult) -> Vec<String>,
+    /// The part that it adds to the result lines of commands.
+    pub(crate) part: Option<LinePart>,
     /// Figures that it adds to the results of commands.
     pub(crate) tables: &'static [Table],
     /// The title of the report's section with these tables.
@@ -38,11 +58,34 @@ impl Family {
         runner: |_| None,
         trials: None,
         configs: &[],
+        workload: |_, _, _, _| None,
+        settling_time: |_| Duration::ZERO,
+        check: |_, _, _| Ok(()),
+        checked: |_| None,
+        warnings: |_, _| Vec::new(),
+        part: None,
         tables: &[],
         title: "",
         results: &[],
         troubles: &[],
     };
+}
+
+/// The properties that the check of some runs has shown.
+pub(crate) struct Checked {
+    pub(crate) properties: String,
+    /// True if they include linearizability.
+    pub(crate) is_linearizable: bool,
+    /// The part of the runs that the check had to leave out.
+    pub(crate) gap: Option<String>,
+}
+
+/// A key of a result line, with a family's own figures below it.
+pub(crate) struct LinePart {
+    pub(crate) key: &'static str,
+    /// Returns the value; `None` for a point of another family.
+    pub(crate) of: fn(&Point, &Outcome) -> Option<Json>,
+    pub(crate) schema: fn(&mut SchemaGenerator) -> Schema,
 }
 
 /// The trials of those protocols of a family that order no commands.

@@ -9,7 +9,7 @@ mod family;
 pub(crate) mod lists;
 
 pub(crate) use card::{Card, Checker, OwnSetting, Role};
-pub(crate) use family::{Family, Requirement, Trials};
+pub(crate) use family::{Checked, Family, LinePart, Requirement, Trials};
 pub(crate) use lists::flattened;
 
 use crate::bundled::BundledConfig;

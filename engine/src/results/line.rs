@@ -1,14 +1,18 @@
 //! The stored line of a point with commands: its result, and the parts that only some runs have.
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 
-use schemars::JsonSchema;
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value as Json};
 
 use super::PointResult;
-use crate::cluster::Stall;
+use crate::cluster::{Outcome, Stall};
 use crate::host::instructions::Instructions;
 use crate::measure::{BIN_NS, Effect, INTERVAL_NS, Recording, SLICE_NS, Timeline};
+use crate::registry;
+use crate::spec::Point;
 
 /// A line of `points.jsonl`: one repetition of one point.
 #[derive(Serialize, JsonSchema)]
@@ -31,7 +35,13 @@ pub(crate) struct PointLine<'a> {
     /// The hosts of the nodes; absent on one machine.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     hosts: Option<HostsLine>,
+    #[serde(flatten)]
+    pub(crate) parts: FamilyParts,
 }
+
+/// The parts that families add to a line, by their keys.
+#[derive(Default, Serialize)]
+pub(crate) struct FamilyParts(Map<String, Json>);
 
 /// The hosts that a point ran on.
 #[derive(Debug, Serialize, JsonSchema)]
@@ -68,7 +78,27 @@ impl<'a> PointLine<'a> {
             effects: timeline.map(|timeline| timeline.effects.clone()).unwrap_or_default(),
             timeline: timeline.map(|timeline| Steps::of(result, timeline)),
             hosts,
+            parts: FamilyParts::default(),
         }
+    }
+}
+
+impl FamilyParts {
+    pub(crate) fn of(point: &Point, outcome: &Outcome) -> Self {
+        let parts = registry::families().flat_map(|family| &family.part);
+        Self(parts.filter_map(|part| Some((part.key.into(), (part.of)(point, outcome)?))).collect())
+    }
+}
+
+impl JsonSchema for FamilyParts {
+    fn schema_name() -> Cow<'static, str> {
+        "FamilyParts".into()
+    }
+
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        let parts = registry::families().flat_map(|family| &family.part);
+        let properties: Map<_, _> = parts.map(|part| (part.key.into(), (part.schema)(generator).into())).collect();
+        json_schema!({ "type": "object", "properties": properties })
     }
 }
 

@@ -15,7 +15,7 @@ pub mod warnings;
 
 pub use encode::{decode_histogram, encode_histogram};
 pub(crate) use encode::{log_head, log_line};
-pub(crate) use line::{HostsLine, PointLine, Steps};
+pub(crate) use line::{FamilyParts, HostsLine, PointLine, Steps};
 pub(crate) use machines::Machines;
 pub use percentiles::Percentiles;
 pub(crate) use percentiles::number_or_nan;

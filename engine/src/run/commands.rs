@@ -2,14 +2,13 @@
 
 use serde_json::Value as Json;
 
-use crate::check::transactions;
 use crate::check::witness::Claim;
 use crate::cluster::{self, Extras, Measured, Outcome, Phase, Stall};
 use crate::host;
 use crate::host::instructions::Instructions;
 use crate::registry;
 use crate::results::warnings::warnings;
-use crate::results::{HostsLine, PointLine, PointResult};
+use crate::results::{FamilyParts, HostsLine, PointLine, PointResult};
 use crate::run::figures;
 use crate::run::finished::{Finished, RunError};
 use crate::run::job::Job;
@@ -33,6 +32,7 @@ impl Runner for Commands {
         let mut line = PointLine::of(&result, &outcome.recording, hosts);
         line.instructions = instructions;
         line.stalls = stalls;
+        line.parts = FamilyParts::of(job.point, &outcome);
         job.dir.append_point(job.finished.count(), &line, job.label, &outcome.recording, outcome.window_closed)?;
         job.observer.finished(&result);
         job.finished.points.push(result);
@@ -91,9 +91,7 @@ fn measure(job: &mut Job<'_>) -> Result<(PointResult, Outcome, Option<HostsLine>
         observer.phase(Phase::Checking);
         let claim = Claim::of(point, outcome.recording.tally.completed).under(faults, point);
         checked_commands = trace.verify_claim(point.cluster.machine, claim).map_err(violated)?.commands;
-        if let Some(recorded) = &outcome.recording.transactions {
-            transactions::verify(&trace, recorded, point.transactions.rules.scheme).map_err(violated)?;
-        }
+        registry::families().try_for_each(|family| (family.check)(point, &outcome, &trace)).map_err(violated)?;
     }
     let warnings = warnings(point, &outcome, disk.as_ref(), round_trip);
     let mut result = figures::result(experiment.spec.name(), point, point_run, &outcome, &warnings);
@@ -106,6 +104,7 @@ fn measure(job: &mut Job<'_>) -> Result<(PointResult, Outcome, Option<HostsLine>
         // The check has just verified that no acknowledged command is lost.
         result.faults.iter_mut().for_each(|fault| fault.lost = Some(0));
     }
+    result.warnings.extend(Vec::from_iter(registry::families().flat_map(|family| (family.warnings)(point, &result))));
     result.warnings.extend(settings::warnings(point, &outcome, &result));
     result.warnings.extend(hosts.iter().flat_map(|hosts| placed::warnings(point, &outcome, hosts, check)));
     result.warnings.extend(stalls::warnings(&stalls, result.response_ns.p50));

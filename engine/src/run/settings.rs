@@ -1,11 +1,9 @@
 //! Warnings about a setting that decided a point's figures.
 
-use quorumbench_protocols::commit::Scheme;
-
 use crate::cluster::{Event, EventKind, Outcome};
 use crate::measure::Outage;
 use crate::results::PointResult;
-use crate::spec::{Point, Transactions, duration_text};
+use crate::spec::{Point, duration_text};
 use crate::text::thousands;
 
 /// The windows of slots that a leader has in flight to one follower at most: the protocols' private `MAX_WINDOWS_SENT`.
@@ -16,28 +14,13 @@ pub(super) fn warnings(point: &Point, outcome: &Outcome, result: &PointResult) -
     let window = has_distances.then(|| slow_recovery(point, outcome).or_else(|| far_follower(point, outcome)));
     let proposers = more_proposers(point, outcome, result);
     let resend = resend_limited(point, outcome);
-    [short_recheck(point, result), window.flatten(), proposers, resend, idle_cpu(point)].into_iter().flatten()
+    [window.flatten(), proposers, resend, idle_cpu(point)].into_iter().flatten()
 }
 
 /// Warns if CPU time tells only how many threads there are.
 fn idle_cpu(point: &Point) -> Option<String> {
     let is_idle = point.cluster.wait.polls() && point.load.arrival.is_open() && !point.is_virtual();
     is_idle.then(|| "idle_cpu: cpu includes the polling of idle nodes, unless cluster.wait is \"block\"".into())
-}
-
-/// Warns if transactions usually take longer than a client waits before it completes those of others.
-fn short_recheck(point: &Point, result: &PointResult) -> Option<String> {
-    let settled_ns = result.transactions.as_ref()?.settled_ns.p50;
-    let Transactions { recheck, rules, .. } = point.transactions;
-    let is_short =
-        rules.scheme != Scheme::None && result.faults.is_empty() && u128::from(settled_ns) > recheck.as_nanos();
-    is_short.then(|| {
-        format!(
-            "short_recheck: transactions.recheck is {}, and shorter than most transactions, so that other clients would \
-             take them for abandoned; raise it",
-            duration_text(recheck)
-        )
-    })
 }
 
 /// Warns if a leader that a fault brought about cannot commit twice the load with its window, and so is long at the backlog.

@@ -34,6 +34,8 @@ pub(crate) enum Allows {
     Numbers,
     /// Any share but zero.
     AboveZero,
+    /// One position of a switch.
+    Switch(bool),
 }
 
 /// Creates the condition that `key` has one of these values.

@@ -37,6 +37,7 @@ impl Rule {
             (Allows::Name(allowed), Value::Choice(name)) => allowed == *name,
             (Allows::Names(_) | Allows::Name(_), _) => false,
             (Allows::AboveZero, value) => *value != Value::Number(0.0),
+            (Allows::Switch(is_on), value) => *value == Value::Switch(is_on),
             (Allows::Numbers, value) => *value != Value::Unlimited,
             (Allows::AboveDefault, value) => Some(value) != self.key.default_value().as_ref(),
         }
@@ -45,6 +46,7 @@ impl Rule {
     /// Describes the allowed values, to complete "set it to ...".
     pub(super) fn allowed(self) -> String {
         match self.key.values() {
+            Kind::Switch => self.allows(&Value::Switch(true)).to_string(),
             Kind::Choice(choices) => {
                 // Protocols from elsewhere differ between builds, and are suggested only for their own keys.
                 let is_guest = |name| ProtocolName::named(name).is_some_and(ProtocolName::is_guest);

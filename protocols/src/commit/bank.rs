@@ -7,9 +7,14 @@
 use std::collections::BTreeMap;
 
 use super::balances::{Balances, OPENING_BALANCE};
-use super::message::{Access, Call, Command, Outcome, Part, Reason, Reply, Scope, TxnId};
+use super::message::{Access, Call, Command, Outcome, Part, Reason, Reply, Row, Scope, TxnId};
 use super::table::Table;
 use crate::mutant::{Mutant, Switch};
+
+mod reservations;
+mod rows;
+
+use reservations::Reservations;
 
 /// The state of one participant. The same calls in the same order give the same replies.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -20,6 +25,11 @@ pub struct Bank {
     locks: Table<u32, Lock>,
     open: Table<TxnId, Branch>,
     owners: BTreeMap<u32, Owner>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    reservations: Reservations,
+    /// Rows are apart from branches, because a broker may take part in its own transactions.
+    #[cfg_attr(feature = "serde", serde(default))]
+    rows: Table<TxnId, Row>,
     #[cfg_attr(feature = "serde", serde(skip))]
     mutant: Switch,
 }
@@ -80,6 +90,15 @@ impl Bank {
             }
             // The first decision wins, so a missing record is never taken for an abort while the commit is on its way.
             (Command::Decide(wish), _) => Reply::Decided(*owner.decisions.entry(txn.number).or_insert(wish)),
+            (Command::Open(row, side), _) => self.open_row(txn, row, side, tombstone),
+            (Command::Mark, _) => Reply::Marked,
+            (Command::Undo(part), _) => self.undo(txn, part, tombstone),
+            (Command::Close(outcome), _) => {
+                owner.decisions.entry(txn.number).or_insert(outcome);
+                Reply::Closed(self.rows.remove(txn).is_some())
+            }
+            (Command::Try(part, scope), Some(ABORTED)) if self.mutant.is(Mutant::T8) => self.reserve(txn, part, scope),
+            (Command::Bar, None) if self.mutant.is(Mutant::T15) => ABORTED,
             (Command::Finish(Outcome::Abort), Some(ABORTED)) if self.mutant.is(Mutant::T4) => {
                 let current = self.undecided().map(|(open, _)| open).find(|open| open.owner == txn.owner);
                 self.finish(current.unwrap_or(txn), Outcome::Abort)
@@ -88,8 +107,8 @@ impl Bank {
                 self.work(txn, part, scope, true)
             }
             (Command::Finish(_) | Command::Bar, Some(ABORTED)) => ABORTED,
-            (_, Some(ABORTED)) => Reply::Refused(Reason::Barred),
-            (_, Some(last)) => last,
+            (_, Some(last)) => repeated(last),
+            (Command::Try(part, scope), None) => self.reserve(txn, part, scope),
             (Command::Apply(part), None) => self.apply_at_once(txn, part),
             (Command::WorkAndPrepare(part, scope), None) if self.mutant.is(Mutant::T17) => {
                 self.work(txn, part, scope, false);
@@ -102,7 +121,7 @@ impl Bank {
             (Command::Finish(outcome), None) => self.finish(txn, outcome),
             (Command::Bar, None) => match self.open.get(txn) {
                 Some(branch) if branch.is_prepared => branch.state(),
-                _ => self.finish(txn, Outcome::Abort),
+                _ => self.tried(txn).unwrap_or_else(|| self.finish(txn, Outcome::Abort)),
             },
         }
     }
@@ -114,7 +133,7 @@ impl Bank {
 
     /// The transactions with an open branch here: `xa_recover`.
     pub fn undecided(&self) -> impl Iterator<Item = (TxnId, Scope)> {
-        self.open.sorted().map(|(txn, branch)| (txn, branch.scope))
+        self.open.sorted().map(|(txn, branch)| (txn, branch.scope)).chain(self.reservations.undecided())
     }
 
     /// The balance of an account, with the work of open branches.
@@ -131,6 +150,11 @@ impl Bank {
     /// The number of tombstones and decision records.
     pub fn records(&self) -> usize {
         self.owners.values().map(|owner| owner.tombstones.len() + owner.decisions.len()).sum()
+    }
+
+    /// The accounts whose balance is not the opening one, in ascending order.
+    pub(super) fn changed(&self) -> Vec<(u32, i64)> {
+        self.balances.changed()
     }
 
     fn apply_at_once(&mut self, txn: TxnId, part: Part) -> Reply {
@@ -176,9 +200,9 @@ impl Bank {
         Reply::Applied(branch.sum())
     }
 
-    /// Ends a branch. One that never worked can only abort.
+    /// Ends a branch.
     fn finish(&mut self, txn: TxnId, outcome: Outcome) -> Reply {
-        let Some(branch) = self.release(txn) else { return self.end(txn, ABORTED) };
+        let Some(branch) = self.release(txn) else { return self.finish_try(txn, outcome) };
         if outcome == Outcome::Abort {
             let mut undo = [(branch.part.1, branch.before[1]), (Some(branch.part.0), branch.before[0])];
             if self.mutant.is(Mutant::T11) {
@@ -206,11 +230,11 @@ impl Bank {
         self.locks.get(access.account).is_some_and(|lock| !(lock.is_shared && part.is_read_only()))
     }
 
-    /// Returns whether an access takes more than its account has after the part's `other` access.
+    /// Returns whether an access takes more than its account has free after the part's `other` access.
     #[inline]
     fn overdraws(&self, Access { account, change }: Access, other: Option<Access>) -> bool {
         let other_change = other.filter(|other| other.account == account).map_or(0, |other| other.change);
-        change < 0 && self.balance(account) + i64::from(change) + i64::from(other_change) < 0
+        change < 0 && self.balance(account) - self.reservations.of(account) + i64::from(change) + i64::from(other_change) < 0
     }
 
     /// Applies a part, and returns the balance before each access.
@@ -240,6 +264,11 @@ impl Bank {
         self.owners.entry(txn.owner).or_default().tombstones.insert(txn.number, last);
         last
     }
+}
+
+/// Returns the reply to work that comes after the end of its branch.
+fn repeated(tombstone: Reply) -> Reply {
+    if tombstone == ABORTED { Reply::Refused(Reason::Barred) } else { tombstone }
 }
 
 impl Branch {

@@ -1,16 +1,20 @@
 //! The coordinator of one transaction: the one that begins it, or one that completes it for another.
 
 use super::message::{Command, Members, Outcome, Part, Participant, Reason, Reply, Scope, Verdict};
-use super::rules::{Decider, Rules, Scheme, Termination};
+use super::rules::{Decider, Rules, Scheme, Sequencing, Termination};
 use crate::Nanos;
 use crate::mutant::Mutant;
+
+mod script;
+
+use script::Stage;
 
 /// The work that a user asks for.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Plan {
     /// One part for each participant.
     pub parts: Vec<(Participant, Part)>,
-    /// The application rolls back after its work. Only XA gives it the chance.
+    /// The application rolls back after its work. Only XA, TCC and sagas give it the chance.
     pub rolls_back: bool,
 }
 
@@ -21,19 +25,24 @@ pub struct Plan {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Coordinator {
     rules: Rules,
+    sequencing: Sequencing,
     plan: Plan,
     scope: Scope,
     phase: Phase,
     /// Participants whose reply the phase still needs.
     awaited: Members,
+    /// Parts that the phase has still to send, one after the other.
+    unsent: u8,
     /// Participants that may have an open branch.
     open: Members,
     sum: i64,
     verdict: Option<Verdict>,
-    /// The first refusal in a single phase.
+    /// The first refusal in a single phase, or in a script.
     refusal: Option<Reason>,
     some_committed: bool,
     some_aborted: bool,
+    /// True if it replays the script of another coordinator.
+    is_replay: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -47,6 +56,7 @@ enum Phase {
     /// Recovery collects the states of the branches.
     Barring,
     Finishing,
+    Script(Stage),
 }
 
 type Commands = Vec<(Participant, Command)>;
@@ -55,33 +65,45 @@ impl Coordinator {
     /// Begins a transaction.
     ///
     /// # Panics
-    /// If the plan has no part.
+    /// If the plan has no part, or does not fit a script: that takes one access at the payer, and the same at each payee.
     #[inline]
     pub fn begin(rules: Rules, plan: Plan, now: Nanos, out: &mut Commands) -> Self {
-        let members = plan.parts.iter().fold(Members::NONE, |members, &(each, _)| members.with(each));
-        let (first, _) = plan.parts[0];
-        let decider = if rules.decider == Decider::First { first } else { 0 };
-        let scope = Scope { members, decider, began_ns: now.0 };
-        let mut this = Self::new(rules, plan, scope);
+        Self::begin_with(rules, Sequencing::default(), plan, now, out)
+    }
+
+    /// Begins a transaction as [`begin`](Self::begin) does, with this order of calls. Without locks, a transaction that only
+    /// reads or has one participant is applied at once.
+    #[inline]
+    pub fn begin_with(rules: Rules, sequencing: Sequencing, plan: Plan, now: Nanos, out: &mut Commands) -> Self {
+        let mut this = Self::of_plan(rules, sequencing, plan, now.0);
+        let is_read_only = || this.plan.parts.iter().all(|(_, part)| part.is_read_only());
+        let is_plain = rules.scheme == Scheme::None || !rules.scheme.has_locks() && is_read_only();
+        this.sequencing.serial = this.sequencing.serial && !is_read_only();
         if rules.is_xa() {
-            this.send_parts(Phase::Working, |part| Command::Work(part, scope), out);
-        } else if rules.scheme == Scheme::None || this.plan.parts.len() == 1 {
-            this.send_parts(Phase::Applying, Command::Apply, out);
+            this.send_parts(Phase::Working, out);
+        } else if is_plain || this.plan.parts.len() == 1 {
+            this.send_parts(Phase::Applying, out);
+        } else if rules.scheme.has_script() {
+            this.begin_script(out);
         } else if rules.scheme == Scheme::ThreePhase {
-            this.send_parts(Phase::Asking, Command::Ask, out);
+            this.send_parts(Phase::Asking, out);
         } else {
-            this.work_and_prepare(out);
+            this.send_parts(Phase::Preparing, out);
         }
         this
     }
 
     /// Begins to complete a transaction that was found undecided. Except with three-phase commit, this is safe even while
     /// other coordinators work on it.
+    ///
+    /// # Panics
+    /// If the scheme has a script, which takes a row and [`resume`](Self::resume).
     pub fn recover(rules: Rules, scope: Scope, out: &mut Commands) -> Self {
+        assert!(!rules.scheme.has_script(), "{} has no undecided branches, but rows", rules.scheme);
         let mut this = Self::new(rules, Plan::default(), scope);
         if rules.mutant.is(Mutant::T2) {
             this.follow(Outcome::Abort, out);
-        } else if rules.scheme == Scheme::TwoPhase {
+        } else if this.has_decision_record() {
             this.decide(Outcome::Abort, out);
         } else {
             this.send(Phase::Barring, this.open, Command::Bar, out);
@@ -97,6 +119,7 @@ impl Coordinator {
         let is_alone = self.rules.scheme == Scheme::ThreePhase && self.rules.termination == Termination::Alone;
         match (self.phase, reply) {
             (_, Reply::Forgotten) => return self.stop(),
+            (Phase::Script(stage), _) => return self.on_script_reply(stage, from, reply, out),
             (Phase::Asking, Reply::Able) | (Phase::Working, Reply::Worked(_)) => {}
             (Phase::Asking | Phase::Working | Phase::Preparing, Reply::Refused(reason)) => {
                 self.on_end(from, Outcome::Abort);
@@ -134,13 +157,16 @@ impl Coordinator {
         }
     }
 
-    /// Stops waiting, where the scheme allows it. A single phase and an implicit commit must wait: the silent participant
-    /// may already have committed the transaction.
+    /// Stops waiting, where the scheme allows it. A single phase, an implicit commit and a script must wait: the silent
+    /// participant may already have committed.
     pub fn on_timeout(&mut self, out: &mut Commands) {
         let timed_out = Verdict::Aborted(Reason::Timeout);
         match (self.phase, self.rules.scheme) {
-            (Phase::Asking | Phase::Working | Phase::Preparing, Scheme::TwoPhase | Scheme::ThreePhase) => {
+            (Phase::Asking | Phase::Working | Phase::Preparing, Scheme::TwoPhase | Scheme::ThreePhase | Scheme::Tcc) => {
                 self.finish(timed_out, out);
+            }
+            (Phase::Script(Stage::Step(step)), Scheme::Saga) if self.rules.mutant.is(Mutant::T12) => {
+                self.on_refusal(step, Reason::Timeout, out);
             }
             (Phase::Applying, _) if self.rules.mutant.is(Mutant::T3) => self.finish(timed_out, out),
             // All that answered have prepared. The others are taken for dead, which is wrong in a partition.
@@ -165,6 +191,13 @@ impl Coordinator {
         self.awaited == Members::NONE
     }
 
+    /// Returns whether it only carries out what is decided, by calls that a real system retries: deliveries of a message, or the
+    /// confirms and cancels of TCC.
+    #[inline]
+    pub fn is_delivering(&self) -> bool {
+        self.phase == Phase::Script(Stage::Delivering) || self.phase == Phase::Finishing && self.rules.scheme == Scheme::Tcc
+    }
+
     /// Returns whether one branch was seen to commit and another to abort.
     #[inline]
     pub fn is_split(&self) -> bool {
@@ -176,7 +209,7 @@ impl Coordinator {
         self.sum
     }
 
-    /// The user's plan; empty in a recovery.
+    /// The user's plan; empty in the recovery of branches.
     pub fn plan(&self) -> &Plan {
         &self.plan
     }
@@ -186,45 +219,60 @@ impl Coordinator {
         self.scope
     }
 
+    #[inline]
+    fn of_plan(rules: Rules, sequencing: Sequencing, plan: Plan, began_ns: u64) -> Self {
+        let members = plan.parts.iter().fold(Members::NONE, |members, &(each, _)| members.with(each));
+        let (first, _) = plan.parts[0];
+        let decider = if rules.decider == Decider::First { first } else { 0 };
+        Self { sequencing: sequencing.within(rules.scheme), ..Self::new(rules, plan, Scope { members, decider, began_ns }) }
+    }
+
+    #[inline]
     fn new(rules: Rules, plan: Plan, scope: Scope) -> Self {
         Self {
             rules,
+            sequencing: Sequencing::default(),
             plan,
             scope,
             phase: Phase::Finishing,
             awaited: Members::NONE,
+            unsent: 0,
             open: scope.members,
             sum: 0,
             verdict: None,
             refusal: None,
             some_committed: false,
             some_aborted: false,
+            is_replay: false,
         }
     }
 
     /// Goes on after the last reply of a phase.
     fn next_phase(&mut self, out: &mut Commands) {
         match self.phase {
-            Phase::Asking => self.work_and_prepare(out),
+            _ if self.unsent > 0 => self.send_next_part(out),
+            Phase::Asking => self.send_parts(Phase::Preparing, out),
+            Phase::Preparing if self.plan.rolls_back && self.rules.scheme == Scheme::Tcc => {
+                self.finish(Verdict::Aborted(Reason::Rollback), out);
+            }
             Phase::Working if self.plan.rolls_back => self.finish(Verdict::Aborted(Reason::Rollback), out),
             Phase::Working if self.plan.parts.len() == 1 => {
                 self.send(Phase::Applying, self.open, Command::CommitOnePhase, out);
             }
             Phase::Working => self.send(Phase::Preparing, self.open, Command::Prepare, out),
             // If all branches only read and have left, nobody needs a decision.
-            Phase::Preparing if self.rules.scheme == Scheme::TwoPhase && self.open != Members::NONE => {
+            Phase::Preparing if self.has_decision_record() && self.open != Members::NONE => {
                 self.decide(Outcome::Commit, out);
             }
             Phase::Barring if self.some_aborted => self.follow(Outcome::Abort, out),
             Phase::Preparing | Phase::Barring => self.follow(Outcome::Commit, out),
             Phase::Applying => self.finish(self.refusal.map_or(Verdict::Committed, Verdict::Aborted), out),
-            Phase::Deciding | Phase::Finishing => {}
+            Phase::Deciding | Phase::Finishing | Phase::Script(_) => {}
         }
     }
 
-    fn work_and_prepare(&mut self, out: &mut Commands) {
-        let scope = self.scope;
-        self.send_parts(Phase::Preparing, |part| Command::WorkAndPrepare(part, scope), out);
+    fn has_decision_record(&self) -> bool {
+        matches!(self.rules.scheme, Scheme::TwoPhase | Scheme::Tcc)
     }
 
     fn decide(&mut self, wish: Outcome, out: &mut Commands) {
@@ -262,15 +310,42 @@ impl Coordinator {
         self.some_aborted |= outcome == Outcome::Abort;
     }
 
-    fn send_parts(&mut self, phase: Phase, command: impl Fn(Part) -> Command, out: &mut Commands) {
+    #[inline]
+    fn send_parts(&mut self, phase: Phase, out: &mut Commands) {
         self.phase = phase;
+        if self.sequencing.serial {
+            self.unsent = self.plan.parts.len() as u8;
+            self.open = Members::NONE;
+            return self.send_next_part(out);
+        }
         self.awaited = self.scope.members;
-        out.extend(self.plan.parts.iter().map(|&(to, part)| (to, command(part))));
+        out.extend(self.plan.parts.iter().map(|&(to, part)| (to, self.command_of(part))));
+    }
+
+    fn send_next_part(&mut self, out: &mut Commands) {
+        let (to, part) = self.plan.parts[self.plan.parts.len() - usize::from(self.unsent)];
+        self.unsent -= 1;
+        self.awaited = Members::NONE.with(to);
+        self.open = self.open.with(to);
+        out.push((to, self.command_of(part)));
+    }
+
+    /// Returns the command that carries a part in this phase.
+    #[inline]
+    fn command_of(&self, part: Part) -> Command {
+        match self.phase {
+            Phase::Asking => Command::Ask(part),
+            Phase::Working => Command::Work(part, self.scope),
+            Phase::Preparing if self.rules.scheme == Scheme::Tcc => Command::Try(part, self.scope),
+            Phase::Preparing => Command::WorkAndPrepare(part, self.scope),
+            _ => Command::Apply(part),
+        }
     }
 
     fn send(&mut self, phase: Phase, to: Members, command: Command, out: &mut Commands) {
         self.phase = phase;
         self.awaited = to;
+        self.unsent = 0;
         out.extend(to.iter().map(|to| (to, command)));
     }
 }

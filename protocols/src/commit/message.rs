@@ -50,6 +50,16 @@ pub enum Command {
     Finish(Outcome),
     /// Asks for the branch's state, and aborts it unless it has prepared.
     Bar,
+    /// Reserves the debits and prepares, without locks. Only a commit changes balances.
+    Try(Part, Scope),
+    /// Writes a row, unless it was closed. With a side, also applies that part, whose refusal writes no row.
+    Open(Row, Option<Side>),
+    /// Records the state of a saga, or an event at the broker. Only its cost matters.
+    Mark,
+    /// Compensates a part if it was applied, and keeps it from being applied later.
+    Undo(Part),
+    /// Ends the row, and records the outcome unless there is a decision.
+    Close(Outcome),
 }
 
 /// A participant's reply. Sums are over the balances that the branch found.
@@ -74,6 +84,14 @@ pub enum Reply {
     Finished(Outcome),
     /// The owner has settled the transaction at all participants.
     Forgotten,
+    /// The row was written; `false` if by an earlier call.
+    Opened(bool),
+    /// The mark is recorded.
+    Marked,
+    /// The part is not in effect; `true` if this call has compensated it.
+    Undone(bool),
+    /// The row is gone; `true` if this call has ended it.
+    Closed(bool),
 }
 
 /// The end of a transaction or of a branch.
@@ -124,6 +142,34 @@ pub struct Scope {
     pub began_ns: u64,
 }
 
+/// The record of an unfinished script, with all that its replay needs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct Row {
+    /// All participants. The payer's step is the first, and the payees follow in ascending order.
+    pub members: Members,
+    /// The participant that is debited.
+    pub payer: Participant,
+    /// The payer's part.
+    pub debit: Access,
+    /// The part of each payee.
+    pub credit: Access,
+    /// The start by the coordinator's clock. It only determines when recovery begins.
+    pub began_ns: u64,
+}
+
+/// One of the two parts in a [`Row`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub enum Side {
+    /// The payer's part.
+    Debit,
+    /// A payee's part.
+    Credit,
+}
+
 /// The work of one branch: one or two accesses, in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -143,6 +189,23 @@ pub struct Access {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Members(u64);
+
+impl Row {
+    /// Returns the row with these fields.
+    #[inline]
+    pub const fn new(members: Members, payer: Participant, debit: Access, credit: Access, began_ns: u64) -> Self {
+        Self { members, payer, debit, credit, began_ns }
+    }
+
+    /// The part of one side.
+    #[inline]
+    pub const fn part(self, side: Side) -> Part {
+        match side {
+            Side::Debit => Part(self.debit, None),
+            Side::Credit => Part(self.credit, None),
+        }
+    }
+}
 
 impl Part {
     /// Returns a part with one access.
@@ -201,6 +264,11 @@ impl Members {
     #[inline]
     pub const fn without(self, participant: Participant) -> Self {
         Self(self.0 & !(1 << participant))
+    }
+
+    /// Removes the participants of another set.
+    pub(super) const fn minus(self, others: Self) -> Self {
+        Self(self.0 & !others.0)
     }
 
     /// Returns whether the set has this participant.

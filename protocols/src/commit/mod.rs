@@ -11,6 +11,17 @@
 //! | `2pc`, work before | work, prepare, decide, finish | X/Open, *The XA Specification*, 1991, section 2.3 |
 //! | `3pc` | ask, prepare, finish | the textbooks' form of Skeen, *Nonblocking Commit Protocols*, SIGMOD 1981 |
 //! | `implicit` | prepare, finish | Taft et al., *`CockroachDB`*, SIGMOD 2020, section 3.1.1 |
+//! | `tcc` | try, decide, confirm or cancel | Pardon & Pautasso, *Atomic Distributed Transactions: a `RESTful` Design*, WWW 2014 |
+//!
+//! The other schemes lock nothing. Each is a *script* of local steps, with a [`Row`] that marks it as unfinished. Anybody who
+//! finds the [row](Bank::rows) can [replay the script](Coordinator::resume) from its start, which tombstones make harmless.
+//!
+//! | scheme | script | source |
+//! |---|---|---|
+//! | `saga` | open, steps in turn, close; after a refusal, compensations in reverse | Garcia-Molina & Salem, *Sagas*, SIGMOD 1987, section 1 |
+//! | `outbox` | open with the debit, mark at the broker, credits, close | Richardson, *Microservices Patterns*, 2018, section 3.3.7 |
+//! | `half-message` | open at the broker, debit, decide, credits, close | Apache `RocketMQ`, *Transaction Message* |
+//! | `notify` | open with the debit, credits until given up, close | |
 //!
 //! ```
 //! use quorumbench_protocols::Nanos;
@@ -41,6 +52,8 @@ mod table;
 pub use bank::Bank;
 pub use coordinator::{Coordinator, Plan};
 pub use history::{History, Property, Violation};
-pub use message::{Access, Call, Command, Members, Outcome, Part, Participant, Reason, Reply, Scope, TxnId, Verdict};
+pub use message::{
+    Access, Call, Command, Members, Outcome, Part, Participant, Reason, Reply, Row, Scope, Side, TxnId, Verdict,
+};
 pub use precedence::Span;
-pub use rules::{Costs, Decider, Rules, Scheme, Termination, Work};
+pub use rules::{Costs, Decider, Rules, Scheme, Sequencing, Termination, Work};

@@ -11,11 +11,16 @@ names! {
         TwoPhase = "2pc": "two-phase commit: all prepare, and a decision record commits",
         ThreePhase = "3pc": "three-phase commit of the textbooks: timers decide, so participants may disagree",
         Implicit = "implicit": "parallel commits: committed as soon as all have prepared",
+        Tcc = "tcc": "try, confirm, cancel: as two-phase commit, but a debit is reserved and nothing is locked",
+        Saga = "saga": "local transactions in turn; after a refusal, compensations undo the earlier ones",
+        Outbox = "outbox": "the debit and a message commit together, and a relay passes it on to a broker",
+        HalfMessage = "half-message": "a broker hides the message until the debit has committed, and checks back",
+        Notify = "notify": "best effort: the payer commits, and then notifies with a limit of tries",
     }
 }
 
 names! {
-    /// The participant that stores the decision record of two-phase commit.
+    /// The participant that stores the decision record, or the row of a saga.
     #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
     Decider {
         Central = "central": "group 0, like the log of a transaction manager",
@@ -47,7 +52,7 @@ names! {
 pub struct Rules {
     /// The scheme.
     pub scheme: Scheme,
-    /// The place of the decision record, for two-phase commit.
+    /// The place of the decision record of two-phase commit and TCC, and of a saga's row.
     pub decider: Decider,
     /// The moment of the work, for two-phase commit.
     pub work: Work,
@@ -58,6 +63,18 @@ pub struct Rules {
     pub mutant: Switch,
 }
 
+/// The order of a transaction's calls. All coordinators of a cluster must have the same. A scheme ignores the fields of others.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct Sequencing {
+    /// The floor, two-phase commit and TCC call the branches of a transfer in turn, instead of all at once.
+    pub serial: bool,
+    /// A saga records its state between two steps, beside its row.
+    pub marks: bool,
+    /// A saga is a choreography: each step has a row of its own, and starts the next by an event through the broker.
+    pub handover: bool,
+}
+
 /// The costs of a transfer that commits at its first attempt. A round takes commands through the participants' logs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Costs {
@@ -65,12 +82,41 @@ pub struct Costs {
     pub questions: u32,
     /// Rounds until the user is answered.
     pub rounds_answered: u32,
-    /// Rounds until every participant has finished. Accounts are held for one round less.
+    /// Rounds until the last change of a balance. Locks and reservations are held for one round less.
     pub rounds_settled: u32,
     /// Log records that the user waits for.
     pub awaited_records: u32,
     /// All log records.
     pub records: u32,
+}
+
+impl Scheme {
+    /// Returns whether branches lock their accounts, so that transactions are isolated.
+    pub const fn has_locks(self) -> bool {
+        matches!(self, Self::TwoPhase | Self::ThreePhase | Self::Implicit)
+    }
+
+    /// Returns whether the payer commits alone, and messages then carry the credits.
+    pub const fn has_messages(self) -> bool {
+        matches!(self, Self::Outbox | Self::HalfMessage | Self::Notify)
+    }
+
+    /// Returns whether transfers are scripts of local steps, with rows.
+    pub const fn has_script(self) -> bool {
+        self.has_messages() || matches!(self, Self::Saga)
+    }
+}
+
+impl Sequencing {
+    /// Returns the fields that a scheme has, with the others unset.
+    pub(super) fn within(self, scheme: Scheme) -> Self {
+        let is_saga = scheme == Scheme::Saga;
+        Self {
+            serial: self.serial && matches!(scheme, Scheme::None | Scheme::TwoPhase | Scheme::Tcc),
+            marks: self.marks && is_saga && !self.handover,
+            handover: self.handover && is_saga,
+        }
+    }
 }
 
 impl Rules {
@@ -94,16 +140,31 @@ impl Rules {
     /// (Mohan, Lindsay & Obermarck, *Transaction Management in the R\* Distributed Database Management System*, 1986,
     /// section 3).
     pub fn costs(self, n: u32) -> Costs {
+        self.costs_with(Sequencing::default(), n)
+    }
+
+    /// Returns the [`costs`](Self::costs) with this order of calls.
+    pub fn costs_with(self, sequencing: Sequencing, n: u32) -> Costs {
+        let Sequencing { serial, marks, handover } = sequencing.within(self.scheme);
         let unlocked = Costs { questions: 0, rounds_answered: 1, rounds_settled: 1, awaited_records: n, records: n };
         let locked = Costs { rounds_settled: 2, records: 2 * n, ..unlocked };
         let costs = match self.scheme {
             _ if n == 1 => unlocked,
             Scheme::None => unlocked,
-            Scheme::TwoPhase => locked.with_round(1),
+            Scheme::TwoPhase | Scheme::Tcc => locked.with_round(1),
             Scheme::ThreePhase => Costs { questions: n, ..locked },
             Scheme::Implicit => locked,
+            Scheme::Saga if handover => Costs::of_script(2 * n - 1, 2 * n - 1, 3 * n - 2),
+            Scheme::Saga => {
+                let rounds = n + u32::from(self.decider == Decider::Central) + (n - 1) * u32::from(marks);
+                Costs::of_script(rounds, rounds, rounds + 1)
+            }
+            Scheme::Outbox => Costs::of_script(1, 3, n + 2),
+            Scheme::HalfMessage => Costs::of_script(2, 4, n + 3),
+            Scheme::Notify => Costs::of_script(1, 2, n + 1),
         };
-        if self.is_xa() { costs.with_round(n) } else { costs }
+        let costs = if self.is_xa() { costs.with_round(n) } else { costs };
+        (1..n).filter(|_| serial).fold(costs, |costs, _| costs.with_round(0))
     }
 }
 
@@ -111,6 +172,11 @@ impl Costs {
     /// Commands and replies between the coordinator and the participants.
     pub const fn messages(self) -> u32 {
         2 * (self.questions + self.records)
+    }
+
+    /// Returns the costs of a script, whose user waits for one record a round.
+    const fn of_script(rounds_answered: u32, rounds_settled: u32, records: u32) -> Self {
+        Self { questions: 0, rounds_answered, rounds_settled, awaited_records: rounds_answered, records }
     }
 
     /// Adds a round that the user waits for.

@@ -14,8 +14,8 @@ pub(super) struct Table<K, V>(HashMap<K, V, BuildHasherDefault<RunHasher>>);
 
 impl<K: Copy + Ord + Hash, V> Table<K, V> {
     #[inline]
-    pub(super) fn insert(&mut self, key: K, value: V) {
-        self.0.insert(key, value);
+    pub(super) fn insert(&mut self, key: K, value: V) -> Option<V> {
+        self.0.insert(key, value)
     }
 
     #[inline]

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorumbench_protocols::Nanos;
 use quorumbench_protocols::commit::{
-    Bank, Call, Command, Coordinator, History, Outcome, Participant, Plan, Property, Reply, Rules, Span, TxnId,
+    Bank, Call, Command, Coordinator, History, Outcome, Participant, Plan, Property, Reply, Rules, Sequencing, Span, TxnId,
 };
 
 use crate::world::{Message, PARTICIPANTS, Role, System};
@@ -12,6 +12,9 @@ use crate::world::{Message, PARTICIPANTS, Role, System};
 #[derive(Clone, Hash)]
 pub struct Banks {
     rules: Rules,
+    sequencing: Sequencing,
+    /// The participant that alone may vote no, because receivers of a message cannot.
+    sole_voter: Option<Participant>,
     /// Transactions that all begin at once.
     plans: Vec<Plan>,
     participants: [Bank; 3],
@@ -31,7 +34,13 @@ type Commands = Vec<(Participant, Command)>;
 impl Banks {
     pub fn new(rules: Rules, plans: Vec<Plan>) -> Self {
         let participants = PARTICIPANTS.map(|_| Bank::default().with_mutant(rules.mutant));
-        Self { rules, plans, participants, coordinators: BTreeMap::new(), history: History::default() }
+        let sole_voter = rules.scheme.has_messages().then(|| plans[0].parts[0].0);
+        let (sequencing, history) = (Sequencing::default(), History::of(rules.scheme));
+        Self { rules, sequencing, sole_voter, plans, participants, coordinators: BTreeMap::new(), history }
+    }
+
+    pub fn sequenced(self, sequencing: Sequencing) -> Self {
+        Self { sequencing, ..self }
     }
 
     fn call(&mut self, at: Participant, txn: TxnId, command: Command) -> Reply {
@@ -67,10 +76,10 @@ impl System for Banks {
     type Body = Body;
 
     fn begin(&mut self, out: &mut Vec<Message<Body>>) {
-        let rules = self.rules;
+        let (rules, sequencing) = (self.rules, self.sequencing);
         for (number, plan) in (0..).zip(std::mem::take(&mut self.plans)) {
             self.step((Role::First, TxnId { owner: 0, number }), out, |coordinator, commands| {
-                *coordinator = Some(Coordinator::begin(rules, plan, Nanos::ZERO, commands));
+                *coordinator = Some(Coordinator::begin_with(rules, sequencing, plan, Nanos::ZERO, commands));
             });
         }
     }
@@ -96,7 +105,14 @@ impl System for Banks {
     }
 
     fn recover(&mut self, role: Role, at: Participant, out: &mut Vec<Message<Body>>) {
-        let rules = self.rules;
+        let (rules, sequencing) = (self.rules, self.sequencing);
+        for (txn, row) in self.participants[usize::from(at)].rows().collect::<Vec<_>>() {
+            if !self.coordinators.contains_key(&(role, txn)) {
+                self.step((role, txn), out, |coordinator, commands| {
+                    *coordinator = Some(Coordinator::resume(rules, sequencing, row, commands));
+                });
+            }
+        }
         for (txn, scope) in self.participants[usize::from(at)].undecided().collect::<Vec<_>>() {
             if !self.coordinators.contains_key(&(role, txn)) {
                 self.step((role, txn), out, |coordinator, commands| {
@@ -107,16 +123,24 @@ impl System for Banks {
     }
 
     fn refuse(&mut self, at: Participant) {
-        if !self.is_in_doubt(at) {
+        let has_voted = self.participants[usize::from(at)].undecided().next().is_some();
+        if !has_voted && self.sole_voter.is_none_or(|voter| voter == at) {
             self.call(at, TxnId { owner: 0, number: 0 }, Command::Finish(Outcome::Abort));
         }
     }
 
     fn is_in_doubt(&self, at: Participant) -> bool {
-        self.participants[usize::from(at)].undecided().next().is_some()
+        let bank = &self.participants[usize::from(at)];
+        bank.undecided().next().is_some() || bank.rows().next().is_some()
     }
 
     fn violated(&self) -> Option<Property> {
-        self.history.check(self.participants.iter().map(Bank::surplus).sum()).err().map(|violation| violation.property)
+        self.history.check_banks(&self.participants).err().map(|violation| violation.property)
+    }
+
+    fn unfinished(&self, is_first_down: bool) -> Option<Property> {
+        let mut running = self.coordinators.iter().filter(|((role, _), _)| *role != Role::First || !is_first_down);
+        let waits = running.any(|(_, coordinator)| coordinator.is_some()).then_some(Property::Termination);
+        self.history.check_termination().err().map(|violation| violation.property).or(waits)
     }
 }

@@ -9,7 +9,7 @@ mod skeen;
 mod two_phase;
 mod world;
 
-use quorumbench_protocols::commit::{Decider, Part, Plan, Property, Rules, Scheme, Termination, Work};
+use quorumbench_protocols::commit::{Decider, Part, Plan, Property, Rules, Scheme, Sequencing, Termination, Work};
 
 use self::banks::Banks;
 use self::skeen::Skeen;
@@ -52,7 +52,57 @@ fn two_phase_and_implicit_commit_are_safe_and_end_in_every_order() {
         for (name, plans, faults) in cases() {
             let found = search(Banks::new(rules, plans), faults);
             println!("{} {} {}, {name}: {} states", rules.scheme, rules.work, rules.decider, found.states);
-            assert!(found.violated.is_none() && found.blocked == 0, "{rules:?}, {name}: {found:?}");
+            assert!(found.violated.is_none() && found.blocked == 0 && found.unfinished.is_empty(), "{rules:?}, {name}: {found:?}");
+        }
+    }
+}
+
+/// The schemes without locks in each of their variants, and two-phase commit with calls in turn.
+fn variants() -> Vec<(Rules, Sequencing)> {
+    let with = |set: fn(&mut Sequencing)| {
+        let mut sequencing = Sequencing::default();
+        set(&mut sequencing);
+        sequencing
+    };
+    let at_first = |scheme| Rules { decider: Decider::First, ..Rules::of(scheme) };
+    let plain = [Scheme::Tcc, Scheme::Saga, Scheme::Outbox, Scheme::HalfMessage, Scheme::Notify];
+    let mut variants = Vec::from(plain.map(|scheme| (Rules::of(scheme), Sequencing::default())));
+    variants.extend([
+        (Rules::of(Scheme::TwoPhase), with(|calls| calls.serial = true)),
+        (at_first(Scheme::Tcc), with(|calls| calls.serial = true)),
+        (at_first(Scheme::Saga), with(|calls| calls.marks = true)),
+        (Rules::of(Scheme::Saga), with(|calls| calls.handover = true)),
+    ]);
+    variants
+}
+
+/// Transfers that fit a row, with the faults to try on them.
+fn transfers() -> Vec<(&'static str, Vec<Plan>, Faults)> {
+    let from = |payer, payees: &[_], amount: i32| {
+        let credits = payees.iter().map(|&payee| (payee, Part::one(0, amount)));
+        let parts = std::iter::once((payer, Part::one(0, -amount * payees.len() as i32))).chain(credits).collect();
+        Plan { parts, rolls_back: false }
+    };
+    let slow = Faults { is_asynchronous: true, ..Faults::NONE };
+    let crash = Faults { coordinator_crashes: 1, ..Faults::NONE };
+    vec![
+        ("an overdraft", vec![from(1, &[2], 2_000_000)], slow),
+        ("a repeated message", vec![from(0, &[2], 1)], Faults { repeats: 1, ..slow }),
+        ("three participants", vec![from(1, &[2, 0], 1)], slow),
+        ("a rollback", vec![Plan { rolls_back: true, ..from(0, &[1, 2], 1) }], Faults { refusals: 0, ..slow }),
+        ("three and a crash", vec![from(2, &[0, 1], 1)], crash),
+        ("funds for one of two", vec![from(1, &[2], 600_000); 2], Faults { refusals: 0, ..Faults::NONE }),
+        ("two and a crash", vec![from(1, &[2], 1); 2], Faults { refusals: 0, ..crash }),
+    ]
+}
+
+#[test]
+fn tcc_sagas_and_messages_keep_their_promises_and_end_in_every_order() {
+    for (rules, sequencing) in variants() {
+        for (name, plans, faults) in transfers() {
+            let found = search(Banks::new(rules, plans).sequenced(sequencing), faults);
+            println!("{} {} {sequencing:?}, {name}: {} states", rules.scheme, rules.decider, found.states);
+            assert!(found.violated.is_none() && found.unfinished.is_empty(), "{rules:?}, {name}: {found:?}");
         }
     }
 }
@@ -116,8 +166,12 @@ fn every_planted_bug_is_found_by_the_right_name() {
     for &mutant in Mutant::ALL {
         let Some(scheme) = Scheme::named(mutant.protocol()) else { continue };
         let rules = Rules { mutant: Switch::on(mutant), ..Rules::of(scheme) };
-        let found =
-            cases().into_iter().find_map(|(_, plans, faults)| search(Banks::new(rules, plans), faults).violated);
+        let cases = if scheme.has_locks() { cases() } else { transfers() };
+        let found = cases.into_iter().find_map(|(_, plans, faults)| {
+            let found = search(Banks::new(rules, plans), faults);
+            // AC5 is the first of the properties that a final state can break, and says the least.
+            found.violated.or(found.unfinished.last().copied())
+        });
         let name = found.map_or("not found", Property::name);
         println!("{}: {name}", mutant.name());
         assert!(mutant.breaks().contains(&name), "{}: {name}", mutant.name());

@@ -23,6 +23,11 @@ pub trait System: Clone + Hash {
     fn refuse(&mut self, at: Participant);
     fn is_in_doubt(&self, at: Participant) -> bool;
     fn violated(&self) -> Option<Property>;
+
+    /// Returns the property that is broken if nothing happens any more, apart from the work of a dead first coordinator.
+    fn unfinished(&self, _is_first_down: bool) -> Option<Property> {
+        None
+    }
 }
 
 /// The role of a coordinator.
@@ -78,6 +83,8 @@ pub struct Found {
     pub violated: Option<Property>,
     /// Final states in which a running participant is in doubt.
     pub blocked: usize,
+    /// Properties that final states break.
+    pub unfinished: BTreeSet<Property>,
 }
 
 #[derive(Clone, Hash)]
@@ -113,6 +120,7 @@ pub fn search<S: System>(system: S, faults: Faults) -> Found {
         let mut next = world.steps();
         let is_final = world.messages.is_empty() && next.iter().all(|next| fingerprint(next) == fingerprint(world));
         found.blocked += usize::from(is_final && world.running().any(|at| world.system.is_in_doubt(at)));
+        found.unfinished.extend(is_final.then(|| world.system.unfinished(world.is_first_down)).flatten());
         next.extend(world.failures());
         next
     });

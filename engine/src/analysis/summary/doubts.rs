@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use crate::analysis::lists::{grouped, listed};
 use crate::analysis::points::{Group, Point};
 use crate::figures::Figure;
+use crate::registry;
 use crate::results::warnings::is_mostly_lag;
 use crate::results::{FaultLine, Percentiles, PointResult, WORLD, code_of};
 use crate::spec::FaultName;
@@ -104,14 +105,9 @@ fn say_checked(rows: &[&Point], say: &mut dyn FnMut(&str)) {
         }
         return;
     }
-    if unverified == 0 && runs.iter().any(|run| run.transactions.is_some()) {
-        let but =
-            if runs.iter().any(|run| run.axis("scheme") == "none") { ", except with the scheme none" } else { "" };
-        say(&format!(" all runs were checked: transactions are atomic and strictly serializable{but}"));
-        let unsettled: u64 = runs.iter().filter_map(|run| Some(run.transactions.as_ref()?.unsettled)).sum();
-        if unsettled > 0 {
-            say(&format!(" termination (AC5) was not checked for {unsettled} that were unsettled at the end"));
-        }
+    if let Some(checked) = registry::families().find_map(|family| (family.checked)(&runs)).filter(|_| unverified == 0) {
+        say(&format!(" all runs were checked: {}", checked.properties));
+        checked.gap.iter().for_each(|gap| say(&format!(" {gap}")));
     } else if unverified == 0 {
         say(&format!(" all runs were checked and are linearizable{stale}"));
     } else {

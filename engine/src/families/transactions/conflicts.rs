@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use quorumbench_protocols::commit::{Members, Scheme, Work};
+use quorumbench_protocols::commit::{Members, Scheme};
 
-use super::keys::{ACCOUNTS, CROSS, PARTICIPANTS, VOTE_TIMEOUT};
+use super::keys::{ACCOUNTS, CROSS, PARTICIPANTS, RECHECK, VOTE_TIMEOUT};
 use super::settings::Transactions;
+use super::timing::{Transfer, Trips};
 use crate::spec::conflict::{Conflict, excluded};
 use crate::spec::keys::{BYTES, COPIES, ENTRY, GROUPS, LINGER, MACHINE, PAYLOAD, PROTOCOL};
 use crate::spec::{Batch, Key, MachineName, Point, duration_text};
@@ -32,8 +33,12 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
     } else if point.batch.bytes < min_bytes {
         (&BYTES, "too small for one command".into(), format!("set it to at least \"{min_bytes}B\""))
     } else if voting_time(point) >= point.transactions.vote_timeout {
-        let help = format!("votes take {} on the links alone; set it well above", duration_text(voting_time(point)));
+        let help = format!("votes take at least {}; set it well above", duration_text(voting_time(point)));
         (&VOTE_TIMEOUT, "so short that every attempt would abort".into(), help)
+    } else if let Some(settled) = outlasts_recheck(point) {
+        let scheme = point.transactions.rules.scheme;
+        let help = format!("a transaction of {scheme} can take {} without a fault; set it well above", duration_text(settled));
+        (&RECHECK, "so short that recovery would take running transactions for abandoned".into(), help)
     } else {
         let why = format!("{bank}, whose coordinators write and time their own commands");
         return excluded(point, &[&PAYLOAD, &LINGER, &ENTRY], &MACHINE, &why);
@@ -41,16 +46,22 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
     Some(Conflict { keys: [key, &MACHINE], message: format!("{bank} with {key} {wrong}"), help })
 }
 
-/// Returns the time that the rounds before a decision take to the nearest replica; zero if they cannot time out.
+/// Returns the time that votes certainly take. Schemes with locks are refused for their links alone, and otherwise warned.
 fn voting_time(point: &Point) -> Duration {
-    let rules = point.transactions.rules;
-    let rounds = match rules.scheme {
-        _ if !point.has_links() || point.transactions.cross <= 0.0 => 0,
-        Scheme::TwoPhase if rules.work != Work::Before => 1,
-        Scheme::TwoPhase | Scheme::ThreePhase => 2,
-        _ => 0,
-    };
-    let client = point.cluster.replicas;
-    let round_trips = (0..client).map(|replica| point.way(client, replica).delay + point.way(replica, client).delay);
-    round_trips.min().unwrap_or_default() * rounds
+    let mut transfer = Transfer::of(point);
+    if !point.transactions.rules.scheme.has_locks() {
+        return transfer.slowest().voted;
+    }
+    if transfer.participants == 1 || transfer.calls.sequencing.serial {
+        return Duration::ZERO;
+    }
+    transfer.calls.step = Duration::ZERO;
+    transfer.committed(Trips::on_links(point)).voted
+}
+
+/// Returns the time of a transaction without a fault, if recovery would take it for abandoned. Schemes with locks are warned.
+fn outlasts_recheck(point: &Point) -> Option<Duration> {
+    let Transactions { rules, recheck, cross, .. } = point.transactions;
+    let is_refused = (rules.scheme.has_script() || rules.scheme == Scheme::Tcc) && cross > 0.0;
+    Some(Transfer::of(point).slowest().settled).filter(|&settled| is_refused && settled >= recheck)
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorumbench_protocols::commit::{Decider, Members, Scheme, Termination, Work};
 
-use crate::spec::condition::Allows::{AboveZero, Name, Names};
+use crate::spec::condition::Allows::{AboveZero, Name, Names, Switch};
 use crate::spec::condition::{Condition, when};
 use crate::spec::key::{Key, MINUTE, axis, count, duration, table};
 use crate::spec::keys::MACHINE;
@@ -15,11 +15,13 @@ const SHARE: Kind = Kind::Number { min: 0.0, max: 1.0 };
 table! {
     Key::of_family;
     "transactions" {
-        /// the scheme of atomic commit
+        /// the scheme of a transfer over several participants
         SCHEME = axis("scheme", Kind::Choice(Scheme::CHOICES), "2pc").only(WITH_BANK) => transactions.rules.scheme;
-        /// the participant that stores the decision record
+        /// true for a saga as choreography: each step publishes an event, which starts the next
+        HANDOVER = axis("handover", Kind::Switch, "false").when(&SCHEME, Name(Scheme::Saga.name()));
+        /// the participant that stores the decision record, or the row of a saga
         DECIDE = axis("decide", Kind::Choice(Decider::CHOICES), "central")
-            .only(WITH_TWO_PHASES) => transactions.rules.decider;
+            .only(WITH_DECIDER) => transactions.rules.decider;
         /// the moment at which a branch does its work
         WORK = axis("work", Kind::Choice(Work::CHOICES), "prepare").only(WITH_TWO_PHASES) => transactions.rules.work;
         /// the recovery of three-phase commit
@@ -37,21 +39,57 @@ table! {
         /// share of transactions that read a customer's accounts in all groups, and check their sum
         AUDITS = axis("audits", SHARE, "0.0").only(WITH_BANK) => transactions.audits;
         /// share of transactions that the application rolls back after its work
-        ROLLBACK = axis("rollback", SHARE, "0.0").when(&WORK, Name(Work::Before.name()))
-            .released_as(Applies::Xa) => transactions.rollback;
+        ROLLBACK = axis("rollback", SHARE, "0.0").only(WITH_ROLLBACKS) => transactions.rollback;
         /// time from its start after which a coordinator stops waiting for votes
         VOTE_TIMEOUT = axis("vote_timeout", duration(Duration::from_millis(1), MINUTE), "250ms")
-            .when(&SCHEME, Names(|name| [Scheme::TwoPhase.name(), Scheme::ThreePhase.name()].contains(&name)))
+            .when(&SCHEME, Names(|name| is_among(name, &[Scheme::TwoPhase, Scheme::ThreePhase, Scheme::Tcc])))
             .released_as(Applies::TimedVotes) => transactions.vote_timeout;
         /// age at which any client completes an undecided transaction; clients look four times as often
         RECHECK = axis("recheck", duration(Duration::from_millis(1), MINUTE), "500ms")
-            .only(WITH_LOCKS) => transactions.recheck;
-        /// mean pause of a user after a refusal; it doubles with each further one, five times at most
+            .only(WITH_RECOVERY) => transactions.recheck;
+        /// pause after a failed call, and mean pause of a user after a refusal; each further one doubles it, a user's five times at most
         RETRY = axis("retry", duration(Duration::from_micros(1), MINUTE), "1ms")
-            .only(WITH_LOCKS) => transactions.retry;
+            .only(WITH_RETRIES) => transactions.retry;
+        /// time of a branch's work, for which its first reply is held back
+        STEP = axis("step", duration(Duration::ZERO, MINUTE), "0s").when(&MACHINE, Name(MachineName::Bank.name()));
+        /// true to call the branches of a transfer in turn, as applications usually do
+        SERIAL = axis("serial", Kind::Switch, "false")
+            .only(across(|name| is_among(name, &[Scheme::None, Scheme::TwoPhase, Scheme::Tcc])));
+        /// true if a saga records its state between two steps; with decide = "first", that is a local transaction table
+        MARKS = axis("marks", Kind::Switch, "false").only(when(&HANDOVER, Switch(false)).within(&WITH_CROSSING));
+        /// interval at which a relay polls for events: each waits for a random time up to this long
+        RELAY = axis("relay", duration(Duration::ZERO, MINUTE), "0s")
+            .only(across(|name| name == Scheme::Outbox.name()).or(&HANDOVER, Switch(true)));
+        /// share of deliveries, confirms and cancels that fail, and are tried again after `retry`
+        FAILURES = axis("failures", SHARE, "0.0")
+            .only(across(|name| Scheme::named(name).is_some_and(|scheme| scheme.has_messages() || scheme == Scheme::Tcc)));
+        /// attempts until a notification is given up, or a confirm or cancel counts as a case for a person
+        TRIES = axis("tries", count(1, 1000), "5").only(across(|name| is_among(name, &[Scheme::Tcc, Scheme::Notify])));
+        /// interval at which receivers fetch the notifications that were given up; with 0s these are lost
+        RECONCILE = axis("reconcile", duration(Duration::ZERO, MINUTE), "0s").only(across(|name| name == Scheme::Notify.name()));
     }
 }
 
 const WITH_BANK: Condition = when(&MACHINE, Name(MachineName::Bank.name())).released_as(Applies::Bank);
-const WITH_LOCKS: Condition = when(&SCHEME, Names(|name| name != Scheme::None.name())).released_as(Applies::Locks);
+const WITH_CROSSING: Condition = when(&CROSS, AboveZero);
+const WITH_RECOVERY: Condition = when(&SCHEME, Names(|name| name != Scheme::None.name())).released_as(Applies::Locks);
+const WITH_RETRIES: Condition =
+    when(&SCHEME, Names(|name| !is_among(name, &[Scheme::None, Scheme::Saga]))).released_as(Applies::Locks);
+const WITH_ROLLBACKS: Condition = when(&WORK, Name(Work::Before.name()))
+    .or(&SCHEME, Names(|name| is_among(name, &[Scheme::Tcc, Scheme::Saga])))
+    .released_as(Applies::Xa);
+const WITH_RECORD: Condition = when(&SCHEME, Names(|name| is_among(name, &[Scheme::TwoPhase, Scheme::Tcc, Scheme::Saga])));
+const WITH_DECIDER: Condition = when(&SCHEME, Names(|name| is_among(name, &[Scheme::TwoPhase, Scheme::Tcc])))
+    .or(&HANDOVER, Switch(false))
+    .within(&WITH_RECORD)
+    .released_as(Applies::TwoPhase);
 const WITH_TWO_PHASES: Condition = when(&SCHEME, Name(Scheme::TwoPhase.name())).released_as(Applies::TwoPhase);
+
+/// Returns the condition that transfers cross participants, by one of these schemes.
+const fn across(schemes: fn(&str) -> bool) -> Condition {
+    when(&SCHEME, Names(schemes)).within(&WITH_CROSSING)
+}
+
+fn is_among(name: &str, schemes: &[Scheme]) -> bool {
+    schemes.iter().any(|scheme| scheme.name() == name)
+}

@@ -1,10 +1,18 @@
-//! Transactions: atomic commit over consensus groups. The coordinators, which clients run, are in `client`.
+//! Transactions over consensus groups: atomic commit, TCC, sagas and messages. Clients run the coordinators.
 
+pub(crate) mod check;
+mod client;
+mod commands;
 mod conflicts;
 mod figures;
 mod keys;
+mod machine;
+pub(crate) mod recording;
 pub(crate) mod results;
 pub(crate) mod settings;
+mod settlement;
+mod timing;
+mod troubles;
 
 use crate::bundled::configs;
 use crate::registry::Family;
@@ -14,6 +22,13 @@ pub(super) static FAMILY: Family = Family {
     title: "Transactions",
     keys: keys::ROWS,
     conflict: conflicts::conflict,
-    configs: configs!("atomic-commit" "coordinator-dies" "hot-accounts"),
+    configs: configs!("atomic-commit" "coordinator-dies" "hot-accounts" "isolation" "long-steps" "notifications"),
+    workload: client::workload,
+    settling_time: timing::settling_time,
+    check: check::of_run,
+    checked: check::checked,
+    warnings: troubles::warnings,
+    part: Some(settlement::PART),
+    troubles: troubles::TROUBLES,
     ..Family::EMPTY
 };

@@ -3,7 +3,8 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::measure::{TransactionCounts, TransactionRecording};
+use super::recording::{TransactionCounts, TransactionRecording};
+use super::timing::{Transfer, Trips};
 use crate::results::Percentiles;
 use crate::spec::Point;
 
@@ -11,9 +12,9 @@ use crate::spec::Point;
 /// point.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct TransactionResult {
-    /// From a user's intended start until every participant has finished.
+    /// From a user's intended start until the last change of a balance; without transactions that lost a notification.
     pub settled_ns: Percentiles,
-    /// Time for which a branch held its accounts, as its coordinator saw it.
+    /// Time for which a branch locked or reserved its accounts, as its coordinator saw it.
     pub held_ns: Percentiles,
     /// Means over the users, retries included; null without users.
     pub per_user: Option<PerUser>,
@@ -100,51 +101,28 @@ impl TransactionTheory {
         if settings.audits + settings.rollback + settings.cross.fract() > 0.0 {
             return None;
         }
-        let participants = if settings.cross > 0.0 { u32::from(settings.participants) } else { 1 };
-        let costs = settings.rules.costs(participants);
-        let trips = Trips::of(point);
-        let asking_ns = trips.filter(|_| costs.questions > 0).map_or(0, |trips| trips.question_ns);
-        let rounds_ns = |rounds: u32| trips.filter(|_| rounds > 0).map(|trips| u64::from(rounds) * trips.round_ns);
+        let transfer = Transfer::of(point);
+        let Transfer { participants, costs, calls, .. } = transfer;
+        let timing = Trips::of(point).map(|trips| transfer.committed(trips));
+        let steady = timing.filter(|_| calls.failures == 0.0);
+        let held = steady.map(|timing| timing.held).filter(|held| !held.is_zero());
         let accounts = 2 * settings.customers(point.cluster.groups) * u32::from(point.cluster.groups);
         // A question can meet a lock too. A transfer within one participant takes two accounts.
-        let looks = participants.max(2) + costs.questions;
-        let held_ns = rounds_ns(costs.rounds_settled - 1);
+        let looks = if settings.rules.scheme.has_locks() { participants.max(2) + costs.questions } else { 0 };
         // Little's law: n λ H.
         let predicted =
-            held_ns.zip(point.load.arrival.rate()).map(|(ns, rate)| f64::from(participants) * rate * ns as f64 / 1e9);
+            held.zip(point.load.arrival.rate()).map(|(held, rate)| f64::from(participants) * rate * held.as_secs_f64());
         let open_branches = predicted.unwrap_or(measured_branches);
+        // Branches that are called in turn have no middle one if their number is even.
+        let has_median = !calls.sequencing.serial || participants % 2 == 1;
         Some(Self {
-            answered_ns: rounds_ns(costs.rounds_answered).map(|ns| asking_ns + ns),
-            settled_ns: rounds_ns(costs.rounds_settled).map(|ns| asking_ns + ns),
-            held_ns,
+            answered_ns: timing.map(|timing| timing.answered.as_nanos() as u64),
+            settled_ns: steady.map(|timing| timing.settled.as_nanos() as u64),
+            held_ns: held.filter(|_| has_median).map(|held| held.as_nanos() as u64),
             awaited_records: costs.awaited_records,
             records: costs.records,
             messages: costs.messages(),
             refused: 1.0 - (-f64::from(looks) * open_branches / f64::from(accounts)).exp(),
-        })
-    }
-}
-
-/// The times from a coordinator to an idle participant and back.
-#[derive(Clone, Copy)]
-struct Trips {
-    /// Without the log.
-    question_ns: u64,
-    /// Through the log.
-    round_ns: u64,
-}
-
-impl Trips {
-    /// Adds up delays and syncs, each with the turn that follows it.
-    fn of(point: &Point) -> Option<Self> {
-        let Point { network, cost, .. } = point;
-        let question = 2 * (network.client_delay + cost.turn);
-        let sync = (cost.sync + cost.turn) * u32::from(!cost.sync.is_zero());
-        let replication = 2 * (network.usual.delay + cost.turn) * u32::from(point.quorums().phase2() > 1);
-        let is_even = network.round_trips.is_none() && network.links.is_empty() && network.usual.jitter.is_zero();
-        (point.is_virtual() && !point.cluster.protocol.is_leaderless() && is_even).then_some(Self {
-            question_ns: question.as_nanos() as u64,
-            round_ns: (question + sync + replication).as_nanos() as u64,
         })
     }
 }

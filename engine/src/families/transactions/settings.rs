@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
-use quorumbench_protocols::commit::{Decider, Rules, Scheme, Termination, Work};
+use quorumbench_protocols::commit::{Decider, Rules, Scheme, Sequencing, Termination, Work};
 use serde::{Deserialize, Serialize};
 
+use super::keys::{FAILURES, HANDOVER, MARKS, RECONCILE, RELAY, SERIAL, STEP, TRIES};
+use crate::spec::Point;
 use crate::spec::names::choices;
 
 /// Transactions over the consensus groups, with the machine `bank`. `docs/transactions.md` has the rules.
@@ -30,14 +32,61 @@ pub struct Transactions {
     pub retry: Duration,
 }
 
+/// The order, duration and failures of the calls of a transaction. `docs/sagas.md` has the rules.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct CallSettings {
+    pub(super) sequencing: Sequencing,
+    pub(super) step: Duration,
+    pub(super) relay: Duration,
+    pub(super) failures: f64,
+    pub(super) tries: u32,
+    pub(super) reconcile: Duration,
+    retry: Duration,
+}
+
 impl Transactions {
     /// The most bytes of a command to a participant.
     pub(crate) const MAX_COMMAND_BYTES: usize = 72;
+
+    /// The most bytes of a reply, or of one undecided transaction.
+    pub(super) const MAX_RESULT_BYTES: usize = 40;
+    /// The most transactions in a list of undecided ones. The next list has the others.
+    pub(super) const MAX_UNDECIDED: usize = 4096;
+
+    /// Returns the most bytes in the answers to a batch of so many commands.
+    pub(crate) const fn max_answer_bytes(commands: usize) -> usize {
+        (commands + Self::MAX_UNDECIDED) * Self::MAX_RESULT_BYTES
+    }
 
     /// The number of customers. Each has two accounts in every group.
     pub(crate) fn customers(&self, groups: u16) -> u32 {
         self.accounts / 2 / u32::from(groups)
     }
 }
+
+impl CallSettings {
+    pub(super) fn of(point: &Point) -> Self {
+        let mut sequencing = Sequencing::default();
+        sequencing.serial = point.get(&SERIAL);
+        sequencing.marks = point.get(&MARKS);
+        sequencing.handover = point.get(&HANDOVER);
+        Self {
+            sequencing,
+            step: point.get(&STEP),
+            relay: point.get(&RELAY),
+            failures: point.get(&FAILURES),
+            tries: point.get(&TRIES),
+            reconcile: point.get(&RECONCILE),
+            retry: point.transactions.retry,
+        }
+    }
+
+    /// Returns the pause after a call has failed so many times, at least once.
+    pub(super) fn pause(&self, failures: u32) -> Duration {
+        self.retry.saturating_mul(2_u32.saturating_pow(failures - 1)).min(MAX_PAUSE)
+    }
+}
+
+const MAX_PAUSE: Duration = Duration::from_secs(60);
 
 choices!(Decider, Scheme, Termination, Work);

@@ -7,7 +7,6 @@ use quorumbench_protocols::Payload;
 
 use crate::load::batch::{BatchHead, Commands};
 
-mod bank;
 mod kv;
 mod lookahead;
 mod null;

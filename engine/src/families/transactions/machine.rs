@@ -5,9 +5,10 @@ use std::hint::black_box;
 use bytes::BytesMut;
 use quorumbench_protocols::commit::{Bank, Call, Command};
 
-use super::Machine;
-use crate::load::bank::{BankCommand, BankResult, decode, encode, read_call, write_reply};
+use super::commands::{BankCommand, BankResult, MAX_ROWS, decode, encode, read_call, write_reply};
+use super::settings::Transactions;
 use crate::load::batch::{BatchHead, Commands};
+use crate::replica::machine::Machine;
 
 impl Machine for Bank {
     fn apply(&mut self, head: &BatchHead, commands: Commands<'_>, results: &mut BytesMut) {
@@ -15,10 +16,7 @@ impl Machine for Bank {
         for command in &commands {
             match command {
                 BankCommand::Call(call) => write_reply(call.txn, self.apply(call), results),
-                BankCommand::Undecided { before_ns } => {
-                    let old = self.undecided().filter(|(_, scope)| scope.began_ns < *before_ns);
-                    encode(&BankResult::Undecided(old.take(BankResult::MAX_UNDECIDED).collect()), results);
-                }
+                BankCommand::Undecided { before_ns } => encode(&unfinished(self, *before_ns), results),
             }
         }
     }
@@ -33,11 +31,27 @@ impl Machine for Bank {
 
     fn snapshot(&self, out: &mut BytesMut) {
         encode(self, out);
+        if out.ends_with(NO_RESERVATIONS_OR_ROWS) {
+            out.truncate(out.len() - NO_RESERVATIONS_OR_ROWS.len());
+        }
     }
 
     fn restore(&mut self, bytes: &[u8]) -> bool {
-        postcard::from_bytes(bytes).map(|bank| *self = bank).is_ok()
+        postcard::from_bytes(&[bytes, NO_RESERVATIONS_OR_ROWS].concat()).map(|bank| *self = bank).is_ok()
     }
+}
+
+/// The lengths of the last three tables of a bank. Under locks these are empty, and a snapshot leaves the zeros out.
+const NO_RESERVATIONS_OR_ROWS: &[u8] = &[0; 3];
+
+/// Returns the rows that began before a time, or else the undecided transactions. No scheme has both.
+fn unfinished(bank: &Bank, before_ns: u64) -> BankResult {
+    let rows: Vec<_> = bank.rows().filter(|(_, row)| row.began_ns < before_ns).take(MAX_ROWS).collect();
+    if !rows.is_empty() {
+        return BankResult::Rows(rows);
+    }
+    let undecided = bank.undecided().filter(|(_, scope)| scope.began_ns < before_ns);
+    BankResult::Undecided(undecided.take(Transactions::MAX_UNDECIDED).collect())
 }
 
 /// Returns a batch's commands, and reads the balances that they need. In a loop of their own, the cache misses overlap.
@@ -49,10 +63,14 @@ fn decode_and_prefetch(bank: &Bank, head: &BatchHead, mut commands: Commands<'_>
             decoded.extend(decode::<BankCommand>(bytes).next());
             continue;
         };
-        if let Command::Ask(part) | Command::Apply(part) | Command::Work(part, _) | Command::WorkAndPrepare(part, _) =
-            call.command
-        {
-            accounts.push(part.0.account);
+        match call.command {
+            Command::Ask(part)
+            | Command::Apply(part)
+            | Command::Work(part, _)
+            | Command::WorkAndPrepare(part, _)
+            | Command::Try(part, _) => accounts.push(part.0.account),
+            Command::Open(row, Some(side)) => accounts.push(row.part(side).0.account),
+            _ => {}
         }
         decoded.push(BankCommand::Call(call));
     }
@@ -64,7 +82,7 @@ fn decode_and_prefetch(bank: &Bank, head: &BatchHead, mut commands: Commands<'_>
 mod tests {
     use std::collections::BTreeMap;
 
-    use quorumbench_protocols::commit::{Members, Outcome, Part, Reply, Scope, TxnId};
+    use quorumbench_protocols::commit::{Members, Outcome, Part, Reply, Row, Scope, TxnId};
 
     use super::*;
 
@@ -101,5 +119,14 @@ mod tests {
         let mut restored = Bank::default();
         assert!(restored.restore(&snapshot));
         assert_eq!(restored, bank);
+
+        let credit = Part::one(0, 1);
+        let row = Row::new(Members::NONE, 0, Part::one(0, 0).0, Part::one(0, 0).0, 0);
+        for (number, command) in [(0, Command::Try(credit, Scope { began_ns: 0, ..scope })), (1, Command::Open(row, None))] {
+            bank.apply(&Call { txn: TxnId { owner: 4, number }, settled: 0, command });
+            snapshot.clear();
+            bank.snapshot(&mut snapshot);
+            assert!(restored.restore(&snapshot) && restored == bank, "{command:?}");
+        }
     }
 }

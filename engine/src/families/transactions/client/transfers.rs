@@ -10,7 +10,7 @@ use crate::spec::Transactions;
 /// Customer `c` has the accounts `2c` and `2c + 1` in every group. In a load with audits, money only moves between the
 /// accounts of one customer, so that their sum is constant. Otherwise each branch draws its customer anew.
 #[derive(Debug)]
-pub(crate) struct Transfers {
+pub(super) struct Transfers {
     settings: Transactions,
     /// All groups, in any order.
     groups: Vec<Participant>,
@@ -20,12 +20,12 @@ pub(crate) struct Transfers {
 const MAX_AMOUNT: u64 = 100;
 
 impl Transfers {
-    pub(crate) fn new(settings: Transactions, groups: u16, seed: u64) -> Self {
+    pub(super) fn new(settings: Transactions, groups: u16, seed: u64) -> Self {
         Self { settings, groups: (0..groups).collect(), prng: Prng::new(seed) }
     }
 
     /// Draws the next transaction.
-    pub(crate) fn draw(&mut self) -> Plan {
+    pub(super) fn draw(&mut self) -> Plan {
         let account = self.account();
         let amount = 1 + self.prng.below(MAX_AMOUNT) as i32;
         let parts = if self.prng.unit() < self.settings.audits {
@@ -39,7 +39,7 @@ impl Transfers {
     }
 
     /// Returns the sum that an audit must find; `None` for a transfer.
-    pub(crate) fn audited_sum(plan: &Plan) -> Option<i64> {
+    pub(super) fn audited_sum(plan: &Plan) -> Option<i64> {
         let parts = plan.parts.iter().map(|&(_, part)| part);
         parts.map(|part| part.is_read_only().then_some(2 * Bank::OPENING_BALANCE)).sum()
     }
@@ -51,7 +51,9 @@ impl Transfers {
         parts.push((self.group(0), Part::one(payer, -amount * i32::from(payees))));
         for nth in 1..=payees {
             let payee = if self.settings.audits > 0.0 { payer ^ self.prng.below(2) as u32 } else { self.account() };
-            parts.push((self.group(nth.into()), Part::one(payee, amount)));
+            // A row has one credit for all payees.
+            let shared = parts.get(1).filter(|_| self.settings.rules.scheme.has_script()).map(|&(_, credit)| credit);
+            parts.push((self.group(nth.into()), shared.unwrap_or(Part::one(payee, amount))));
         }
         parts
     }

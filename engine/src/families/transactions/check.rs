@@ -7,31 +7,78 @@ use std::collections::BTreeMap;
 
 use bytes::{Bytes, BytesMut};
 use quorumbench_protocols::Payload;
-use quorumbench_protocols::commit::{Bank, History, Scheme, Span, TxnId, Verdict};
+use quorumbench_protocols::commit::{Bank, History, Participant, Scheme, Span, TxnId, Verdict};
 use serde::{Deserialize, Serialize};
 
-use super::witness::{Applied, Asked, Trace, WitnessViolation, content, digest};
-use crate::load::bank::{BankCommand, BankResult, decode};
+use super::commands::{BankCommand, BankResult, decode};
+use super::recording::TransactionRecording;
+use crate::check::witness::{Applied, Asked, Trace, WitnessViolation, content, digest};
+use crate::cluster::Outcome;
 use crate::load::batch::{BatchHead, Commands};
-use crate::measure::TransactionRecording;
+use crate::registry::Checked;
 use crate::replica::machine::Machine;
+use crate::results::PointResult;
+use crate::spec::Point;
+use crate::text::joined;
 
 /// An entry of a transcript.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) enum Note {
+pub(super) enum Note {
     /// A batch for the log of a group.
     Batch(u16, Vec<u8>),
     Verdict(TxnId, Verdict),
     Settled(TxnId),
+    /// A notification to this participant is lost.
+    GivenUp(TxnId, Participant),
 }
 
+pub(super) fn of_run(point: &Point, outcome: &Outcome, trace: &Trace) -> Result<(), WitnessViolation> {
+    let Some(recording) = &outcome.recording.transactions else { return Ok(()) };
+    verify(trace, recording, point.transactions.rules.scheme).map(drop)
+}
+
+/// Says what the schemes of these runs promise, which their check has shown.
+pub(super) fn checked(runs: &[&PointResult]) -> Option<Checked> {
+    let unsettled = runs.iter().filter_map(|run| Some(run.transactions.as_ref()?.unsettled)).reduce(|a, b| a + b)?;
+    let is_run = |scheme: &Scheme| runs.iter().any(|run| run.axis("scheme") == scheme.name());
+    let schemes: Vec<Scheme> = Scheme::ALL.iter().copied().filter(is_run).collect();
+    let named = |is: fn(Scheme) -> bool| {
+        let names: Vec<&str> = schemes.iter().filter(|&&scheme| is(scheme)).map(|scheme| scheme.name()).collect();
+        (!names.is_empty()).then(|| joined(&names, "and"))
+    };
+    let clauses = PROMISES.iter().filter_map(|&(is, promise)| Some(format!("with {}, {promise}", named(is)?)));
+    let properties = if schemes.iter().all(|scheme| scheme.has_locks()) {
+        PROMISES[0].1.to_owned()
+    } else {
+        clauses.collect::<Vec<_>>().join("; ")
+    };
+    Some(Checked {
+        properties,
+        is_linearizable: schemes.iter().all(|scheme| scheme.has_locks()),
+        gap: (unsettled > 0)
+            .then(|| format!("termination (AC5) was not checked for {unsettled} that were unsettled at the end")),
+    })
+}
+
+/// A test for some schemes, and their promise.
+type Promise = (fn(Scheme) -> bool, &'static str);
+
+const PROMISES: [Promise; 6] = [
+    (Scheme::has_locks, "transactions are atomic and strictly serializable"),
+    (|scheme| scheme == Scheme::Tcc, "transactions are atomic, but not isolated"),
+    (|scheme| scheme == Scheme::Saga, "all steps commit or are compensated, without isolation"),
+    (|scheme| matches!(scheme, Scheme::Outbox | Scheme::HalfMessage), "each committed message takes effect once"),
+    (|scheme| scheme == Scheme::Notify, "each notification takes effect once unless it is given up"),
+    (|scheme| scheme == Scheme::None, "transactions are not atomic, and only the logs were verified"),
+];
+
 /// Verifies that replaying the logs gives the results that clients received, and that the transactions have all properties
-/// of [`History::check`], unless the scheme is `none`, which promises nothing. Returns their history.
+/// of [`History::check_banks`], unless the scheme is `none`, which promises nothing. Returns their history.
 ///
 /// # Errors
 /// The first [`WitnessViolation`].
 pub fn verify(trace: &Trace, recording: &TransactionRecording, scheme: Scheme) -> Result<History, WitnessViolation> {
-    let mut history = History::default();
+    let mut history = History::of(scheme);
     let mut bodies = BTreeMap::new();
     for note in decode(&recording.transcript) {
         match note {
@@ -41,9 +88,10 @@ pub fn verify(trace: &Trace, recording: &TransactionRecording, scheme: Scheme) -
             }
             Note::Verdict(txn, verdict) => history.on_verdict(txn, verdict),
             Note::Settled(txn) => history.on_settled(txn),
+            Note::GivenUp(txn, to) => history.on_given_up(txn, to),
         }
     }
-    let mut surplus = 0;
+    let mut banks = Vec::new();
     for (group, log) in trace.logs()? {
         let mut bank = Bank::default();
         for (batch, asked) in log.into_iter().filter(|(batch, _)| batch.commands > 0) {
@@ -53,10 +101,11 @@ pub fn verify(trace: &Trace, recording: &TransactionRecording, scheme: Scheme) -
                 .and_then(|body| replay(&mut bank, group, (batch, asked), &body, &mut history))
                 .map_err(|violation| WitnessViolation::InGroup { group, breach: Box::new(violation) })?;
         }
-        surplus += bank.surplus();
+        banks.resize(group.into(), Bank::default());
+        banks.push(bank);
     }
     if scheme != Scheme::None {
-        history.check(surplus).map_err(WitnessViolation::Transaction)?;
+        history.check_banks(&banks).map_err(WitnessViolation::Transaction)?;
     }
     Ok(history)
 }

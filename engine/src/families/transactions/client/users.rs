@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use quorumbench_protocols::commit::{Coordinator, Plan, Reason, Verdict};
 use quorumbench_protocols::{Nanos, Prng};
 
-use crate::load::Transfers;
+use super::transfers::Transfers;
 use crate::measure::TransactionCounts;
 use crate::spec::Transactions;
 

@@ -2,9 +2,10 @@
 //! as long.
 
 use bytes::BytesMut;
-use quorumbench_protocols::commit::{Access, Call, Command, Members, Outcome, Part, Reason, Reply, Scope, TxnId};
+use quorumbench_protocols::commit::{
+    Access, Call, Command, Members, Outcome, Part, Reason, Reply, Row, Scope, Side, TxnId,
+};
 
-use super::BankResult;
 use crate::spec::Transactions;
 
 /// Appends a [`BankCommand::Call`](super::BankCommand::Call).
@@ -22,6 +23,12 @@ pub(super) fn write_call(call: &Call, out: &mut BytesMut) {
         Command::Decide(outcome) => encoder.byte(6).byte(outcome as u8),
         Command::Finish(outcome) => encoder.byte(7).byte(outcome as u8),
         Command::Bar => encoder.byte(8),
+        Command::Try(part, scope) => encoder.byte(9).part(part).scope(scope),
+        Command::Open(row, None) => encoder.byte(10).row(row).byte(0),
+        Command::Open(row, Some(side)) => encoder.byte(10).row(row).byte(1).byte(side as u8),
+        Command::Mark => encoder.byte(11),
+        Command::Undo(part) => encoder.byte(12).part(part),
+        Command::Close(outcome) => encoder.byte(13).byte(outcome as u8),
     };
     let end = encoder.end;
     out.truncate(end);
@@ -43,15 +50,20 @@ pub(crate) fn read_call(bytes: &[u8]) -> Option<Call> {
         6 => Command::Decide(decoder.one_of(&OUTCOMES)?),
         7 => Command::Finish(decoder.one_of(&OUTCOMES)?),
         8 => Command::Bar,
+        9 => Command::Try(decoder.part()?, decoder.scope()?),
+        10 => Command::Open(decoder.row()?, if decoder.flag()? { Some(decoder.one_of(&SIDES)?) } else { None }),
+        11 => Command::Mark,
+        12 => Command::Undo(decoder.part()?),
+        13 => Command::Close(decoder.one_of(&OUTCOMES)?),
         _ => return None,
     };
     Some(Call { txn, settled, command })
 }
 
-/// Appends a [`BankResult::Reply`].
+/// Appends a [`BankResult::Reply`](super::BankResult::Reply).
 #[inline(always)]
 pub(crate) fn write_reply(txn: TxnId, reply: Reply, out: &mut BytesMut) {
-    let mut encoder = Encoder::new::<{ BankResult::MAX_BYTES }>(out);
+    let mut encoder = Encoder::new::<{ Transactions::MAX_RESULT_BYTES }>(out);
     encoder.byte(REPLY).txn(txn);
     match reply {
         Reply::Able => encoder.byte(0),
@@ -63,12 +75,16 @@ pub(crate) fn write_reply(txn: TxnId, reply: Reply, out: &mut BytesMut) {
         Reply::Decided(outcome) => encoder.byte(6).byte(outcome as u8),
         Reply::Finished(outcome) => encoder.byte(7).byte(outcome as u8),
         Reply::Forgotten => encoder.byte(8),
+        Reply::Opened(is_first) => encoder.byte(9).byte(is_first.into()),
+        Reply::Marked => encoder.byte(10),
+        Reply::Undone(is_first) => encoder.byte(11).byte(is_first.into()),
+        Reply::Closed(is_first) => encoder.byte(12).byte(is_first.into()),
     };
     let end = encoder.end;
     out.truncate(end);
 }
 
-/// Takes a [`BankResult::Reply`] from the front of `bytes`. Leaves any other bytes as they are.
+/// Takes a [`BankResult::Reply`](super::BankResult::Reply) from the front of `bytes`. Leaves any other bytes as they are.
 #[inline(always)]
 pub(crate) fn take_reply(bytes: &mut &[u8]) -> Option<(TxnId, Reply)> {
     let mut decoder = Decoder(bytes.strip_prefix(&[REPLY])?);
@@ -83,6 +99,10 @@ pub(crate) fn take_reply(bytes: &mut &[u8]) -> Option<(TxnId, Reply)> {
         6 => Reply::Decided(decoder.one_of(&OUTCOMES)?),
         7 => Reply::Finished(decoder.one_of(&OUTCOMES)?),
         8 => Reply::Forgotten,
+        9 => Reply::Opened(decoder.flag()?),
+        10 => Reply::Marked,
+        11 => Reply::Undone(decoder.flag()?),
+        12 => Reply::Closed(decoder.flag()?),
         _ => return None,
     };
     *bytes = decoder.0;
@@ -129,6 +149,12 @@ impl<'a> Encoder<'a> {
         self.unsigned(scope.members.bits()).unsigned(scope.decider.into()).unsigned(scope.began_ns)
     }
 
+    #[inline(always)]
+    fn row(&mut self, row: Row) -> &mut Self {
+        self.unsigned(row.members.bits()).unsigned(row.payer.into());
+        self.access(row.debit).access(row.credit).unsigned(row.began_ns)
+    }
+
     /// Writes the zigzag form, in which the lowest bit is the sign.
     #[inline(always)]
     fn signed(&mut self, value: i64) -> &mut Self {
@@ -165,7 +191,7 @@ impl Decoder<'_> {
     #[inline(always)]
     fn part(&mut self) -> Option<Part> {
         let first = self.access()?;
-        let has_second = self.one_of(&[false, true])?;
+        let has_second = self.flag()?;
         Some(Part(first, if has_second { Some(self.access()?) } else { None }))
     }
 
@@ -178,6 +204,17 @@ impl Decoder<'_> {
     fn scope(&mut self) -> Option<Scope> {
         let members = Members::from_bits(self.unsigned()?);
         Some(Scope { members, decider: self.unsigned()?.try_into().ok()?, began_ns: self.unsigned()? })
+    }
+
+    #[inline(always)]
+    fn row(&mut self) -> Option<Row> {
+        let members = Members::from_bits(self.unsigned()?);
+        Some(Row::new(members, self.unsigned()?.try_into().ok()?, self.access()?, self.access()?, self.unsigned()?))
+    }
+
+    #[inline(always)]
+    fn flag(&mut self) -> Option<bool> {
+        self.one_of(&[false, true])
     }
 
     #[inline(always)]
@@ -216,11 +253,12 @@ const REPLY: u8 = 0;
 /// The bit that is set in each byte of a number but its last.
 const MORE: u8 = 0x80;
 const OUTCOMES: [Outcome; 2] = [Outcome::Commit, Outcome::Abort];
+const SIDES: [Side; 2] = [Side::Debit, Side::Credit];
 const REASONS: [Reason; 5] = [Reason::Conflict, Reason::Funds, Reason::Barred, Reason::Timeout, Reason::Rollback];
 
 #[cfg(test)]
 mod tests {
-    use super::super::BankCommand;
+    use super::super::{BankCommand, BankResult};
     use super::*;
 
     /// Returns the numbers on both sides of each power of two.
@@ -235,11 +273,13 @@ mod tests {
             let one = Part::one(!number as u32, number as i32);
             let two = one.and(number as u32, !number as i32);
             let scope = Scope { members: Members::from_bits(number), decider: number as u16 % 64, began_ns: !number };
-            let work = [Command::Work(one, scope), Command::WorkAndPrepare(two, scope)];
+            let work = [Command::Work(one, scope), Command::WorkAndPrepare(two, scope), Command::Try(two, scope)];
+            let row = Row::new(scope.members, scope.decider, one.0, two.1.expect("a second"), !number);
+            let opens = [None, Some(Side::Debit), Some(Side::Credit)].map(|side| Command::Open(row, side));
             let others =
                 [Command::Ask(one), Command::Apply(two), Command::Prepare, Command::CommitOnePhase, Command::Bar];
-            let ends = [OUTCOMES.map(Command::Decide), OUTCOMES.map(Command::Finish)];
-            for command in [&work[..], &others, ends.as_flattened()].concat() {
+            let ends = [OUTCOMES.map(Command::Decide), OUTCOMES.map(Command::Finish), OUTCOMES.map(Command::Close)];
+            for command in [&work[..], &opens, &[Command::Mark, Command::Undo(one)], &others, ends.as_flattened()].concat() {
                 let call = Call { txn, settled: number / 2, command };
                 let mut bytes = BytesMut::new();
                 write_call(&call, &mut bytes);
@@ -257,7 +297,8 @@ mod tests {
             let sum = number.cast_signed();
             let sums = [Reply::Worked(sum), Reply::Prepared(sum), Reply::ReadOnly(sum), Reply::Applied(sum)];
             let others = [[Reply::Able, Reply::Forgotten], OUTCOMES.map(Reply::Decided), OUTCOMES.map(Reply::Finished)];
-            for reply in [&sums[..], &REASONS.map(Reply::Refused), others.as_flattened()].concat() {
+            let of_rows = [Reply::Opened, Reply::Undone, Reply::Closed, |_| Reply::Marked].map(|it| it(number % 2 == 0));
+            for reply in [&sums[..], &of_rows, &REASONS.map(Reply::Refused), others.as_flattened()].concat() {
                 let mut bytes = BytesMut::new();
                 write_reply(txn, reply, &mut bytes);
                 assert_eq!(bytes, postcard::to_allocvec(&BankResult::Reply(txn, reply)).expect("a reply"));

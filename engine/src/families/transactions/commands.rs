@@ -1,23 +1,23 @@
 //! Commands to a bank and their results, and the binary format of both.
 
 use bytes::BytesMut;
-use quorumbench_protocols::commit::{Call, Reply, Scope, TxnId};
+use quorumbench_protocols::commit::{Call, Reply, Row, Scope, TxnId};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::spec::Transactions;
+use super::settings::Transactions;
 
 mod calls;
 mod queue;
 
-pub(crate) use calls::{read_call, take_reply, write_reply};
-pub(crate) use queue::CommandQueue;
+pub(super) use calls::{read_call, take_reply, write_reply};
+pub(super) use queue::CommandQueue;
 
 /// A command in a batch for a bank.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(crate) enum BankCommand {
+pub(super) enum BankCommand {
     Call(Call),
-    /// Asks for the undecided transactions that began before this time.
+    /// Asks for the undecided transactions, or the rows, that began before this time.
     Undecided {
         before_ns: u64,
     },
@@ -25,20 +25,17 @@ pub(crate) enum BankCommand {
 
 /// The result of a [`BankCommand`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) enum BankResult {
+pub(super) enum BankResult {
     Reply(TxnId, Reply),
     Undecided(Vec<(TxnId, Scope)>),
+    Rows(Vec<(TxnId, Row)>),
 }
 
-impl BankResult {
-    /// The most transactions in a list of undecided ones. The next list has the others.
-    pub(crate) const MAX_UNDECIDED: usize = 4096;
-    /// The most bytes of a reply, or of one undecided transaction.
-    pub(crate) const MAX_BYTES: usize = 40;
-}
+/// The most rows in a list. They take no more bytes than the longest list of undecided transactions.
+pub(super) const MAX_ROWS: usize = Transactions::MAX_UNDECIDED / 2;
 
 /// Appends a value's bytes. Short ones need no allocation.
-pub(crate) fn encode(value: &impl Serialize, out: &mut BytesMut) {
+pub(super) fn encode(value: &impl Serialize, out: &mut BytesMut) {
     match postcard::to_slice(value, &mut [0; Transactions::MAX_COMMAND_BYTES]) {
         Ok(bytes) => out.extend_from_slice(bytes),
         Err(_) => out.extend_from_slice(&postcard::to_allocvec(value).expect("serializing to a Vec cannot fail")),
@@ -46,7 +43,7 @@ pub(crate) fn encode(value: &impl Serialize, out: &mut BytesMut) {
 }
 
 /// Reads consecutive values, up to the first that is malformed.
-pub(crate) fn decode<T: DeserializeOwned>(mut bytes: &[u8]) -> impl Iterator<Item = T> {
+pub(super) fn decode<T: DeserializeOwned>(mut bytes: &[u8]) -> impl Iterator<Item = T> {
     std::iter::from_fn(move || {
         let (value, rest) = postcard::take_from_bytes(bytes).ok()?;
         bytes = rest;
@@ -56,7 +53,7 @@ pub(crate) fn decode<T: DeserializeOwned>(mut bytes: &[u8]) -> impl Iterator<Ite
 
 #[cfg(test)]
 mod tests {
-    use quorumbench_protocols::commit::{Command, Members, Part};
+    use quorumbench_protocols::commit::{Command, Members, Part, Side};
 
     use super::*;
 
@@ -69,6 +66,13 @@ mod tests {
         encode(&BankCommand::Call(Call { txn, settled: u64::MAX, command }), &mut bytes);
         assert!(bytes.split().len() <= Transactions::MAX_COMMAND_BYTES);
         encode(&BankResult::Undecided(vec![(txn, scope)]), &mut bytes);
-        assert!(bytes.len() <= BankResult::MAX_BYTES);
+        assert!(bytes.split().len() <= Transactions::MAX_RESULT_BYTES);
+        let access = Part::one(u32::MAX, i32::MIN).0;
+        let row = Row::new(scope.members, 63, access, access, u64::MAX);
+        let command = Command::Open(row, Some(Side::Credit));
+        encode(&BankCommand::Call(Call { txn, settled: u64::MAX, command }), &mut bytes);
+        assert!(bytes.split().len() <= Transactions::MAX_COMMAND_BYTES);
+        encode(&BankResult::Rows(vec![(txn, row); MAX_ROWS]), &mut bytes);
+        assert!(bytes.len() <= Transactions::max_answer_bytes(0));
     }
 }

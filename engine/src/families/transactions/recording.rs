@@ -4,26 +4,31 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::BytesMut;
 use hdrhistogram::Histogram;
-use quorumbench_protocols::commit::{Reason, TxnId, Verdict};
+use quorumbench_protocols::Nanos;
+use quorumbench_protocols::commit::{Outcome, Reason, TxnId, Verdict};
 use quorumbench_transports::combine;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
-use super::{add, histogram};
+use crate::measure::{Window, add, histogram};
 
 /// Measurements of the transactions of one or more clients.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct TransactionRecording {
     pub(crate) counts: TransactionCounts,
-    /// Times from a user's intended start until all participants have finished the last attempt.
-    #[serde(with = "super::v2")]
+    pub(super) calls: CallCounts,
+    pub(super) backlog: Backlog,
+    /// Times from a user's intended start until the last change of a balance by the last attempt.
+    #[serde(with = "crate::measure::v2")]
     pub(crate) settled: Histogram<u64>,
     /// Times from the reply with which a branch took its locks to the reply with which it released them.
-    #[serde(with = "super::v2")]
+    #[serde(with = "crate::measure::v2")]
     pub(crate) held: Histogram<u64>,
     /// Transactions that another client found undecided after `recheck`, each with the highest age at which it was not settled.
     pub(crate) in_doubt: BTreeMap<TxnId, u64>,
+    /// The outcomes that recoveries saw.
+    pub(super) recovered: BTreeMap<TxnId, Outcome>,
     /// Transactions that committed at one participant and aborted at another.
     pub(crate) split: BTreeSet<TxnId>,
     /// Transactions that were not settled when the run ended.
@@ -71,6 +76,24 @@ pub struct TransactionCounts {
     pub questions: u64,
 }
 
+/// Counts of calls, over the transactions that were to begin in the window.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, FromBytes, IntoBytes, Immutable)]
+#[repr(C)]
+pub(super) struct CallCounts {
+    pub(super) compensated: u64,
+    pub(super) repeated: u64,
+    pub(super) manual: u64,
+    pub(super) given_up: u64,
+    pub(super) reconciled: u64,
+    pub(super) lost: u64,
+}
+
+/// The change in the number of rows, in each of some equal parts of the window. Unlike their peaks, those of clients add up.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Backlog(Vec<i64>);
+
+const BACKLOG_PARTS: usize = 1024;
+
 impl TransactionRecording {
     /// Records that a transaction in doubt was not settled at this age.
     pub(crate) fn doubted(&mut self, txn: TxnId, age_ns: u64) {
@@ -79,8 +102,11 @@ impl TransactionRecording {
     }
 
     /// Adds another client's measurements.
-    pub(super) fn merge(&mut self, other: &Self) {
+    pub(crate) fn merge(&mut self, other: &Self) {
         self.counts = combine(self.counts, &other.counts, |a, b| a + b);
+        self.calls = combine(self.calls, &other.calls, |a, b| a + b);
+        self.backlog.merge(&other.backlog);
+        self.recovered.extend(&other.recovered);
         add(&mut self.settled, &other.settled);
         add(&mut self.held, &other.held);
         other.in_doubt.iter().for_each(|(&txn, &age_ns)| self.doubted(txn, age_ns));
@@ -94,13 +120,41 @@ impl Default for TransactionRecording {
     fn default() -> Self {
         Self {
             counts: TransactionCounts::default(),
+            calls: CallCounts::default(),
+            backlog: Backlog::default(),
             settled: histogram(),
             held: histogram(),
             in_doubt: BTreeMap::new(),
+            recovered: BTreeMap::new(),
             split: BTreeSet::new(),
             unsettled: BTreeSet::new(),
             transcript: BytesMut::new(),
         }
+    }
+}
+
+impl Backlog {
+    /// Counts a row that was opened (1) or closed (-1). One before the window counts in its first part.
+    #[inline]
+    pub(super) fn add(&mut self, now: Nanos, window: Window, rows: i64) {
+        self.0.resize(BACKLOG_PARTS, 0);
+        let part = now.saturating_since(window.from) / window.length_ns().div_ceil(BACKLOG_PARTS as u64).max(1);
+        if let Some(change) = self.0.get_mut(part as usize) {
+            *change += rows;
+        }
+    }
+
+    pub(super) fn peak(&self) -> u64 {
+        let levels = self.0.iter().scan(0, |rows, change| {
+            *rows += change;
+            Some(*rows)
+        });
+        levels.fold(0, i64::max).cast_unsigned()
+    }
+
+    fn merge(&mut self, other: &Self) {
+        self.0.resize(self.0.len().max(other.0.len()), 0);
+        self.0.iter_mut().zip(&other.0).for_each(|(sum, change)| *sum += change);
     }
 }
 

@@ -3,17 +3,20 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use quorumbench_protocols::commit::{
-    Call, Command, Coordinator, Participant, Plan, Reason, Reply, Scope, TxnId, Verdict,
+    Call, Command, Coordinator, Members, Outcome, Participant, Plan, Reason, Reply, Row, Scope, TxnId, Verdict,
 };
 use quorumbench_protocols::{Nanos, NodeId, Prng};
 
+use super::super::check::Note;
+use super::super::commands::{CommandQueue, encode};
+use super::super::recording::{CallCounts, TransactionCounts, TransactionRecording};
+use super::super::settings::{CallSettings, Transactions};
+use super::courier::{Courier, Held};
 use super::locked::LockedBranches;
 use super::unsettled::Unsettled;
 use super::users::{User, Users};
-use crate::check::transactions::Note;
-use crate::load::bank::{CommandQueue, encode};
-use crate::measure::TransactionRecording;
-use crate::spec::Transactions;
+use crate::measure::Window;
+use crate::spec::Point;
 
 /// Runs and measures transactions. The caller sends `outgoing` and takes `dismissed` in each turn.
 #[derive(Debug)]
@@ -22,8 +25,12 @@ pub(super) struct Coordinators {
     /// Users who have their final answer (true), or have given up.
     pub(super) dismissed: Vec<(User, bool)>,
     pub(super) recording: TransactionRecording,
+    pub(super) courier: Courier,
+    /// The window as it was planned; `None` before the load begins.
+    pub(super) window: Option<Window>,
     is_traced: bool,
     settings: Transactions,
+    calls: CallSettings,
     running: Unsettled<Running>,
     /// Timeouts, in order of time.
     timers: VecDeque<(Nanos, TxnId)>,
@@ -52,7 +59,13 @@ struct Running {
     owes_verdict: bool,
     /// The attempt is measured.
     counts: bool,
-    /// The intended start of a user who counts, once this attempt has given the final answer.
+    /// Its calls are counted, as are those of a recovery whose transaction began in the window.
+    counts_calls: bool,
+    /// The last command was to open a row.
+    is_opening: bool,
+    /// Participants whose next reply follows their work.
+    working: Members,
+    /// The intended start of a user who counts, from this attempt's final answer until its last change of a balance.
     answered: Option<Nanos>,
     locked: LockedBranches,
 }
@@ -61,17 +74,22 @@ struct Running {
 const LIFE: u32 = 1000;
 
 impl Coordinators {
-    pub(super) fn new(settings: Transactions, groups: u16, client: NodeId, prng: Prng, is_traced: bool) -> Self {
+    pub(super) fn new(point: &Point, client: NodeId, prng: &Prng, is_traced: bool) -> Self {
+        let settings = point.transactions;
+        let calls = CallSettings::of(point);
         Self {
-            outgoing: vec![Outgoing::default(); groups.into()],
+            outgoing: vec![Outgoing::default(); point.cluster.groups.into()],
             dismissed: Vec::new(),
             recording: TransactionRecording::default(),
+            courier: Courier::new(calls, settings.rules.scheme, prng.fork(2)),
+            window: None,
             is_traced,
             settings,
+            calls,
             running: Unsettled::new(client.0),
             timers: VecDeque::new(),
             expiries: BTreeSet::new(),
-            users: Users::new(settings, prng),
+            users: Users::new(settings, prng.fork(1)),
             commands: Vec::new(),
         }
     }
@@ -85,19 +103,22 @@ impl Coordinators {
         if user.expires_at < Nanos::NEVER {
             self.expiries.insert((user.expires_at, txn));
         }
-        let coordinator = Coordinator::begin(self.settings.rules, plan, now, &mut self.commands);
+        let coordinator = Coordinator::begin_with(self.settings.rules, self.calls.sequencing, plan, now, &mut self.commands);
         self.run(now, txn, coordinator, Some(user));
     }
 
-    /// Completes a transaction in doubt, unless a coordinator here is already at it. The client's own are never in doubt,
-    /// however long they take.
+    /// Completes a transaction with an undecided branch.
     pub(super) fn recover(&mut self, now: Nanos, txn: TxnId, scope: Scope) {
-        if txn.owner == self.running.owner() {
-            return;
-        }
-        self.recording.doubted(txn, now.0.saturating_sub(scope.began_ns));
-        if self.running.get_mut(txn).is_none() {
+        if self.doubt(now, txn, scope.began_ns) {
             let coordinator = Coordinator::recover(self.settings.rules, scope, &mut self.commands);
+            self.run(now, txn, coordinator, None);
+        }
+    }
+
+    /// Completes a transaction with an open row.
+    pub(super) fn resume(&mut self, now: Nanos, txn: TxnId, row: Row) {
+        if self.doubt(now, txn, row.began_ns) {
+            let coordinator = Coordinator::resume(self.settings.rules, self.calls.sequencing, row, &mut self.commands);
             self.run(now, txn, coordinator, None);
         }
     }
@@ -106,6 +127,15 @@ impl Coordinators {
         let Some(running) = self.running.get_mut(txn) else { return };
         if let Some(held_ns) = running.locked.on_reply(now, from, reply).filter(|_| running.counts) {
             self.recording.held.saturating_record(held_ns);
+        }
+        if let Some(window) = self.window.filter(|_| self.settings.rules.scheme.has_script()) {
+            running.on_script_reply(now, reply, window, &mut self.recording);
+        }
+        if !self.calls.step.is_zero() && running.working.contains(from) {
+            running.working = running.working.without(from);
+            if matches!(reply, Reply::Worked(_) | Reply::Prepared(_) | Reply::Applied(_)) {
+                return self.courier.hold_reply(now, (txn, from), reply);
+            }
         }
         running.coordinator.on_reply(from, reply, &mut self.commands);
         self.after_step(now, txn);
@@ -125,8 +155,11 @@ impl Coordinators {
         self.running.get_mut(txn)?.user.as_mut()
     }
 
-    /// Begins the retries and fires the timeouts that are due.
+    /// Passes on the commands and replies, begins the retries and fires the timeouts that are due.
     pub(super) fn on_time(&mut self, now: Nanos) {
+        while let Some(((txn, participant), held)) = self.courier.take_due(now) {
+            self.on_held(now, txn, participant, held);
+        }
         while let Some((user, plan)) = self.users.take_due(now) {
             self.begin(now, user, plan);
         }
@@ -153,6 +186,7 @@ impl Coordinators {
         self.outgoing.fill(Outgoing::default());
         self.timers.clear();
         self.expiries.clear();
+        self.courier.forget();
         let pausing = std::iter::from_fn(|| self.users.take_due(Nanos::NEVER)).map(|(user, _)| user);
         forgotten.into_own().filter_map(|running| running.user).chain(pausing).collect()
     }
@@ -166,17 +200,57 @@ impl Coordinators {
 
     pub(super) fn deadline(&self) -> Nanos {
         let timers = self.timers.front().into_iter().chain(self.expiries.first());
-        timers.map(|&(at, _)| at).fold(self.users.next_at(), Nanos::min)
+        timers.map(|&(at, _)| at).fold(self.users.next_at().min(self.courier.deadline()), Nanos::min)
     }
 
     pub(super) fn unsettled(&self) -> impl Iterator<Item = TxnId> {
         self.running.ids()
     }
 
+    /// Records that a transaction is in doubt, and returns whether it lacks a coordinator here. The client's own are never in
+    /// doubt, however long they take.
+    fn doubt(&mut self, now: Nanos, txn: TxnId, began_ns: u64) -> bool {
+        if txn.owner == self.running.owner() {
+            return false;
+        }
+        self.recording.doubted(txn, now.0.saturating_sub(began_ns));
+        self.running.get_mut(txn).is_none()
+    }
+
+    fn on_held(&mut self, now: Nanos, txn: TxnId, participant: Participant, held: Held) {
+        let settled = self.running.settled(txn.owner);
+        let Some(running) = self.running.get_mut(txn) else { return };
+        match held {
+            Held::Reply(reply) => running.coordinator.on_reply(participant, reply, &mut self.commands),
+            Held::Lost => {
+                running.answered = None;
+                running.coordinator.give_up(participant, &mut self.commands);
+                self.note(|| Note::GivenUp(txn, participant));
+            }
+            _ => {
+                let counts = if running.counts_calls { &mut self.recording.calls } else { &mut CallCounts::default() };
+                if let Some(command) = self.courier.release(now, (txn, participant), held, counts) {
+                    running.send(participant, &Call { txn, settled, command }, &mut self.outgoing, &mut self.recording.counts);
+                }
+            }
+        }
+        self.after_step(now, txn);
+    }
+
     fn run(&mut self, now: Nanos, txn: TxnId, coordinator: Coordinator, user: Option<User>) {
         let counts = user.is_some_and(|user| user.counts);
-        let owes_verdict = user.is_some();
-        let running = Running { coordinator, user, owes_verdict, counts, answered: None, locked: LockedBranches::NONE };
+        let began = Nanos(coordinator.scope().began_ns);
+        let running = Running {
+            coordinator,
+            user,
+            owes_verdict: user.is_some(),
+            counts,
+            counts_calls: counts || user.is_none() && self.window.is_some_and(|window| window.contains(began)),
+            is_opening: false,
+            working: Members::NONE,
+            answered: None,
+            locked: LockedBranches::NONE,
+        };
         self.running.insert(txn, running);
         self.set_timer(now, txn);
         self.after_step(now, txn);
@@ -192,17 +266,12 @@ impl Coordinators {
         let Some(running) = self.running.get_mut(txn) else { return };
         let counts = &mut self.recording.counts;
         let verdict = running.coordinator.verdict();
+        let can_fail = running.coordinator.is_delivering();
+        let calls = if running.counts_calls { &mut self.recording.calls } else { &mut CallCounts::default() };
         for &(to, command) in &self.commands {
-            match command {
-                _ if !running.counts => {}
-                Command::Ask(_) => counts.questions += 1,
-                _ => {
-                    counts.records += 1;
-                    counts.awaited_records += u64::from(verdict.is_none());
-                }
+            if self.courier.admit(now, (txn, to), (command, can_fail), calls) {
+                running.send(to, &Call { txn, settled, command }, &mut self.outgoing, counts);
             }
-            let queue = self.outgoing[usize::from(to)].queue(matches!(command, Command::Ask(_)));
-            queue.push_call(&Call { txn, settled, command });
         }
         self.commands.clear();
         let is_settled = running.coordinator.is_settled();
@@ -218,6 +287,9 @@ impl Coordinators {
                 self.expiries.remove(&(user.expires_at, txn));
             }
         }
+        if let Some(intended) = running.answered.take_if(|_| is_settled || running.coordinator.is_closing()) {
+            self.recording.settled.saturating_record(now.saturating_since(intended));
+        }
         // The transcript gets the verdict at once, because the client or the run may end before the attempt does.
         if let Some(verdict) = verdict.filter(|_| std::mem::take(&mut running.owes_verdict)) {
             self.note(|| Note::Verdict(txn, verdict));
@@ -229,16 +301,47 @@ impl Coordinators {
 
     fn settle(&mut self, now: Nanos, txn: TxnId) {
         let Some(running) = self.running.remove(txn) else { return };
-        if let Some(intended) = running.answered {
-            self.recording.settled.saturating_record(now.saturating_since(intended));
-        }
         if self.recording.in_doubt.contains_key(&txn) {
             self.recording.doubted(txn, now.0.saturating_sub(running.coordinator.scope().began_ns));
+            self.recording.recovered.extend(running.coordinator.verdict().map(|verdict| (txn, verdict.outcome())));
         }
         if running.coordinator.is_split() {
             self.recording.split.insert(txn);
         }
         self.note(|| Note::Settled(txn));
+    }
+}
+
+impl Running {
+    #[inline]
+    fn send(&mut self, to: Participant, call: &Call, outgoing: &mut [Outgoing], counts: &mut TransactionCounts) {
+        let is_question = matches!(call.command, Command::Ask(_));
+        if self.counts && is_question {
+            counts.questions += 1;
+        } else if self.counts {
+            counts.records += 1;
+            counts.awaited_records += u64::from(self.coordinator.verdict().is_none());
+        }
+        if let Command::Apply(_) | Command::Work(..) | Command::WorkAndPrepare(..) | Command::Try(..) | Command::Open(_, Some(_)) =
+            call.command
+        {
+            self.working = self.working.with(to);
+        }
+        self.is_opening = matches!(call.command, Command::Open(..));
+        outgoing[usize::from(to)].queue(is_question).push_call(call);
+    }
+
+    /// Counts the rows, compensations and repeated calls that a reply shows.
+    #[inline]
+    fn on_script_reply(&self, now: Nanos, reply: Reply, window: Window, recording: &mut TransactionRecording) {
+        let weight = u64::from(self.counts_calls);
+        match reply {
+            Reply::Opened(true) | Reply::Applied(_) if self.is_opening => recording.backlog.add(now, window, 1),
+            Reply::Closed(true) => recording.backlog.add(now, window, -1),
+            Reply::Undone(true) => recording.calls.compensated += weight,
+            Reply::Opened(false) | Reply::Undone(false) | Reply::Finished(Outcome::Commit) => recording.calls.repeated += weight,
+            _ => {}
+        }
     }
 }
 

@@ -7,37 +7,40 @@
 use std::collections::BTreeSet;
 
 use bytes::BytesMut;
-use quorumbench_protocols::commit::{Scheme, TxnId};
+use quorumbench_protocols::commit::{Members, Scheme, TxnId};
 use quorumbench_protocols::{Frame, Nanos, NodeId, Prng};
 
-use super::lane::Lane;
-use super::{CHUNK_BYTES, Pace, Setback, Shared, Stage, TURN_COMMANDS};
-use crate::check::transactions::Note;
-use crate::load::Transfers;
-use crate::load::bank::{BankResult, read_call, take_reply};
+use super::check::Note;
+use super::commands::{BankResult, read_call, take_reply};
+use crate::client::{CHUNK_BYTES, Health, Lane, Pace, Setback, Shared, Stage, TURN_COMMANDS, Workload};
 use crate::load::batch::{BatchHead, Commands};
 use crate::load::request::Request;
 use crate::measure::Ending;
 use crate::spec::{Point, Transactions};
 
 mod coordinators;
+mod courier;
 mod locked;
+mod transfers;
 mod unsettled;
 mod users;
 
 use coordinators::Coordinators;
+use transfers::Transfers;
 use users::User;
 
 /// The part of a client that runs transactions.
 #[derive(Debug)]
-pub(crate) struct TransactionManager {
-    pub(super) health: Health,
+struct TransactionManager {
+    health: Health,
     transfers: Transfers,
     coordinators: Coordinators,
     groups: Vec<Group>,
     /// The client's share of a leader's window. With that many batches in flight, only full ones are sent.
     window: usize,
     recheck_ns: u64,
+    /// The time without an answer after which calls to a group fail.
+    resend_ns: u64,
     /// The time after which a user gives up; `u64::MAX` without a limit.
     timeout_ns: u64,
     /// The time of the next poll for undecided transactions; never for a scheme without any.
@@ -47,18 +50,13 @@ pub(crate) struct TransactionManager {
     chunk: BytesMut,
 }
 
-/// The faults in progress on a client.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Health {
-    pub(super) is_down: bool,
-    pub(super) is_paused: bool,
-}
-
 /// The traffic with one participant.
 #[derive(Clone, Debug, Default)]
 struct Group {
     /// The sequences of unanswered batches.
     awaited: BTreeSet<u64>,
+    /// The time of the last answer, or of the first batch after all were answered.
+    silent_since: Nanos,
     poll: Poll,
     /// The answer to the last poll.
     undecided: Vec<TxnId>,
@@ -76,37 +74,39 @@ enum Poll {
 
 const POLLS_PER_RECHECK: u64 = 4;
 
-impl TransactionManager {
-    pub(crate) fn new(point: &Point, client: NodeId, seed: u64, is_traced: bool) -> Self {
-        let settings = point.transactions;
-        Self {
+pub(super) fn workload(point: &Point, client: NodeId, seed: u64, is_traced: bool) -> Option<Box<dyn Workload>> {
+    let settings = point.transactions;
+    point.has_transactions().then(|| -> Box<dyn Workload> {
+        Box::new(TransactionManager {
             health: Health::default(),
             transfers: Transfers::new(settings, point.cluster.groups, seed),
-            coordinators: Coordinators::new(settings, point.cluster.groups, client, Prng::new(seed).fork(1), is_traced),
+            coordinators: Coordinators::new(point, client, &Prng::new(seed), is_traced),
             groups: vec![Group::default(); point.cluster.groups.into()],
             window: point.batch.window.div_ceil(point.load.clients),
             recheck_ns: settings.recheck.as_nanos() as u64,
+            resend_ns: point.load.resend.as_nanos() as u64,
             timeout_ns: point.load.timeout.map_or(u64::MAX, |timeout| timeout.as_nanos() as u64),
             poll_at: if settings.rules.scheme == Scheme::None { Nanos::NEVER } else { Nanos::ZERO },
             is_full: false,
             chunk: BytesMut::new(),
-        }
-    }
+        })
+    })
+}
 
-    /// Passes the results in these frames to their coordinators. Returns `false` if a fault keeps the client from its turn.
-    pub(super) fn receive(&mut self, now: Nanos, inbox: &mut Vec<Frame>) -> bool {
+impl Workload for TransactionManager {
+    fn receive(&mut self, now: Nanos, inbox: &mut Vec<Frame>) -> bool {
         if self.health.is_down {
             inbox.clear();
         }
         if self.is_running() {
+            self.find_silent_groups(now, inbox);
             self.coordinators.expire(now);
             inbox.iter().for_each(|frame| self.on_frame(now, frame));
         }
         self.is_running()
     }
 
-    /// Answers users, admits new ones, and sends the commands of all coordinators.
-    pub(super) fn load(&mut self, now: Nanos, lanes: &mut [Lane], shared: &mut Shared) {
+    fn load(&mut self, now: Nanos, lanes: &mut [Lane], shared: &mut Shared) {
         self.coordinators.on_time(now);
         self.count_setbacks(now, shared);
         self.dismiss_all(now, shared);
@@ -121,15 +121,13 @@ impl TransactionManager {
         }
     }
 
-    /// Forgets everything but the measurements, as a process that is killed does. Its users get no answer.
-    pub(super) fn forget(&mut self, now: Nanos, shared: &mut Shared) {
+    fn forget(&mut self, now: Nanos, shared: &mut Shared) {
         self.groups.fill(Group::default());
         self.dismiss_all(now, shared);
         self.coordinators.forget().into_iter().for_each(|user| dismiss(now, user, false, shared));
     }
 
-    /// Gives up all users, and hands the measurements to the recorder.
-    pub(super) fn end(mut self, now: Nanos, shared: &mut Shared) {
+    fn end(mut self: Box<Self>, now: Nanos, shared: &mut Shared) {
         let found = self.groups.iter().flat_map(|group| group.undecided.iter().copied());
         self.coordinators.recording.unsettled = self.coordinators.unsettled().chain(found).collect();
         self.forget(now, shared);
@@ -138,15 +136,30 @@ impl TransactionManager {
         }
     }
 
-    /// The latest time for the next turn of a loading client whose sessions and arrivals need one at `others`.
-    pub(super) fn deadline(&self, others: Nanos) -> Nanos {
+    fn health(&mut self) -> &mut Health {
+        &mut self.health
+    }
+
+    fn deadline(&self, others: Nanos) -> Nanos {
         if self.is_running() { others.min(self.poll_at).min(self.coordinators.deadline()) } else { Nanos::NEVER }
     }
 
     /// Returns whether the client has nothing left to settle, for itself or for others.
-    pub(super) fn is_done(&self) -> bool {
+    fn is_done(&self) -> bool {
         let has_polled = self.poll_at == Nanos::NEVER || self.groups.iter().all(|group| group.poll == Poll::Done);
         self.health.is_down || has_polled && self.coordinators.unsettled().next().is_none()
+    }
+}
+
+impl TransactionManager {
+    /// Tells the coordinators which groups have owed an answer for too long, and have none among these frames.
+    fn find_silent_groups(&mut self, now: Nanos, inbox: &[Frame]) {
+        for frame in inbox.iter().filter(|frame| matches!(Request::read(&frame.head), Some(Request::Applied { .. }))) {
+            self.groups.get_mut(usize::from(frame.head.group)).into_iter().for_each(|group| group.silent_since = now);
+        }
+        let is_silent = |group: &Group| !group.awaited.is_empty() && now >= group.silent_since + self.resend_ns;
+        let silent = (0..).zip(&self.groups).filter(|(_, group)| is_silent(group));
+        self.coordinators.courier.silent = silent.fold(Members::NONE, |silent, (group, _)| silent.with(group));
     }
 
     fn is_running(&self) -> bool {
@@ -175,13 +188,18 @@ impl TransactionManager {
             match (result, group.poll) {
                 (BankResult::Reply(txn, reply), _) => self.coordinators.on_reply(now, from, txn, reply),
                 (BankResult::Undecided(found), Poll::Sent { old_ns, is_last }) => {
-                    group.poll = if is_last && found.is_empty() { Poll::Done } else { Poll::Idle };
-                    group.undecided = found.iter().map(|&(txn, _)| txn).collect();
+                    group.on_poll(found.iter().map(|&(txn, _)| txn).collect(), is_last);
                     for (txn, scope) in found.into_iter().filter(|(_, scope)| scope.began_ns < old_ns) {
                         self.coordinators.recover(now, txn, scope);
                     }
                 }
-                (BankResult::Undecided(_), Poll::Idle | Poll::Done) => {}
+                (BankResult::Rows(found), Poll::Sent { old_ns, is_last }) => {
+                    group.on_poll(found.iter().map(|&(txn, _)| txn).collect(), is_last);
+                    for (txn, row) in found.into_iter().filter(|(_, row)| row.began_ns < old_ns) {
+                        self.coordinators.resume(now, txn, row);
+                    }
+                }
+                (BankResult::Undecided(_) | BankResult::Rows(_), Poll::Idle | Poll::Done) => {}
             }
         }
     }
@@ -211,6 +229,7 @@ impl TransactionManager {
     /// Begins the transactions of the users who are due.
     fn admit(&mut self, now: Nanos, shared: &mut Shared) {
         let Stage::Loading { pace, recorder, window, .. } = &mut shared.stage else { return };
+        self.coordinators.window.get_or_insert(*window);
         let limit = match pace {
             Pace::Closed { outstanding } => *outstanding,
             Pace::Open(_) => shared.options.in_flight_limit.min(shared.in_flight + TURN_COMMANDS),
@@ -246,18 +265,21 @@ impl TransactionManager {
 
     /// Sends a group its commands, or its questions if `reads` is set.
     fn send(&mut self, now: Nanos, to: u16, reads: bool, lane: &mut Lane, shared: &mut Shared) {
-        let awaited = &mut self.groups[usize::from(to)].awaited;
+        let Group { awaited, silent_since, .. } = &mut self.groups[usize::from(to)];
         let command_bytes = BatchHead::PREFIX + Transactions::MAX_COMMAND_BYTES;
         while let queue = self.coordinators.outgoing[usize::from(to)].queue(reads)
             && queue.len() > 0
             && (reads || awaited.len() < self.window || queue.len() >= shared.full_batch)
-            && (lane.flights.len() as u64) < BatchHead::MAX_AHEAD - 1
+            && let Some(sequence) = lane.next_sequence()
         {
             let count = queue.len().min(shared.full_batch);
             if self.chunk.capacity() < BatchHead::BYTES + count * command_bytes {
                 self.chunk.reserve(CHUNK_BYTES);
             }
-            awaited.insert(lane.flights.next_sequence());
+            if awaited.is_empty() {
+                *silent_since = now;
+            }
+            awaited.insert(sequence);
             let mut writer = lane.begin_batch(&mut self.chunk, reads, &shared.options);
             queue.move_to(&mut writer, count);
             let body = writer.finish();
@@ -266,6 +288,13 @@ impl TransactionManager {
             }
             lane.send_unmeasured(now, (body.into(), count as u32, reads), shared);
         }
+    }
+}
+
+impl Group {
+    fn on_poll(&mut self, undecided: Vec<TxnId>, is_last: bool) {
+        self.poll = if is_last && undecided.is_empty() { Poll::Done } else { Poll::Idle };
+        self.undecided = undecided;
     }
 }
 

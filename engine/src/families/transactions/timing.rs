@@ -1,0 +1,146 @@
+//! The times of a transfer on an idle cluster, from the config alone.
+
+use std::time::Duration;
+
+use quorumbench_protocols::commit::{Costs, Scheme};
+
+use super::settings::CallSettings;
+use crate::spec::Point;
+
+/// The times from a coordinator to an idle participant and back.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Trips {
+    /// Without the log.
+    question: Duration,
+    /// Through the log.
+    round: Duration,
+}
+
+/// One way through a transfer that meets no lock and no failure. Times are means, from its start.
+#[derive(Clone, Copy)]
+pub(super) struct Timing {
+    /// Until the last vote; zero if none can time out.
+    pub(super) voted: Duration,
+    pub(super) answered: Duration,
+    pub(super) settled: Duration,
+    /// The time for which a branch locks or reserves.
+    pub(super) held: Duration,
+    /// The time for which an audit sees the debit without all credits.
+    pub(super) half_done: Duration,
+    pub(super) records: u32,
+}
+
+/// The transfers of a point that cross participants, or else those within one.
+#[derive(Clone, Copy)]
+pub(super) struct Transfer<'a> {
+    point: &'a Point,
+    pub(super) calls: CallSettings,
+    pub(super) participants: u32,
+    pub(super) costs: Costs,
+}
+
+/// Returns the longest time that a transaction takes, or waits for recovery or reconciliation.
+pub(super) fn settling_time(point: &Point) -> Duration {
+    if !point.has_transactions() {
+        return Duration::ZERO;
+    }
+    let transfer = Transfer::of(point);
+    transfer.slowest().settled.max(point.transactions.recheck).max(transfer.calls.reconcile)
+}
+
+impl Trips {
+    /// Adds up delays and syncs, each with the turn that follows it. `None` unless time is virtual, with a leader and even links.
+    pub(super) fn of(point: &Point) -> Option<Self> {
+        let Point { network, cost, .. } = point;
+        let question = 2 * (network.client_delay + cost.turn);
+        let sync = (cost.sync + cost.turn) * u32::from(!cost.sync.is_zero());
+        let replication = 2 * (network.usual.delay + cost.turn) * u32::from(point.quorums().phase2() > 1);
+        let is_even = network.round_trips.is_none() && network.links.is_empty() && network.usual.jitter.is_zero();
+        (point.is_virtual() && !point.cluster.protocol.is_leaderless() && is_even)
+            .then_some(Self { question, round: question + sync + replication })
+    }
+
+    /// Returns the times on the links alone, to the nearest replica.
+    pub(super) fn on_links(point: &Point) -> Self {
+        let client = point.cluster.replicas;
+        let replicas = (0..client).filter(|_| point.has_links());
+        let nearest = replicas.map(|replica| point.way(client, replica).delay + point.way(replica, client).delay).min();
+        Self { question: nearest.unwrap_or_default(), round: nearest.unwrap_or_default() }
+    }
+}
+
+impl<'a> Transfer<'a> {
+    pub(super) fn of(point: &'a Point) -> Self {
+        let settings = point.transactions;
+        let calls = CallSettings::of(point);
+        let participants = if settings.cross > 0.0 { u32::from(settings.participants) } else { 1 };
+        Self { point, calls, participants, costs: settings.rules.costs_with(calls.sequencing, participants) }
+    }
+
+    /// Returns the way of a transfer that commits.
+    pub(super) fn committed(&self, Trips { question, round }: Trips) -> Timing {
+        let Self { calls: CallSettings { sequencing, step, relay, .. }, participants, costs, .. } = *self;
+        let rules = self.point.transactions.rules;
+        let payees = participants - 1;
+        let is_in_turn = sequencing.serial || rules.scheme == Scheme::Saga;
+        let later_steps = if is_in_turn { payees } else { 0 };
+        let asking = if costs.questions > 0 { question } else { Duration::ZERO };
+        let relays = if sequencing.handover { relay / 2 * payees } else { Duration::ZERO };
+        let answered = asking + round * costs.rounds_answered + step * (1 + later_steps) + relays;
+        let has_deliveries = rules.scheme.has_messages() && payees > 0;
+        let deliveries = if has_deliveries { relay / 2 + step } else { Duration::ZERO };
+        let after_answer = round * (costs.rounds_settled - costs.rounds_answered) + deliveries;
+        let settled = answered + after_answer;
+        let has_timeout = matches!(rules.scheme, Scheme::TwoPhase | Scheme::ThreePhase | Scheme::Tcc) && payees > 0;
+        let voted = match rules.scheme {
+            Scheme::ThreePhase if has_timeout => answered,
+            _ if has_timeout || rules.is_xa() => answered - round,
+            _ => Duration::ZERO,
+        };
+        let holds = (rules.scheme.has_locks() || rules.scheme == Scheme::Tcc) && costs.rounds_settled > 1;
+        let held = if holds { settled - asking - round - (round + step) * later_steps / 2 } else { Duration::ZERO };
+        let marks = if sequencing.marks || sequencing.handover { round * payees } else { Duration::ZERO };
+        let half_done = match rules.scheme {
+            Scheme::None | Scheme::Saga => (round + step) * later_steps + marks + relays,
+            scheme if scheme.has_messages() => after_answer,
+            _ => Duration::ZERO,
+        };
+        Timing { voted, answered, settled, held, half_done, records: costs.records }
+    }
+
+    /// Returns the way of a transfer that the application rolls back, for TCC and sagas.
+    pub(super) fn rolled_back(&self, trips: Trips) -> Option<Timing> {
+        let committed = self.committed(trips);
+        let Timing { answered, settled, half_done, records, .. } = committed;
+        let CallSettings { sequencing, step, relay, .. } = self.calls;
+        let payees = self.participants - 1;
+        match self.point.transactions.rules.scheme {
+            _ if payees == 0 => None,
+            // It needs no decision record.
+            Scheme::Tcc => Some(Timing {
+                answered: answered - trips.round,
+                settled: settled - trips.round,
+                records: records - 1,
+                ..committed
+            }),
+            // Its last step is barred, and takes no time to work.
+            Scheme::Saga => {
+                let rounds = payees * (1 + u32::from(sequencing.handover));
+                let undoing = trips.round * rounds + relay / 2 * payees;
+                let answered = answered - step + undoing;
+                Some(Timing { answered, settled: answered, half_done: half_done + undoing, records: records + rounds, ..committed })
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns a lower bound of the slowest way without a fault: every relay takes its whole interval.
+    pub(super) fn slowest(&self) -> Timing {
+        let trips = Trips::of(self.point).unwrap_or_else(|| Trips::on_links(self.point));
+        let mut slow = *self;
+        slow.calls.relay *= 2;
+        let committed = slow.committed(trips);
+        let rolled_back = slow.rolled_back(trips).filter(|_| self.point.transactions.rollback > 0.0);
+        rolled_back.filter(|timing| timing.settled > committed.settled).unwrap_or(committed)
+    }
+}

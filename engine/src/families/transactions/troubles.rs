@@ -1,0 +1,38 @@
+//! Troubles of transactions, which every answer names, and warnings about their timeouts.
+
+use quorumbench_protocols::commit::Scheme;
+
+use super::timing::Transfer;
+use crate::analysis::answer::troubles::{Source, Trouble, harm, told};
+use crate::results::PointResult;
+use crate::spec::{Point, Transactions, duration_text};
+use crate::text::time_text;
+
+pub(super) const TROUBLES: &[Trouble] = &[
+    told(Source::Warning("short_vote_timeout", "")),
+    harm("lost-notices", None, "lost notices"),
+    harm("manual", None, "needed a person"),
+];
+
+pub(super) fn warnings(point: &Point, result: &PointResult) -> Vec<String> {
+    let Some(transactions) = &result.transactions else { return Vec::new() };
+    let Transactions { recheck, vote_timeout, rules, .. } = point.transactions;
+    let slowest = Transfer::of(point).slowest();
+    let mut warnings = Vec::new();
+    if slowest.voted >= vote_timeout {
+        warnings.push(format!(
+            "short_vote_timeout: transactions.vote_timeout is {}, but votes take {}, so that attempts abort; raise it",
+            duration_text(vote_timeout),
+            time_text(slowest.voted.as_nanos() as f64)
+        ));
+    }
+    let is_slow = result.faults.is_empty() && u128::from(transactions.settled_ns.p50) > recheck.as_nanos();
+    if rules.scheme != Scheme::None && (is_slow || slowest.settled > recheck) {
+        warnings.push(format!(
+            "short_recheck: transactions.recheck is {}, and shorter than most transactions, so that other clients would \
+             take them for abandoned; raise it",
+            duration_text(recheck)
+        ));
+    }
+    warnings
+}
