@@ -47,12 +47,12 @@ impl Program {
     /// Adds a protocol under a name for `cluster.protocol`, with one line on its purpose for `list`. The simulator judges it by
     /// what it delivers.
     pub fn protocol<P: Protocol + Send + 'static>(self, name: &'static str, purpose: &'static str) -> Self {
-        self.with(Card::of::<P>(name, purpose))
+        self.with(Card { is_guest: true, ..Card::of::<P>(name, purpose) })
     }
 
     /// Adds a protocol as [`protocol`](Self::protocol) does. The simulator checks the properties of its paper too.
     pub fn checked_protocol<P: CheckedProtocol>(self, name: &'static str, purpose: &'static str) -> Self {
-        self.with(Card::checked::<P>(name, purpose))
+        self.with(Card { is_guest: true, ..Card::checked::<P>(name, purpose) })
     }
 
     /// Declares a key of the protocol that was added last, in a table with that protocol's name. A list makes it an axis.

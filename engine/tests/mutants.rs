@@ -71,19 +71,21 @@ fn first_to_fail(protocol: ProtocolName, overrides: &ScenarioOverrides, seeds: u
     failed.into_inner().expect("nobody panicked in there")
 }
 
-/// Returns the bugs that `MUTANTS` names, separated by spaces; without it, all but those of atomic commit.
+/// Returns the bugs that `MUTANTS` names, separated by spaces; without it, all that the simulator can find.
 fn wanted() -> Vec<Mutant> {
     bugs_named(std::env::var("MUTANTS").ok().as_deref()).unwrap_or_else(|why| panic!("MUTANTS: {why}"))
 }
 
 fn bugs_named(names: Option<&str>) -> Result<Vec<Mutant>, String> {
     let is_of_commit = |mutant: &Mutant| Scheme::named(mutant.protocol()).is_some();
+    let has_unit_test = |mutant: &Mutant| ["nwr", "nakamoto", "rga"].contains(&mutant.protocol());
     let Some(names) = names else {
-        return Ok(Mutant::ALL.iter().copied().filter(|each| !is_of_commit(each)).collect());
+        return Ok(Mutant::ALL.iter().copied().filter(|each| !is_of_commit(each) && !has_unit_test(each)).collect());
     };
     let named = |name| match Mutant::ALL.iter().find(|mutant| mutant.name() == name) {
         None => Err(format!("there is no bug `{name}`; docs/planted-bugs.md lists them")),
         Some(mutant) if is_of_commit(mutant) => Err(format!("{name} is planted by the test program `commit_search`")),
+        Some(mutant) if has_unit_test(mutant) => Err(format!("{name} is planted by a unit test of its family")),
         Some(&mutant) => Ok(mutant),
     };
     let bugs = names.split_whitespace().map(named).collect::<Result<Vec<_>, _>>()?;

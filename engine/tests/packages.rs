@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The folders of the crates.
-const PACKAGES: [&str; 5] = ["protocols", "transports", "libraries", "engine", "engine/commit"];
+const PACKAGES: [&str; 6] = ["protocols", "transports", "libraries", "editors", "engine", "engine/commit"];
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the workspace").to_owned()

@@ -38,7 +38,7 @@ fn only_the_majority_answers_and_the_old_leaders_tail_is_rolled_back() {
 fn consensus_stays_consistent_through_a_split_and_replicas_that_merge_stay_available() {
     let story = Story::of("minority", &VIRTUAL);
     story.says("No service on the small side for 2.");
-    story.says(" the 3 points at protocol=raft, multipaxos or zab.");
+    story.says(" the 4 points at protocol=raft, multipaxos, zab or nwr.");
     for (index, point) in story.points.iter().enumerate().filter(|(_, point)| point.axis("protocol").ends_with("store"))
     {
         let SplitReport { small, large } = split(&story, index);

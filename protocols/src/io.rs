@@ -1,5 +1,7 @@
 //! The contract between a protocol and its driver.
 
+use std::ops::Range;
+
 use crate::feature::Feature;
 use crate::log::LogSize;
 use crate::mutant::Switch;
@@ -151,6 +153,16 @@ pub trait Protocol: Sized {
     /// The voters and the learners. `None` while a change is not committed, and in a protocol whose members are fixed.
     fn committed_members(&self) -> Option<(PeerSet, PeerSet)> {
         None
+    }
+
+    /// Sets the time in which a built-in protocol counts for its [`notes`](Self::notes).
+    #[doc(hidden)]
+    fn count_during(&mut self, _window: Range<Nanos>) {}
+
+    /// The counts of a built-in protocol, which only its family reads.
+    #[doc(hidden)]
+    fn notes(&self) -> Vec<u8> {
+        Vec::new()
     }
 }
 

@@ -19,9 +19,10 @@
 //! which a protocol's numbers are compared. [`gossip`] orders nothing: an update spreads from node to node. Data types
 //! that need no agreement are in [`crdt`], and the protocols that synchronize their replicas in [`reconcile`]. [`swim`]
 //! detects failures.
-//! [`commit`] has transactions over several consensus groups.
+//! [`commit`] has transactions over several consensus groups. [`tendermint`] and [`nakamoto`] order blocks among replicas
+//! that may lie, and [`twins`] makes a liar of any protocol.
 //!
-//! Replicas that answer their clients alone exchange their writes by [`deltas`].
+//! Replicas that answer their clients alone exchange their writes by [`deltas`]. [`nwr`] adds quorums to that.
 //!
 //! Tiny clusters are also checked exhaustively (`tests/exhaustive`): three nodes of each protocol, up to three commands
 //! and timeouts, a crash, a lost, doubled or late frame, and fast or slow disks, in every possible order. The checks
@@ -65,6 +66,7 @@
 //! # }
 //! ```
 
+mod chains;
 pub mod commit;
 pub mod crdt;
 pub mod deltas;
@@ -79,7 +81,9 @@ pub mod log;
 pub mod multipaxos;
 #[cfg_attr(not(feature = "mutants"), doc(hidden))]
 pub mod mutant;
+pub mod nakamoto;
 pub mod names;
+pub mod nwr;
 pub mod paxos;
 pub mod prng;
 pub mod quorum;
@@ -89,8 +93,10 @@ pub mod reconcile;
 mod settings;
 mod snapshots;
 pub mod swim;
+pub mod tendermint;
 mod timer;
 mod transfer;
+pub mod twins;
 pub mod window;
 pub mod wire;
 pub mod zab;

@@ -266,6 +266,46 @@ mutants! {
         found as "published iff committed", in "half-message";
     T16: "the scan of the outbox skips rows below the highest closed one", seen in "eventuous #222",
         found as "at-least-once delivery", in "outbox";
+    N1: "a coordinator counts itself twice", seen in "our own",
+        found as "linearizability", in "nwr";
+    N2: "a read merges only its first reply", seen in "our own",
+        found as "linearizability", in "nwr";
+    N3: "a write-back reaches R replicas, not W", seen in "our own",
+        found as "linearizability", in "nwr";
+    N4: "a read does not wait for its write-back", seen in "our own",
+        found as "linearizability", in "nwr";
+    N5: "uncommitted writes can be read", seen in "our own",
+        found as "linearizability", in "nwr";
+    N6: "a write is answered before the metadata service knows it", seen in "our own",
+        found as "linearizability", in "nwr";
+    TM1: "a majority of the weight is a quorum", seen in "our own",
+        found as "certificates prove" | "prevotes come first", in "tendermint";
+    TM2: "exactly two thirds of the weight are a quorum", seen in "our own",
+        found as "certificates prove" | "prevotes come first", in "tendermint";
+    TM3: "precommits of different rounds add up", seen in "our own",
+        found as "certificates prove" | "prevotes come first", in "tendermint";
+    TM4: "a repeated proposal lacks its prevotes", seen in "malachite #850",
+        found as "certificates prove", in "tendermint";
+    TM5: "a vote is sent before it is durable", seen in "cometbft #6031",
+        found as "one vote in a step" | "locks are kept", in "tendermint";
+    TM6: "locks are ignored", seen in "our own",
+        found as "locks are kept", in "tendermint";
+    NK1: "the last block seen wins a tie", seen in "our own",
+        found as "the first block seen wins a tie", in "nakamoto";
+    NK2: "a block is delivered one confirmation early", seen in "our own",
+        found as "z confirmations", in "nakamoto";
+    NK3: "the batches of an abandoned block are dropped", seen in "our own",
+        found as "abandoned batches return", in "nakamoto";
+    RG1: "concurrent inserts are ordered by arrival", seen in "our own",
+        found as "the texts differ", in "rga";
+    RG2: "the clock ignores merged edits", seen in "our own",
+        found as "a local edit is misplaced", in "rga";
+    RG3: "a deleted character is forgotten, and leaves no tombstone", seen in "our own",
+        found as "the texts differ", in "rga";
+    RG4: "a delete that overtakes its insert is dropped", seen in "y-crdt #582",
+        found as "the texts differ", in "rga";
+    RG5: "positions count bytes", seen in "our own",
+        found as "a local edit is misplaced", in "rga";
 }
 
 /// The bug that is switched on in this node, if any.

@@ -194,6 +194,9 @@ impl FromIterator<Bytes> for Payload {
 /// Compares contents, whatever the pieces are.
 impl PartialEq for Payload {
     fn eq(&self, other: &Self) -> bool {
+        if let (Self::Whole(ours), Self::Whole(theirs)) = (self, other) {
+            return ours == theirs;
+        }
         self.len() == other.len() && self.pieces().iter().flatten().eq(other.pieces().iter().flatten())
     }
 }

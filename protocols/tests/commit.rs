@@ -201,7 +201,8 @@ fn others_may_use_what_a_try_has_not_reserved() {
 fn a_compensation_keeps_the_changes_of_others() {
     let mut bank = Bank::default();
     let (own, other) = (Part::one(0, -5), Part::one(0, 100));
-    let calls = [(0, Command::Apply(own)), (1, Command::Apply(other)), (0, Command::Undo(own)), (0, Command::Undo(own))];
+    let calls =
+        [(0, Command::Apply(own)), (1, Command::Apply(other)), (0, Command::Undo(own)), (0, Command::Undo(own))];
     let replies = calls.map(|(number, command)| bank.apply(&call(number, command)));
     assert_eq!((&replies[2..], bank.surplus()), (&[Reply::Undone(true), Reply::Undone(false)][..], 100));
 }

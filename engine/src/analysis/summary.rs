@@ -5,7 +5,7 @@ use crate::figures::{COMMANDS, Figure};
 use crate::results::StoredRun;
 use crate::text::terminal::wrap;
 
-mod doubts;
+pub(super) mod doubts;
 mod tables;
 mod typed;
 

@@ -2,6 +2,7 @@
 
 use std::io;
 
+use quorumbench_protocols::twins::{LIAR, Twins};
 use quorumbench_protocols::{Config, Malformed, Nanos, NodeId, Prng, Protocol, Record, SettingError};
 use serde::{Deserialize, Serialize};
 
@@ -12,6 +13,7 @@ use super::replica::{MeasuredStore, Replica};
 use super::setup::NodeSetup;
 use crate::replica::machine::{Bank, Kv, Machine, Null};
 use crate::replica::node::{MemoryLog, Node, SnapshotPolicy, StorageMode};
+use crate::spec::liar::LiarName;
 use crate::spec::{EntryName, MachineName, Point};
 
 /// The functions that build replicas of one protocol.
@@ -69,6 +71,9 @@ fn build_as<P: Protocol + Send + 'static>(
     seed: u64,
     storage: StorageMode,
 ) -> Box<dyn Replica> {
+    if has_twin(point, id) {
+        return twins(point, storage, Twins::<P>::new(&config(point, id, 0), seed));
+    }
     by_machine!(point.cluster.machine, M => {
         let make = |group| {
             let protocol = P::new(&config(point, id, group), seed_of(point, seed, group));
@@ -79,7 +84,7 @@ fn build_as<P: Protocol + Send + 'static>(
 }
 
 /// Builds the next incarnation of a replica from the durable records in the memory of the `last` one. It has forgotten its
-/// role, its leases and its queues. Returns `None` for a store, which has no records and goes on as it is.
+/// role, its leases and its queues. Returns `None` for a store or a miner, which has no records and goes on as it is.
 pub(super) fn restart_from_memory(
     point: &Point,
     id: NodeId,
@@ -106,6 +111,12 @@ fn restart_as<P: Protocol + Send + 'static>(
     storage: StorageMode,
     logs: Vec<MemoryLog>,
 ) -> Recovered {
+    if has_twin(point, id) {
+        let records: Vec<Record> = logs.into_iter().flat_map(MemoryLog::into_durable).collect();
+        let mut replica = twins(point, storage, Twins::<P>::recover(&config(point, id, 0), seed, &records)?);
+        *replica.memory_logs()[0] = Some(MemoryLog::of_durable(records));
+        return Ok(replica);
+    }
     by_machine!(point.cluster.machine, M => {
         let make = |(group, log): (u16, MemoryLog)| {
             let records = log.into_durable();
@@ -120,8 +131,23 @@ fn restart_as<P: Protocol + Send + 'static>(
 }
 
 /// Makes a new replica keep its records in memory, so that it can restart.
-pub(super) fn keep_records(replica: &mut dyn Replica) {
-    replica.memory_logs().into_iter().for_each(|log| *log = Some(MemoryLog::default()));
+pub(super) fn keep_records(point: &Point, replica: &mut dyn Replica) {
+    if !point.cluster.protocol.lives_in_memory() {
+        replica.memory_logs().into_iter().for_each(|log| *log = Some(MemoryLog::default()));
+    }
+}
+
+fn has_twin(point: &Point, id: NodeId) -> bool {
+    id == LIAR && point.liar() == LiarName::Twins
+}
+
+/// Makes the replica that lies. It has one group, and no transactions.
+fn twins<P: Protocol + Send + 'static>(point: &Point, storage: StorageMode, twins: Twins<P>) -> Box<dyn Replica> {
+    if point.cluster.machine == MachineName::Kv {
+        Box::new(node::<_, Kv>(point, LIAR, 0, storage, twins))
+    } else {
+        Box::new(node::<_, Null>(point, LIAR, 0, storage, twins))
+    }
 }
 
 /// Makes a replica of the nodes of its consensus groups.
@@ -143,6 +169,9 @@ fn foreign_log(why: Malformed) -> io::Error {
 
 /// Rebuilds a replica from the records of its log. The caller continues that log.
 fn recover_as<P: Protocol + Send + 'static>(point: &Point, id: NodeId, seed: u64, records: Vec<Record>) -> Recovered {
+    if has_twin(point, id) {
+        return Ok(twins(point, StorageMode::Deferred, Twins::<P>::recover(&config(point, id, 0), seed, &records)?));
+    }
     by_machine!(point.cluster.machine, M => {
         let make = |group, records: &[Record]| {
             let protocol = P::recover(&config(point, id, group), seed_of(point, seed, group), records)?;
@@ -175,6 +204,7 @@ macro_rules! by_machine {
                 type $machine = $each;
                 $body
             })+
+            MachineName::Text => unreachable!("only stores edit a text"),
         }
     };
 }
@@ -208,8 +238,7 @@ const STEP_PAUSE_NS: u64 = 30_000;
 /// Returns when one group's node takes snapshots. The configured sizes are for a replica, and each group has an equal share.
 fn snapshots(point: &Point, id: NodeId) -> SnapshotPolicy {
     let cluster = &point.cluster;
-    // Floor protocols keep no log that a snapshot could replace.
-    if cluster.protocol.is_floor() {
+    if !cluster.protocol.has_log() {
         return SnapshotPolicy::NEVER;
     }
     let share = |size: u64| size.div_ceil(point.groups_of(id).len() as u64);
@@ -301,7 +330,7 @@ impl ReplicaWithLog {
             replica.keep_trace();
         }
         if setup.record.restarts && log.is_none() {
-            keep_records(&mut *replica);
+            keep_records(point, &mut *replica);
         }
         Ok(Self { replica, log })
     }

@@ -6,7 +6,7 @@ use std::io;
 use std::net::{SocketAddr, TcpListener};
 
 use hdrhistogram::Histogram;
-use quorumbench_protocols::{Config, Head, NodeId};
+use quorumbench_protocols::{Config, Head, NodeId, PeerSet};
 use quorumbench_transports::mem::{self, Mem};
 use quorumbench_transports::quic::{Authority, Credentials, Quic, QuicOptions};
 use quorumbench_transports::shape::{LinkState, Shape};
@@ -20,7 +20,7 @@ use crate::load::CommandStream;
 use crate::measure::histogram;
 use crate::packets::Network;
 use crate::process::ports::{ReservedPort, bind, reserve};
-use crate::replica::machine::Kv;
+use crate::replica::machine::{Kv, Version};
 use crate::spec::{Arrival, Batch, Emulation, MachineName, Mover, Point, Transactions, TransportName};
 
 /// Everything a node needs to join a transport. It is made before the node's thread starts, so that every address is known
@@ -134,7 +134,7 @@ fn options(point: &Point) -> Options {
             gso: point.network.mover != Mover::Netem,
             idle_timeout: tuned.idle_timeout,
         },
-        max_body: point.batch.bytes.max(longest_answer(point)).max(defaults.max_body),
+        max_body: longest_block(point, defaults.max_body).max(point.batch.bytes).max(longest_answer(point)),
         link_bytes: bytes_on_the_way(point).clamp(defaults.link_bytes, MAX_LINK_BYTES),
         link_frames: frames_on_the_way(point).max(spare_frames(point, defaults.link_frames)).min(MAX_LINK_FRAMES),
         chunk_bytes,
@@ -179,7 +179,13 @@ fn commands_in_flight(point: &Point) -> usize {
     }
 }
 
-/// Returns the most bytes in the answers to a batch. Only reads and transactions have any.
+/// Returns the usual limit of a body, and for a chain one more batch of each replica.
+fn longest_block(point: &Point, usual: usize) -> usize {
+    usual + usize::from(point.cluster.protocol.is_chain()) * point.cluster.replicas * point.batch.bytes
+}
+
+/// Returns the most bytes in the answers to a batch, or in the versions that replicas exchange for it.
+/// Only reads and transactions have any.
 fn longest_answer(point: &Point) -> usize {
     if point.cluster.machine == MachineName::Null {
         return 0;
@@ -189,6 +195,10 @@ fn longest_answer(point: &Point) -> usize {
     }
     let shortest = Batch::PREFIX_BYTES + CommandStream::KV_OVERHEAD;
     let commands = point.batch.commands.min(point.batch.bytes / shortest);
+    if point.cluster.protocol.is_coordinated() {
+        return commands * (Version::OVERHEAD + Batch::KEY_BYTES + point.load.payload)
+            + PeerSet::CAPACITY * size_of::<u64>();
+    }
     commands * (Kv::RESULT_OVERHEAD + point.load.payload)
 }
 

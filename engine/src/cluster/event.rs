@@ -145,6 +145,8 @@ impl VotersUp {
 pub(crate) struct VotersSince {
     pub(crate) from_ns: i64,
     pub(crate) voters: VotersUp,
+    /// True if they can decide.
+    pub(crate) is_quorum: bool,
     /// The consensus group with the fewest, if each has voters of its own.
     pub(crate) group: Option<u16>,
 }
@@ -180,20 +182,21 @@ pub(crate) fn voters_up(point: &Point, events: &[Event]) -> Vec<VotersSince> {
             }
             _ => {}
         }
-        let count = |voters: PeerSet| {
+        let reached = |voters: PeerSet, id: NodeId| {
             let running = voters.minus(dead | paused | isolated);
-            let reached = |id: NodeId| {
-                let other_side = if split_off.contains(id) { running.minus(split_off) } else { split_off };
-                let directions = cuts.iter().flat_map(|&[from, to]| [(from, to), (to, from)]);
-                let cut_off =
-                    directions.filter(|(near, _)| near.contains(id)).fold(other_side, |all, (_, far)| all | far);
-                running.minus(cut_off).with(id).len()
-            };
-            VotersUp { up: running.iter().map(reached).max().unwrap_or_default(), of: voters.len() }
+            let other_side = if split_off.contains(id) { running.minus(split_off) } else { split_off };
+            let directions = cuts.iter().flat_map(|&[from, to]| [(from, to), (to, from)]);
+            let cut_off = directions.filter(|(near, _)| near.contains(id)).fold(other_side, |all, (_, far)| all | far);
+            running.minus(cut_off).with(id)
         };
+        let parts = |voters: PeerSet| voters.minus(dead | paused | isolated).iter().map(move |id| reached(voters, id));
+        let count =
+            |voters| VotersUp { up: parts(voters).map(PeerSet::len).max().unwrap_or_default(), of: voters.len() };
         let weakest = (0..).zip(&shards).map(|(group, &own)| (Some(group), count(own))).min_by_key(|(_, own)| own.up);
-        let (group, voters) = weakest.unwrap_or((None, count(voters)));
-        VotersSince { from_ns: at_ns, voters, group }
+        let (group, up) = weakest.unwrap_or((None, count(voters)));
+        let own_rule = point.cluster.protocol.card().is_quorum;
+        let is_quorum = own_rule.map_or(up.is_majority(), |rule| parts(voters).any(|part| rule(point, part)));
+        VotersSince { from_ns: at_ns, voters: up, is_quorum, group }
     };
     events.iter().filter(|event| (event.node.0 as usize) < point.cluster.replicas).map(after).collect()
 }

@@ -144,6 +144,8 @@ pub(crate) struct Measured {
     /// `None` unless the point ran over several hosts.
     pub(crate) hosts: Option<HostsReport>,
     pub(crate) stalls: Vec<Stall>,
+    /// The measurements of each node that only its family reads.
+    pub(crate) notes: Vec<Vec<u8>>,
 }
 
 /// Measures like [`measure_with`], and also reports on hosts and stalls.
@@ -186,14 +188,15 @@ pub(crate) fn measure_placed(
     };
     let conducted = conducted.map_err(|error| of_guest(point.cluster.protocol, error))?;
     let Conducted { own_cpu_ns, core_times, window_closed, plan } = conducted;
-    let report = cluster.end()?;
+    let mut report = cluster.end()?;
     // This process may run on none of the hosts.
     let process_cpu_ns = if report.hosts.is_some() { 0 } else { own_cpu_ns } + report.elsewhere_cpu_ns;
     let hosts = report.hosts.clone();
     let stalls::Stalls(stalls) = report.nodes.iter().map(|node| &node.stalls).collect();
+    let notes = report.nodes.iter_mut().map(|node| std::mem::take(&mut node.notes)).collect();
     let (outcome, trace) = report.outcome(point, plan, &control).ok_or(DriveError::Interrupted)?;
     if point.is_virtual() {
-        return Ok(Measured { outcome, trace, hosts: None, stalls });
+        return Ok(Measured { outcome, trace, hosts: None, stalls, notes });
     }
     let mover_cpu_ns = outcome.packets.as_ref().and_then(|packets| packets.effort).map_or(0, |effort| effort.cpu_ns);
     let (interference, cores) = match &hosts {
@@ -201,7 +204,7 @@ pub(crate) fn measure_placed(
         None => (core_times[1].since(&core_times[0], process_cpu_ns + mover_cpu_ns), host::core_ids().len()),
     };
     let outcome = Outcome { process_cpu_ns, interference, cores, window_closed, ..outcome };
-    Ok(Measured { outcome, trace, hosts, stalls })
+    Ok(Measured { outcome, trace, hosts, stalls, notes })
 }
 
 /// Adds the causes that only a protocol from elsewhere has to a lack of answers.
@@ -338,11 +341,9 @@ type Until<'a> = dyn FnMut(&mut dyn Cluster) -> Result<Option<Nanos>, DriveError
 
 /// Returns how long clients wait for answers after the window: long enough for a resend to be answered, or a recovery.
 fn drain_limit_ns(point: &Point) -> u64 {
-    let longest = registry::families().map(|family| (family.settling_time)(point)).fold(point.load.resend, Duration::max);
-    (2 * longest)
-        .max(Duration::from_secs(2))
-        .max(point.load.timeout.unwrap_or_default())
-        .as_nanos() as u64
+    let longest =
+        registry::families().map(|family| (family.settling_time)(point)).fold(point.load.resend, Duration::max);
+    (2 * longest).max(Duration::from_secs(2)).max(point.load.timeout.unwrap_or_default()).as_nanos() as u64
 }
 
 #[cfg(test)]

@@ -75,6 +75,9 @@ pub(super) struct NodeReport {
     /// Traces of a replica, for each group and incarnation. Processes send traces in pieces instead.
     #[serde(skip)]
     pub(super) applied: Vec<ReplicaTrace>,
+    /// Measurements of a replica that only its family reads. Processes send them in pieces too.
+    #[serde(skip)]
+    pub(super) notes: Vec<u8>,
     /// Traces of a client, for each group.
     #[serde(skip)]
     pub(super) asked: Vec<ClientTrace>,

@@ -7,11 +7,12 @@ use super::orders::{AppliedSlots, ReplicaStatus};
 use crate::check::witness::ReplicaTrace;
 use crate::load::footprint::Footprint;
 use crate::measure::{Staleness, Window, histogram};
+use crate::registry;
 use crate::replica::machine::Machine;
 use crate::replica::node::{MemoryLog, Node, NodeStats, TurnWork};
 use crate::replica::reconfiguration::{Reconfiguration, WantedVoters};
 use crate::replica::rollback::{Rollback, UncommittedTail};
-use crate::replica::store::Store;
+use crate::replica::store::{Coordination, Store};
 use crate::spec::Point;
 
 /// A [`Node`] of any protocol, or one for each consensus group. The driver calls it once a turn, so that dynamic dispatch
@@ -36,8 +37,9 @@ pub(super) trait Replica: Send {
     fn keep_trace(&mut self);
     fn take_traces(&mut self) -> Vec<ReplicaTrace>;
 
-    /// Measures the staleness of writes in `window`, if the replica merges. A later call changes only the window.
-    fn measure_staleness(&mut self, _window: Window) {}
+    /// Measures in `window` the staleness of writes, if the replica merges, and what its notes have. A later call changes only
+    /// the window.
+    fn measure_during(&mut self, _window: Window) {}
 
     /// Ends that measurement.
     fn take_staleness(&mut self) -> Option<Staleness> {
@@ -46,6 +48,11 @@ pub(super) trait Replica: Send {
 
     /// Counts the writes that a replica which merges has, by the replica that accepted them.
     fn writes(&self) -> Vec<u64> {
+        Vec::new()
+    }
+
+    /// Ends the measurements that only the protocol's family reads, and returns them.
+    fn take_notes(&mut self) -> Vec<u8> {
         Vec::new()
     }
 
@@ -160,11 +167,20 @@ impl<P: Protocol + Send, M: Machine> Replica for Node<P, M> {
     fn take_traces(&mut self) -> Vec<ReplicaTrace> {
         Vec::from_iter(Self::take_trace(self))
     }
+
+    fn measure_during(&mut self, window: Window) {
+        self.protocol_mut().count_during(window.from..window.until);
+    }
+
+    fn take_notes(&mut self) -> Vec<u8> {
+        self.protocol().notes()
+    }
 }
 
 /// A [`Store`] whose staleness is measured. It has no log, no leader and no order to trace.
 pub(super) struct MeasuredStore {
     store: Store,
+    coordination: Option<Box<dyn Coordination>>,
     id: NodeId,
     peers: u64,
     measurement: Option<(Window, Staleness)>,
@@ -181,6 +197,7 @@ impl MeasuredStore {
         let writes = vec![0; point.cluster.replicas];
         Self {
             store,
+            coordination: registry::families().find_map(|family| (family.coordination)(point, config, seed)),
             id: config.id,
             peers: config.peers().len() as u64,
             measurement: None,
@@ -196,7 +213,7 @@ impl Replica for MeasuredStore {
     }
 
     fn turn(&mut self, now: Nanos) {
-        self.store.turn(now);
+        self.store.coordinated_turn(now, self.coordination.as_deref_mut());
         for merge in self.store.merges() {
             if let Some(writes) = self.writes.get_mut(merge.origin.0 as usize) {
                 *writes += u64::from(merge.writes);
@@ -245,7 +262,7 @@ impl Replica for MeasuredStore {
     }
 
     fn last_turn(&self) -> TurnWork {
-        self.store.work
+        self.store.contents.work
     }
 
     fn status(&self) -> ReplicaStatus {
@@ -272,7 +289,7 @@ impl Replica for MeasuredStore {
     }
 
     fn reserve(&mut self, footprint: Footprint) {
-        if let Some(registers) = &mut self.store.registers {
+        if let Some(registers) = &mut self.store.contents.registers {
             registers.reserve(footprint.keys, footprint.entry_bytes);
         }
     }
@@ -283,9 +300,10 @@ impl Replica for MeasuredStore {
         Vec::new()
     }
 
-    fn measure_staleness(&mut self, window: Window) {
+    fn measure_during(&mut self, window: Window) {
         let staleness = self.take_staleness().unwrap_or_else(|| Staleness { times: histogram(), expected: 0 });
         self.measurement = Some((window, staleness));
+        self.coordination.iter_mut().for_each(|coordination| coordination.measure(window.from..window.until));
     }
 
     fn take_staleness(&mut self) -> Option<Staleness> {
@@ -293,6 +311,14 @@ impl Replica for MeasuredStore {
     }
 
     fn writes(&self) -> Vec<u64> {
-        self.writes.clone()
+        let mut writes = self.writes.clone();
+        // A write that was never answered cannot be lost.
+        writes[self.id.0 as usize] -=
+            self.coordination.as_ref().map_or(0, |coordination| coordination.unanswered_writes());
+        writes
+    }
+
+    fn take_notes(&mut self) -> Vec<u8> {
+        self.coordination.as_mut().map_or_else(Vec::new, |coordination| coordination.take_notes())
     }
 }

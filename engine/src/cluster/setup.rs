@@ -93,11 +93,12 @@ pub(super) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions
         resend: load.resend,
         in_flight_limit: load.in_flight_limit.div_ceil(load.clients),
         // A coordinator's queries decide nothing, so stale reads are enough for them.
-        reads: if point.has_transactions() { Some(ReadMode::Stale) } else { point.reads.mode.beside_the_log() },
+        reads: if point.has_transactions() { Some(ReadMode::Stale) } else { point.reads_apart() },
         anywhere: point.reads.followers || point.reads.mode.is_anywhere(point.cluster.protocol),
     };
     let mix = match point.cluster.machine {
         MachineName::Null => Mix::Opaque { payload: load.payload },
+        MachineName::Text => Mix::Opaque { payload: 0 },
         MachineName::Bank => Mix::Opaque { payload: Transactions::MAX_COMMAND_BYTES },
         MachineName::Kv => Mix::Kv { payload: load.payload, reads: load.reads, keys: load.keys },
     };
@@ -120,7 +121,7 @@ pub(super) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions
         client.keep_timeline();
     }
     if !point.cluster.protocol.is_floor() {
-        client.probe_after(4 * point.longest_way());
+        client.probe_after(4 * point.longest_way() + registry::wait_for_blocks(point));
     }
     let index = id.0 as usize - point.cluster.replicas;
     let home = point.home_of(index).map(|home| NodeId(home as u32));
@@ -132,7 +133,10 @@ pub(super) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions
     }
     match home {
         None => client.with_window(batch.window, load.clients),
-        Some(home) => client.with_window(1, load.clients.div_ceil(point.cluster.proposers)).at_home_at(home),
+        Some(home) => {
+            let window = if point.cluster.protocol.is_chain() { batch.window } else { 1 };
+            client.with_window(window, load.clients.div_ceil(point.homes())).at_home_at(home)
+        }
     }
 }
 

@@ -98,7 +98,7 @@ impl RunningNode for RunningReplica {
         }
         if let Some(window) = window.filter(|_| self.window != window) {
             self.window = Some(window);
-            replica.measure_staleness(window);
+            replica.measure_during(window);
         }
         replica.turn(now);
         let applied = if watch.is_some() { clock.now() } else { now };
@@ -148,7 +148,8 @@ impl RunningNode for RunningReplica {
     fn report(mut self: Box<Self>) -> NodeReport {
         self.meter.merged(self.replica.take_staleness().as_ref());
         let counted = NodeReport { writes: self.replica.writes(), ..self.meter.report(self.replica.stats()) };
-        NodeReport { timings: Some(self.meter.timings), applied: self.replica.take_traces(), ..counted }
+        let (applied, notes) = (self.replica.take_traces(), self.replica.take_notes());
+        NodeReport { timings: Some(self.meter.timings), applied, notes, ..counted }
     }
 }
 

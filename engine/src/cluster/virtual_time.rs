@@ -369,7 +369,7 @@ impl Cluster for World {
         self.control.begin(begun);
         for index in 0..self.members.len() {
             match &mut self.members[index].actor {
-                Actor::Replica(replica) => replica.measure_staleness(begun.window),
+                Actor::Replica(replica) => replica.measure_during(begun.window),
                 Actor::Client(client) if has_begun => client.shorten(begun.window, begun.give_up_at),
                 Actor::Client(client) => {
                     let pace = setup::pace(&self.point, index - self.point.cluster.replicas, self.prng.next_u64());
@@ -393,6 +393,7 @@ impl Cluster for World {
                 Actor::Replica(mut replica) => {
                     node.total = member.past_stats.plus(replica.stats());
                     node.writes = replica.writes();
+                    node.notes = replica.take_notes();
                     node.applied = replica.take_traces();
                     node.applied.extend(member.past_traces);
                     if let Some(staleness) = replica.take_staleness() {

@@ -1,8 +1,12 @@
 //! The families of protocols, a folder each. Only the registry and the released names import them.
 
+mod chains;
 pub(crate) mod consensus;
+mod editing;
 pub(crate) mod gossip;
+mod liars;
 mod libraries;
+mod quorums;
 pub(crate) mod stores;
 pub(crate) mod swim;
 pub(crate) mod transactions;
@@ -10,8 +14,19 @@ pub(crate) mod transactions;
 use crate::registry::Family;
 
 /// All families, in the order of their keys and figures. Configs and exports have that order, so a new family comes last.
-pub(crate) const FAMILIES: &[&Family] =
-    &[&consensus::FAMILY, &libraries::FAMILY, &transactions::FAMILY, &gossip::FAMILY, &stores::FAMILY, &swim::FAMILY];
+pub(crate) const FAMILIES: &[&Family] = &[
+    &consensus::FAMILY,
+    &libraries::FAMILY,
+    &transactions::FAMILY,
+    &gossip::FAMILY,
+    &stores::FAMILY,
+    &swim::FAMILY,
+    &quorums::FAMILY,
+    &liars::FAMILY,
+    &chains::tendermint::FAMILY,
+    &chains::nakamoto::FAMILY,
+    &editing::FAMILY,
+];
 
 /// The families in the order in which `quorumbench list` names their protocols and configs.
 pub(crate) const LISTED: &[&Family] = &[
@@ -22,4 +37,8 @@ pub(crate) const LISTED: &[&Family] = &[
     &gossip::FAMILY,
     &swim::FAMILY,
     &stores::FAMILY,
+    &quorums::FAMILY,
+    &chains::tendermint::FAMILY,
+    &chains::nakamoto::FAMILY,
+    &editing::FAMILY,
 ];

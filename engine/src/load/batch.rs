@@ -110,7 +110,7 @@ impl<'a> Writer<'a> {
 
     /// Adds commands that have their prefixes already.
     #[inline]
-    pub(super) fn extend(&mut self, commands: usize, encoded: &[u8]) {
+    pub(crate) fn extend(&mut self, commands: usize, encoded: &[u8]) {
         self.chunk.extend_from_slice(encoded);
         self.head.commands += commands as u32;
     }

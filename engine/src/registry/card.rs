@@ -3,12 +3,12 @@
 use std::process::ExitCode;
 
 use quorumbench_protocols::deltas::Propagation;
-use quorumbench_protocols::{Feature, Protocol};
+use quorumbench_protocols::{Feature, PeerSet, Protocol};
 
 use crate::cluster::Builder;
 use crate::sim::cli::SimArgs;
 use crate::sim::{CheckedProtocol, Opaque, Simulator};
-use crate::spec::ExperimentKind;
+use crate::spec::{ExperimentKind, Point};
 
 /// The description of a protocol: its name, what it can do, and the functions that build and check it.
 #[derive(Clone, Copy, Debug)]
@@ -21,7 +21,15 @@ pub(crate) struct Card {
     pub(crate) settings: &'static [OwnSetting],
     /// Functions that build replicas; `None` for a protocol that orders nothing, or is not in this build.
     pub(crate) builder: Option<Builder>,
+    /// True for a store that waits for other replicas before it answers.
+    pub(crate) is_coordinated: bool,
+    /// Returns whether these replicas can decide without the others; `None` where a majority can.
+    pub(crate) is_quorum: Option<fn(&Point, PeerSet) -> bool>,
+    /// Returns whether it promises agreement beside the twins of a point.
+    pub(crate) bears_twins: fn(&Point) -> bool,
     pub(crate) checker: Option<Checker>,
+    /// True if the protocol's code is not this project's: a library, or that of a program.
+    pub(crate) is_guest: bool,
     /// The crate and version of a library.
     pub(crate) version: Option<&'static str>,
     /// The differences from the built-in protocols that a reader of its row must know.
@@ -35,9 +43,11 @@ pub(crate) enum Role {
     Led,
     /// Orders commands in a log, which every replica may propose.
     Leaderless,
+    /// Orders blocks, each with the batches that all replicas have taken.
+    Chain { has_log: bool },
     /// Serves as a baseline, and does less than a protocol must.
     Floor,
-    /// Answers commands at each replica alone, and merges their writes later.
+    /// Takes commands at each replica, and merges their writes without a log.
     Store(Propagation),
     /// Runs trials without clients.
     Trials(ExperimentKind),
@@ -70,7 +80,11 @@ impl Card {
             features: &[],
             settings: &[],
             builder: None,
+            is_coordinated: false,
+            is_quorum: None,
+            bears_twins: |_| false,
             checker: None,
+            is_guest: false,
             version: None,
             differences: None,
         }
@@ -83,23 +97,19 @@ impl Card {
 
     /// Describes a protocol that is checked by what it delivers.
     pub(crate) const fn of<P: Protocol + Send + 'static>(name: &'static str, purpose: &'static str) -> Self {
-        Self::ordering::<P>(name, purpose, Simulator::of::<Opaque<P>>())
+        Self { checker: Some(Checker::Log(Simulator::of::<Opaque<P>>())), ..Self::unchecked::<P>(name, purpose) }
     }
 
     /// Describes a protocol that is checked by the properties of its paper too.
     pub(crate) const fn checked<P: CheckedProtocol>(name: &'static str, purpose: &'static str) -> Self {
-        Self::ordering::<P>(name, purpose, Simulator::of::<P>())
+        Self { checker: Some(Checker::Log(Simulator::of::<P>())), ..Self::unchecked::<P>(name, purpose) }
     }
 
-    const fn ordering<P: Protocol + Send + 'static>(
-        name: &'static str,
-        purpose: &'static str,
-        simulator: Simulator,
-    ) -> Self {
+    /// Describes a protocol that the simulator does not check, unless its family adds a checker.
+    pub(crate) const fn unchecked<P: Protocol + Send + 'static>(name: &'static str, purpose: &'static str) -> Self {
         Self {
             features: P::FEATURES,
             builder: Some(Builder::of::<P>()),
-            checker: Some(Checker::Log(simulator)),
             ..Self::new(name, purpose, if P::LEADERLESS { Role::Leaderless } else { Role::Led })
         }
     }

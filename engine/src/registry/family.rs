@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorumbench_protocols::NodeId;
+use quorumbench_protocols::{Config, NodeId};
 use schemars::{Schema, SchemaGenerator};
 use serde_json::Value as Json;
 
@@ -11,8 +11,9 @@ use crate::analysis::answer::troubles::Trouble;
 use crate::bundled::BundledConfig;
 use crate::check::witness::{Trace, WitnessViolation};
 use crate::client::Workload;
-use crate::cluster::Outcome;
+use crate::cluster::{Measured, Outcome};
 use crate::figures::{ResultKind, Table};
+use crate::replica::store::Coordination;
 use crate::results::PointResult;
 use crate::run::runner::Runner;
 use crate::spec::conflict::Conflict;
@@ -25,12 +26,14 @@ pub(crate) struct Family {
     pub(crate) keys: &'static [&'static Key],
     /// Finds settings that exclude each other. It is asked about the points of all families.
     pub(crate) conflict: fn(&Point) -> Option<Conflict>,
+    /// Says why a point cannot run with this build or on this machine. It is asked before a run, and not about stored ones.
+    pub(crate) preflight: fn(&Point) -> Result<(), String>,
     /// Returns its own way to run a point; `None` where clients send commands to a cluster, or the point is not its own.
     pub(crate) runner: fn(&Point) -> Option<&'static dyn Runner>,
     pub(crate) trials: Option<Trials>,
     pub(crate) configs: &'static [BundledConfig],
-    /// Returns the source of a client's commands, from the client's id and seed, and whether the run is checked.
-    pub(crate) workload: fn(&Point, NodeId, u64, bool) -> Option<Box<dyn Workload>>,
+    pub(crate) workload: NewWorkload,
+    pub(crate) coordination: NewCoordination,
     /// Returns the time that its users' work may go on after the window, without a fault.
     pub(crate) settling_time: fn(&Point) -> Duration,
     /// Verifies its own properties of a run with commands, after those of the logs.
@@ -55,10 +58,12 @@ impl Family {
         protocols: &[],
         keys: &[],
         conflict: |_| None,
+        preflight: |_| Ok(()),
         runner: |_| None,
         trials: None,
         configs: &[],
         workload: |_, _, _, _| None,
+        coordination: |_, _, _| None,
         settling_time: |_| Duration::ZERO,
         check: |_, _, _| Ok(()),
         checked: |_| None,
@@ -70,6 +75,12 @@ impl Family {
         troubles: &[],
     };
 }
+
+/// Returns a family's source of a client's commands, from the client's id and seed, and whether the run is checked.
+type NewWorkload = fn(&Point, NodeId, u64, bool) -> Option<Box<dyn Workload>>;
+
+/// Returns a family's part in a replica of a store, from the replica's settings and seed.
+type NewCoordination = fn(&Point, &Config, u64) -> Option<Box<dyn Coordination>>;
 
 /// The properties that the check of some runs has shown.
 pub(crate) struct Checked {
@@ -83,9 +94,23 @@ pub(crate) struct Checked {
 /// A key of a result line, with a family's own figures below it.
 pub(crate) struct LinePart {
     pub(crate) key: &'static str,
-    /// Returns the value; `None` for a point of another family.
-    pub(crate) of: fn(&Point, &Outcome) -> Option<Json>,
+    pub(crate) of: Examine,
     pub(crate) schema: fn(&mut SchemaGenerator) -> Schema,
+}
+
+/// Returns the findings about a run, which is checked if the flag is set; `None` for a point of another family.
+type Examine = fn(&Point, &Measured, bool) -> Result<Option<Findings>, WitnessViolation>;
+
+/// A family's own results of a run.
+#[derive(Default)]
+pub(crate) struct Findings {
+    /// The value of its part of the line.
+    pub(crate) value: Json,
+    pub(crate) warnings: Vec<String>,
+    /// The commands that it has checked in place of a log.
+    pub(crate) checked_commands: Option<u64>,
+    /// True if the run's settings do not promise linearizability. A violation is then a warning, and no failure.
+    pub(crate) excuses: bool,
 }
 
 /// The trials of those protocols of a family that order no commands.

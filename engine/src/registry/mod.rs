@@ -2,14 +2,16 @@
 //!
 //! Every layer may import this folder, because released functions such as `Spec::parse` take no registry as an argument.
 
+use crate::spec::Point;
 use std::sync::OnceLock;
+use std::time::Duration;
 
 mod card;
 mod family;
 pub(crate) mod lists;
 
 pub(crate) use card::{Card, Checker, OwnSetting, Role};
-pub(crate) use family::{Checked, Family, LinePart, Requirement, Trials};
+pub(crate) use family::{Checked, Family, Findings, LinePart, Requirement, Trials};
 pub(crate) use lists::flattened;
 
 use crate::bundled::BundledConfig;
@@ -27,6 +29,12 @@ pub(crate) const CONFIGS: &[BundledConfig] = gathered!(BundledConfig, LISTED.con
 /// Returns the built-in families.
 pub(crate) fn families() -> impl Iterator<Item = &'static Family> {
     FAMILIES.iter().copied()
+}
+
+/// Returns how long a batch may wait for the blocks of a chain without a fault; zero for other protocols.
+pub(crate) fn wait_for_blocks(point: &Point) -> Duration {
+    let waits = families().filter(|_| point.cluster.protocol.is_chain()).map(|family| (family.settling_time)(point));
+    waits.max().unwrap_or_default()
 }
 
 static CARDS: OnceLock<Vec<&'static Card>> = OnceLock::new();

@@ -1,5 +1,7 @@
 //! A replica that answers its clients alone, and merges the writes of others in the background.
 
+use std::ops::Range;
+
 use bytes::{BufMut, Bytes, BytesMut};
 use quorumbench_protocols::crdt::Stamp;
 use quorumbench_protocols::deltas::{Delta, DeltaExchange, Propagation};
@@ -22,19 +24,52 @@ pub struct Store {
     /// Frames received since the last turn, which empties the list.
     pub inbox: Vec<Frame>,
     id: NodeId,
-    exchange: DeltaExchange,
-    /// `None` for the null machine, whose commands all count as writes.
-    pub(crate) registers: Option<Registers>,
+    pub(crate) exchange: DeltaExchange,
+    pub(crate) contents: Contents,
     /// Batches that clients sent to this replica. One that is resent to another replica is written again there.
-    sessions: Sessions,
+    pub(crate) sessions: Sessions,
     /// Size of the deltas kept for peers at which clients are told "busy".
     limit: LogSize,
-    outbox: Outbox,
+    pub(crate) outbox: Outbox,
+}
+
+/// The data of a store, and the counts of its work on them.
+#[derive(Debug, Default)]
+pub(crate) struct Contents {
+    /// `None` for the null machine, whose commands all count as writes.
+    pub(crate) registers: Option<Registers>,
     /// Scratch space for results and deltas.
-    buffer: BytesMut,
+    pub(crate) buffer: BytesMut,
     merges: Vec<Merge>,
-    stats: NodeStats,
+    pub(crate) stats: NodeStats,
     pub(crate) work: TurnWork,
+}
+
+/// A family's own way for a store to handle batches and peers' frames.
+pub(crate) trait Coordination: Send {
+    /// Takes a batch of writes that is not answered yet. It may be a copy of an earlier one.
+    fn on_write(&mut self, store: &mut Store, now: Nanos, head: &BatchHead, body: &Payload);
+    /// Handles a peer's frame; `None` if it is malformed.
+    fn on_message(&mut self, store: &mut Store, now: Nanos, frame: &Frame) -> Option<()>;
+    fn end_turn(&mut self, store: &mut Store, now: Nanos);
+    /// Measures the commands that begin in `window`.
+    fn measure(&mut self, window: Range<Nanos>);
+    /// Returns those measurements, which only its family reads.
+    fn take_notes(&mut self) -> Vec<u8>;
+
+    /// Takes a batch of reads, which only clients of a coordinated store send apart.
+    fn on_read(&mut self, store: &mut Store, _: Nanos, _: &BatchHead, _: &Payload) {
+        store.contents.stats.malformed += 1;
+    }
+
+    /// Returns whether it reaches enough replicas. Otherwise its clients try another.
+    fn can_answer(&self, _: &Store, _: Nanos) -> bool {
+        true
+    }
+
+    fn unanswered_writes(&self) -> u64 {
+        0
+    }
 }
 
 /// Writes that became visible at a replica.
@@ -55,31 +90,43 @@ impl Store {
             inbox: Vec::new(),
             id: config.id,
             exchange: DeltaExchange::new(config, propagation, seed),
-            registers: (machine == MachineName::Kv).then(Registers::default),
+            contents: Contents {
+                registers: (machine == MachineName::Kv).then(Registers::default),
+                ..Contents::default()
+            },
             sessions: Sessions::default(),
             limit,
             outbox: Outbox::default(),
-            buffer: BytesMut::new(),
-            merges: Vec::new(),
-            stats: NodeStats::default(),
-            work: TurnWork::default(),
         }
     }
 
     /// Answers clients, merges deltas, and begins a round if one is due.
     pub fn turn(&mut self, now: Nanos) {
-        self.stats.turns += 1;
-        self.work = TurnWork { began: now, ..TurnWork::default() };
-        self.merges.clear();
+        self.coordinated_turn(now, None);
+    }
+
+    /// Takes a turn in which `coordination`, if there is one, handles the batches and the peers' frames.
+    pub(crate) fn coordinated_turn(&mut self, now: Nanos, mut coordination: Option<&mut (dyn Coordination + 'static)>) {
+        self.contents.stats.turns += 1;
+        self.contents.work = TurnWork { began: now, ..TurnWork::default() };
+        self.contents.merges.clear();
         let mut inbox = std::mem::take(&mut self.inbox);
         for frame in inbox.drain(..) {
-            let is_request = frame.head.kind >= Head::FIRST_FOREIGN_KIND;
-            let handled = if is_request { self.on_request(now, &frame) } else { self.on_message(now, &frame) };
-            self.stats.malformed += u64::from(handled.is_none());
+            let handled = match coordination.as_deref_mut() {
+                coordination if frame.head.kind >= Head::FIRST_FOREIGN_KIND => {
+                    self.on_request(now, &frame, coordination)
+                }
+                Some(coordination) => coordination.on_message(self, now, &frame),
+                None => self.on_message(now, &frame),
+            };
+            self.contents.stats.malformed += u64::from(handled.is_none());
         }
         self.inbox = inbox;
+        if let Some(coordination) = coordination {
+            coordination.end_turn(self, now);
+        }
         self.exchange.tick(now, &mut self.outbox);
-        self.stats.count_messages(&self.outbox.transmits);
+        self.contents.stats.count_messages(&self.outbox.transmits);
     }
 
     /// Frames to send after the last turn. The transport empties the list.
@@ -89,7 +136,7 @@ impl Store {
 
     /// Writes that became visible in the last turn, local ones included.
     pub fn merges(&self) -> &[Merge] {
-        &self.merges
+        &self.contents.merges
     }
 
     /// The exchange of deltas, for its deadline and its progress.
@@ -99,55 +146,72 @@ impl Store {
 
     /// The counters so far. Each delta counts as a slot.
     pub fn stats(&self) -> NodeStats {
-        self.stats
+        self.contents.stats
     }
 
     /// Begins to count the writes that the merge after a split drops. `side` has the replicas that this one reaches.
     pub(crate) fn begin_split(&mut self, now: Nanos, side: PeerSet) {
-        if let Some(registers) = &mut self.registers {
+        if let Some(registers) = &mut self.contents.registers {
             registers.split = Some(SplitWrites { side, during: now.0..u64::MAX, dropped: 0 });
         }
     }
 
     pub(crate) fn end_split(&mut self, now: Nanos) {
-        if let Some(split) = self.registers.as_mut().and_then(|registers| registers.split.as_mut()) {
+        if let Some(split) = self.contents.registers.as_mut().and_then(|registers| registers.split.as_mut()) {
             split.during.end = now.0;
         }
     }
 
     /// Returns the number of keys whose last write on this side of the last split was dropped.
     pub(crate) fn dropped_writes(&self) -> u64 {
-        self.registers.as_ref().and_then(|registers| registers.split.as_ref()).map_or(0, |split| split.dropped)
+        self.contents.registers.as_ref().and_then(|registers| registers.split.as_ref()).map_or(0, |split| split.dropped)
+    }
+
+    pub(crate) fn answer(&mut self, batch: &BatchHead, answer: Request, results: Bytes) {
+        self.outbox.transmit(Recipients::One(NodeId(batch.client)), answer.head(self.id), results.into());
     }
 
     /// Answers a client's batch, ping or probe; `None` if it is malformed.
-    fn on_request(&mut self, now: Nanos, frame: &Frame) -> Option<()> {
+    fn on_request(
+        &mut self,
+        now: Nanos,
+        frame: &Frame,
+        coordination: Option<&mut (dyn Coordination + 'static)>,
+    ) -> Option<()> {
         if let kind @ (PING | LeaderProbe::QUESTION) = frame.head.kind {
-            // A replica that answers alone has nothing to wait for.
-            let kind = if kind == PING { PING } else { LeaderProbe::CLAIM };
-            let head = Head { kind, from: self.id, ..frame.head };
-            self.outbox.transmit(Recipients::One(frame.head.from), head, Payload::EMPTY);
+            if kind == PING || coordination.is_none_or(|coordination| coordination.can_answer(self, now)) {
+                let kind = if kind == PING { PING } else { LeaderProbe::CLAIM };
+                let head = Head { kind, from: self.id, ..frame.head };
+                self.outbox.transmit(Recipients::One(frame.head.from), head, Payload::EMPTY);
+            }
             return Some(());
         }
-        let head = BatchHead::read(&frame.body).filter(|head| head.client == frame.head.from.0)?;
+        let body = &frame.body;
+        let head = BatchHead::read(body).filter(|head| head.client == frame.head.from.0)?;
         let sequence = head.sequence;
         // Slots mean nothing to another replica, so clients are told none.
         let applied = Request::Applied { first: sequence, batches: 1, slot: Slot::ZERO };
-        let (answer, results) = match (Request::read(&frame.head)?, self.sessions.seen(&head)) {
-            (Request::Read { .. }, _) => {
-                self.stats.reads += u64::from(head.commands);
-                (Request::Served { sequence, slot: Slot::ZERO }, self.apply(None, &head, &frame.body))
+        // The empty batch of a client's search needs no other replica.
+        match (Request::read(&frame.head)?, self.sessions.seen(&head), coordination.filter(|_| head.commands > 0)) {
+            (Request::Read { .. }, _, Some(coordination)) => coordination.on_read(self, now, &head, body),
+            (Request::Read { .. }, _, None) => {
+                self.contents.stats.reads += u64::from(head.commands);
+                let results = self.contents.apply(None, &head, body);
+                self.answer(&head, Request::Served { sequence, slot: Slot::ZERO }, results);
             }
-            (Request::Submit, Seen::New) if self.is_full() => {
-                self.stats.busy += 1;
-                (Request::Busy { sequence }, Bytes::new())
+            (Request::Submit, Seen::New, _) if self.is_full() => {
+                self.contents.stats.busy += 1;
+                self.answer(&head, Request::Busy { sequence }, Bytes::new());
             }
-            (Request::Submit, Seen::New) => (applied, self.accept(now, &head, &frame.body)),
-            (Request::Submit, Seen::Applied(results)) => (applied, results),
-            (Request::Submit, Seen::Settled) => return Some(()),
+            (Request::Submit, Seen::New, Some(coordination)) => coordination.on_write(self, now, &head, body),
+            (Request::Submit, Seen::New, None) => {
+                let results = self.accept(now, &head, body);
+                self.answer(&head, applied, results);
+            }
+            (Request::Submit, Seen::Applied(results), _) => self.answer(&head, applied, results),
+            (Request::Submit, Seen::Settled, _) => {}
             _ => return None,
-        };
-        self.outbox.transmit(Recipients::One(frame.head.from), answer.head(self.id), results.into());
+        }
         Some(())
     }
 
@@ -159,12 +223,12 @@ impl Store {
     /// Applies a client's batch, publishes its writes, and returns its results.
     fn accept(&mut self, now: Nanos, head: &BatchHead, body: &Payload) -> Bytes {
         let stamp = self.exchange.stamp(now);
-        let results = self.apply(Some(stamp), head, body);
+        let results = self.contents.apply(Some(stamp), head, body);
         self.sessions.apply(head, results.clone());
         let (writes, body) = self.without_reads(head, body);
-        self.stats.reads += u64::from(head.commands - writes);
+        self.contents.stats.reads += u64::from(head.commands - writes);
         if writes > 0 {
-            self.count(Merge { origin: self.id, accepted_at: now, writes });
+            self.contents.count(Merge { origin: self.id, accepted_at: now, writes });
             self.exchange.publish(Delta { stamp, accepted_at: now, body }, &mut self.outbox);
         }
         results
@@ -174,10 +238,12 @@ impl Store {
     fn without_reads(&mut self, head: &BatchHead, body: &Payload) -> (u32, Payload) {
         let mut commands = Commands::new(head, body);
         let mut probe = commands.clone();
-        if self.registers.is_none() || !std::iter::from_fn(|| probe.next_command().map(is_read)).any(|read| read) {
+        if self.contents.registers.is_none()
+            || !std::iter::from_fn(|| probe.next_command().map(is_read)).any(|read| read)
+        {
             return (head.commands, body.clone());
         }
-        let mut writer = Writer::new(&mut self.buffer, *head);
+        let mut writer = Writer::new(&mut self.contents.buffer, *head);
         while let Some(command) = commands.next_command() {
             if !is_read(command) {
                 writer.command(|chunk| chunk.put_slice(command));
@@ -190,20 +256,23 @@ impl Store {
     fn on_message(&mut self, now: Nanos, frame: &Frame) -> Option<()> {
         if let Some(Delta { stamp, accepted_at, body }) = self.exchange.receive(now, frame, &mut self.outbox).ok()? {
             let head = BatchHead::read(&body)?;
-            self.apply(Some(stamp), &head, &body);
-            self.count(Merge { origin: stamp.node, accepted_at, writes: head.commands });
+            self.contents.apply(Some(stamp), &head, &body);
+            self.contents.count(Merge { origin: stamp.node, accepted_at, writes: head.commands });
         }
         Some(())
     }
+}
 
-    fn apply(&mut self, stamp: Option<Stamp>, head: &BatchHead, body: &Payload) -> Bytes {
+impl Contents {
+    /// Applies a batch, and returns its results.
+    pub(crate) fn apply(&mut self, stamp: Option<Stamp>, head: &BatchHead, body: &Payload) -> Bytes {
         let Some(registers) = &mut self.registers else { return Bytes::new() };
         self.work.commands += u64::from(head.commands);
         registers.apply(stamp, head, body, &mut self.buffer);
         self.buffer.split().freeze()
     }
 
-    fn count(&mut self, merge: Merge) {
+    pub(crate) fn count(&mut self, merge: Merge) {
         self.stats.slots += 1;
         self.stats.commands += u64::from(merge.writes);
         self.stats.applied += u64::from(merge.writes);

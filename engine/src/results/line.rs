@@ -8,11 +8,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 
 use super::PointResult;
-use crate::cluster::{Outcome, Stall};
+use crate::cluster::Stall;
 use crate::host::instructions::Instructions;
 use crate::measure::{BIN_NS, Effect, INTERVAL_NS, Recording, SLICE_NS, Timeline};
 use crate::registry;
-use crate::spec::Point;
 
 /// A line of `points.jsonl`: one repetition of one point.
 #[derive(Serialize, JsonSchema)]
@@ -84,9 +83,8 @@ impl<'a> PointLine<'a> {
 }
 
 impl FamilyParts {
-    pub(crate) fn of(point: &Point, outcome: &Outcome) -> Self {
-        let parts = registry::families().flat_map(|family| &family.part);
-        Self(parts.filter_map(|part| Some((part.key.into(), (part.of)(point, outcome)?))).collect())
+    pub(crate) fn add(&mut self, key: &str, value: Json) {
+        self.0.insert(key.into(), value);
     }
 }
 

@@ -6,9 +6,13 @@ use crate::cluster::{Event, EventKind, FaultReport, Outcome, voters_up};
 use crate::host::Interference;
 use crate::host::disk::Disk;
 use crate::measure::{INTERVAL_NS, Tally};
+use crate::registry;
 use crate::results::{BUSY_MACHINE, Real};
 use crate::spec::{Point, ProtocolName, Wait, size_text};
 use crate::text::{thousands, time_or_none, time_text};
+
+/// The code of the warning that `--check` has found a violation which the settings allow.
+pub(crate) const NOT_LINEARIZABLE: &str = "not_linearizable";
 
 /// Reason to doubt a result. Results store its `Display`: a code, a colon, and an explanation. Shares are between 0 and
 /// 1.
@@ -226,7 +230,10 @@ fn overloaded(point: &Point, outcome: &Outcome) -> Option<Warning> {
     let share = outcome.recording.tally.completed as f64 / intended;
     let warning =
         if outcome.recording.tally.is_void() { Warning::NoneInTime { share } } else { Warning::Overloaded { share } };
-    (share < 0.99 && intended - outcome.recording.tally.completed as f64 > 3.0 * offered.sqrt()).then_some(warning)
+    // A chain answers in bursts, so the window's end may find the commands of some blocks waiting.
+    let in_blocks = outcome.offered_per_s(point)? * registry::wait_for_blocks(point).as_secs_f64();
+    let usual = (3.0 * offered.sqrt()).max(in_blocks.min(offered / 2.0));
+    (share < 0.99 && intended - outcome.recording.tally.completed as f64 > usual).then_some(warning)
 }
 
 fn unanswered(tally: &Tally) -> Option<Warning> {
@@ -254,8 +261,8 @@ fn no_majority(point: &Point, outcome: &Outcome) -> Option<Warning> {
     let history = voters_up(point, &outcome.events);
     let begins = history.iter().map(|state| state.from_ns.clamp(0, window_ns));
     let lengths = begins.clone().zip(begins.skip(1).chain([window_ns])).map(|(begin, end)| end.abs_diff(begin));
-    let spans = history.iter().map(|state| state.voters).zip(lengths);
-    let lacking = spans.filter(|&(voters, length)| !voters.is_majority() && length > 0);
+    let lacking = history.iter().zip(lengths).filter(|&(state, length)| !state.is_quorum && length > 0);
+    let lacking = lacking.map(|(state, length)| (state.voters, length));
     let (fewest, _) = lacking.clone().min_by_key(|(voters, _)| voters.up)?;
     Some(Warning::NoMajority { up: fewest.up, replicas: fewest.of, lasted_ns: lacking.map(|(_, ns)| ns).sum() })
 }

@@ -27,7 +27,7 @@ use crate::progress::{self, Progress};
 use crate::remote::pass_to_children;
 use crate::results;
 use crate::sim;
-use crate::spec::{CounterName, Spec};
+use crate::spec::{CounterName, MachineName, Point, Spec};
 use crate::text::console::{Failure, exit, note, print, stop_on_signals, typed};
 use crate::text::terminal;
 
@@ -234,7 +234,12 @@ impl RunArgs {
 
     /// Names a flag that does not suit the configs.
     fn conflict(&self, specs: &[Spec]) -> Option<&'static str> {
-        let only_merges = |spec: &Spec| spec.points().iter().all(|point| point.cluster.protocol.merges());
+        let has_no_check = |point: &Point| {
+            point.cluster.protocol.merges()
+                && !point.cluster.protocol.is_coordinated()
+                && point.cluster.machine != MachineName::Text
+        };
+        let only_merges = |spec: &Spec| spec.points().iter().all(has_no_check);
         if self.check && specs.iter().flat_map(Spec::points).any(|point| !point.cluster.protocol.orders()) {
             Some("--check verifies answers to commands, and gossip and replicas that reconcile have none: leave it out")
         } else if self.check && specs.iter().any(only_merges) {

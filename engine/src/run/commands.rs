@@ -2,13 +2,13 @@
 
 use serde_json::Value as Json;
 
-use crate::check::witness::Claim;
-use crate::cluster::{self, Extras, Measured, Outcome, Phase, Stall};
+use crate::check::witness::{Claim, WitnessViolation};
+use crate::cluster::{self, Extras, Measured, Phase};
 use crate::host;
 use crate::host::instructions::Instructions;
-use crate::registry;
-use crate::results::warnings::warnings;
-use crate::results::{FamilyParts, HostsLine, PointLine, PointResult};
+use crate::registry::{self, Findings};
+use crate::results::warnings::{NOT_LINEARIZABLE, warnings};
+use crate::results::{FamilyParts, PointLine, PointResult};
 use crate::run::figures;
 use crate::run::finished::{Finished, RunError};
 use crate::run::job::Job;
@@ -16,6 +16,7 @@ use crate::run::placed;
 use crate::run::references::References;
 use crate::run::runner::Runner;
 use crate::run::{settings, stalls};
+use crate::spec::liar::LiarName;
 use crate::spec::{Placement, Point};
 
 /// Returns the runner of a point: that of a family, or else the one with clients and a cluster.
@@ -28,11 +29,12 @@ struct Commands;
 impl Runner for Commands {
     fn run(&self, mut job: Job<'_>) -> Result<(), RunError> {
         let instructions = count(&mut job)?;
-        let (result, outcome, hosts, stalls) = measure(&mut job)?;
+        let (result, Measured { outcome, hosts, stalls, .. }, parts) = measure(&mut job)?;
+        let hosts = hosts.map(|hosts| placed::line(job.point, &hosts));
         let mut line = PointLine::of(&result, &outcome.recording, hosts);
         line.instructions = instructions;
         line.stalls = stalls;
-        line.parts = FamilyParts::of(job.point, &outcome);
+        line.parts = parts;
         job.dir.append_point(job.finished.count(), &line, job.label, &outcome.recording, outcome.window_closed)?;
         job.observer.finished(&result);
         job.finished.points.push(result);
@@ -68,7 +70,7 @@ fn count(job: &mut Job<'_>) -> Result<Option<Instructions>, RunError> {
 }
 
 /// Runs a fresh cluster under load, and checks the run if the experiment asks for it.
-fn measure(job: &mut Job<'_>) -> Result<(PointResult, Outcome, Option<HostsLine>, Vec<Stall>), RunError> {
+fn measure(job: &mut Job<'_>) -> Result<(PointResult, Measured, FamilyParts), RunError> {
     let Job { experiment, point, point_run, label, interrupted, ref mut observer, ref mut references, .. } = *job;
     let failed = |source| RunError::of_point(label, source);
     let violated = |breach| RunError::Unsafe { label: label.into(), breach: Box::new(breach) };
@@ -79,38 +81,74 @@ fn measure(job: &mut Job<'_>) -> Result<(PointResult, Outcome, Option<HostsLine>
     let before = probe();
     let run = experiment.spec.run();
     let faults = point.faults();
-    // Replicas that merge (CRDTs) are not linearizable, so their results say that they were not checked.
+    // Replicas that merge have no log to trace. Unless their family checks them, their results say that none did.
     let check = experiment.check && !point.cluster.protocol.merges();
-    let extras = Extras { traced: check, live: observer.live() };
+    let extras = Extras { traced: check || point.liar() == LiarName::Twins, live: observer.live() };
     let progress = &mut |phase| observer.phase(phase);
     let measured = cluster::measure_placed(point, run, point_run.seed, faults, extras, interrupted, progress);
-    let Measured { outcome, trace, hosts, stalls } = measured.map_err(failed)?;
+    let measured = measured.map_err(failed)?;
+    let Measured { outcome, hosts, stalls, .. } = &measured;
     let round_trip = [before, probe()];
-    let mut checked_commands = 0;
-    if check {
+    if experiment.check {
         observer.phase(Phase::Checking);
-        let claim = Claim::of(point, outcome.recording.tally.completed).under(faults, point);
-        checked_commands = trace.verify_claim(point.cluster.machine, claim).map_err(violated)?.commands;
-        registry::families().try_for_each(|family| (family.check)(point, &outcome, &trace)).map_err(violated)?;
     }
-    let warnings = warnings(point, &outcome, disk.as_ref(), round_trip);
-    let mut result = figures::result(experiment.spec.name(), point, point_run, &outcome, &warnings);
+    let (parts, found) = examine(point, &measured, experiment.check, check).map_err(violated)?;
+    let warnings = warnings(point, outcome, disk.as_ref(), round_trip);
+    let mut result = figures::result(experiment.spec.name(), point, point_run, outcome, &warnings);
     if point.until_answered.is_some() && u128::from(outcome.window_ns) == run.duration.as_nanos() {
         result.warnings.push(LIMIT_REACHED.into());
     }
     result.tcp_congestion = tcp_congestion;
-    (result.checked, result.checked_commands) = (check, checked_commands);
-    if check {
+    (result.checked, result.checked_commands) = (found.checked_commands.is_some(), found.checked_commands.unwrap_or(0));
+    if check && !found.excuses {
         // The check has just verified that no acknowledged command is lost.
         result.faults.iter_mut().for_each(|fault| fault.lost = Some(0));
     }
-    result.warnings.extend(Vec::from_iter(registry::families().flat_map(|family| (family.warnings)(point, &result))));
-    result.warnings.extend(settings::warnings(point, &outcome, &result));
-    result.warnings.extend(hosts.iter().flat_map(|hosts| placed::warnings(point, &outcome, hosts, check)));
-    result.warnings.extend(stalls::warnings(&stalls, result.response_ns.p50));
+    result.warnings.extend(found.warnings);
+    let own: Vec<String> = registry::families().flat_map(|family| (family.warnings)(point, &result)).collect();
+    result.warnings.extend(own);
+    result.warnings.extend(settings::warnings(point, outcome, &result));
+    result.warnings.extend(hosts.iter().flat_map(|hosts| placed::warnings(point, outcome, hosts, check)));
+    result.warnings.extend(stalls::warnings(stalls, result.response_ns.p50));
     result.chosen.extend(hosts.iter().flat_map(|hosts| placed::chosen(point, hosts)));
     result.core_round_trip_ns = round_trip;
     references.compare(point, &mut result);
-    result.storage = disk.map(|disk| figures::storage(&disk, &outcome));
-    Ok((result, outcome, hosts.map(|hosts| placed::line(point, &hosts)), stalls))
+    result.storage = disk.map(|disk| figures::storage(&disk, outcome));
+    Ok((result, measured, parts))
+}
+
+/// Returns the families' parts of the line, and the sum of all findings. The logs are verified if the run `has_logs` to check;
+/// `excuses` then stays set only if they have a violation.
+fn examine(
+    point: &Point,
+    measured: &Measured,
+    check: bool,
+    has_logs: bool,
+) -> Result<(FamilyParts, Findings), WitnessViolation> {
+    let Measured { outcome, trace, .. } = measured;
+    let mut parts = FamilyParts::default();
+    let mut sum = Findings::default();
+    for part in registry::families().flat_map(|family| &family.part) {
+        let Some(findings) = (part.of)(point, measured, check)? else { continue };
+        parts.add(part.key, findings.value);
+        sum.warnings.extend(findings.warnings);
+        sum.checked_commands = sum.checked_commands.or(findings.checked_commands);
+        sum.excuses |= findings.excuses;
+    }
+    if has_logs {
+        let claim = Claim::of(point, outcome.recording.tally.completed).under(point.faults(), point);
+        match trace.verify_claim(point.cluster.machine, claim) {
+            Ok(verified) => (sum.checked_commands, sum.excuses) = (Some(verified.commands), false),
+            Err(violation) if sum.excuses => {
+                sum.checked_commands = Some(claim.answered);
+                // A family's own words come first: it knows which replicas are honest.
+                if !sum.warnings.iter().any(|warning| warning.starts_with(NOT_LINEARIZABLE)) {
+                    sum.warnings.push(format!("{NOT_LINEARIZABLE}: {violation}"));
+                }
+            }
+            Err(violation) => return Err(violation),
+        }
+        registry::families().try_for_each(|family| (family.check)(point, outcome, trace))?;
+    }
+    Ok((parts, sum))
 }

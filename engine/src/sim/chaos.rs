@@ -457,6 +457,8 @@ impl<P: CheckedProtocol> World<P> {
             }
         }
         broken.into_iter().for_each(|at| self.break_for_good(NodeId(at as u32), &lasting, &healthy));
+        let liars = self.referee.as_ref().map_or(PeerSet::EMPTY, |referee| referee.liars());
+        healthy.retain(|&at| !liars.contains(NodeId(at as u32)));
         self.healthy = healthy;
         self.clients.iter_mut().for_each(Client::stop_faults);
         Ok(())
@@ -478,6 +480,9 @@ impl<P: CheckedProtocol> World<P> {
 
     /// Returns whether these nodes can make progress without the others.
     fn suffice(&self, nodes: PeerSet) -> bool {
+        if let Some(referee) = &self.referee {
+            return referee.suffice(nodes);
+        }
         let quorums = self.scenario.cluster.quorums;
         let counts = |id: &NodeId| !P::ABILITIES.quorums || (id.0 as usize) < self.scenario.cluster.voters();
         self.membership_history.suffices(nodes)

@@ -44,6 +44,7 @@ mod machine;
 mod members;
 mod opaque;
 mod progress;
+mod referee;
 mod replica;
 mod swarm;
 mod tap;
@@ -64,6 +65,7 @@ pub use client::{ClientOptions, Operation};
 pub use client::{Command, SimClientOptions, SimOperation};
 pub(crate) use opaque::Opaque;
 pub(crate) use protocols::Simulator;
+pub(crate) use referee::Referee;
 #[doc(hidden)]
 pub use runner::Outcome;
 pub use runner::{Failure, Print, SeedOutcome};

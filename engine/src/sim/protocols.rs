@@ -11,12 +11,20 @@ use crate::spec::{ProtocolName, Spec};
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Simulator {
     abilities: Abilities,
-    run: fn(u64, &ScenarioOverrides, Option<&Settings>, Option<Print>) -> SeedOutcome,
+    run: RunSeed,
 }
+
+type RunSeed = fn(u64, &ScenarioOverrides, Option<&Settings>, Option<Print>) -> SeedOutcome;
 
 impl Simulator {
     pub(crate) const fn of<P: CheckedProtocol>() -> Self {
-        Self { abilities: P::ABILITIES, run: runner::run_as::<P> }
+        Self::new(P::ABILITIES, |seed, overrides, guest, print| {
+            runner::run_refereed::<P>(seed, overrides, guest, None, print)
+        })
+    }
+
+    pub(crate) const fn new(abilities: Abilities, run: RunSeed) -> Self {
+        Self { abilities, run }
     }
 }
 

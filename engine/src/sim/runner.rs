@@ -11,6 +11,7 @@ use super::checked_protocol::CheckedProtocol;
 use super::checks::{Violation, property};
 use super::fault::SimFault;
 use super::history;
+use super::referee::Referee;
 use super::swarm::{Scenario, ScenarioOverrides, SimCluster};
 use super::world::{Stats, World};
 use crate::check::History;
@@ -48,15 +49,16 @@ pub struct Failure {
 
 /// Runs the world that `seed` draws.
 pub fn run<P: CheckedProtocol>(seed: u64, overrides: &ScenarioOverrides, print: Option<Print>) -> SeedOutcome {
-    run_as::<P>(seed, overrides, None, print)
+    run_refereed::<P>(seed, overrides, None, None, print)
 }
 
 /// Runs a world as [`run`] does. A guest, which is a protocol from elsewhere, gets its settings, meets only the faults that
-/// its features allow, and is held to the rules of the contract.
-pub(super) fn run_as<P: CheckedProtocol>(
+/// its features allow, and is held to the rules of the contract. A family may add a referee.
+pub(crate) fn run_refereed<P: CheckedProtocol>(
     seed: u64,
     overrides: &ScenarioOverrides,
     guest: Option<&Settings>,
+    referee: Option<Box<dyn Referee>>,
     print: Option<Print>,
 ) -> SeedOutcome {
     let mut overrides = overrides.clone();
@@ -73,6 +75,7 @@ pub(super) fn run_as<P: CheckedProtocol>(
         scenario = Scenario::draw(seed, &overrides, &P::ABILITIES);
     }
     let mut world = World::<P>::of(scenario.clone(), guest, print);
+    world.referee = referee;
     // Protocols assert their own assumptions. A panic is therefore a finding like any other, with a seed to replay.
     let ended = catch_unwind(AssertUnwindSafe(|| world.run()));
     let violation = match ended {

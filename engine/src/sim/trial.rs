@@ -5,14 +5,17 @@ use super::fault::SimFault;
 use super::protocols;
 use super::runner::Failure;
 use super::swarm::{ScenarioOverrides, SimCluster};
+use crate::registry;
 use crate::spec::{Point, ReadsMode};
 use crate::text::console::note;
 
 /// Duration of the simulation, in election timeouts.
 const LENGTH: u64 = 10;
 
-/// Refuses a library that this build lacks, and a protocol that breaks a rule of the contract at once. Notes other failures.
+/// Refuses a point that its family cannot run here, a library that this build lacks, and a protocol that breaks a rule of the
+/// contract at once. Notes other failures.
 pub(crate) fn try_out(points: &[Point]) -> Result<(), String> {
+    points.iter().try_for_each(|point| registry::families().try_for_each(|family| (family.preflight)(point)))?;
     let mut tried = Vec::new();
     for point in points.iter().filter(|point| point.cluster.protocol.is_guest()) {
         let protocol = point.cluster.protocol;

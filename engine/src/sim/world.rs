@@ -15,6 +15,7 @@ use super::client::{Client, Command, SimOperation};
 use super::crash_on_commit::CrashOnCommit;
 use super::fault::{Injected, SimFault};
 use super::members::MembershipHistory;
+use super::referee::Referee;
 use super::replica::{Lost, MAX_WAITING, Replica};
 use super::runner::Print;
 use super::swarm::Scenario;
@@ -35,6 +36,7 @@ pub struct World<P> {
     pub(super) replicas: Vec<Replica<P>>,
     pub(super) clients: Vec<Client>,
     pub(super) checks: Checks,
+    pub(super) referee: Option<Box<dyn Referee>>,
     pub(super) trace: Trace,
     pub(super) stats: Stats,
     /// Random numbers for faults: their targets, times and durations.
@@ -134,6 +136,7 @@ impl<P: CheckedProtocol> World<P> {
             checks: Checks::new(P::PAPER, count, clients, scenario.cluster.quorums.phase2())
                 .with_voters(PeerSet::first(scenario.cluster.voters()))
                 .with_features(P::FEATURES),
+            referee: None,
             trace: Trace::new(print),
             stats: Stats::default(),
             prng: root.fork(2),
@@ -397,6 +400,7 @@ impl<P: CheckedProtocol> World<P> {
         self.store(id)?;
         let mut outgoing = std::mem::take(&mut self.outgoing);
         self.checks.on_transmits::<P>(id.0 as usize, &outgoing)?;
+        self.referee.iter_mut().try_for_each(|referee| referee.on_transmits(id, &outgoing))?;
         for transmit in outgoing.drain(..) {
             for to in transmit.to.iter() {
                 self.send(to, transmit.head, transmit.body.clone());
@@ -416,6 +420,7 @@ impl<P: CheckedProtocol> World<P> {
         let Some(node) = &mut replica.node else { return Ok(()) };
         if !node.records().is_empty() {
             self.checks.on_records::<P>(id.0 as usize, node.records())?;
+            self.referee.iter_mut().try_for_each(|referee| referee.on_records(id, node.records()))?;
             replica.disk.append(node.records());
         }
         if let Some(sync) = replica.disk.sync(self.now) {

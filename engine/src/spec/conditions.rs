@@ -19,9 +19,13 @@ pub(crate) const WITH_TRIALS: Condition =
         .released_as(Applies::Unordered);
 const WITH_SHARED_HOSTS: Condition =
     when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::shares_hosts)));
-pub(crate) const WITH_PROPOSERS: Condition =
-    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(|each| each.is_leaderless() && each.has_log())))
-        .released_as(Applies::Leaderless);
+pub(crate) const WITH_PROPOSERS: Condition = when(
+    &PROTOCOL,
+    Names(|name| {
+        ProtocolName::named(name).is_some_and(|each| each.is_leaderless() && each.has_log() && !each.is_chain())
+    }),
+)
+.released_as(Applies::Leaderless);
 pub(crate) const WITH_LEADER: Condition =
     when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::has_leader)))
         .released_as(Applies::Led);
@@ -37,6 +41,8 @@ pub(crate) const WITH_QUORUMS: Condition =
 pub(crate) const WITH_LOG: Condition =
     when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::has_log)))
         .released_as(Applies::Log);
+pub(crate) const WITH_LIARS: Condition =
+    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(|each| each.has_log() || each.is_chain())));
 pub(crate) const WITH_DISK: Condition =
     when(&DURABILITY, Names(|name| name != Durability::None.name())).released_as(Applies::Disk);
 pub(crate) const WITH_SYNCS: Condition = when(&DURABILITY, Name(Durability::Fsync.name())).released_as(Applies::Synced);

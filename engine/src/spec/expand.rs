@@ -100,7 +100,7 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
 fn payload_fits(point: &Point) -> Option<Conflict> {
     let (payload, bytes) = (point.load.payload, point.batch.bytes);
     let (key, what) = match point.cluster.machine {
-        MachineName::Null | MachineName::Bank => (0, "length"),
+        MachineName::Null | MachineName::Bank | MachineName::Text => (0, "length"),
         MachineName::Kv => (Batch::KEY_BYTES, "length and key"),
     };
     let before = Batch::PREFIX_BYTES + key;
@@ -128,7 +128,7 @@ fn payload_fits(point: &Point) -> Option<Conflict> {
 
 fn heartbeat_in_time(point: &Point) -> Option<Conflict> {
     let (heartbeat, timeout) = (point.cluster.heartbeat, point.cluster.election_timeout);
-    (heartbeat * 2 >= timeout).then(|| Conflict {
+    (heartbeat * 2 >= timeout && !point.cluster.protocol.is_chain()).then(|| Conflict {
         keys: [&HEARTBEAT, &ELECTION_TIMEOUT],
         message: format!(
             "{HEARTBEAT} {} is not below half of {ELECTION_TIMEOUT} {}",
@@ -275,9 +275,9 @@ fn quorums_meet(point: &Point) -> Option<Conflict> {
     })
 }
 
-/// Refuses settings of a log for replicas that merge.
+/// Refuses settings of a log for replicas that have none.
 fn stores_have_no_log(point: &Point) -> Option<Conflict> {
-    let protocol = Some(point.cluster.protocol).filter(|protocol| protocol.merges())?;
+    let protocol = Some(point.cluster.protocol).filter(|protocol| protocol.lives_in_memory())?;
     let why = format!("{PROTOCOL} \"{protocol}\", which has no log");
     excluded(point, &[&GROUPS, &SYNC, &DISK_BANDWIDTH], &PROTOCOL, &why)
 }

@@ -10,11 +10,12 @@ use serde_json::{Map, Value as Json};
 
 use super::conditions::{
     WITH_CLIENT_LINKS, WITH_CLOSED_LOOP, WITH_DISK, WITH_ELECTIONS, WITH_GROUPS, WITH_HOSTS, WITH_JITTER, WITH_KV,
-    WITH_LEADER, WITH_LEADER_READS, WITH_LOG, WITH_LOSS, WITH_NODE_LINKS, WITH_OBSERVERS, WITH_OPEN_LOOP, WITH_PACKETS,
-    WITH_PROPOSERS, WITH_QUIC, WITH_QUORUMS, WITH_REAL_LINKS, WITH_REAL_TIME, WITH_REORDER, WITH_SOCKETS, WITH_STREAMS,
-    WITH_SYNCS, WITH_TCP, WITH_TRIALS, WITH_URING, WITH_VIRTUAL_TIME,
+    WITH_LEADER, WITH_LEADER_READS, WITH_LIARS, WITH_LOG, WITH_LOSS, WITH_NODE_LINKS, WITH_OBSERVERS, WITH_OPEN_LOOP,
+    WITH_PACKETS, WITH_PROPOSERS, WITH_QUIC, WITH_QUORUMS, WITH_REAL_LINKS, WITH_REAL_TIME, WITH_REORDER, WITH_SOCKETS,
+    WITH_STREAMS, WITH_SYNCS, WITH_TCP, WITH_TRIALS, WITH_URING, WITH_VIRTUAL_TIME,
 };
 use super::key::{BATCH_BYTES, DAY, HOUR, Key, MINUTE, SECOND, axis, count, duration, key, size, table};
+use super::liar::LiarName;
 use super::names::{
     ArrivalName, Cipher, CounterName, Durability, Emulation, EntryName, JitterDistribution, MachineName, Mover, Pin,
     Placement, ProtocolName, QuicCongestion, QuicStreams, ReadsMode, SnapshotBasis, TRANSPORTS, ThreadsName, Wait,
@@ -32,7 +33,8 @@ impl Key {
             return value.clone();
         }
         let commands = point.batch.commands as u64 * u64::from(point.cluster.groups);
-        Value::Count((WINDOW_COMMANDS / commands.max(1)).max(MIN_AUTO_WINDOW))
+        let least = if point.cluster.protocol.is_chain() { MIN_CHAIN_WINDOW } else { MIN_AUTO_WINDOW };
+        Value::Count((WINDOW_COMMANDS / commands.max(1)).max(least))
     }
 
     /// Returns the default, with an automatic window resolved for the default batch.
@@ -68,6 +70,8 @@ const WINDOW_COMMANDS: u64 = 2048;
 /// Fewest slots of an automatic window. In an open loop, batches fill while the window is full, so more slots make smaller
 /// batches.
 const MIN_AUTO_WINDOW: u64 = 32;
+/// The same for a chain, whose blocks come at uneven times, and take all batches that have waited.
+const MIN_CHAIN_WINDOW: u64 = 2048;
 
 /// Most commands in flight. Each takes a slot of memory in its client.
 const IN_FLIGHT: u64 = 1 << 24;
@@ -155,6 +159,8 @@ table! {
         PROPOSERS = axis("proposers", count(1, 63), "1").only(WITH_PROPOSERS) => cluster.proposers;
         /// the mean pause of a proposer that was overtaken; with 0us proposers may compete for ever
         BACKOFF = axis("backoff", duration(Duration::ZERO, MINUTE), "1ms").only(WITH_PROPOSERS) => cluster.backoff;
+        /// the way in which replica 0 lies, from the start
+        LIAR = axis("liar", Kind::Choice(LiarName::CHOICES), "none").only(WITH_LIARS).of_family();
     }
     "batch" {
         /// most commands in a slot
@@ -163,7 +169,7 @@ table! {
         BYTES = axis("bytes", size(1, BATCH_BYTES), "64KiB") => batch.bytes;
         /// the longest wait for more commands in a batch
         LINGER = axis("linger", duration(Duration::ZERO, Duration::from_secs(1)), "0us") => batch.linger;
-        /// slots in flight: the pipeline's depth; 0 for as many as hold 2,048 commands over all groups, and at least 32
+        /// slots in flight: the pipeline's depth; 0 for as many as hold 2,048 commands over all groups, at least 32, and 2,048 in a chain
         WINDOW = axis("window", count(0, 65536), "0") => batch.window;
     }
     "load" {
@@ -345,7 +351,12 @@ pub(super) fn point_keys() -> &'static [&'static Key] {
 
 /// Returns the keys that no protocol declares for itself.
 fn built_in() -> Vec<&'static Key> {
-    ROWS.iter().chain(registry::families().flat_map(|family| family.keys)).copied().collect()
+    let mut keys = ROWS.to_vec();
+    for &key in registry::families().flat_map(|family| family.keys) {
+        let end_of_section = keys.iter().rposition(|each| each.section == key.section).map(|last| last + 1);
+        keys.insert(end_of_section.unwrap_or(keys.len()), key);
+    }
+    keys
 }
 
 /// Returns whether `name` means something else among a point's coordinates, in an override, or as a column.

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use quorumbench_protocols::ReadMode;
 use quorumbench_protocols::quorum::Quorums;
 
 use super::conflict::Conflict;
@@ -68,9 +69,18 @@ impl Point {
 
     /// Returns the replica that takes a client's commands while it answers; `None` where a leader does.
     pub(crate) fn home_of(&self, client: usize) -> Option<usize> {
+        self.cluster.protocol.is_leaderless().then(|| client % self.homes())
+    }
+
+    /// Returns the number of replicas over which clients are spread, where none leads.
+    pub(crate) fn homes(&self) -> usize {
         let protocol = self.cluster.protocol;
-        let homes = if protocol.merges() { self.cluster.replicas } else { self.cluster.proposers };
-        protocol.is_leaderless().then(|| client % homes)
+        if protocol.merges() || protocol.is_chain() { self.cluster.replicas } else { self.cluster.proposers }
+    }
+
+    /// Returns the mode that clients ask for if they send reads in batches of their own.
+    pub(crate) fn reads_apart(&self) -> Option<ReadMode> {
+        self.reads.mode.beside_the_log().or(self.cluster.protocol.is_coordinated().then_some(ReadMode::Stale))
     }
 
     /// Returns whether some client sends its batches to this replica, whichever leads.

@@ -79,6 +79,7 @@ mod copies;
 mod estimate;
 mod fault;
 mod leader;
+pub(crate) mod liar;
 mod links;
 mod netem;
 mod threads;

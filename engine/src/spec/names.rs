@@ -83,6 +83,7 @@ names! {
         Null = "null": "drops every command: ordering alone is measured",
         Kv = "kv": "a map from keys to values, with reads and writes",
         Bank = "bank": "accounts: clients run transactions over the groups, by the rules in [transactions]",
+        Text = "text": "a shared text: each command is its replica's next edit, by the rules in [text]",
     }
 }
 

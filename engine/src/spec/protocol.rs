@@ -84,7 +84,7 @@ impl ProtocolName {
 
     /// Returns whether the protocol's code is not this project's: a library, or that of a program.
     pub(crate) const fn is_guest(self) -> bool {
-        matches!(self, Self::Registered(_))
+        self.card().is_guest
     }
 
     /// Returns the kind of experiment that the protocol takes part in.
@@ -119,14 +119,29 @@ impl ProtocolName {
         matches!(self.experiment(), ExperimentKind::Commands)
     }
 
-    /// Returns whether this is a store: each replica answers its clients alone, and merges the others' writes later.
+    /// Returns whether this is a store: each replica takes its clients' commands, and merges the others' writes without a log.
     pub const fn merges(self) -> bool {
         self.propagation().is_some()
+    }
+
+    /// Returns whether this is a store that waits for other replicas before it answers.
+    pub(crate) const fn is_coordinated(self) -> bool {
+        self.card().is_coordinated
     }
 
     /// Returns how a store's writes reach other replicas; `None` for other protocols.
     pub const fn propagation(self) -> Option<Propagation> {
         if let Role::Store(propagation) = self.card().role { Some(propagation) } else { None }
+    }
+
+    /// Returns whether every replica takes batches, and blocks order those of all.
+    pub(crate) const fn is_chain(self) -> bool {
+        matches!(self.card().role, Role::Chain { .. })
+    }
+
+    /// Returns whether a replica has neither a log nor a fixed part, and so goes on after a restart as it was.
+    pub(crate) const fn lives_in_memory(self) -> bool {
+        self.is_leaderless() && !self.has_log()
     }
 
     /// Returns whether one replica leads the others.
@@ -141,12 +156,12 @@ impl ProtocolName {
 
     /// Returns whether replicas write a log that must outlive them.
     pub const fn has_log(self) -> bool {
-        !self.is_floor() && self.orders() && !self.merges()
+        matches!(self.card().role, Role::Led | Role::Leaderless | Role::Chain { has_log: true })
     }
 
     /// Returns whether every replica takes commands, without a leader.
     pub const fn is_leaderless(self) -> bool {
-        matches!(self.card().role, Role::Leaderless | Role::Store(_))
+        matches!(self.card().role, Role::Leaderless | Role::Store(_) | Role::Chain { .. })
     }
 
     /// Returns whether the leader can transfer leadership on request.

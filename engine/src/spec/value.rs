@@ -110,7 +110,7 @@ impl fmt::Display for Kind {
             Self::Regions => write!(f, "`off` or round-trip times such as `a-b 68ms, a-c 145ms, b-c 205ms`"),
             Self::Switch => write!(f, "`true` or `false`"),
             Self::Folder => {
-                write!(f, "`auto` or a folder's path, of at most {MAX_PATH} bytes and without quotes or backslashes")
+                write!(f, "`auto` or a path, of at most {MAX_PATH} bytes and without quotes or backslashes")
             }
             Self::Target(names) => write!(f, "one of {} or a replica's id", names.join(", ")),
             Self::Leader => write!(f, "`auto`, a replica's id or the name of a region"),
@@ -198,7 +198,7 @@ impl Value {
     }
 
     /// Converts the value of a protocol's own key.
-    pub(super) fn to_setting(&self) -> Setting {
+    pub(crate) fn to_setting(&self) -> Setting {
         match *self {
             Self::Switch(is_on) => Setting::Switch(is_on),
             Self::Count(count) | Self::Size(count) => Setting::Count(count),

@@ -25,6 +25,8 @@ pub(crate) const MAX_OUTPUT: Limit = Limit {
     subject: "a program's output",
     remedy: "send logs to standard error, and print many times as response_histogram",
 };
+/// Limit of an editing trace, packed or not.
+pub(crate) const MAX_TRACE: Limit = Limit { mib: 256, subject: "a trace", remedy: "is this the right file?" };
 
 impl Limit {
     /// Reads a whole file.
@@ -70,7 +72,7 @@ impl Limit {
         Err(io::Error::new(ErrorKind::FileTooLarge, format!("more than {mib} MiB, the limit for {subject}; {remedy}")))
     }
 
-    const fn bytes(self) -> u64 {
+    pub(crate) const fn bytes(self) -> u64 {
         self.mib << 20
     }
 }

@@ -190,7 +190,7 @@ fn a_slow_transaction_of_a_living_client_is_not_in_doubt() {
     let ran = Answered::of_cluster("", &[&set[..], &["duration=5s", "resend=2s"]].concat());
     assert_eq!(ran.document["points"][0]["transactions"]["in_doubt"], 0);
     ran.says("(p50): 600 ms");
-    ran.says("transactions.recheck is 500ms, and shorter than most transactions");
+    ran.says("transactions.recheck is 500ms, and shorter than many transactions");
 }
 
 /// Returns a run whose p50 is 1 ms longer with each value of `delay`.

@@ -1,16 +1,20 @@
 //! Tests that mostly compute.
 
 mod answers;
+mod chains;
 mod client;
 mod compare;
 mod convergence;
+mod editing;
 mod export;
 mod gate;
 mod oracle;
 mod outages;
 mod population;
 mod post_mortems;
+mod quorums;
 mod report;
+mod sagas;
 mod sim;
 mod spec_errors;
 mod transactions;

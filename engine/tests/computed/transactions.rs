@@ -16,7 +16,7 @@ use crate::support;
 use crate::support::desk::Desk;
 use crate::support::story::Story;
 
-const CONFIG: &str = "name = 'bank'
+pub(super) const CONFIG: &str = "name = 'bank'
     cluster = { transport = 'sim', machine = 'bank', replicas = 3, groups = 3, copies = 1 }
     network = { delay = '1ms', client_delay = '1ms' }
     cost = { sync = '200us' }
@@ -26,11 +26,11 @@ const CONFIG: &str = "name = 'bank'
 const SAFE: &str = "scheme=[2pc,implicit] work=[prepare,before]";
 const ALL: &str = "scheme=[none,2pc,3pc,implicit] work=[prepare,before]";
 
-struct Ran {
-    point: Point,
-    outcome: Outcome,
-    result: TransactionResult,
-    history: Result<History, WitnessViolation>,
+pub(super) struct Ran {
+    pub(super) point: Point,
+    pub(super) outcome: Outcome,
+    pub(super) result: TransactionResult,
+    pub(super) history: Result<History, WitnessViolation>,
 }
 
 impl Ran {
@@ -43,17 +43,17 @@ impl Ran {
     }
 }
 
-fn parse(faults: &str, set: &str) -> Result<Spec, String> {
+pub(super) fn parse(faults: &str, set: &str) -> Result<Spec, String> {
     let set: Vec<String> = set.split_whitespace().map(str::to_owned).collect();
     Spec::parse(&format!("{CONFIG}\n{faults}"), "bank.toml", &set).map_err(|error| error.to_string())
 }
 
 /// Runs and checks each point of the config with these settings.
-fn run(set: &str, faults: &[Fault]) -> Vec<Ran> {
+pub(super) fn run(set: &str, faults: &[Fault]) -> Vec<Ran> {
     run_with_bug(Switch::default(), set, faults)
 }
 
-fn run_with_bug(mutant: Switch, set: &str, faults: &[Fault]) -> Vec<Ran> {
+pub(super) fn run_with_bug(mutant: Switch, set: &str, faults: &[Fault]) -> Vec<Ran> {
     let spec = parse("", set).unwrap_or_else(|error| panic!("{error}"));
     let run = |mut point: Point| {
         point.transactions.rules.mutant = mutant;
@@ -71,7 +71,7 @@ fn run_with_bug(mutant: Switch, set: &str, faults: &[Fault]) -> Vec<Ran> {
     spec.points().into_iter().map(run).collect()
 }
 
-fn ms(milliseconds: u64) -> Duration {
+pub(super) fn ms(milliseconds: u64) -> Duration {
     Duration::from_millis(milliseconds)
 }
 
@@ -272,7 +272,7 @@ fn a_dead_participant_leaves_one_open_attempt_a_user() {
 #[test]
 fn links_on_which_no_vote_arrives_in_time_are_refused() {
     let said = Desk::new("").run(&["run", "atomic-commit", "--set", "client_delay=70ms"]);
-    support::desk::fails(&said, 2, &["vote_timeout", "280ms"]);
+    support::desk::fails(&said, 2, &["vote_timeout", "280 ms"]);
 }
 
 #[test]

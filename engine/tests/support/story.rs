@@ -1,6 +1,7 @@
 //! A config, run by the program as a user runs it.
 
 use quorumbench::results::PointResult;
+use serde_json::Value as Json;
 
 use super::desk::Desk;
 use super::reported::answer_of;
@@ -12,6 +13,8 @@ pub struct Story {
     /// The sentences of the answer, as one text.
     pub answer: String,
     pub points: Vec<PointResult>,
+    /// The same points with all that their lines have.
+    pub lines: Vec<Json>,
 }
 
 impl Story {
@@ -36,6 +39,14 @@ impl Story {
         self.points.iter().find(|point| point.axis(axis) == value).unwrap_or_else(|| panic!("no {axis}={value}"))
     }
 
+    /// Returns the first line whose axes have these values, such as `read=1 confirm=none`.
+    #[track_caller]
+    pub fn line(&self, axes: &str) -> &Json {
+        let has = |line: &Json, (axis, value): (&str, &str)| line["axes"][axis].to_string().trim_matches('"') == value;
+        let wanted = || axes.split(' ').map(|pair| pair.split_once('=').expect("axis=value"));
+        self.lines.iter().find(|line| wanted().all(|pair| has(line, pair))).unwrap_or_else(|| panic!("no {axes}"))
+    }
+
     #[track_caller]
     pub fn opens_with(&self, answer: &str) {
         assert!(self.answer.starts_with(answer), "{}", self.answer);
@@ -53,6 +64,24 @@ impl Story {
         let run = desk.only_run("results");
         let answer = answer_of(&run).join(" ");
         let points = super::points_on_disk(&run);
-        Self { said: said.out.split_whitespace().collect::<Vec<_>>().join(" "), answer, points }
+        let stored = std::fs::read_to_string(run.join("points.jsonl")).expect("points.jsonl");
+        let lines = stored.lines().map(|line| serde_json::from_str(line).expect("JSON")).collect();
+        Self { lines, said: said.out.split_whitespace().collect::<Vec<_>>().join(" "), answer, points }
     }
+}
+
+/// Returns the number at a place of a line.
+pub fn number(line: &Json, place: &str) -> f64 {
+    line.pointer(place).and_then(Json::as_f64).unwrap_or_else(|| panic!("no {place} at {}", line["axes"]))
+}
+
+/// Requires the number at a place to be within a share of `expected`.
+#[track_caller]
+pub fn assert_near(line: &Json, place: &str, expected: f64, tolerance: f64) {
+    let value = number(line, place);
+    assert!(
+        (value - expected).abs() <= tolerance * expected,
+        "{place} is {value}, not {expected}, at {}",
+        line["axes"]
+    );
 }

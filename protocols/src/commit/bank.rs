@@ -94,7 +94,9 @@ impl Bank {
             (Command::Mark, _) => Reply::Marked,
             (Command::Undo(part), _) => self.undo(txn, part, tombstone),
             (Command::Close(outcome), _) => {
-                owner.decisions.entry(txn.number).or_insert(outcome);
+                if tombstone != Some(COMMITTED) || self.mutant.is(Mutant::T16) {
+                    owner.decisions.entry(txn.number).or_insert(outcome);
+                }
                 Reply::Closed(self.rows.remove(txn).is_some())
             }
             (Command::Try(part, scope), Some(ABORTED)) if self.mutant.is(Mutant::T8) => self.reserve(txn, part, scope),
@@ -234,7 +236,8 @@ impl Bank {
     #[inline]
     fn overdraws(&self, Access { account, change }: Access, other: Option<Access>) -> bool {
         let other_change = other.filter(|other| other.account == account).map_or(0, |other| other.change);
-        change < 0 && self.balance(account) - self.reservations.of(account) + i64::from(change) + i64::from(other_change) < 0
+        change < 0
+            && self.balance(account) - self.reservations.of(account) + i64::from(change) + i64::from(other_change) < 0
     }
 
     /// Applies a part, and returns the balance before each access.

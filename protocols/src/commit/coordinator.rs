@@ -162,10 +162,13 @@ impl Coordinator {
     pub fn on_timeout(&mut self, out: &mut Commands) {
         let timed_out = Verdict::Aborted(Reason::Timeout);
         match (self.phase, self.rules.scheme) {
-            (Phase::Asking | Phase::Working | Phase::Preparing, Scheme::TwoPhase | Scheme::ThreePhase | Scheme::Tcc) => {
+            (
+                Phase::Asking | Phase::Working | Phase::Preparing,
+                Scheme::TwoPhase | Scheme::ThreePhase | Scheme::Tcc,
+            ) => {
                 self.finish(timed_out, out);
             }
-            (Phase::Script(Stage::Step(step)), Scheme::Saga) if self.rules.mutant.is(Mutant::T12) => {
+            (Phase::Script(Stage::Step(step @ 1..)), Scheme::Saga) if self.rules.mutant.is(Mutant::T12) => {
                 self.on_refusal(step, Reason::Timeout, out);
             }
             (Phase::Applying, _) if self.rules.mutant.is(Mutant::T3) => self.finish(timed_out, out),
@@ -195,7 +198,8 @@ impl Coordinator {
     /// confirms and cancels of TCC.
     #[inline]
     pub fn is_delivering(&self) -> bool {
-        self.phase == Phase::Script(Stage::Delivering) || self.phase == Phase::Finishing && self.rules.scheme == Scheme::Tcc
+        self.phase == Phase::Script(Stage::Delivering)
+            || self.phase == Phase::Finishing && self.rules.scheme == Scheme::Tcc
     }
 
     /// Returns whether one branch was seen to commit and another to abort.
@@ -224,7 +228,10 @@ impl Coordinator {
         let members = plan.parts.iter().fold(Members::NONE, |members, &(each, _)| members.with(each));
         let (first, _) = plan.parts[0];
         let decider = if rules.decider == Decider::First { first } else { 0 };
-        Self { sequencing: sequencing.within(rules.scheme), ..Self::new(rules, plan, Scope { members, decider, began_ns }) }
+        Self {
+            sequencing: sequencing.within(rules.scheme),
+            ..Self::new(rules, plan, Scope { members, decider, began_ns })
+        }
     }
 
     #[inline]

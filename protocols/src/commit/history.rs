@@ -101,7 +101,9 @@ impl History {
             Command::Ask(_) | Command::Decide(_) | Command::Mark | Command::Close(_) => return,
             Command::Open(row, side) => side.map(|side| (row.part(side), row.members)),
             Command::Apply(part) => Some((part, txn.members.with(at))),
-            Command::Work(part, scope) | Command::WorkAndPrepare(part, scope) | Command::Try(part, scope) => Some((part, scope.members)),
+            Command::Work(part, scope) | Command::WorkAndPrepare(part, scope) | Command::Try(part, scope) => {
+                Some((part, scope.members))
+            }
             Command::Prepare | Command::CommitOnePhase | Command::Finish(_) | Command::Bar | Command::Undo(_) => None,
         };
         txn.on_reply(at, reply);
@@ -252,7 +254,12 @@ impl Transaction {
             self.voted_yes = self.voted_yes.with(at);
         }
         match reply {
-            Reply::Able | Reply::Decided(_) | Reply::Forgotten | Reply::Opened(_) | Reply::Marked | Reply::Closed(_) => return,
+            Reply::Able
+            | Reply::Decided(_)
+            | Reply::Forgotten
+            | Reply::Opened(_)
+            | Reply::Marked
+            | Reply::Closed(_) => return,
             Reply::Worked(_) | Reply::Prepared(_) => {
                 self.is_reversed |= self.committed.contains(at) || self.aborted.contains(at);
                 self.open = self.open.with(at);
@@ -260,7 +267,9 @@ impl Transaction {
             }
             Reply::ReadOnly(_) => {}
             Reply::Applied(_) | Reply::Finished(Outcome::Commit) => self.committed = self.committed.with(at),
-            Reply::Refused(_) | Reply::Finished(Outcome::Abort) | Reply::Undone(_) => self.aborted = self.aborted.with(at),
+            Reply::Refused(_) | Reply::Finished(Outcome::Abort) | Reply::Undone(_) => {
+                self.aborted = self.aborted.with(at);
+            }
         }
         self.is_reversed |= self.committed.contains(at) && self.aborted.contains(at);
         self.open = self.open.without(at);
@@ -286,7 +295,8 @@ impl Transaction {
         let told = self.verdict.map(Verdict::outcome);
         let has_aborted = self.aborted != Members::NONE || told == Some(Outcome::Abort);
         let all_voted_yes = self.members != Members::NONE && self.voted_yes == self.members;
-        let has_failed = self.is_recovered || matches!(self.verdict, Some(Verdict::Aborted(Reason::Timeout | Reason::Rollback)));
+        let has_failed =
+            self.is_recovered || matches!(self.verdict, Some(Verdict::Aborted(Reason::Timeout | Reason::Rollback)));
         let checks = [
             (Property::Stability, self.is_reversed),
             (Property::Agreement, self.committed != Members::NONE && self.aborted != Members::NONE),

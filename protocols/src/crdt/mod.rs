@@ -13,6 +13,8 @@
 //! | [`OrSet`] | the dots of elements, and a causal context in place of tombstones | Bieniusa et al. 2012; Almeida et al. 2018 |
 //! | [`LwwMap`] | for each key a value, or its removal, with a timestamp | Shapiro et al. 2011 |
 //!
+//! A text that several authors share is an [`Editor`], such as [`Rga`].
+//!
 //! ```
 //! use quorumbench_protocols::NodeId;
 //! use quorumbench_protocols::crdt::{Crdt, GCounter, Lattice};
@@ -30,11 +32,13 @@
 
 mod codec;
 mod context;
+mod editor;
 mod g_counter;
 mod lww_map;
 mod operations;
 mod or_set;
 mod pn_counter;
+mod rga;
 
 use std::fmt::Debug;
 
@@ -43,11 +47,13 @@ use crate::wire::NodeId;
 pub(crate) use codec::ascending;
 pub use codec::{Encoded, EncodedPart, Reader, Size, Writer};
 pub use context::{CausalContext, Dot};
+pub use editor::Editor;
 pub use g_counter::GCounter;
 pub use lww_map::{LwwMap, MapUpdate, Stamp};
 pub use operations::{Counter, MapOperation, MapOperations, SetOperation, SetOperations};
 pub use or_set::{OrSet, SetUpdate};
 pub use pn_counter::PnCounter;
+pub use rga::Rga;
 
 // Former name.
 #[doc(hidden)]

@@ -83,11 +83,11 @@ fn head(kind: u8, origin: NodeId) -> Head {
     Head { kind, words: [origin.0.into(), 0, 0, 0, 0, 0], ..Head::default() }
 }
 
-fn body(numbers: &[u64]) -> Payload {
+pub(crate) fn body(numbers: &[u64]) -> Payload {
     numbers.iter().flat_map(|number| number.to_le_bytes()).collect::<Bytes>().into()
 }
 
-fn numbers(body: &Payload) -> Result<Vec<u64>, &'static str> {
+pub(crate) fn numbers(body: &Payload) -> Result<Vec<u64>, &'static str> {
     let bytes: Vec<u8> = body.pieces().iter().flatten().copied().collect();
     let (words, []) = bytes.as_chunks() else { return Err("the body ends within a number") };
     let numbers: Vec<u64> = words.iter().copied().map(u64::from_le_bytes).collect();

@@ -15,7 +15,7 @@ use crate::log::LogSize;
 use crate::prng::Prng;
 use crate::wire::{Frame, Head, Malformed, Nanos, NodeId, PeerSet, Recipients};
 
-mod message;
+pub(crate) mod message;
 mod origin;
 
 pub use message::Delta;
@@ -82,7 +82,7 @@ impl DeltaExchange {
 
     /// Passes on a delta that was applied here, with a timestamp from [`stamp`](Self::stamp).
     pub fn publish(&mut self, delta: Delta, out: &mut Outbox) {
-        let number = self.origin(self.id).contiguous() + 1;
+        let number = self.published() + 1;
         if self.propagation == Propagation::Broadcast && !self.peers.is_empty() {
             self.send(Recipients::Peers(self.peers), Message::Delta { number, delta: delta.clone() }, out);
         }
@@ -94,6 +94,16 @@ impl DeltaExchange {
     /// # Errors
     /// [`Malformed`] for a frame that no correct peer sends; the state is as it was.
     pub fn receive(&mut self, now: Nanos, frame: &Frame, out: &mut Outbox) -> Result<Option<Delta>, Malformed> {
+        Ok(self.receive_numbered(now, frame, out)?.map(|(_, delta)| delta))
+    }
+
+    /// Handles a frame like [`receive`](Self::receive), and also returns the delta's number at its origin.
+    pub(crate) fn receive_numbered(
+        &mut self,
+        now: Nanos,
+        frame: &Frame,
+        out: &mut Outbox,
+    ) -> Result<Option<(u64, Delta)>, Malformed> {
         frame.check_sender(self.group, self.peers)?;
         let Head { from, kind, .. } = frame.head;
         let message = Message::read(frame, self.origins.len()).map_err(|what| Malformed { kind, what })?;
@@ -101,7 +111,7 @@ impl DeltaExchange {
         match message {
             Message::Delta { number, delta } => {
                 self.clock = self.clock.max(delta.stamp.time);
-                return Ok(self.origin(delta.stamp.node).insert(number, delta.clone()).then_some(delta));
+                return Ok(self.origin(delta.stamp.node).insert(number, delta.clone()).then_some((number, delta)));
             }
             Message::Digest { versions, wants_reply } => {
                 self.on_digest(now, from, &versions, out);
@@ -153,6 +163,26 @@ impl DeltaExchange {
     pub fn kept(&self) -> LogSize {
         let sizes = self.origins.iter().map(Origin::kept);
         LogSize { slots: sizes.clone().map(|size| size.slots).sum(), bytes: sizes.map(|size| size.bytes).sum() }
+    }
+
+    /// Sends these peers a digest at once.
+    pub(crate) fn acknowledge(&self, to: PeerSet, out: &mut Outbox) {
+        self.send(Recipients::Peers(to), self.digest(false), out);
+    }
+
+    /// Number of this replica's own deltas.
+    pub(crate) fn published(&self) -> u64 {
+        self.origins[self.id.0 as usize].contiguous()
+    }
+
+    /// The number up to which a peer is known to have this replica's deltas.
+    pub(crate) fn acknowledged_by(&self, peer: NodeId) -> u64 {
+        self.origins[self.id.0 as usize].acknowledged_by(peer)
+    }
+
+    /// The peers that are not silent.
+    pub(crate) fn heard(&self, now: Nanos) -> PeerSet {
+        self.peers.iter().filter(|peer| now < self.origins[peer.0 as usize].heard_at.later(self.timeout_ns)).collect()
     }
 
     fn on_digest(&mut self, now: Nanos, peer: NodeId, versions: &[u64], out: &mut Outbox) {

@@ -68,6 +68,10 @@ impl Origin {
         self.trimmed = everywhere;
     }
 
+    pub(super) fn acknowledged_by(&self, peer: NodeId) -> u64 {
+        self.acknowledged[peer.0 as usize]
+    }
+
     /// The number up to which no delta is missing.
     pub(super) fn contiguous(&self) -> u64 {
         self.trimmed + self.deltas.len() as u64

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use quorumbench_protocols::Nanos;
 use quorumbench_protocols::commit::{
-    Bank, Call, Command, Coordinator, History, Outcome, Participant, Plan, Property, Reply, Rules, Sequencing, Span, TxnId,
+    Bank, Call, Command, Coordinator, History, Outcome, Participant, Plan, Property, Reply, Rules, Sequencing, Span,
+    TxnId,
 };
 
 use crate::world::{Message, PARTICIPANTS, Role, System};
@@ -13,8 +14,8 @@ use crate::world::{Message, PARTICIPANTS, Role, System};
 pub struct Banks {
     rules: Rules,
     sequencing: Sequencing,
-    /// The participant that alone may vote no, because receivers of a message cannot.
-    sole_voter: Option<Participant>,
+    /// The participants that may vote no on the first transaction. Receivers of a message cannot.
+    voters: Vec<Participant>,
     /// Transactions that all begin at once.
     plans: Vec<Plan>,
     participants: [Bank; 3],
@@ -34,9 +35,10 @@ type Commands = Vec<(Participant, Command)>;
 impl Banks {
     pub fn new(rules: Rules, plans: Vec<Plan>) -> Self {
         let participants = PARTICIPANTS.map(|_| Bank::default().with_mutant(rules.mutant));
-        let sole_voter = rules.scheme.has_messages().then(|| plans[0].parts[0].0);
+        let count = if rules.scheme.has_messages() { 1 } else { PARTICIPANTS.len() };
+        let voters = plans[0].parts.iter().take(count).map(|&(at, _)| at).collect();
         let (sequencing, history) = (Sequencing::default(), History::of(rules.scheme));
-        Self { rules, sequencing, sole_voter, plans, participants, coordinators: BTreeMap::new(), history }
+        Self { rules, sequencing, voters, plans, participants, coordinators: BTreeMap::new(), history }
     }
 
     pub fn sequenced(self, sequencing: Sequencing) -> Self {
@@ -124,7 +126,7 @@ impl System for Banks {
 
     fn refuse(&mut self, at: Participant) {
         let has_voted = self.participants[usize::from(at)].undecided().next().is_some();
-        if !has_voted && self.sole_voter.is_none_or(|voter| voter == at) {
+        if !has_voted && self.voters.contains(&at) {
             self.call(at, TxnId { owner: 0, number: 0 }, Command::Finish(Outcome::Abort));
         }
     }

@@ -180,7 +180,11 @@ impl<'a> Layout<'a> {
     fn limited_to(&self, axis: &str, points: &[&Point]) -> String {
         let having = points.iter().filter(|point| point.at.contains_key(axis));
         match self.compared.first().filter(|_| (1..points.len()).contains(&having.clone().count())) {
-            Some(first) => format!(" ({} only)", joined(&distinct(having.map(|point| point.axis(&first.name))), "and")),
+            Some(first) => {
+                let values = joined(&distinct(having.map(|point| point.axis(&first.name))), "and");
+                let name = if values.parse::<bool>().is_ok() { format!("{}=", first.name) } else { String::new() };
+                format!(" ({name}{values} only)")
+            }
             None => String::new(),
         }
     }

@@ -10,6 +10,7 @@ use crate::cluster::{Stall, StallCause};
 use crate::figures::{Combine, Figure, void};
 use crate::measure::Effect;
 use crate::registry;
+use crate::results::warnings::NOT_LINEARIZABLE;
 use crate::results::{PointResult, WORLD, code_of, warnings_of};
 use crate::text::thousands;
 
@@ -63,6 +64,11 @@ pub(crate) const fn harm(figure: &'static str, whole: Option<&'static str>, mark
     Trouble { source: Source::Figure(figure, whole), mark, spoils: Spoils::UnlessShared, spares: figure }
 }
 
+/// Describes a harm of which any amount keeps a point from winning.
+pub(crate) const fn breach(figure: &'static str, whole: Option<&'static str>, mark: &'static str) -> Trouble {
+    Trouble { spoils: Spoils::All, ..harm(figure, whole, mark) }
+}
+
 pub(crate) const fn spoiler(source: Source, mark: &'static str, spoils: Spoils) -> Trouble {
     Trouble { mark, spoils, ..told(source) }
 }
@@ -79,6 +85,7 @@ const TROUBLES: &[Trouble] = &[
     told(Source::Commands(faults::cut_off)),
     told(Source::Warning("resend_limited", "")),
     spoiler(Source::Line(no_result), "without a valid result", Spoils::All),
+    told(Source::Warning(NOT_LINEARIZABLE, "Not linearizable: ")),
     harm("lost", None, "lost writes"),
     harm("split", None, "broke transactions"),
     harm("anomalies", Some("/transactions/counts/audits"), "failed audits"),

@@ -7,7 +7,7 @@ use serde_json::Value as Json;
 use super::document::{Badge, BadgeLevel, REPORT_SCHEMA, ReportDocument, Section};
 use crate::analysis::answer::Answer;
 use crate::analysis::points::{BadLine, Group, run_names};
-use crate::registry;
+use crate::analysis::summary::doubts::checked;
 use crate::results::{PointResult, StoredRun, WORLD, voiding_codes};
 
 /// Creates the document of these runs from its sections.
@@ -91,7 +91,7 @@ fn badges(runs: &[StoredRun], groups: &[Group]) -> Vec<Badge> {
     }
     let results = || commands.results();
     if !commands.points.is_empty() && results().all(PointResult::is_verified) {
-        let checked = registry::families().find_map(|family| (family.checked)(&Vec::from_iter(results())));
+        let checked = checked(&results().collect::<Vec<_>>());
         if let Some(checked) = checked.filter(|checked| !checked.is_linearizable) {
             badges.push(badge(BadgeLevel::Plain, "checked".into(), &checked.properties));
         } else if results().any(|result| result.axis("mode") == "stale") {

@@ -5,8 +5,8 @@ use std::fmt::Write as _;
 use crate::analysis::lists::{grouped, listed};
 use crate::analysis::points::{Group, Point};
 use crate::figures::Figure;
-use crate::registry;
-use crate::results::warnings::is_mostly_lag;
+use crate::registry::{self, Checked};
+use crate::results::warnings::{NOT_LINEARIZABLE, is_mostly_lag};
 use crate::results::{FaultLine, Percentiles, PointResult, WORLD, code_of};
 use crate::spec::FaultName;
 use crate::text::prefix;
@@ -101,17 +101,34 @@ fn say_checked(rows: &[&Point], say: &mut dyn FnMut(&str)) {
     let stale = if runs.iter().any(|run| run.axis("mode") == "stale") { ", except for stale reads" } else { "" };
     if !runs.iter().all(|run| run.checked) {
         if unverified < runs.len() && runs.iter().all(|run| run.is_verified() || run.staleness_ns.is_some()) {
-            say(&format!(" stores were not checked; all other runs were, and are linearizable{stale}"));
+            let others: Vec<_> = runs.iter().copied().filter(|run| run.checked).collect();
+            let checked = checked(&others);
+            let shown =
+                checked.map_or(format!(", and are linearizable{stale}"), |checked| format!(": {}", checked.properties));
+            say(&format!(" stores were not checked; all other runs were{shown}"));
         }
         return;
     }
-    if let Some(checked) = registry::families().find_map(|family| (family.checked)(&runs)).filter(|_| unverified == 0) {
+    if let Some(checked) = checked(&runs).filter(|_| unverified == 0) {
         say(&format!(" all runs were checked: {}", checked.properties));
         checked.gap.iter().for_each(|gap| say(&format!(" {gap}")));
     } else if unverified == 0 {
         say(&format!(" all runs were checked and are linearizable{stale}"));
     } else {
         say(&format!(" {unverified} of {} runs have no record of a command: nothing was checked in them", runs.len()));
+    }
+}
+
+/// Says what the check of these runs has shown, unless that is plain linearizability.
+pub(in crate::analysis) fn checked(runs: &[&PointResult]) -> Option<Checked> {
+    let is_violated = |run: &&&PointResult| run.warnings.iter().any(|warning| code_of(warning) == NOT_LINEARIZABLE);
+    match runs.iter().filter(is_violated).count() {
+        0 => registry::families().find_map(|family| (family.checked)(runs)),
+        violated => Some(Checked {
+            properties: format!("{violated} of {} are not linearizable, which their settings allow", runs.len()),
+            is_linearizable: false,
+            gap: None,
+        }),
     }
 }
 

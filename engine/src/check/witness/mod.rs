@@ -218,7 +218,7 @@ impl Trace {
     }
 
     /// Returns each group's batches in the order of its log, with what their clients saw.
-    pub(super) fn logs(&self) -> Result<BTreeMap<u16, Vec<(Applied, Asked)>>, WitnessViolation> {
+    pub(crate) fn logs(&self) -> Result<BTreeMap<u16, Vec<(Applied, Asked)>>, WitnessViolation> {
         let log = |(group, trace): (u16, GroupTrace<'_>)| {
             let order = trace.agreed_order()?;
             trace.exactly_once(&order)?;
@@ -269,8 +269,8 @@ impl GroupTrace<'_> {
         match machine {
             MachineName::Null => self.replay::<Null>(&whole, false)?,
             MachineName::Kv => self.replay::<Kv>(&whole, true)?,
-            // `transactions::verify` has the commands, and replays them.
-            MachineName::Bank => {}
+            // Their families have the commands, and replay them.
+            MachineName::Bank | MachineName::Text => {}
         }
         let commands = whole.iter().map(|step| u64::from(step.batch.commands)).sum();
         Ok(Verified { batches: whole.len() as u64, commands })

@@ -36,6 +36,8 @@ pub enum WitnessViolation {
     Transaction(commit::Violation),
     /// A violation in one consensus group of several.
     InGroup { group: u16, breach: Box<WitnessViolation> },
+    /// A property that a family checks by other means than the order of a log.
+    OfFamily { property: &'static str, detail: String },
 }
 
 impl WitnessViolation {
@@ -53,6 +55,7 @@ impl WitnessViolation {
             Self::ToldOtherwise { .. } => "results",
             Self::Transaction(violation) => violation.property.name(),
             Self::InGroup { breach, .. } => breach.property(),
+            Self::OfFamily { property, .. } => property,
         }
     }
 }
@@ -78,6 +81,7 @@ impl WitnessViolation {
                 write!(f, "it requires that {}", property.purpose())?;
                 txn.map_or(Ok(()), |txn| write!(f, "; see {txn}"))
             }
+            Self::OfFamily { detail, .. } => f.write_str(detail),
             Self::InGroup { group, breach } => {
                 write!(f, "in group {group}, ")?;
                 breach.details(f)

@@ -11,7 +11,7 @@ use super::recovery::{Aftermath, Demand};
 use super::report::FaultReport;
 use crate::cluster::event::{Event, EventKind, voters_up};
 use crate::measure::{BIN_NS, Effect, MIN_WAIT_NS, Outage, SLICE_NS, Stream, Timeline, Window};
-use crate::spec::{Arrival, Fault, FaultKind, Point, ReadsMode};
+use crate::spec::{Arrival, Fault, FaultKind, Point};
 
 /// The measurements from which effects are found.
 pub(in crate::cluster) struct Evidence<'a> {
@@ -164,7 +164,7 @@ impl Evidence<'_> {
     /// Names what sets these streams apart from all others, such as `writes of group 1`.
     fn names(&self, streams: &[Stream]) -> String {
         let Point { cluster, load, .. } = self.point;
-        let has_reads = self.point.reads.mode != ReadsMode::Log && load.reads > 0.0;
+        let has_reads = self.point.reads_apart().is_some() && load.reads > 0.0;
         let mut names = vec![match streams.iter().filter(|stream| stream.reads).count() {
             0 if has_reads => "writes".to_owned(),
             reads if reads == streams.len() => "reads".to_owned(),

@@ -77,8 +77,9 @@ impl<'a> Pacer<'a> {
         let largest = |voters| {
             if voters == self.point.voters() { quorums.phase1().max(quorums.phase2()) } else { majority(voters) }
         };
-        let has_quorum =
-            voters_up(self.point, events).last().is_some_and(|state| state.voters.up >= largest(state.voters.of));
+        let has_quorum = voters_up(self.point, events)
+            .last()
+            .is_some_and(|state| state.is_quorum && state.voters.up >= largest(state.voters.of));
         in_progress(plan).all(|(fault, done)| has_quorum && !hits_clients(fault, done))
     }
 }

@@ -342,7 +342,7 @@ impl FaultPlan {
         let members = self.roster.members();
         let [near, far] = [side, members.minus(side)].map(|side| self.delivered(side, cluster).unwrap_or_default());
         let sum = (near + far).saturating_sub(self.done[index].delivered);
-        let slot = near.max(far).max(if self.point.cluster.protocol.has_log() { 0 } else { sum });
+        let slot = near.max(far).max(if self.point.cluster.protocol.merges() { sum } else { 0 });
         order(self.roster.running(), Order::Join, cluster);
         self.catch_up(index, members.minus(self.roster.down), Some(slot), cluster);
     }
@@ -433,7 +433,9 @@ impl FaultPlan {
         }
         self.sampled_at = now;
         let healed = self.done.iter_mut().filter(|done| done.sides.is_some() && done.ended.is_some());
-        if let Some(done) = healed.max_by_key(|done| done.ended) {
+        // Miners have no log whose slots could be overwritten. Their family counts reverted blocks.
+        let has_counts = self.point.cluster.protocol.has_log() || !self.point.cluster.protocol.is_chain();
+        if let Some(done) = healed.max_by_key(|done| done.ended).filter(|_| has_counts) {
             let rollback = |id: NodeId| Some((id, cluster.status(id.0 as usize)?.rollback));
             done.rollbacks.retain(|&(id, _)| done.died_since.contains(id));
             done.rollbacks.extend(done.catching_up.minus(done.died_since).iter().filter_map(rollback));

@@ -96,7 +96,10 @@ pub(in crate::cluster) fn of(
                 report.see_clients(scope, window, timeline);
             }
             report.see_events(scope, times, done, events);
-            report.voters = voters.iter().rfind(|state| state.from_ns <= at).map(|state| state.voters);
+            // Readers take the count for a verdict, so it is left out where weights say otherwise.
+            let state = voters.iter().rfind(|state| state.from_ns <= at);
+            report.voters =
+                state.filter(|state| state.is_quorum == state.voters.is_majority()).map(|state| state.voters);
             report.split =
                 done.sides.map(|sides| SplitReport::of(&sides, done, scope.at..scope.undone, &timeline.fates, point));
             if point.cluster.protocol.is_leaderless() {

@@ -45,6 +45,7 @@ pub(super) struct ChildReport {
     /// Traces that the agent on another host still holds.
     pub(super) held: Option<HeldMessages>,
     transcript: BytesMut,
+    notes: Vec<u8>,
     /// Applied commands by group.
     applied: Vec<ReplicaTrace>,
     /// Commands and reads of a client, with their outcomes, by group.
@@ -90,6 +91,7 @@ impl ChildReport {
             ToConductor::Notice(notice) => control.hear(notice),
             ToConductor::Failed(failure) => self.failure = Some(failure),
             ToConductor::Transcript(piece) => self.transcript.extend_from_slice(&piece),
+            ToConductor::Notes(piece) => self.notes.extend_from_slice(&piece),
             ToConductor::Past(past) => control.add_past(*past),
             ToConductor::Applied(group, piece) => {
                 ReplicaTrace::of_group(&mut self.applied, group).applied.extend_from_slice(&piece);
@@ -108,7 +110,7 @@ impl ChildReport {
 
     /// Returns the report of `setup`'s node, with its long parts, and with that of its `earlier` incarnations.
     pub(super) fn into_report(mut self, earlier: Option<NodeReport>, setup: NodeSetup, point: &Point) -> NodeReport {
-        let mut report = NodeReport { applied: self.applied, ..self.report };
+        let mut report = NodeReport { applied: self.applied, notes: self.notes, ..self.report };
         // The process belongs to this node alone, so count all of its threads, and the kernel's work for them.
         report.usage.cpu_ns = report.process_cpu_ns.saturating_sub(report.usage.counters.polling_cpu_ns);
         if let Some(transactions) = report.recording.as_mut().and_then(|recording| recording.transactions.as_mut()) {

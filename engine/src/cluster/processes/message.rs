@@ -77,6 +77,8 @@ pub(super) enum ToConductor<'a> {
     Stored(u16, Cow<'a, [Stored]>),
     Asked(u16, Cow<'a, [Asked]>),
     Served(u16, Cow<'a, [Served]>),
+    /// A piece of a replica's notes for its family.
+    Notes(Cow<'a, [u8]>),
     /// The last message of a node that did not fail.
     NodeReport(Box<NodeReport>),
 }

@@ -147,6 +147,7 @@ fn leave() -> ! {
 fn send_report(outlet: &Outlet, mut report: NodeReport) -> io::Result<()> {
     report.peak_rss_bytes = Some(host::peak_rss_bytes());
     send_applied(outlet, &report.applied)?;
+    send_pieces(outlet, &report.notes, ToConductor::Notes)?;
     for &ClientTrace { group, ref asked, ref served, .. } in &report.asked {
         send_pieces(outlet, asked, |piece| ToConductor::Asked(group, piece))?;
         send_pieces(outlet, served, |piece| ToConductor::Served(group, piece))?;

@@ -57,7 +57,7 @@ impl Member {
                 replica.keep_trace();
             }
             if record.restarts {
-                build::keep_records(&mut *replica);
+                build::keep_records(point, &mut *replica);
             }
             Actor::Replica(replica)
         } else {

@@ -21,7 +21,7 @@ macro_rules! library {
             features: quorumbench_protocols::Feature::ALL,
             ..Card::new($name, $purpose, crate::registry::Role::Led)
         };
-        card
+        Card { is_guest: true, ..card }
     }};
 }
 

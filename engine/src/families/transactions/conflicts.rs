@@ -4,12 +4,13 @@ use std::time::Duration;
 
 use quorumbench_protocols::commit::{Members, Scheme};
 
-use super::keys::{ACCOUNTS, CROSS, PARTICIPANTS, RECHECK, VOTE_TIMEOUT};
+use super::keys::{ACCOUNTS, CROSS, PARTICIPANTS, RECHECK, ROLLBACK, VOTE_TIMEOUT};
 use super::settings::Transactions;
 use super::timing::{Transfer, Trips};
 use crate::spec::conflict::{Conflict, excluded};
 use crate::spec::keys::{BYTES, COPIES, ENTRY, GROUPS, LINGER, MACHINE, PAYLOAD, PROTOCOL};
 use crate::spec::{Batch, Key, MachineName, Point, duration_text};
+use crate::text::time_text;
 
 /// Finds a setting that transactions cannot have.
 pub(super) fn conflict(point: &Point) -> Option<Conflict> {
@@ -33,12 +34,25 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
     } else if point.batch.bytes < min_bytes {
         (&BYTES, "too small for one command".into(), format!("set it to at least \"{min_bytes}B\""))
     } else if voting_time(point) >= point.transactions.vote_timeout {
-        let help = format!("votes take at least {}; set it well above", duration_text(voting_time(point)));
-        (&VOTE_TIMEOUT, "so short that every attempt would abort".into(), help)
+        let help =
+            format!("votes take at least {}; set it well above", time_text(voting_time(point).as_nanos() as f64));
+        let timeout = duration_text(point.transactions.vote_timeout);
+        (&VOTE_TIMEOUT, format!("{timeout}, so short that every attempt would abort"), help)
     } else if let Some(settled) = outlasts_recheck(point) {
         let scheme = point.transactions.rules.scheme;
-        let help = format!("a transaction of {scheme} can take {} without a fault; set it well above", duration_text(settled));
-        (&RECHECK, "so short that recovery would take running transactions for abandoned".into(), help)
+        let help = format!(
+            "a transaction of {scheme} can take {} without a fault; set it well above",
+            time_text(settled.as_nanos() as f64)
+        );
+        let recheck = duration_text(point.transactions.recheck);
+        (&RECHECK, format!("{recheck}, so short that recovery would take running transactions for abandoned"), help)
+    } else if cross == 0.0 && !point.transactions.rules.scheme.has_locks() && point.transactions.rollback > 0.0 {
+        return excluded(
+            point,
+            &[&ROLLBACK],
+            &CROSS,
+            &format!("{CROSS} 0: a transfer within one participant never rolls back"),
+        );
     } else {
         let why = format!("{bank}, whose coordinators write and time their own commands");
         return excluded(point, &[&PAYLOAD, &LINGER, &ENTRY], &MACHINE, &why);

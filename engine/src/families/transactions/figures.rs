@@ -8,7 +8,7 @@ pub(super) const TABLES: &[Table] = &[
     transactions("Each command is a transaction. Its later times, and theory for an idle cluster", TIMES),
     transactions("Log records and messages of a transaction, and theory without retries", RECORDS),
     transactions("First attempts that met a lock, and retries of a transaction", CONFLICTS),
-    transactions("Compensations, retries and unfinished rows, of all repetitions", REPAIRS),
+    transactions("Compensations, retries and unfinished rows", REPAIRS),
     transactions("Transactions that were delayed or went wrong", MISHAPS),
 ];
 
@@ -62,7 +62,7 @@ const REPAIRS: &[Figure] = &[
         .rank(4).summed().unless_zero(),
     less("lost-notices", "/settlement/lost", Number, "notifications that never arrived")
         .rank(0).summed().unless_zero().theory("/settlement/theory/lost"),
-    less("backlog", "/settlement/backlog", Number, "most unfinished rows at a time").rank(2).at_worst(),
+    less("backlog", "/settlement/backlog", Number, "most unfinished rows at a time").rank(0).at_worst(),
 ];
 
 #[rustfmt::skip]
@@ -71,8 +71,9 @@ const MISHAPS: &[Figure] = &[
         .rank(0).unless_zero(),
     less("longest-doubt", "/transactions/longest_doubt_ns", Time, "highest age of a transaction in doubt").rank(1).at_worst(),
     more("recovered-commits", "/settlement/recovered_commits", Number, "transactions in doubt that committed")
-        .rank(3).unless_zero(),
-    less("recovered-aborts", "/settlement/recovered_aborts", Number, "transactions in doubt that aborted").rank(3).unless_zero(),
+        .rank(3).summed().unless_zero(),
+    less("recovered-aborts", "/settlement/recovered_aborts", Number, "transactions in doubt that aborted")
+        .rank(3).summed().unless_zero(),
     less("blocked", "/transactions/counts/blocked", Number, "users who waited long for locked accounts").rank(2).unless_zero(),
     less("timeouts", "/transactions/counts/timeouts", Number, "attempts that lacked a vote for too long").rank(3).unless_zero(),
     less("rollbacks", "/transactions/counts/rollbacks", Number, "attempts that the application rolled back")

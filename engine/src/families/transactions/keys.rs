@@ -78,7 +78,8 @@ const WITH_RETRIES: Condition =
 const WITH_ROLLBACKS: Condition = when(&WORK, Name(Work::Before.name()))
     .or(&SCHEME, Names(|name| is_among(name, &[Scheme::Tcc, Scheme::Saga])))
     .released_as(Applies::Xa);
-const WITH_RECORD: Condition = when(&SCHEME, Names(|name| is_among(name, &[Scheme::TwoPhase, Scheme::Tcc, Scheme::Saga])));
+const WITH_RECORD: Condition =
+    when(&SCHEME, Names(|name| is_among(name, &[Scheme::TwoPhase, Scheme::Tcc, Scheme::Saga])));
 const WITH_DECIDER: Condition = when(&SCHEME, Names(|name| is_among(name, &[Scheme::TwoPhase, Scheme::Tcc])))
     .or(&HANDOVER, Switch(false))
     .within(&WITH_RECORD)

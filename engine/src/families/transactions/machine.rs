@@ -122,7 +122,9 @@ mod tests {
 
         let credit = Part::one(0, 1);
         let row = Row::new(Members::NONE, 0, Part::one(0, 0).0, Part::one(0, 0).0, 0);
-        for (number, command) in [(0, Command::Try(credit, Scope { began_ns: 0, ..scope })), (1, Command::Open(row, None))] {
+        for (number, command) in
+            [(0, Command::Try(credit, Scope { began_ns: 0, ..scope })), (1, Command::Open(row, None))]
+        {
             bank.apply(&Call { txn: TxnId { owner: 4, number }, settled: 0, command });
             snapshot.clear();
             bank.snapshot(&mut snapshot);

@@ -18,6 +18,8 @@ use crate::measure::{Window, add, histogram};
 pub struct TransactionRecording {
     pub(crate) counts: TransactionCounts,
     pub(super) calls: CallCounts,
+    /// The calls of transactions that were old enough for recovery, which `calls` leaves out.
+    shared_fates: BTreeMap<TxnId, CallFates>,
     pub(super) backlog: Backlog,
     /// Times from a user's intended start until the last change of a balance by the last attempt.
     #[serde(with = "crate::measure::v2")]
@@ -88,6 +90,19 @@ pub(super) struct CallCounts {
     pub(super) lost: u64,
 }
 
+/// The participants of one transaction, by what became of the calls to them. Several clients may work on an old transaction,
+/// and the union of their sets counts each call once.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, FromBytes, IntoBytes, Immutable)]
+#[repr(C)]
+pub(super) struct CallFates {
+    pub(super) manual: u64,
+    pub(super) given_up: u64,
+    pub(super) reconciled: u64,
+    /// Given up for good, by one client. Another may still deliver.
+    pub(super) dropped: u64,
+    pub(super) delivered: u64,
+}
+
 /// The change in the number of rows, in each of some equal parts of the window. Unlike their peaks, those of clients add up.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Backlog(Vec<i64>);
@@ -101,10 +116,29 @@ impl TransactionRecording {
         *longest = age_ns.max(*longest);
     }
 
+    /// Counts the calls of a transaction that this client is done with. Others may work on it if it `is_shared`.
+    #[inline]
+    pub(super) fn add_fates(&mut self, txn: TxnId, fates: CallFates, is_shared: bool) {
+        if is_shared && fates != CallFates::default() {
+            let known = self.shared_fates.entry(txn).or_default();
+            *known = combine(*known, &fates, |a, b| a | b);
+        } else if fates.manual | fates.given_up != 0 {
+            self.calls.add(fates);
+        }
+    }
+
+    /// Returns the counts of all calls.
+    pub(super) fn call_counts(&self) -> CallCounts {
+        let mut counts = self.calls;
+        self.shared_fates.values().for_each(|&fates| counts.add(fates));
+        counts
+    }
+
     /// Adds another client's measurements.
     pub(crate) fn merge(&mut self, other: &Self) {
         self.counts = combine(self.counts, &other.counts, |a, b| a + b);
         self.calls = combine(self.calls, &other.calls, |a, b| a + b);
+        other.shared_fates.iter().for_each(|(&txn, &fates)| self.add_fates(txn, fates, true));
         self.backlog.merge(&other.backlog);
         self.recovered.extend(&other.recovered);
         add(&mut self.settled, &other.settled);
@@ -121,6 +155,7 @@ impl Default for TransactionRecording {
         Self {
             counts: TransactionCounts::default(),
             calls: CallCounts::default(),
+            shared_fates: BTreeMap::new(),
             backlog: Backlog::default(),
             settled: histogram(),
             held: histogram(),
@@ -130,6 +165,15 @@ impl Default for TransactionRecording {
             unsettled: BTreeSet::new(),
             transcript: BytesMut::new(),
         }
+    }
+}
+
+impl CallCounts {
+    fn add(&mut self, fates: CallFates) {
+        self.manual += u64::from(fates.manual.count_ones());
+        self.given_up += u64::from(fates.given_up.count_ones());
+        self.reconciled += u64::from(fates.reconciled.count_ones());
+        self.lost += u64::from((fates.dropped & !fates.delivered).count_ones());
     }
 }
 

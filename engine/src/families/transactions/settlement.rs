@@ -10,34 +10,36 @@ use serde_json::json;
 
 use super::recording::{CallCounts, TransactionRecording};
 use super::timing::{Timing, Transfer, Trips};
-use crate::cluster::{Fault, FaultKind, Target};
-use crate::registry::LinePart;
+use crate::cluster::{Fault, FaultKind, Measured, Target};
+use crate::registry::{Findings, LinePart};
 use crate::spec::Point;
 
 pub(super) const PART: LinePart = LinePart {
     key: "settlement",
-    of: |point, outcome| {
+    of: |point, Measured { outcome, .. }, _| {
         let window = Duration::from_nanos(outcome.window_ns);
-        Some(json!(Settlement::of(point, outcome.recording.transactions.as_deref()?, window)))
+        let settlement =
+            outcome.recording.transactions.as_deref().map(|recording| Settlement::of(point, recording, window));
+        Ok(settlement.map(|settlement| Findings { value: json!(settlement), ..Findings::default() }))
     },
     schema: SchemaGenerator::subschema_for::<Settlement>,
 };
 
-/// The ways in which the transactions of the window came to settle. A count is null where the scheme cannot have any.
+/// The ways in which the transactions of the window came to settle. A count is null where the scheme has no such calls or rows.
 #[derive(Serialize, JsonSchema)]
 struct Settlement {
     /// Steps of sagas that were undone.
-    compensated: Option<u64>,
+    compensated: u64,
     /// Calls that were made again: after a failure, or by a recovery that found them done.
     repeated: Option<u64>,
     /// Confirms and cancels that failed `tries` times, so that a person would be called. They are still tried again.
-    manual: Option<u64>,
+    manual: u64,
     /// Notifications that failed `tries` times.
     given_up: Option<u64>,
     /// Those of them that their receiver fetched later.
     reconciled: Option<u64>,
     /// Messages that never arrived although their debit had committed.
-    lost: Option<u64>,
+    lost: u64,
     /// The most unfinished rows of all participants together, at any of 1,024 moments of the window.
     backlog: Option<u64>,
     /// Transactions of the whole run that another client's recovery saw commit.
@@ -57,9 +59,9 @@ struct SettlementTheory {
     settled_ns: Option<u64>,
     /// Mean log records of a transaction, for schemes without locks.
     records: Option<f64>,
-    /// Wrong audits: a share of `1 - exp(-λ W / C)`, for λ transfers a second that are half done for W, among C customers.
+    /// Wrong audits without faults: a share of `1 - exp(-λ W / C)`, for λ transfers a second that are half done for W, among C customers.
     anomalies: Option<f64>,
-    /// Compensated steps: all but the last of each saga that rolls back.
+    /// Compensated steps: all but the last of each saga that rolls back, without faults other than restarts.
     compensated: Option<f64>,
     /// Repeated calls, without faults.
     repeated: Option<f64>,
@@ -72,15 +74,15 @@ struct SettlementTheory {
 impl Settlement {
     fn of(point: &Point, recording: &TransactionRecording, window: Duration) -> Self {
         let scheme = point.transactions.rules.scheme;
-        let CallCounts { compensated, repeated, manual, given_up, reconciled, lost } = recording.calls;
+        let CallCounts { compensated, repeated, manual, given_up, reconciled, lost } = recording.call_counts();
         let recovered = |outcome| recording.recovered.values().filter(|&&each| each == outcome).count() as u64;
         Self {
-            compensated: (scheme == Scheme::Saga).then_some(compensated),
+            compensated,
             repeated: (scheme.has_script() || scheme == Scheme::Tcc).then_some(repeated),
-            manual: (scheme == Scheme::Tcc).then_some(manual),
+            manual,
             given_up: (scheme == Scheme::Notify).then_some(given_up),
             reconciled: (scheme == Scheme::Notify).then_some(reconciled),
-            lost: scheme.has_messages().then_some(lost),
+            lost,
             backlog: scheme.has_script().then(|| recording.backlog.peak()),
             recovered_commits: recovered(commit::Outcome::Commit),
             recovered_aborts: recovered(commit::Outcome::Abort),
@@ -124,23 +126,28 @@ impl<'a> Mix<'a> {
         let retried = if scheme == Scheme::Notify { calls.failures - exhausted } else { calls.failures };
         let local = 1.0 - settings.audits - self.crossing;
         let others = settings.audits * f64::from(self.point.cluster.groups) + local;
-        let records = others + self.crossing * self.mean(Trips::default(), |timing| timing.records.into());
+        let lost = match scheme {
+            Scheme::Notify if calls.reconcile.is_zero() => {
+                undisturbed.map(|notices| notices * exhausted).or_else(|| Some(fallible? * self.lost_in_outages()?))
+            }
+            _ => scheme.has_messages().then_some(0.0),
+        };
+        let unwritten = lost.zip(self.in_window(1.0)).map_or(0.0, |(lost, transactions)| lost / transactions);
+        let records = others + self.crossing * self.mean(Trips::default(), |timing| timing.records.into()) - unwritten;
+        let keeps_load = self.point.faults().iter().all(|fault| fault.kind == FaultKind::Restart);
         SettlementTheory {
             answered_ns: usual.map(|timing| timing.answered.as_nanos() as u64),
             settled_ns: usual.filter(|_| calls.failures == 0.0).map(|timing| timing.settled.as_nanos() as u64),
             records: (!scheme.has_locks()).then_some(records),
             anomalies: self.anomalies(),
-            compensated: transfers.filter(|_| scheme == Scheme::Saga).map(|sagas| sagas * settings.rollback * payees),
+            compensated: transfers
+                .filter(|_| scheme == Scheme::Saga && keeps_load)
+                .map(|sagas| sagas * settings.rollback * payees),
             repeated: undisturbed
                 .filter(|_| (scheme.has_script() || scheme == Scheme::Tcc) && calls.failures < 1.0)
                 .map(|fallible| fallible * retried / (1.0 - calls.failures)),
             manual: undisturbed.filter(|_| scheme == Scheme::Tcc).map(|fallible| fallible * exhausted),
-            lost: match scheme {
-                Scheme::Notify if calls.reconcile.is_zero() => {
-                    undisturbed.map(|notices| notices * exhausted).or_else(|| Some(fallible? * self.lost_in_outages()?))
-                }
-                _ => scheme.has_messages().then_some(0.0),
-            },
+            lost,
         }
     }
 
@@ -159,17 +166,17 @@ impl<'a> Mix<'a> {
         if settings.rules.scheme.has_locks() {
             return Some(0.0);
         }
-        let trips = Trips::of(self.point).filter(|_| self.transfer.calls.failures == 0.0 && self.point.faults().is_empty())?;
+        let trips = Trips::of(self.point).filter(|_| self.transfer.calls.failures == 0.0)?;
         let half_done = self.rate? * self.crossing * self.mean(trips, |timing| timing.half_done.as_secs_f64());
         Some(audits * (1.0 - (-half_done / f64::from(settings.customers(self.point.cluster.groups))).exp()))
     }
 
-    /// Returns the share of notifications that are lost because their receiver is away. `None` unless every fault takes one
-    /// participant away for a while.
+    /// Returns the share of notifications that are lost because their receiver is away. `None` unless every fault pauses or cuts
+    /// off one participant for a while.
     fn lost_in_outages(&self) -> Option<f64> {
         let lost = |&Fault { at, kind, target, lasts }: &Fault| {
             let Target::Id(replica) = target else { return None };
-            let is_away = matches!(kind, FaultKind::Pause | FaultKind::Partition) || kind.keeps_down();
+            let is_away = matches!(kind, FaultKind::Pause | FaultKind::Partition);
             let is_alone = self.point.copies() == 1 && self.point.groups_of(NodeId(replica)).len() == 1;
             let until = (at + lasts?).saturating_sub(self.pauses()).min(self.window);
             (is_away && is_alone).then(|| until.saturating_sub(at + self.point.load.resend))
@@ -179,9 +186,9 @@ impl<'a> Mix<'a> {
         is_sole_cause.then(|| lost.div_duration_f64(self.window) / f64::from(self.point.cluster.groups))
     }
 
-    /// Returns whether other clients begin to recover a transaction before its tries have run out.
+    /// Returns whether other clients begin to recover a transaction before its own client is done with it.
     fn is_taken_over(&self) -> bool {
-        self.point.load.clients > 1 && self.pauses() >= self.point.transactions.recheck
+        self.point.load.clients > 1 && self.pauses() + self.transfer.calls.reconcile >= self.point.transactions.recheck
     }
 
     /// The sum of the pauses between all tries of a call.

@@ -94,11 +94,15 @@ impl<'a> Transfer<'a> {
         let has_timeout = matches!(rules.scheme, Scheme::TwoPhase | Scheme::ThreePhase | Scheme::Tcc) && payees > 0;
         let voted = match rules.scheme {
             Scheme::ThreePhase if has_timeout => answered,
-            _ if has_timeout || rules.is_xa() => answered - round,
+            _ if has_timeout || rules.is_xa() => answered.saturating_sub(round),
             _ => Duration::ZERO,
         };
         let holds = (rules.scheme.has_locks() || rules.scheme == Scheme::Tcc) && costs.rounds_settled > 1;
-        let held = if holds { settled - asking - round - (round + step) * later_steps / 2 } else { Duration::ZERO };
+        let held = if holds {
+            settled.saturating_sub(asking + round + (round + step) * later_steps / 2)
+        } else {
+            Duration::ZERO
+        };
         let marks = if sequencing.marks || sequencing.handover { round * payees } else { Duration::ZERO };
         let half_done = match rules.scheme {
             Scheme::None | Scheme::Saga => (round + step) * later_steps + marks + relays,
@@ -118,8 +122,8 @@ impl<'a> Transfer<'a> {
             _ if payees == 0 => None,
             // It needs no decision record.
             Scheme::Tcc => Some(Timing {
-                answered: answered - trips.round,
-                settled: settled - trips.round,
+                answered: answered.saturating_sub(trips.round),
+                settled: settled.saturating_sub(trips.round),
                 records: records - 1,
                 ..committed
             }),
@@ -127,8 +131,14 @@ impl<'a> Transfer<'a> {
             Scheme::Saga => {
                 let rounds = payees * (1 + u32::from(sequencing.handover));
                 let undoing = trips.round * rounds + relay / 2 * payees;
-                let answered = answered - step + undoing;
-                Some(Timing { answered, settled: answered, half_done: half_done + undoing, records: records + rounds, ..committed })
+                let answered = answered.saturating_sub(step) + undoing;
+                Some(Timing {
+                    answered,
+                    settled: answered,
+                    half_done: half_done + undoing,
+                    records: records + rounds,
+                    ..committed
+                })
             }
             _ => None,
         }

@@ -6,7 +6,7 @@ use super::timing::Transfer;
 use crate::analysis::answer::troubles::{Source, Trouble, harm, told};
 use crate::results::PointResult;
 use crate::spec::{Point, Transactions, duration_text};
-use crate::text::time_text;
+use crate::text::{thousands, time_text};
 
 pub(super) const TROUBLES: &[Trouble] = &[
     told(Source::Warning("short_vote_timeout", "")),
@@ -18,6 +18,8 @@ pub(super) fn warnings(point: &Point, result: &PointResult) -> Vec<String> {
     let Some(transactions) = &result.transactions else { return Vec::new() };
     let Transactions { recheck, vote_timeout, rules, .. } = point.transactions;
     let slowest = Transfer::of(point).slowest();
+    let is_common =
+        |count: u64| result.faults.is_empty() && count as f64 > MAX_LATE_SHARE * transactions.counts.users as f64;
     let mut warnings = Vec::new();
     if slowest.voted >= vote_timeout {
         warnings.push(format!(
@@ -25,14 +27,24 @@ pub(super) fn warnings(point: &Point, result: &PointResult) -> Vec<String> {
             duration_text(vote_timeout),
             time_text(slowest.voted.as_nanos() as f64)
         ));
+    } else if is_common(transactions.counts.timeouts) {
+        warnings.push(format!(
+            "short_vote_timeout: {} attempts lacked a vote after transactions.vote_timeout, {}, without a fault; raise it",
+            thousands(transactions.counts.timeouts as f64),
+            duration_text(vote_timeout)
+        ));
     }
-    let is_slow = result.faults.is_empty() && u128::from(transactions.settled_ns.p50) > recheck.as_nanos();
+    let is_slow = result.faults.is_empty() && u128::from(transactions.settled_ns.p50) > recheck.as_nanos()
+        || is_common(transactions.in_doubt);
     if rules.scheme != Scheme::None && (is_slow || slowest.settled > recheck) {
         warnings.push(format!(
-            "short_recheck: transactions.recheck is {}, and shorter than most transactions, so that other clients would \
+            "short_recheck: transactions.recheck is {}, and shorter than many transactions, so that other clients would \
              take them for abandoned; raise it",
             duration_text(recheck)
         ));
     }
     warnings
 }
+
+/// The share of transactions that may outlast a timeout without a fault, and without a warning.
+const MAX_LATE_SHARE: f64 = 0.1;

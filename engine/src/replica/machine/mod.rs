@@ -17,7 +17,7 @@ pub use crate::load::KvCommand;
 pub use kv::Kv;
 pub use null::Null;
 pub use quorumbench_protocols::commit::Bank;
-pub(crate) use registers::{Registers, SplitWrites};
+pub(crate) use registers::{Registers, SplitWrites, Version};
 
 /// A deterministic state machine: the same batches in the same order leave the same state.
 pub trait Machine: Default + Send + 'static {

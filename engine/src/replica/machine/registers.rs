@@ -1,5 +1,6 @@
 //! A key-value map in which the last write to a key wins.
 
+use std::borrow::Cow;
 use std::ops::Range;
 
 use bytes::BytesMut;
@@ -48,6 +49,54 @@ struct Header {
     has_value: u8,
 }
 
+/// A register as replicas tell each other of it: the lengths of key and value, the key, the header and the value.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Version<'a> {
+    pub(crate) key: &'a [u8],
+    /// Zero for a key without a write.
+    pub(crate) stamp: Stamp,
+    value: Option<&'a [u8]>,
+}
+
+impl Header {
+    const UNWRITTEN: Self = Self { time: 0, node: 0, has_value: 0 };
+
+    fn stamp(self) -> Stamp {
+        Stamp { time: self.time, node: NodeId(self.node) }
+    }
+}
+
+impl<'a> Version<'a> {
+    /// The bytes besides key and value.
+    pub(crate) const OVERHEAD: usize = 2 * size_of::<u32>() + size_of::<Header>();
+
+    /// Passes each version in a payload to `visit`. Returns `false` if the rest is malformed.
+    pub(crate) fn each(versions: &Payload, mut visit: impl FnMut(Version<'_>)) -> bool {
+        let bytes = contiguous(versions);
+        let mut rest = &bytes[..];
+        while let Some(version) = Version::take(&mut rest) {
+            visit(version);
+        }
+        rest.is_empty()
+    }
+
+    /// Appends the result of a get that finds this version.
+    pub(crate) fn push_result(&self, results: &mut BytesMut) {
+        push_value(results, self.value);
+    }
+
+    #[inline]
+    fn take(bytes: &mut &'a [u8]) -> Option<Self> {
+        let (key_bytes, rest) = bytes.split_first_chunk()?;
+        let (value_bytes, rest) = rest.split_first_chunk()?;
+        let (key, rest) = rest.split_at_checked(u32::from_le_bytes(*key_bytes) as usize)?;
+        let (header, rest) = Header::read_from_prefix(rest).ok()?;
+        let (value, rest) = rest.split_at_checked(u32::from_le_bytes(*value_bytes) as usize)?;
+        *bytes = rest;
+        Some(Self { key, stamp: header.stamp(), value: (header.has_value != 0).then_some(value) })
+    }
+}
+
 impl Registers {
     /// Takes memory like [`Machine::reserve`](super::Machine::reserve).
     pub(crate) fn reserve(&mut self, keys: usize, entry_bytes: usize) {
@@ -76,6 +125,47 @@ impl Registers {
             },
         );
     }
+
+    /// Keeps those of these versions that are later than its own. Returns `false` if they are malformed.
+    pub(crate) fn merge(&mut self, versions: &Payload) -> bool {
+        Version::each(versions, |Version { key, stamp, value }| {
+            let lookup = self.table.fetch_slot(key);
+            if stamp > stamp_of(&self.table, key, lookup) && u16::try_from(key.len()).is_ok() {
+                write(&mut self.table, key, lookup, stamp, value, self.split.as_mut());
+            }
+        })
+    }
+
+    /// Appends the [`Version`] of the key of each get in a batch.
+    pub(crate) fn versions(&self, head: &BatchHead, body: &Payload, out: &mut BytesMut) {
+        make_room(out, head);
+        lookahead::for_each(&self.table, Commands::new(head, body), |table, command, lookup| {
+            let Some(KvCommand::Get(key)) = command else { return };
+            let (header, value) = register(table, key, lookup).unwrap_or((Header::UNWRITTEN, &[]));
+            out.extend_from_slice(&(key.len() as u32).to_le_bytes());
+            out.extend_from_slice(&(value.len() as u32).to_le_bytes());
+            out.extend_from_slice(key);
+            out.extend_from_slice(header.as_bytes());
+            out.extend_from_slice(value);
+        });
+    }
+
+    /// Returns the timestamp of a key's last write; zero without one.
+    pub(crate) fn stamp(&self, key: &[u8]) -> Stamp {
+        stamp_of(&self.table, key, self.table.fetch_slot(key))
+    }
+}
+
+fn contiguous(payload: &Payload) -> Cow<'_, [u8]> {
+    match payload.pieces() {
+        [whole] => Cow::Borrowed(whole),
+        pieces => Cow::Owned(pieces.concat()),
+    }
+}
+
+#[inline(always)]
+fn stamp_of(table: &Table, key: &[u8], lookup: Lookup) -> Stamp {
+    register(table, key, lookup).map_or(Header::UNWRITTEN, |(header, _)| header).stamp()
 }
 
 /// Keeps the later write. Equal timestamps are of one batch, whose commands every replica applies in the same order.
@@ -88,8 +178,8 @@ fn write(
     value: Option<&[u8]>,
     split: Option<&mut SplitWrites>,
 ) {
-    if let Some((Header { time, node, .. }, _)) = register(table, key, lookup) {
-        let stored = Stamp { time, node: NodeId(node) };
+    if let Some((header, _)) = register(table, key, lookup) {
+        let stored = header.stamp();
         if stored > stamp {
             return;
         }

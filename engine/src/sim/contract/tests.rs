@@ -8,7 +8,7 @@ use quorumbench_protocols::{
     SettingError, Settings,
 };
 
-use crate::sim::runner::run_as;
+use crate::sim::runner::run_refereed;
 use crate::sim::{Opaque, ScenarioOverrides, SimFault};
 use crate::spec::ReadsMode;
 
@@ -119,7 +119,7 @@ fn each_broken_rule_is_named() {
         ("drops-reads", 7),
         ("spins", 8),
     ] {
-        let failure = run_as::<Opaque<Breaker>>(1, &overrides, Some(&breach(name)), None).failure;
+        let failure = run_refereed::<Opaque<Breaker>>(1, &overrides, Some(&breach(name)), None, None).failure;
         let detail = failure.map(|failure| failure.violation.detail).unwrap_or_default();
         assert!(detail.contains(&format!("(rule {rule} of the contract)")), "{name}: {detail}");
     }
@@ -127,7 +127,8 @@ fn each_broken_rule_is_named() {
 
 #[test]
 fn settings_that_a_node_refuses_are_a_failure_and_no_panic() {
-    let failure = run_as::<Opaque<Breaker>>(1, &ScenarioOverrides::default(), Some(&breach("refuses")), None).failure;
+    let failure =
+        run_refereed::<Opaque<Breaker>>(1, &ScenarioOverrides::default(), Some(&breach("refuses")), None, None).failure;
     assert!(failure.expect("it fails").violation.detail.contains("`breach` is refused"));
 }
 
@@ -135,8 +136,8 @@ fn settings_that_a_node_refuses_are_a_failure_and_no_panic() {
 fn correct_protocols_pass_by_their_deliveries_alone() {
     let overrides = ScenarioOverrides { length: Some(30), ..ScenarioOverrides::default() };
     for seed in 1..=8 {
-        let raft = run_as::<Opaque<Breaker>>(seed, &overrides, Some(&breach("none")), None);
-        let paxos = run_as::<Opaque<MultiPaxos>>(seed, &overrides, Some(&Settings::default()), None);
+        let raft = run_refereed::<Opaque<Breaker>>(seed, &overrides, Some(&breach("none")), None, None);
+        let paxos = run_refereed::<Opaque<MultiPaxos>>(seed, &overrides, Some(&Settings::default()), None, None);
         assert!(raft.stats.slots > 0 && paxos.stats.slots > 0);
         assert_eq!((raft.failure, paxos.failure), (None, None), "seed {seed}");
     }

@@ -230,7 +230,7 @@ fn at_point(setting: &Setting<'_>, point: &Point, spares: usize) -> Option<Wrong
             let complaint = Complaint::new(format!("{KIND} \"{kind}\" in a cluster of one"));
             Some((&KIND, complaint.help(format!("set {} to at least 2 voters", &keys::REPLICAS))))
         }
-        _ if setting.first().returns() && !point.remembers() && protocol.merges() => {
+        _ if setting.first().returns() && !point.remembers() && protocol.lives_in_memory() => {
             let what = of_protocol(&KIND, kind.name());
             let complaint = Complaint::new(format!("{what}, which keeps no log: a process would come back blank"));
             Some((&KIND, complaint.help(format!("use threads, or \"kill\" without {FOR}"))))

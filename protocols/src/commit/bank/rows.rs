@@ -15,10 +15,13 @@ impl Bank {
         self.rows.sorted().filter(move |&(txn, _)| !is_hidden(txn)).map(|(txn, &row)| (txn, row))
     }
 
-    /// Writes a row in one local transaction with its part. A closed row has left a decision, and cannot come back.
+    /// Writes a row in one local transaction with its part. A closed row cannot come back: a committed step shows that it was
+    /// written before, and otherwise its end has left a decision. An abort shows nothing, because it can precede the row.
     pub(super) fn open_row(&mut self, txn: TxnId, row: Row, side: Option<Side>, tombstone: Option<Reply>) -> Reply {
         let step = side.map(|side| tombstone.map_or_else(|| self.apply_at_once(txn, row.part(side)), repeated));
-        let is_over = matches!(step, Some(Reply::Refused(_))) || self.owners[&txn.owner].decisions.get(txn.number).is_some();
+        let is_over = tombstone == Some(COMMITTED)
+            || matches!(step, Some(Reply::Refused(_)))
+            || self.owners[&txn.owner].decisions.get(txn.number).is_some();
         let is_new = !is_over && self.rows.insert(txn, row).is_none();
         step.unwrap_or(Reply::Opened(is_new))
     }

@@ -77,9 +77,13 @@ impl Coordinator {
                 self.on_refusal(step, if self.is_replay { Reason::Barred } else { Reason::Rollback }, out);
             }
             (Stage::Marking(step), Reply::Marked) if self.rules.scheme == Scheme::Saga => self.step(step, out),
-            (Stage::Marking(_), Reply::Marked) | (Stage::Publishing, Reply::Decided(Outcome::Commit)) => self.deliver(out),
+            (Stage::Marking(_), Reply::Marked) | (Stage::Publishing, Reply::Decided(Outcome::Commit)) => {
+                self.deliver(out);
+            }
             (Stage::Publishing, Reply::Decided(Outcome::Abort)) => self.close(out),
-            (Stage::Delivering, Reply::Applied(_) | Reply::Finished(_) | Reply::Refused(_)) => self.on_delivery(from, out),
+            (Stage::Delivering, Reply::Applied(_) | Reply::Finished(_) | Reply::Refused(_)) => {
+                self.on_delivery(from, out);
+            }
             (Stage::Relaying(step), Reply::Marked) => self.undo(step, out),
             (Stage::Undoing(step), Reply::Undone(_)) => self.compensate_before(step, out),
             (Stage::Closing, Reply::Closed(_)) => self.awaited = self.awaited.without(from),
@@ -134,7 +138,9 @@ impl Coordinator {
     fn compensate_before(&mut self, step: u8, out: &mut Commands) {
         match step.checked_sub(1) {
             None => self.close(out),
-            Some(earlier) if self.sequencing.handover => self.call(Stage::Relaying(earlier), BROKER, Command::Mark, out),
+            Some(earlier) if self.sequencing.handover => {
+                self.call(Stage::Relaying(earlier), BROKER, Command::Mark, out);
+            }
             Some(earlier) => self.undo(earlier, out),
         }
     }

@@ -3,13 +3,13 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use quorumbench_protocols::commit::{
-    Call, Command, Coordinator, Members, Outcome, Participant, Plan, Reason, Reply, Row, Scope, TxnId, Verdict,
+    Call, Command, Coordinator, Members, Outcome, Participant, Plan, Reason, Reply, Row, Scheme, Scope, TxnId, Verdict,
 };
 use quorumbench_protocols::{Nanos, NodeId, Prng};
 
 use super::super::check::Note;
 use super::super::commands::{CommandQueue, encode};
-use super::super::recording::{CallCounts, TransactionCounts, TransactionRecording};
+use super::super::recording::{CallFates, TransactionCounts, TransactionRecording};
 use super::super::settings::{CallSettings, Transactions};
 use super::courier::{Courier, Held};
 use super::locked::LockedBranches;
@@ -29,6 +29,8 @@ pub(super) struct Coordinators {
     /// The window as it was planned; `None` before the load begins.
     pub(super) window: Option<Window>,
     is_traced: bool,
+    /// The age from which other clients may work on a transaction too; `u64::MAX` without any.
+    shared_from_ns: u64,
     settings: Transactions,
     calls: CallSettings,
     running: Unsettled<Running>,
@@ -51,6 +53,7 @@ pub(super) struct Outgoing {
 }
 
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "independent flags")]
 struct Running {
     coordinator: Coordinator,
     /// The user, until the verdict; `None` in a recovery.
@@ -61,6 +64,7 @@ struct Running {
     counts: bool,
     /// Its calls are counted, as are those of a recovery whose transaction began in the window.
     counts_calls: bool,
+    fates: CallFates,
     /// The last command was to open a row.
     is_opening: bool,
     /// Participants whose next reply follows their work.
@@ -84,6 +88,7 @@ impl Coordinators {
             courier: Courier::new(calls, settings.rules.scheme, prng.fork(2)),
             window: None,
             is_traced,
+            shared_from_ns: if point.load.clients > 1 { settings.recheck.as_nanos() as u64 } else { u64::MAX },
             settings,
             calls,
             running: Unsettled::new(client.0),
@@ -103,7 +108,8 @@ impl Coordinators {
         if user.expires_at < Nanos::NEVER {
             self.expiries.insert((user.expires_at, txn));
         }
-        let coordinator = Coordinator::begin_with(self.settings.rules, self.calls.sequencing, plan, now, &mut self.commands);
+        let coordinator =
+            Coordinator::begin_with(self.settings.rules, self.calls.sequencing, plan, now, &mut self.commands);
         self.run(now, txn, coordinator, Some(user));
     }
 
@@ -130,6 +136,11 @@ impl Coordinators {
         }
         if let Some(window) = self.window.filter(|_| self.settings.rules.scheme.has_script()) {
             running.on_script_reply(now, reply, window, &mut self.recording);
+        }
+        if self.settings.rules.scheme == Scheme::Notify
+            && matches!(reply, Reply::Applied(_) | Reply::Finished(Outcome::Commit))
+        {
+            running.fates.delivered |= 1 << from;
         }
         if !self.calls.step.is_zero() && running.working.contains(from) {
             running.working = running.working.without(from);
@@ -181,6 +192,10 @@ impl Coordinators {
     /// Forgets all transactions, and returns the users who get no answer. Later ones have another owner, so that they do
     /// not declare the forgotten ones settled.
     pub(super) fn forget(&mut self) -> Vec<User> {
+        for txn in self.running.ids().collect::<Vec<_>>() {
+            let counted = self.running.get_mut(txn).filter(|running| running.counts_calls);
+            counted.into_iter().for_each(|running| self.recording.add_fates(txn, running.fates, true));
+        }
         let successor = Unsettled::new(self.running.owner() + LIFE);
         let forgotten = std::mem::replace(&mut self.running, successor);
         self.outgoing.fill(Outgoing::default());
@@ -228,9 +243,14 @@ impl Coordinators {
                 self.note(|| Note::GivenUp(txn, participant));
             }
             _ => {
-                let counts = if running.counts_calls { &mut self.recording.calls } else { &mut CallCounts::default() };
-                if let Some(command) = self.courier.release(now, (txn, participant), held, counts) {
-                    running.send(participant, &Call { txn, settled, command }, &mut self.outgoing, &mut self.recording.counts);
+                self.recording.calls.repeated += u64::from(running.counts_calls && matches!(held, Held::Retry(..)));
+                if let Some(command) = self.courier.release(now, (txn, participant), held, &mut running.fates) {
+                    running.send(
+                        participant,
+                        &Call { txn, settled, command },
+                        &mut self.outgoing,
+                        &mut self.recording.counts,
+                    );
                 }
             }
         }
@@ -246,6 +266,7 @@ impl Coordinators {
             owes_verdict: user.is_some(),
             counts,
             counts_calls: counts || user.is_none() && self.window.is_some_and(|window| window.contains(began)),
+            fates: CallFates::default(),
             is_opening: false,
             working: Members::NONE,
             answered: None,
@@ -267,9 +288,8 @@ impl Coordinators {
         let counts = &mut self.recording.counts;
         let verdict = running.coordinator.verdict();
         let can_fail = running.coordinator.is_delivering();
-        let calls = if running.counts_calls { &mut self.recording.calls } else { &mut CallCounts::default() };
         for &(to, command) in &self.commands {
-            if self.courier.admit(now, (txn, to), (command, can_fail), calls) {
+            if self.courier.admit(now, (txn, to), (command, can_fail), &mut running.fates) {
                 running.send(to, &Call { txn, settled, command }, &mut self.outgoing, counts);
             }
         }
@@ -301,8 +321,16 @@ impl Coordinators {
 
     fn settle(&mut self, now: Nanos, txn: TxnId) {
         let Some(running) = self.running.remove(txn) else { return };
+        let age_ns = now.0.saturating_sub(running.coordinator.scope().began_ns);
+        if running.counts_calls {
+            self.recording.add_fates(
+                txn,
+                running.fates,
+                age_ns >= self.shared_from_ns || txn.owner != self.running.owner(),
+            );
+        }
         if self.recording.in_doubt.contains_key(&txn) {
-            self.recording.doubted(txn, now.0.saturating_sub(running.coordinator.scope().began_ns));
+            self.recording.doubted(txn, age_ns);
             self.recording.recovered.extend(running.coordinator.verdict().map(|verdict| (txn, verdict.outcome())));
         }
         if running.coordinator.is_split() {
@@ -322,8 +350,11 @@ impl Running {
             counts.records += 1;
             counts.awaited_records += u64::from(self.coordinator.verdict().is_none());
         }
-        if let Command::Apply(_) | Command::Work(..) | Command::WorkAndPrepare(..) | Command::Try(..) | Command::Open(_, Some(_)) =
-            call.command
+        if let Command::Apply(_)
+        | Command::Work(..)
+        | Command::WorkAndPrepare(..)
+        | Command::Try(..)
+        | Command::Open(_, Some(_)) = call.command
         {
             self.working = self.working.with(to);
         }
@@ -339,7 +370,9 @@ impl Running {
             Reply::Opened(true) | Reply::Applied(_) if self.is_opening => recording.backlog.add(now, window, 1),
             Reply::Closed(true) => recording.backlog.add(now, window, -1),
             Reply::Undone(true) => recording.calls.compensated += weight,
-            Reply::Opened(false) | Reply::Undone(false) | Reply::Finished(Outcome::Commit) => recording.calls.repeated += weight,
+            Reply::Opened(false) | Reply::Undone(false) | Reply::Finished(Outcome::Commit) => {
+                recording.calls.repeated += weight;
+            }
             _ => {}
         }
     }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use quorumbench_protocols::commit::{Command, Members, Participant, Reply, Scheme, TxnId};
 use quorumbench_protocols::{Nanos, Prng};
 
-use super::super::recording::CallCounts;
+use super::super::recording::CallFates;
 use super::super::settings::CallSettings;
 
 /// Holds back commands and replies until their time.
@@ -52,14 +52,14 @@ impl Courier {
         now: Nanos,
         address: Address,
         (command, can_fail): (Command, bool),
-        counts: &mut CallCounts,
+        fates: &mut CallFates,
     ) -> bool {
         if matches!(command, Command::Mark) && !self.settings.relay.is_zero() {
             let wait_ns = self.prng.below(self.settings.relay.as_nanos() as u64);
             self.hold(now + wait_ns, address, Held::Command(command));
             return false;
         }
-        !can_fail || self.attempt(now, address, (command, 0), counts)
+        !can_fail || self.attempt(now, address, (command, 0), fates)
     }
 
     /// Holds a branch's first reply for the time of its work.
@@ -74,19 +74,22 @@ impl Courier {
     }
 
     /// Returns the command of what was taken, if it goes out now. Otherwise it is held again.
-    pub(super) fn release(&mut self, now: Nanos, address: Address, held: Held, counts: &mut CallCounts) -> Option<Command> {
+    pub(super) fn release(
+        &mut self,
+        now: Nanos,
+        address: Address,
+        held: Held,
+        fates: &mut CallFates,
+    ) -> Option<Command> {
         match held {
             Held::Command(command) => Some(command),
-            Held::Retry(command, failures) => {
-                counts.repeated += 1;
-                self.attempt(now, address, (command, failures), counts).then_some(command)
-            }
+            Held::Retry(command, failures) => self.attempt(now, address, (command, failures), fates).then_some(command),
             Held::Unfetched(_) if self.silent.contains(address.1) => {
                 self.hold(self.next_reconciliation(now), address, held);
                 None
             }
             Held::Unfetched(command) => {
-                counts.reconciled += 1;
+                fates.reconciled |= 1 << address.1;
                 Some(command)
             }
             Held::Reply(_) | Held::Lost => None,
@@ -103,24 +106,31 @@ impl Courier {
 
     /// Returns whether a call that has failed so many times succeeds now.
     #[inline]
-    fn attempt(&mut self, now: Nanos, address: Address, (command, failures): (Command, u32), counts: &mut CallCounts) -> bool {
-        let fails = self.silent.contains(address.1) || self.settings.failures > 0.0 && self.prng.unit() < self.settings.failures;
+    fn attempt(
+        &mut self,
+        now: Nanos,
+        address: Address,
+        (command, failures): (Command, u32),
+        fates: &mut CallFates,
+    ) -> bool {
+        let fails = self.silent.contains(address.1)
+            || self.settings.failures > 0.0 && self.prng.unit() < self.settings.failures;
         if fails {
-            self.on_failure(now, address, (command, failures + 1), counts);
+            self.on_failure(now, address, (command, failures + 1), fates);
         }
         !fails
     }
 
     #[cold]
-    fn on_failure(&mut self, now: Nanos, address: Address, (command, failures): (Command, u32), counts: &mut CallCounts) {
+    fn on_failure(&mut self, now: Nanos, address: Address, (command, failures): (Command, u32), fates: &mut CallFates) {
         let is_exhausted = failures == self.settings.tries;
-        counts.manual += u64::from(is_exhausted && self.scheme == Scheme::Tcc);
+        fates.manual |= u64::from(is_exhausted && self.scheme == Scheme::Tcc) << address.1;
         if !is_exhausted || self.scheme != Scheme::Notify {
             return self.hold(after(now, self.settings.pause(failures)), address, Held::Retry(command, failures));
         }
-        counts.given_up += 1;
+        fates.given_up |= 1 << address.1;
         if self.settings.reconcile.is_zero() {
-            counts.lost += 1;
+            fates.dropped |= 1 << address.1;
             self.hold(now, address, Held::Lost);
         } else {
             self.hold(self.next_reconciliation(now), address, Held::Unfetched(command));

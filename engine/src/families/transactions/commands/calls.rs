@@ -279,7 +279,9 @@ mod tests {
             let others =
                 [Command::Ask(one), Command::Apply(two), Command::Prepare, Command::CommitOnePhase, Command::Bar];
             let ends = [OUTCOMES.map(Command::Decide), OUTCOMES.map(Command::Finish), OUTCOMES.map(Command::Close)];
-            for command in [&work[..], &opens, &[Command::Mark, Command::Undo(one)], &others, ends.as_flattened()].concat() {
+            for command in
+                [&work[..], &opens, &[Command::Mark, Command::Undo(one)], &others, ends.as_flattened()].concat()
+            {
                 let call = Call { txn, settled: number / 2, command };
                 let mut bytes = BytesMut::new();
                 write_call(&call, &mut bytes);
@@ -297,7 +299,8 @@ mod tests {
             let sum = number.cast_signed();
             let sums = [Reply::Worked(sum), Reply::Prepared(sum), Reply::ReadOnly(sum), Reply::Applied(sum)];
             let others = [[Reply::Able, Reply::Forgotten], OUTCOMES.map(Reply::Decided), OUTCOMES.map(Reply::Finished)];
-            let of_rows = [Reply::Opened, Reply::Undone, Reply::Closed, |_| Reply::Marked].map(|it| it(number % 2 == 0));
+            let of_rows =
+                [Reply::Opened, Reply::Undone, Reply::Closed, |_| Reply::Marked].map(|it| it(number % 2 == 0));
             for reply in [&sums[..], &of_rows, &REASONS.map(Reply::Refused), others.as_flattened()].concat() {
                 let mut bytes = BytesMut::new();
                 write_reply(txn, reply, &mut bytes);

@@ -1,0 +1,150 @@
+//! Proof of work: the longest chain.
+
+#[cfg(test)]
+mod tests;
+mod theory;
+
+use std::time::Duration;
+
+use quorumbench_protocols::nakamoto::{Nakamoto, NakamotoCounts};
+use schemars::{JsonSchema, SchemaGenerator};
+use serde::Serialize;
+use serde_json::json;
+use zerocopy::FromBytes;
+
+use super::keys::{CONFIRMATIONS, INTERVAL, NAKAMOTO, WEIGHT, first_share};
+use crate::analysis::answer::troubles::{Source, Trouble, told};
+use crate::bundled::configs;
+use crate::check::witness::WitnessViolation;
+use crate::cluster::Measured;
+use crate::figures::Scale::{Number, Share};
+use crate::figures::{Figure, Needs, Table, less};
+use crate::registry::{Card, Family, Findings, LinePart, Requirement, Role};
+use crate::spec::conflict::{Conflict, excluded};
+use crate::spec::keys::{ELECTION_TIMEOUT, LIAR, PROTOCOL, REPLICAS, SNAPSHOT_BASIS, SNAPSHOT_SLOTS};
+use crate::spec::liar::LiarName;
+use crate::spec::{Point, duration_text};
+use theory::ForksTheory;
+
+pub(in crate::families) static FAMILY: Family = Family {
+    protocols: &[&CARD],
+    conflict,
+    configs: configs!("forks"),
+    settling_time: |point| {
+        if is_its(point) { usual_wait(point) + 8 * point.get::<Duration>(&INTERVAL) } else { Duration::ZERO }
+    },
+    part: Some(LinePart { key: "forks", of: findings, schema: SchemaGenerator::subschema_for::<Forks> }),
+    tables: &[Table {
+        section: "forks",
+        title: "Blocks and forks",
+        legend: "",
+        needs: Needs::Own(&IS_ITS),
+        figures: FIGURES,
+    }],
+    title: "Proof of work",
+    troubles: TROUBLES,
+    ..Family::EMPTY
+};
+
+static CARD: Card = Card {
+    role: Role::Chain { has_log: false },
+    ..Card::unchecked::<Nakamoto>(
+        NAKAMOTO,
+        "proof of work: the longest chain wins, and a batch is answered after some confirmations",
+    )
+};
+
+const IS_ITS: Requirement = Requirement { text: "cluster.protocol \"nakamoto\"", is_met: is_its };
+
+#[rustfmt::skip]
+const FIGURES: &[Figure] = &[
+    less("stale-blocks", "/forks/stale_blocks", Share, "public blocks that are not in the chain")
+        .rank(0).theory("/forks/theory/stale_blocks"),
+    less("liar-share", "/forks/liar_share", Share, "blocks of the chain that replica 0 mined")
+        .rank(0).theory("/forks/theory/liar_share"),
+    less("double-spends", "/forks/double_spends", Share, "attempts at a double spend that succeeded")
+        .rank(0).theory("/forks/theory/double_spends"),
+    less("reverted", "/forks/reverted", Number, "confirmed blocks that left the chain").rank(1).summed().unless_zero(),
+];
+
+const TROUBLES: &[Trouble] = &[told(Source::Figure("reverted", Some("/forks/blocks")))];
+
+/// The blocks that were mined in the window. The chain is the longest one of an honest replica.
+#[derive(Serialize, JsonSchema)]
+struct Forks {
+    /// Public blocks of all branches.
+    blocks: u64,
+    /// Share of them that is not in the chain.
+    stale_blocks: Option<f64>,
+    /// Share of the chain that replica 0 mined, whether it lies or not.
+    liar_share: Option<f64>,
+    /// The most blocks that one honest replica delivered, and then saw leave its chain.
+    reverted: u64,
+    /// Attempts at a double spend that ended.
+    attempts: u64,
+    /// Share of them that succeeded.
+    double_spends: Option<f64>,
+    theory: ForksTheory,
+}
+
+fn is_its(point: &Point) -> bool {
+    point.cluster.protocol.name() == NAKAMOTO
+}
+
+/// Returns the mean time of a batch's confirmations. A liar's power may not add to the chain.
+fn usual_wait(point: &Point) -> Duration {
+    let honest = if point.liar() == LiarName::None { 1.0 } else { 1.0 - first_share(point) };
+    (point.get::<u32>(&CONFIRMATIONS) * point.get::<Duration>(&INTERVAL)).div_f64(honest)
+}
+
+fn conflict(point: &Point) -> Option<Conflict> {
+    let liar = is_its(point).then(|| point.liar())?;
+    if liar != LiarName::None && first_share(point) >= 0.5 {
+        return Some(Conflict {
+            keys: [&WEIGHT, &LIAR],
+            message: format!("{LIAR} \"{liar}\" with half of the mining power or more, with which it always wins"),
+            help: format!("{WEIGHT} must be below the number of the other {REPLICAS}, {}", point.cluster.replicas - 1),
+        });
+    }
+    if usual_wait(point) > MAX_USUAL_WAIT {
+        return Some(Conflict {
+            keys: [&INTERVAL, &CONFIRMATIONS],
+            message: format!(
+                "{CONFIRMATIONS} at this {INTERVAL} take over {}, too long for a cluster to start",
+                duration_text(MAX_USUAL_WAIT)
+            ),
+            help: "shorten the interval and the delays alike: only their ratio matters".into(),
+        });
+    }
+    let why = format!("{PROTOCOL} \"{NAKAMOTO}\", which has no leader and no snapshots");
+    excluded(point, &[&ELECTION_TIMEOUT, &SNAPSHOT_SLOTS, &SNAPSHOT_BASIS], &PROTOCOL, &why)
+}
+
+#[expect(clippy::unnecessary_wraps, reason = "the signature of all families")]
+fn findings(point: &Point, measured: &Measured, _: bool) -> Result<Option<Findings>, WitnessViolation> {
+    if !is_its(point) {
+        return Ok(None);
+    }
+    let all: Vec<_> =
+        measured.notes.iter().map(|notes| NakamotoCounts::read_from_bytes(notes).unwrap_or_default()).collect();
+    let honest = || all.iter().skip(usize::from(point.liar() != LiarName::None));
+    let longest = honest().max_by_key(|counts| counts.in_chain).copied().unwrap_or_default();
+    let share = |part: u64, whole: u64| (whole > 0).then(|| part as f64 / whole as f64);
+    // Nobody fetches a branch that lost during a split, and a killed process leaves no counts.
+    let blocks = longest.blocks.max(all.iter().map(|counts| counts.published).sum());
+    let forks = Forks {
+        blocks,
+        stale_blocks: share(blocks.saturating_sub(longest.in_chain), blocks),
+        liar_share: share(longest.of_first, longest.in_chain),
+        reverted: honest().map(|counts| counts.reverted).max().unwrap_or(0),
+        attempts: all[0].attempts,
+        double_spends: share(all[0].successes, all[0].attempts),
+        theory: ForksTheory::of(point),
+    };
+    // A replica that a fault has cut off may end on a branch of its own.
+    let excuses = all.iter().any(|counts| counts.ever_reverted > 0) || !point.faults().is_empty();
+    Ok(Some(Findings { value: json!(forks), excuses, ..Findings::default() }))
+}
+
+/// A cluster must answer within 15 s of its start.
+const MAX_USUAL_WAIT: Duration = Duration::from_secs(5);

@@ -1,0 +1,129 @@
+//! Proof of stake: Tendermint.
+
+mod cryptography;
+mod referee;
+#[cfg(test)]
+mod tests;
+
+use quorumbench_protocols::tendermint::{Tendermint, TendermintCounts};
+use schemars::{JsonSchema, SchemaGenerator};
+use serde::Serialize;
+use serde_json::json;
+use zerocopy::FromBytes;
+
+use super::keys::{self, TENDERMINT, WEIGHT};
+use crate::analysis::answer::troubles::{Found, Source, Spoils, spoiler};
+use crate::bundled::configs;
+use crate::check::witness::WitnessViolation;
+use crate::cluster::Measured;
+use crate::figures::Scale::Number;
+use crate::figures::{Figure, Needs, Table, less, more};
+use crate::measure::Effect;
+use crate::registry::{Card, Checker, Family, Findings, LinePart, Requirement, Role};
+use crate::results::PointResult;
+use crate::spec::Point;
+use crate::spec::conflict::excluded;
+use crate::spec::keys::{GROUPS, PROTOCOL};
+use crate::spec::liar::LiarName;
+use cryptography::Keys;
+
+pub(in crate::families) static FAMILY: Family = Family {
+    protocols: &[&CARD],
+    keys: keys::ROWS,
+    conflict: |point| excluded(Some(point).filter(|point| is_its(point))?, &[&GROUPS], &PROTOCOL, "a chain"),
+    configs: configs!("liars"),
+    // A height with a dead proposer takes two timeouts, and each further round longer.
+    settling_time: |point| u32::from(is_its(point)) * (4 * point.cluster.election_timeout + 8 * point.longest_way()),
+    part: Some(LinePart { key: "heights", of: findings, schema: SchemaGenerator::subschema_for::<Heights> }),
+    tables: &[Table {
+        section: "heights",
+        title: "Heights of Tendermint",
+        legend: "",
+        needs: Needs::Own(&IS_ITS),
+        figures: FIGURES,
+    }],
+    title: "Proof of stake",
+    troubles: &[spoiler(Source::Commands(no_quorum), "lost the quorum", Spoils::UnlessShared)],
+    ..Family::EMPTY
+};
+
+static CARD: Card = Card {
+    role: Role::Chain { has_log: true },
+    checker: Some(Checker::Log(referee::SIMULATOR)),
+    is_quorum: Some(|point, replicas| referee::is_quorum(point.cluster.replicas, point.get(&WEIGHT), replicas)),
+    bears_twins: |point| 2 * point.get::<usize>(&WEIGHT) < point.cluster.replicas - 1,
+    ..Card::unchecked::<Tendermint<Keys>>(
+        TENDERMINT,
+        "proof of stake: Tendermint, which bears liars with less than a third of the weight",
+    )
+};
+
+const IS_ITS: Requirement = Requirement { text: "cluster.protocol \"tendermint\"", is_met: is_its };
+
+#[rustfmt::skip]
+const FIGURES: &[Figure] = &[
+    more("heights", "/heights/per_s", Number, "blocks that are decided a second").rank(0),
+    less("height-rounds", "/heights/rounds", Number, "mean rounds of a height").rank(0),
+    less("height-messages", "/heights/messages", Number, "proposals and votes of a height")
+        .rank(0).theory("/heights/theory/messages"),
+    less("double-votes", "/heights/double_votes", Number, "second votes of one signer in one step").rank(0).summed().unless_zero(),
+];
+
+/// The heights that were decided in the window. A replica that restarted counts nothing.
+#[derive(Serialize, JsonSchema)]
+struct Heights {
+    /// Heights a second, at the honest replica that saw most; null if none counted any.
+    per_s: Option<f64>,
+    /// Mean rounds of these.
+    rounds: Option<f64>,
+    /// Proposals and votes of all replicas for a height, once for each recipient, without the pool and heartbeats.
+    /// Null with faults.
+    messages: Option<f64>,
+    /// The most second votes of one signer in one step that an honest replica saw.
+    double_votes: u64,
+    theory: HeightsTheory,
+}
+
+/// Predictions from the config; null where there is none.
+#[derive(Serialize, JsonSchema)]
+struct HeightsTheory {
+    /// `(n - 1)(2n + 1)` with equal weights, and without a fault or a liar.
+    messages: Option<f64>,
+}
+
+fn is_its(point: &Point) -> bool {
+    point.cluster.protocol.name() == TENDERMINT
+}
+
+/// Finds commands that were left unanswered although a majority of the replicas was up.
+fn no_quorum(result: &PointResult, _: &[Effect]) -> Option<Found> {
+    let is_lacking = result.warnings.iter().any(|warning| warning.starts_with("no_majority"));
+    let is_told = result.faults.iter().any(|fault| fault.minority().is_some());
+    (result.axis("protocol") == TENDERMINT && is_lacking && !is_told)
+        .then(|| Found { size: None, text: "no quorum: a third of the weight or more was down or cut off".into() })
+}
+
+#[expect(clippy::unnecessary_wraps, reason = "the signature of all families")]
+fn findings(point: &Point, measured: &Measured, _: bool) -> Result<Option<Findings>, WitnessViolation> {
+    if !is_its(point) {
+        return Ok(None);
+    }
+    let all: Vec<_> =
+        measured.notes.iter().map(|notes| TendermintCounts::read_from_bytes(notes).unwrap_or_default()).collect();
+    let is_honest = point.liar() == LiarName::None;
+    let honest = || all.iter().skip(usize::from(!is_honest));
+    let most = honest().max_by_key(|counts| counts.heights).copied().unwrap_or_default();
+    let for_each = |sum: u64| (most.heights > 0).then(|| sum as f64 / most.heights as f64);
+    let replicas = point.cluster.replicas as f64;
+    let heights = Heights {
+        per_s: (most.heights > 0).then(|| most.heights as f64 * 1e9 / measured.outcome.window_ns as f64),
+        rounds: for_each(most.rounds),
+        messages: for_each(all.iter().map(|counts| counts.messages).sum()).filter(|_| point.faults().is_empty()),
+        double_votes: honest().map(|counts| counts.double_votes).max().unwrap_or(0),
+        theory: HeightsTheory {
+            messages: (is_honest && point.faults().is_empty() && point.get::<usize>(&WEIGHT) == 1)
+                .then_some((replicas - 1.0) * (2.0 * replicas + 1.0)),
+        },
+    };
+    Ok(Some(Findings { value: json!(heights), ..Findings::default() }))
+}

@@ -1,0 +1,27 @@
+//! Shared editing: each replica of a store types into its own section of one text.
+
+mod editors;
+mod edits;
+mod keys;
+mod results;
+#[cfg(test)]
+mod tests;
+mod trace;
+mod typing;
+
+use crate::bundled::configs;
+use crate::registry::Family;
+
+pub(super) static FAMILY: Family = Family {
+    keys: keys::ROWS,
+    conflict: keys::conflict,
+    preflight: keys::preflight,
+    configs: configs!("editing"),
+    coordination: typing::of_point,
+    checked: results::checked,
+    part: Some(results::PART),
+    tables: results::TABLES,
+    title: "Editing",
+    troubles: results::TROUBLES,
+    ..Family::EMPTY
+};

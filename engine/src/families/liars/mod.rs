@@ -1,0 +1,115 @@
+//! A liar among the replicas of any protocol with a log, and the slots in which the honest ones then differ.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorumbench_protocols::twins::LIAR as FIRST;
+use schemars::{JsonSchema, SchemaGenerator};
+use serde::Serialize;
+use serde_json::json;
+
+use crate::analysis::answer::troubles::{Trouble, breach};
+use crate::check::witness::{Trace, WitnessViolation};
+use crate::cluster::Measured;
+use crate::figures::Scale::Number;
+use crate::figures::{Figure, Needs, Table, less};
+use crate::registry::{Family, Findings, LinePart, Requirement};
+use crate::results::warnings::NOT_LINEARIZABLE;
+use crate::spec::Point;
+use crate::spec::conflict::{Conflict, excluded};
+use crate::spec::keys::{GROUPS, LIAR, MACHINE, PROTOCOL, REPLICAS};
+use crate::spec::liar::LiarName;
+
+pub(super) static FAMILY: Family = Family {
+    conflict,
+    part: Some(LinePart { key: "agreement", of: findings, schema: SchemaGenerator::subschema_for::<Agreement> }),
+    tables: &[Table {
+        section: "agreement",
+        title: "Agreement of the honest replicas",
+        legend: "",
+        needs: Needs::Own(&HAS_TWINS),
+        figures: FIGURES,
+    }],
+    title: "Liars",
+    troubles: TROUBLES,
+    ..Family::EMPTY
+};
+
+const HAS_TWINS: Requirement =
+    Requirement { text: "cluster.liar \"twins\"", is_met: |point| point.liar() == LiarName::Twins };
+
+const FIGURES: &[Figure] = &[
+    less("disagreements", "/agreement/disagreements", Number, "slots in which honest replicas differ").rank(0).summed(),
+    less("first-disagreement", "/agreement/first_slot", Number, "first slot in which honest replicas differ").rank(1),
+];
+
+const TROUBLES: &[Trouble] = &[breach("disagreements", Some("/agreement/slots"), "broke agreement")];
+
+/// A comparison of what the honest replicas applied in the whole run, beside twins.
+#[derive(Serialize, JsonSchema)]
+struct Agreement {
+    /// Slots with a batch that some honest replica applied.
+    slots: u64,
+    /// Those of them in which another honest replica applied a different one.
+    disagreements: u64,
+    /// The first of these; null if agreement was kept.
+    first_slot: Option<u64>,
+    /// True if the protocol promises agreement beside this liar. A disagreement then fails the point.
+    promised: bool,
+}
+
+fn conflict(point: &Point) -> Option<Conflict> {
+    let (liar, protocol) = (point.liar(), point.cluster.protocol);
+    let with = format!("{LIAR} \"{liar}\"");
+    let (key, wrong, help) = match liar {
+        LiarName::None => return None,
+        LiarName::Twins if !protocol.has_log() => {
+            (&PROTOCOL, format!("\"{protocol}\""), "use \"selfish\" or \"double-spend\"")
+        }
+        LiarName::Selfish | LiarName::DoubleSpend if protocol.has_log() => {
+            (&PROTOCOL, format!("\"{protocol}\", which mines nothing"), "use \"twins\", or \"nakamoto\"")
+        }
+        LiarName::Twins if point.voters() < 3 => (
+            &REPLICAS,
+            format!("{}: no two honest voters could differ", point.cluster.replicas),
+            "use at least 3 voters",
+        ),
+        _ if point.has_transactions() => (&MACHINE, format!("\"{}\"", point.cluster.machine), "use \"null\" or \"kv\""),
+        _ => return excluded(point, &[&GROUPS], &LIAR, &with),
+    };
+    Some(Conflict { keys: [&LIAR, key], message: format!("{with} with {key} {wrong}"), help: help.into() })
+}
+
+fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Findings>, WitnessViolation> {
+    if point.liar() != LiarName::Twins {
+        return Ok(None);
+    }
+    let agreement = Agreement::of(&measured.trace, (point.cluster.protocol.card().bears_twins)(point));
+    let violation = agreement.first_slot.map(|slot| WitnessViolation::OfFamily {
+        property: "agreement",
+        detail: format!("honest replicas differ in {} slots, first in slot {slot}", agreement.disagreements),
+    });
+    let warnings = match violation {
+        Some(violation) if agreement.promised => return Err(violation),
+        Some(violation) if check => vec![format!("{NOT_LINEARIZABLE}: {violation}")],
+        _ => Vec::new(),
+    };
+    Ok(Some(Findings { excuses: !agreement.promised, value: json!(agreement), warnings, ..Findings::default() }))
+}
+
+impl Agreement {
+    fn of(trace: &Trace, promised: bool) -> Self {
+        let mut first = BTreeMap::new();
+        let mut differing = BTreeSet::new();
+        for batch in trace.replicas.iter().filter(|trace| trace.replica != FIRST.0).flat_map(|trace| &trace.applied) {
+            if *first.entry(batch.slot).or_insert(batch) != batch {
+                differing.insert(batch.slot);
+            }
+        }
+        Self {
+            slots: first.len() as u64,
+            disagreements: differing.len() as u64,
+            first_slot: differing.first().copied(),
+            promised,
+        }
+    }
+}

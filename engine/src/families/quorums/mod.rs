@@ -1,0 +1,38 @@
+//! Quorums: W of N replicas take a write, and R answer a read.
+
+mod coordinator;
+mod figures;
+mod keys;
+mod results;
+mod sample;
+#[cfg(test)]
+mod tests;
+
+use quorumbench_protocols::deltas::Propagation;
+
+use crate::bundled::configs;
+use crate::registry::{Card, Family, Role};
+
+pub(super) static FAMILY: Family = Family {
+    protocols: &[&NWR],
+    keys: keys::ROWS,
+    conflict: keys::conflict,
+    configs: configs!("quorums"),
+    coordination: coordinator::of_point,
+    part: Some(results::PART),
+    tables: figures::TABLES,
+    title: "Quorums",
+    troubles: figures::TROUBLES,
+    ..Family::EMPTY
+};
+
+const NAME: &str = "nwr";
+
+static NWR: Card = Card {
+    is_coordinated: true,
+    ..Card::new(
+        NAME,
+        "quorums: W of N replicas take a write, and R answer a read, by the rules in [quorum]",
+        Role::Store(Propagation::Broadcast),
+    )
+};

@@ -1,0 +1,23 @@
+//! The ways in which replica 0 may lie.
+
+use super::keys::LIAR;
+use super::names::choices;
+use super::point::Point;
+
+quorumbench_protocols::names! {
+    /// The behaviour of replica 0.
+    LiarName {
+        None = "none": "every replica follows the protocol",
+        Twins = "twins": "replica 0 runs twice, and tells each half of its peers something else",
+        Selfish = "selfish": "replica 0 mines in secret, and publishes so that the others waste their blocks",
+        DoubleSpend = "double-spend": "replica 0 mines in secret, and replaces blocks that are confirmed",
+    }
+}
+
+choices!(LiarName);
+
+impl Point {
+    pub(crate) fn liar(&self) -> LiarName {
+        self.get(&LIAR)
+    }
+}
