@@ -34,7 +34,7 @@ pub(crate) enum Allows {
     Numbers,
     /// Any share but zero.
     AboveZero,
-    /// One position of a switch.
+    /// A position of a switch.
     Switch(bool),
 }
 

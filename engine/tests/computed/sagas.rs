@@ -3,7 +3,7 @@
 use quorumbench::cluster::{Fault, FaultKind, Target};
 use quorumbench_protocols::Prng;
 
-use super::transactions::{CONFIG, Ran, ms, parse, run};
+use super::transactions::{CONFIG, Ran, draw_faults, ms, parse, run};
 use crate::support::desk::Desk;
 use crate::support::story::{Story, assert_near, number};
 
@@ -168,12 +168,7 @@ fn money_is_conserved_under_seeded_faults() {
     let (mut in_doubt, mut barred, mut restored) = (0, 0, 0);
     for seed in 0..60 {
         let mut prng = Prng::new(seed as u64);
-        let draw = |nth: u64| {
-            let kind = [FaultKind::Kill, FaultKind::Pause, FaultKind::Partition][prng.below(3) as usize];
-            let target = if kind != FaultKind::Partition && prng.below(2) == 0 { Target::Client } else { Target::Any };
-            Fault::new(ms(50 * nth + prng.below(50)), kind).on(target).lasting(ms(1 + prng.below(100)))
-        };
-        let faults: Vec<Fault> = (0..5).map(draw).collect();
+        let faults = draw_faults(&mut prng);
         let set = format!(
             "seed={seed} {} protocol={} replicas=5 copies=3 participants={} election_timeout=40ms heartbeat=10ms \
              snapshot_slots=30 jitter=300us loss=0.005 clients=2 outstanding=6 accounts=60 audits=0.1 cross=0.8 recheck=30ms",

@@ -159,7 +159,7 @@ pub struct Row {
     pub began_ns: u64,
 }
 
-/// One of the two parts in a [`Row`].
+/// The debit or the credit of a [`Row`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]

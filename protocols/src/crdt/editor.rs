@@ -1,6 +1,6 @@
 //! The interface of a shared text.
 
-/// One author's copy of a text that several edit. Positions count Unicode code points.
+/// An author's copy of a text that several edit. Positions count Unicode code points.
 ///
 /// All copies begin with one template, which has a marker character for each author. Author `i` follows marker `i`.
 pub trait Editor: Send {

@@ -66,11 +66,11 @@ pub struct Nakamoto {
 pub struct NakamotoCounts {
     /// Public blocks of all branches that it has seen.
     pub blocks: u64,
-    /// Its own blocks among them.
+    /// Public blocks that this miner mined.
     pub published: u64,
     /// Blocks of its chain.
     pub in_chain: u64,
-    /// Those of them that replica 0 mined.
+    /// Blocks of its chain that replica 0 mined.
     pub of_first: u64,
     /// Delivered blocks that left its chain.
     pub reverted: u64,
@@ -78,7 +78,7 @@ pub struct NakamotoCounts {
     pub ever_reverted: u64,
     /// The double spends that it has tried to their end.
     pub attempts: u64,
-    /// Those of them that it has won.
+    /// The double spends that it has won.
     pub successes: u64,
 }
 

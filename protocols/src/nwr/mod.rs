@@ -23,7 +23,7 @@ use message::Message;
 use metadata::{Metadata, SERVICE};
 use reading::Read;
 
-/// One replica's part in the quorums. In each turn, pass it the clients' [`write`](Self::write)s and
+/// A replica's part in the quorums. In each turn, pass it the clients' [`write`](Self::write)s and
 /// [`read`](Self::read)s and the peers' frames, then [`flush`](Self::flush), and answer what is done.
 #[derive(Clone, Debug)]
 pub struct Nwr {

@@ -12,7 +12,7 @@ use crate::wire::{Frame, NodeId, Payload, PeerSet, Slot};
 
 #[derive(Clone, Debug)]
 pub(super) struct CatchingUp {
-    /// What is known of each replica, by id.
+    /// The known state of each replica, by id.
     peers: Vec<Peer>,
     /// Peers that have asked for trimmed heights, and wait for a snapshot.
     lacking: PeerSet,
@@ -28,9 +28,9 @@ pub(super) struct CatchingUp {
 #[derive(Clone, Debug, Default)]
 struct Peer {
     height: u64,
-    /// Its height at this replica's last heartbeat. Frames of that height have had time to arrive.
+    /// The peer's height at this replica's last heartbeat. Frames of that height have had time to arrive.
     earlier_height: u64,
-    /// Its last durable decision.
+    /// The peer's last durable decision.
     durable: u64,
     transfer: Option<Transfer>,
     /// Heartbeats since it has acknowledged a part of the transfer.

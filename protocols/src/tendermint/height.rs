@@ -22,7 +22,7 @@ pub(super) struct Height {
     pub(super) proposals: Vec<Proposal>,
     /// The votes of each round and step.
     votes: BTreeMap<(u32, VoteKind), Vec<SignedVote>>,
-    /// Its records, which follow a snapshot again.
+    /// The records of this height, which are written again after a snapshot.
     pub(super) records: Vec<(Head, Payload)>,
 }
 

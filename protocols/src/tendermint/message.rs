@@ -53,7 +53,7 @@ pub(super) enum Kind {
     /// The proposer's signature, the prevotes of an earlier round if the block is repeated, and the block. The detail is that
     /// round plus one, or zero.
     Proposal = 2,
-    /// One vote of the sender. Also a record.
+    /// A single vote of the sender. Also a record.
     Vote,
     /// Any votes. The detail is the sender's last durable decision. As a record, the detail is the round that they open.
     Status,

@@ -39,8 +39,11 @@ mod stakes;
 use catching_up::CatchingUp;
 use height::Height;
 use ledger::Ledger;
-pub use message::{BlockId, SignedVote, VoteKind, announced_height, certificate, own_votes};
+pub use message::BlockId;
+// The simulator reads frames with these. Users need none of them.
 use message::{Kind, Message};
+#[doc(hidden)]
+pub use message::{SignedVote, VoteKind, announced_height, certificate, own_votes};
 use stakes::Stakes;
 
 /// A validator. Drive it as described in [`Protocol`]. The setting `weight` is the stake of replica 0; each other has 1.
@@ -95,7 +98,7 @@ pub struct TendermintCounts {
     pub heights: u64,
     /// The rounds that these took.
     pub rounds: u64,
-    /// Its proposals and votes, once for each recipient and without repetitions.
+    /// Own proposals and votes, once for each recipient and without repetitions.
     pub messages: u64,
     /// Second votes of one signer in one step: the evidence for slashing.
     pub double_votes: u64,
@@ -252,7 +255,7 @@ impl<C: Cryptography> Protocol for Tendermint<C> {
         loop {
             self.release_votes(now, out);
             if let Some(early) = self.early.first_entry().filter(|early| *early.key() <= self.height.number) {
-                // Nobody can be told of an invalid one any more.
+                // An invalid message is dropped, because `flush` cannot report it.
                 early.remove().into_iter().for_each(|(from, message)| _ = self.on_message(now, from, message, out));
             } else if !self.advance(now, out) {
                 break;

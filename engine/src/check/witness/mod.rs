@@ -269,7 +269,7 @@ impl GroupTrace<'_> {
         match machine {
             MachineName::Null => self.replay::<Null>(&whole, false)?,
             MachineName::Kv => self.replay::<Kv>(&whole, true)?,
-            // Their families have the commands, and replay them.
+            // The families of these machines have the commands, and replay them.
             MachineName::Bank | MachineName::Text => {}
         }
         let commands = whole.iter().map(|step| u64::from(step.batch.commands)).sum();

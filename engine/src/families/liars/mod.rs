@@ -49,7 +49,7 @@ const TROUBLES: &[Trouble] = &[breach("disagreements", Some("/agreement/slots"),
 struct Agreement {
     /// Slots with a batch that some honest replica applied.
     slots: u64,
-    /// Those of them in which another honest replica applied a different one.
+    /// Slots in which two honest replicas applied different batches.
     disagreements: u64,
     /// The first of these; null if agreement was kept.
     first_slot: Option<u64>,

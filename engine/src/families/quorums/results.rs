@@ -41,7 +41,7 @@ struct QuorumLine {
     sampled_reads: u64,
     /// Share of the keys that the sample has.
     sampled_keys: f64,
-    /// Whether the sample is linearizable; null without `--check`, and if the search gave up.
+    /// True if the sample is linearizable; null without `--check`, and if the search gave up.
     linearizable: Option<bool>,
     theory: QuorumTheory,
 }
@@ -85,7 +85,7 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
             None
         }
         Some(violation) if rules.confirm != Confirm::None => {
-            // One line, without the words "not linearizable:".
+            // The verdict in one line, without the words "not linearizable:".
             let detail = violation.to_string().split_whitespace().skip(2).collect::<Vec<_>>().join(" ");
             return Err(WitnessViolation::OfFamily { property: "linearizability", detail });
         }

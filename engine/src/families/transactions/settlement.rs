@@ -36,7 +36,7 @@ struct Settlement {
     manual: u64,
     /// Notifications that failed `tries` times.
     given_up: Option<u64>,
-    /// Those of them that their receiver fetched later.
+    /// Notices that were given up, and that their receiver fetched later.
     reconciled: Option<u64>,
     /// Messages that never arrived although their debit had committed.
     lost: u64,

@@ -16,7 +16,7 @@ pub(super) struct Trips {
     round: Duration,
 }
 
-/// One way through a transfer that meets no lock and no failure. Times are means, from its start.
+/// A way through a transfer that meets no lock and no failure. Times are means, from its start.
 #[derive(Clone, Copy)]
 pub(super) struct Timing {
     /// Until the last vote; zero if none can time out.
@@ -120,14 +120,14 @@ impl<'a> Transfer<'a> {
         let payees = self.participants - 1;
         match self.point.transactions.rules.scheme {
             _ if payees == 0 => None,
-            // It needs no decision record.
+            // A rollback needs no decision record.
             Scheme::Tcc => Some(Timing {
                 answered: answered.saturating_sub(trips.round),
                 settled: settled.saturating_sub(trips.round),
                 records: records - 1,
                 ..committed
             }),
-            // Its last step is barred, and takes no time to work.
+            // The last step of a rollback is barred, and takes no time to work.
             Scheme::Saga => {
                 let rounds = payees * (1 + u32::from(sequencing.handover));
                 let undoing = trips.round * rounds + relay / 2 * payees;

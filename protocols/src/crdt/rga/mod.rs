@@ -13,7 +13,7 @@ mod update;
 use sequence::{Element, Sequence};
 use update::{Id, Run, Update};
 
-/// One author's copy of a text.
+/// An author's copy of a text.
 #[derive(Clone, Debug)]
 pub struct Rga {
     /// The author, from 1; the template is of author 0.

@@ -16,7 +16,7 @@ pub(super) struct Sequence {
 #[derive(Clone, Debug, Default)]
 struct Chunk {
     elements: Vec<Element>,
-    /// Its index in the order of the text.
+    /// The chunk's index in the order of the text.
     rank: usize,
 }
 

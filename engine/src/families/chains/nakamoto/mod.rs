@@ -130,7 +130,7 @@ fn findings(point: &Point, measured: &Measured, _: bool) -> Result<Option<Findin
     let honest = || all.iter().skip(usize::from(point.liar() != LiarName::None));
     let longest = honest().max_by_key(|counts| counts.in_chain).copied().unwrap_or_default();
     let share = |part: u64, whole: u64| (whole > 0).then(|| part as f64 / whole as f64);
-    // Nobody fetches a branch that lost during a split, and a killed process leaves no counts.
+    // A branch that lost during a split is never fetched, and a killed process leaves no counts.
     let blocks = longest.blocks.max(all.iter().map(|counts| counts.published).sum());
     let forks = Forks {
         blocks,

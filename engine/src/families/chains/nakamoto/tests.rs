@@ -38,7 +38,7 @@ struct Mined {
 #[derive(Clone, Copy)]
 enum Links {
     Quick,
-    /// They take a quarter of an interval, and lose batches, so that only a batch's origin can put it into a block.
+    /// Links that take a quarter of an interval, and lose batches, so that only a batch's origin can put it into a block.
     Poor,
 }
 

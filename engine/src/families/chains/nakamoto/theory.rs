@@ -36,7 +36,7 @@ impl ForksTheory {
         let is_quick = x <= MAX_QUICK_DELAY;
         match point.liar() {
             LiarName::Selfish => {
-                // Those of the honest miners that see the liar's answer to a block before the block itself.
+                // Honest miners that see the liar's answer to a block before the block itself.
                 let misled =
                     pairs().filter(|&(from, to)| from > 0 && to > 0 && delay(from, 0) + delay(0, to) < delay(from, to));
                 let gamma = misled.count() as f64 / (replicas - 1).pow(2) as f64;

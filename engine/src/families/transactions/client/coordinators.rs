@@ -62,7 +62,7 @@ struct Running {
     owes_verdict: bool,
     /// The attempt is measured.
     counts: bool,
-    /// Its calls are counted, as are those of a recovery whose transaction began in the window.
+    /// True if its calls are counted, as are those of a recovery whose transaction began in the window.
     counts_calls: bool,
     fates: CallFates,
     /// The last command was to open a row.
