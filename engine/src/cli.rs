@@ -1,6 +1,7 @@
 //! The command line: its arguments, and the function behind each subcommand.
 
 use std::error::Error as _;
+use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::{self, ExitCode};
 
@@ -15,6 +16,7 @@ use crate::cluster::{self, ChildError};
 use crate::figures;
 use crate::host;
 use crate::host::doctor::cli::DoctorArgs;
+use crate::process::foreign;
 use crate::remote;
 use crate::run::cli::RunArgs;
 use crate::run::external::cli::MeasureArgs;
@@ -88,6 +90,15 @@ enum Command {
     /// Counts the instructions of a point in virtual time. The run starts it
     #[command(hide = true)]
     Count,
+    /// Becomes a member of a system, which ends with the run. The run starts it
+    #[command(hide = true)]
+    Member {
+        run: i32,
+        command: Vec<OsString>,
+    },
+    /// Removes the members of a system and their files, if their run is killed. The run starts it
+    #[command(hide = true)]
+    Sweeper,
 }
 
 impl Cli {
@@ -120,6 +131,8 @@ impl Cli {
             Command::Node => return child(cluster::node()),
             Command::Host => return child(remote::host()),
             Command::Count => return child(cluster::counting::serve()),
+            Command::Member { run, command } => return child(foreign::member(run, &command)),
+            Command::Sweeper => return child(foreign::sweep()),
             Command::Mover => return child(cluster::mover()),
         };
         ended.unwrap_or_else(Failure::report).into()

@@ -17,6 +17,7 @@
 //! | `process` | child processes of a run: start, messages, ports, failures |
 //! | `packets` | emulated links that carry real packets |
 //! | [`remote`] | other machines: reaching them, and the agent on each |
+//! | [`systems`] | services with processes of their own, such as etcd: the contract of an adapter, and connections |
 //! | [`cluster`] | one point, run: threads, processes, virtual time, links, faults |
 //! | [`results`] | stored results, and warnings about their validity |
 //! | [`progress`] | display of a running experiment: bar, full screen, Prometheus |
@@ -89,6 +90,7 @@ mod virtual_time;
 mod packets;
 mod process;
 pub mod remote;
+pub mod systems;
 
 pub mod cluster;
 pub mod results;

@@ -5,9 +5,10 @@ use std::process::ExitCode;
 use quorumbench_protocols::Protocol;
 
 use crate::cli::Cli;
-use crate::registry::{self, Card, OwnSetting};
+use crate::registry::{self, Card, OwnSetting, SettingForm, SystemCard};
 use crate::sim::CheckedProtocol;
 use crate::spec::{is_top_level, kind_of};
+use crate::systems::System;
 use crate::text::console::{exit, fail};
 use crate::text::program;
 
@@ -47,20 +48,26 @@ impl Program {
     /// Adds a protocol under a name for `cluster.protocol`, with one line on its purpose for `list`. The simulator judges it by
     /// what it delivers.
     pub fn protocol<P: Protocol + Send + 'static>(self, name: &'static str, purpose: &'static str) -> Self {
-        self.with(Card { is_guest: true, ..Card::of::<P>(name, purpose) })
+        self.with(&Card { is_guest: true, ..Card::of::<P>(name, purpose) })
     }
 
     /// Adds a protocol as [`protocol`](Self::protocol) does. The simulator checks the properties of its paper too.
     pub fn checked_protocol<P: CheckedProtocol>(self, name: &'static str, purpose: &'static str) -> Self {
-        self.with(Card { is_guest: true, ..Card::checked::<P>(name, purpose) })
+        self.with(&Card { is_guest: true, ..Card::checked::<P>(name, purpose) })
     }
 
-    /// Declares a key of the protocol that was added last, in a table with that protocol's name. A list makes it an axis.
-    /// [`Protocol::configure`] receives the value.
+    /// Adds a system under a name for `cluster.protocol`: a key-value service whose members are processes of their own. Its table
+    /// has the keys `program`, `args` and `endpoints`.
+    pub fn system(self, name: &'static str, purpose: &'static str, adapter: impl System) -> Self {
+        self.with(&Card::of_system(name, purpose, SystemCard::new(Box::leak(Box::new(adapter)))))
+    }
+
+    /// Declares a key of the protocol or system that was added last, in a table with its name. A list makes it an axis.
+    /// [`Protocol::configure`] receives the value, and a system finds it in its settings.
     ///
     /// The form of the default decides the type: `true`, `4`, `0.5`, `10ms`, `64KiB`, or a word.
     pub fn setting(mut self, name: &'static str, default: &'static str, doc: &'static str) -> Self {
-        let added = self.add_setting(OwnSetting { name, default, doc });
+        let added = self.add_setting(OwnSetting::new(name, SettingForm::Axis, default, doc));
         self.mistake = self.mistake.or(added.err().map(|why| format!("the setting {name:?} {why}")));
         self
     }
@@ -78,10 +85,10 @@ impl Program {
         Cli::read().execute()
     }
 
-    fn with(mut self, card: Card) -> Self {
+    fn with(mut self, card: &Card) -> Self {
         let checked = self.check_name(card.name);
         self.mistake = self.mistake.or(checked.err().map(|why| format!("the protocol's name {:?} {why}", card.name)));
-        self.cards.push(card);
+        self.cards.push(*card);
         self
     }
 

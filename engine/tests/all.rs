@@ -50,6 +50,7 @@ mod splits;
 mod stores;
 mod support;
 mod swim;
+mod systems;
 mod terminal;
 mod tidy;
 mod tune;

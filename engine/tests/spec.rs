@@ -305,8 +305,10 @@ fn resolved_has_every_key_and_to_toml_reads_back() {
         [load]\nreads = [0.25, 1]\nkeys = ['zipf:1_000_000:0.99', 'uniform:1500']\n[transport]\nzero_copy_threshold = '16KiB'";
     let spec = spec(text, &["run.seed=9223372036854775807"]);
     let resolved = spec.resolved();
+    let of_systems = self::spec("name = 'x'", &["protocol=etcd,zookeeper"]).resolved();
     for key in Spec::keys() {
-        let table = if key.section.is_empty() { &resolved } else { &resolved[key.section] };
+        let resolved = if ["etcd", "zookeeper"].contains(&key.section) { &of_systems } else { &resolved };
+        let table = if key.section.is_empty() { resolved } else { &resolved[key.section] };
         assert!(table.get(key.name).is_some(), "{key}");
     }
     assert_eq!(resolved["batch"]["linger"], serde_json::json!(["0s", "50us"]));
@@ -396,6 +398,7 @@ fn bundled_configs_are_valid_and_ask_a_question() {
         ("lost-majority", 3, 63_600),
         ("members", 1, 24_000),
         ("minority", 6, 127_200),
+        ("my-etcd", 6, 21_000),
         ("notifications", 8, 195_200),
         ("partial-partition", 18, 918_000),
         ("paxos-duel", 12, 105_600),
@@ -412,6 +415,7 @@ fn bundled_configs_are_valid_and_ask_a_question() {
         ("slow-follower", 3, 126_000),
         ("smoke", 24, 9_600),
         ("split-brain", 3, 63_600),
+        ("systems", 12, 234_000),
         ("transports", 80, 256_000),
         ("tune-raft", 24, 156_000),
         ("uneven-links", 8, 96_000),

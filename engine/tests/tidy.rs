@@ -86,7 +86,7 @@ fn every_bundled_config_asks_a_question_first() {
 }
 
 /// The folders and files of `engine/src`, lowest layer first. `lib.rs` describes each of them.
-const ROOMS: [&str; 27] = [
+const ROOMS: [&str; 28] = [
     "text",
     "figures",
     "spec",
@@ -101,6 +101,7 @@ const ROOMS: [&str; 27] = [
     "process",
     "packets",
     "remote",
+    "systems",
     "cluster",
     "results",
     "progress",

@@ -153,7 +153,7 @@ pub(crate) struct VotersSince {
 
 /// Returns the voters that were up after each event; nothing for a protocol without votes.
 pub(crate) fn voters_up(point: &Point, events: &[Event]) -> Vec<VotersSince> {
-    if !point.cluster.protocol.has_log() {
+    if !point.cluster.protocol.has_log() && point.cluster.protocol.card().is_quorum.is_none() {
         return Vec::new();
     }
     let mut voters = PeerSet::first(point.voters());

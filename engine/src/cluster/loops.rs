@@ -84,16 +84,16 @@ fn replica_loop(
 }
 
 /// Returns the work of a client's thread, which lasts until the point ends.
-pub(super) fn client_body(
+pub(super) fn client_body<J: FnOnce() -> io::Result<Box<dyn Transport>>>(
     point: &Point,
     setup: NodeSetup,
-    endpoint: Endpoint,
+    join: J,
     shared: Arc<Shared>,
-) -> impl FnOnce() -> io::Result<NodeReport> + use<> {
+) -> impl FnOnce() -> io::Result<NodeReport> + use<J> {
     let mut node = Box::new(RunningClient::new(point, setup, shared.clone()));
     move || {
         let clock = shared.control.clock();
-        let mut transport = endpoint.join()?;
+        let mut transport = join()?;
         let ((), shaping) = endpoint::over(shared.shaped.as_ref(), &mut *transport, |transport| {
             while !shared.control.stopped() {
                 transport.recv(node.deadline(clock.now()), node.inbox())?;

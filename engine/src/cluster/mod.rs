@@ -46,6 +46,7 @@ mod roles;
 mod running;
 mod setup;
 mod stalls;
+mod system;
 mod threads;
 mod turns;
 mod virtual_time;
@@ -67,6 +68,8 @@ pub use processes::node;
 use running::Cluster;
 use setup::{NodeSetup, RecordOptions};
 pub(crate) use stalls::{Stall, StallCause};
+use system::SystemCluster;
+pub(crate) use system::{RecordedOperation, SystemReport};
 use threads::Threads;
 use virtual_time::World;
 
@@ -146,6 +149,8 @@ pub(crate) struct Measured {
     pub(crate) stalls: Vec<Stall>,
     /// The measurements of each node that only its family reads.
     pub(crate) notes: Vec<Vec<u8>>,
+    /// `None` unless the point's protocol is a system.
+    pub(crate) system: Option<SystemReport>,
 }
 
 /// Measures like [`measure_with`], and also reports on hosts and stalls.
@@ -161,6 +166,9 @@ pub(crate) fn measure_placed(
     if let Some(why) = point.cluster.protocol.card().missing() {
         return Err(DriveError::at("cluster.protocol")(std::io::Error::other(why)));
     }
+    if point.is_attached() && !faults.is_empty() {
+        return Err(DriveError::at("faults")(std::io::Error::other("none is injected into a user's own cluster")));
+    }
     let fates = faults.iter().any(|fault| matches!(fault.kind, FaultKind::Split { .. }));
     let restarts = faults.iter().any(|fault| fault.returns() && fault.target != Target::Client);
     let record = RecordOptions { trace: traced, timeline: !faults.is_empty(), fates, live: live.is_some(), restarts };
@@ -174,10 +182,17 @@ pub(crate) fn measure_placed(
     let mut setups = NodeSetup::all(point, seed, record);
     setups.iter_mut().for_each(|setup| setup.footprint = footprint);
     let network = Network::of(point, seed, control.clock())?;
-    let mut cluster: Box<dyn Cluster> = match point.cluster.placement {
-        _ if point.is_virtual() => Box::new(World::new(point, seed, faults, record, &control)),
-        Placement::Threads => Box::new(Threads::start(point, &setups, &control, network)?),
-        Placement::Processes | Placement::Hosts => Box::new(Processes::start(point, &setups, &control, network)?),
+    let goes_on = &mut || {
+        progress(Phase::Starting);
+        !interrupted.load(Ordering::Relaxed)
+    };
+    let mut cluster: Box<dyn Cluster> = match point.cluster.protocol.card().system {
+        Some(card) => Box::new(SystemCluster::start(point, card, &setups, &control, network, goes_on)?),
+        None if point.is_virtual() => Box::new(World::new(point, seed, faults, record, &control)),
+        None if point.cluster.placement == Placement::Threads => {
+            Box::new(Threads::start(point, &setups, &control, network)?)
+        }
+        None => Box::new(Processes::start(point, &setups, &control, network)?),
     };
     let mut conduct = || conduct(&mut *cluster, point, run, seed, faults, interrupted, progress);
     let conducted = if point.is_virtual() {
@@ -191,12 +206,12 @@ pub(crate) fn measure_placed(
     let mut report = cluster.end()?;
     // This process may run on none of the hosts.
     let process_cpu_ns = if report.hosts.is_some() { 0 } else { own_cpu_ns } + report.elsewhere_cpu_ns;
-    let hosts = report.hosts.clone();
+    let (hosts, system) = (report.hosts.clone(), report.system.take());
     let stalls::Stalls(stalls) = report.nodes.iter().map(|node| &node.stalls).collect();
     let notes = report.nodes.iter_mut().map(|node| std::mem::take(&mut node.notes)).collect();
     let (outcome, trace) = report.outcome(point, plan, &control).ok_or(DriveError::Interrupted)?;
     if point.is_virtual() {
-        return Ok(Measured { outcome, trace, hosts: None, stalls, notes });
+        return Ok(Measured { outcome, trace, hosts: None, stalls, notes, system });
     }
     let mover_cpu_ns = outcome.packets.as_ref().and_then(|packets| packets.effort).map_or(0, |effort| effort.cpu_ns);
     let (interference, cores) = match &hosts {
@@ -204,12 +219,13 @@ pub(crate) fn measure_placed(
         None => (core_times[1].since(&core_times[0], process_cpu_ns + mover_cpu_ns), host::core_ids().len()),
     };
     let outcome = Outcome { process_cpu_ns, interference, cores, window_closed, ..outcome };
-    Ok(Measured { outcome, trace, hosts, stalls, notes })
+    Ok(Measured { outcome, trace, hosts, stalls, notes, system })
 }
 
 /// Adds the causes that only a protocol from elsewhere has to a lack of answers.
 fn of_guest(protocol: ProtocolName, error: DriveError) -> DriveError {
     match error {
+        _ if protocol.is_system() => error,
         DriveError::NoAnswer { waited } | DriveError::NoVirtualAnswer { waited } if protocol.is_guest() => {
             DriveError::at(protocol.name())(std::io::Error::other(format!(
                 "no replica answered a client within {} s; perhaps `cluster.heartbeat` or `cluster.election_timeout` is \
@@ -228,7 +244,7 @@ fn of_guest(protocol: ProtocolName, error: DriveError) -> DriveError {
 /// The configured congestion control is missing, or not permitted to this user.
 pub fn tcp_congestion(point: &Point) -> Result<Option<String>, DriveError> {
     match remote::of(point) {
-        _ if !point.cluster.transport.is_tcp() => Ok(None),
+        _ if !point.cluster.transport.is_tcp() || point.cluster.protocol.is_system() => Ok(None),
         // Nodes on other hosts check theirs when they start.
         Some(hosts) => Ok(Some(hosts.tcp_congestion(point))),
         None => socket::congestion_of(&point.transport_options.congestion)

@@ -9,6 +9,7 @@ use super::control::Control;
 use super::event::Event;
 use super::faults::{self, Evidence, FaultPlan, FaultReport, Offer};
 use super::node_report::{Memory, NodeReport, Timings, Usage};
+use super::system::report::SystemReport;
 use crate::check::witness::Trace;
 use crate::host::Interference;
 use crate::measure::{Recording, Staleness, Timeline, Window};
@@ -91,6 +92,7 @@ pub(super) struct ClusterReport {
     pub(super) hosts: Option<HostsReport>,
     /// Statistics and lateness of emulated links that carry real packets.
     pub(super) packets: Option<(PacketsReport, Histogram<u64>)>,
+    pub(super) system: Option<SystemReport>,
 }
 
 impl ClusterReport {

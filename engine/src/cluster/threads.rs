@@ -109,7 +109,7 @@ impl Threads {
                 cluster.replicas.push(thread);
                 cluster.run_replica(index, None, Meter::default(), endpoint)?;
             } else {
-                let body = loops::client_body(point, setup, endpoint, cluster.shared[index].clone());
+                let body = loops::client_body(point, setup, || endpoint.join(), cluster.shared[index].clone());
                 cluster.clients.push(cluster.spawn(setup, body)?);
             }
         }

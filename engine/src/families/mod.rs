@@ -9,6 +9,7 @@ mod libraries;
 mod quorums;
 pub(crate) mod stores;
 pub(crate) mod swim;
+mod systems;
 pub(crate) mod transactions;
 
 use crate::registry::Family;
@@ -26,6 +27,7 @@ pub(crate) const FAMILIES: &[&Family] = &[
     &chains::tendermint::FAMILY,
     &chains::nakamoto::FAMILY,
     &editing::FAMILY,
+    &systems::FAMILY,
 ];
 
 /// The families in the order in which `quorumbench list` names their protocols and configs.
@@ -41,4 +43,5 @@ pub(crate) const LISTED: &[&Family] = &[
     &chains::tendermint::FAMILY,
     &chains::nakamoto::FAMILY,
     &editing::FAMILY,
+    &systems::FAMILY,
 ];

@@ -28,7 +28,7 @@ mod netem;
 mod process;
 mod report;
 
-pub(crate) use mover::LinkLoss;
+pub(crate) use mover::{LinkFault, LinkLoss};
 use moving::Moving;
 pub use process::mover;
 pub use report::{Effort, LinkCounts, LinkLine, PacketsReport};
@@ -93,6 +93,13 @@ impl Network {
     pub(crate) fn set_loss(&self, links: &[LinkLoss]) {
         if let Some(moving) = &self.moving {
             moving.set_loss(links);
+        }
+    }
+
+    /// Tells the mover the faults of the links from each node to each.
+    pub(crate) fn set_faults(&self, faults: Vec<LinkFault>) {
+        if let Some(moving) = &self.moving {
+            moving.set_faults(faults);
         }
     }
 

@@ -44,8 +44,16 @@ pub(crate) struct LinkLoss {
     pub(crate) burst: f64,
 }
 
+/// The faults of a link that its two nodes cannot inject themselves.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct LinkFault {
+    pub(crate) is_cut: bool,
+    pub(crate) extra_ns: u64,
+}
+
 struct Link {
     state: LinkState,
+    fault: LinkFault,
     counts: LinkCounts,
 }
 
@@ -70,7 +78,10 @@ impl<'a> Mover<'a> {
             clock,
             devices,
             polls: devices.iter().map(|device| PollFd::from_borrowed_fd(device.as_fd(), PollFlags::IN)).collect(),
-            links: links.into_iter().map(|state| Link { state, counts: LinkCounts::default() }).collect(),
+            links: links
+                .into_iter()
+                .map(|state| Link { state, fault: LinkFault::default(), counts: LinkCounts::default() })
+                .collect(),
             leaving: Queue::new(),
             slots: Slots::new(mtu),
             counting: false,
@@ -87,6 +98,11 @@ impl<'a> Mover<'a> {
         for &LinkLoss { from, to, loss, burst } in links {
             self.links[from.0 as usize * self.devices.len() + to.0 as usize].state.set_loss(loss, burst);
         }
+    }
+
+    /// Sets the faults of all links, in their order.
+    pub(super) fn set_faults(&mut self, faults: &[LinkFault]) {
+        self.links.iter_mut().zip(faults).for_each(|(link, &fault)| link.fault = fault);
     }
 
     /// Returns the counts of each link, and the lateness of packets.
@@ -123,9 +139,12 @@ impl<'a> Mover<'a> {
             let Some(to) = destination(&self.slots.bytes(slot)[..bytes], self.devices.len()) else { continue };
             let index = from * self.devices.len() + to;
             let link = &mut self.links[index];
+            if link.fault.is_cut {
+                continue;
+            }
             let fate = link.state.pass(now, bytes);
             let at = match fate {
-                Fate::Arrives(at) | Fate::HeldBack(at) if self.slots.take() => Some(at),
+                Fate::Arrives(at) | Fate::HeldBack(at) if self.slots.take() => Some(at + link.fault.extra_ns),
                 _ => None,
             };
             if self.counting {

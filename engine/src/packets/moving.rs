@@ -12,7 +12,7 @@ use quorumbench_transports::tun::{Namespace, Tun};
 
 use super::descriptors;
 use super::mover;
-use super::mover::LinkLoss;
+use super::mover::{LinkFault, LinkLoss};
 use super::process::{self, Assignment, MoverReport, ToMover};
 use super::{Effort, LinkCounts, LinkLine, PacketsReport, failed};
 use crate::measure::Window;
@@ -67,6 +67,10 @@ impl Moving {
 
     pub(super) fn set_loss(&self, links: &[LinkLoss]) {
         let _ = self.outlet.send(&ToMover::Loss(links.into()));
+    }
+
+    pub(super) fn set_faults(&self, faults: Vec<LinkFault>) {
+        let _ = self.outlet.send(&ToMover::Faults(faults));
     }
 
     /// # Errors

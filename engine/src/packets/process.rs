@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use super::LinkCounts;
 use super::descriptors;
-use super::mover::{LinkLoss, Mover};
+use super::mover::{LinkFault, LinkLoss, Mover};
 use crate::host::thread_cpu_ns;
 use crate::measure::Window;
 use crate::process::channel::{Inlet, Outlet};
@@ -33,6 +33,8 @@ pub(super) enum ToMover<'a> {
     Begin(Window),
     /// New losses of some links.
     Loss(Cow<'a, [LinkLoss]>),
+    /// The faults of all links.
+    Faults(Vec<LinkFault>),
     /// The end of the run.
     Stop,
 }
@@ -98,6 +100,7 @@ fn serve(mut mover: Mover<'_>, wait: Wait, clock: Clock, messages: &Receiver<ToM
         match messages.try_recv() {
             Ok(ToMover::Begin(window)) => edges = [window.from, window.until],
             Ok(ToMover::Loss(links)) => mover.set_loss(&links),
+            Ok(ToMover::Faults(faults)) => mover.set_faults(&faults),
             Ok(_) => break,
             Err(_) => {}
         }

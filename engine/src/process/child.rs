@@ -130,7 +130,7 @@ pub(crate) fn parent() -> io::Result<Option<UnixStream>> {
 }
 
 /// Returns standard input if it is a socket, as a run gives it to its children.
-fn standard_input() -> Option<UnixStream> {
+pub(super) fn standard_input() -> Option<UnixStream> {
     let input = io::stdin().as_fd().try_clone_to_owned().ok()?;
     let is_ours = sockopt::socket_domain(&input) == Ok(AddressFamily::UNIX)
         && sockopt::socket_type(&input) == Ok(SocketType::STREAM);

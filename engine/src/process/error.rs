@@ -102,7 +102,7 @@ pub(super) fn hint(source: &io::Error) -> &'static str {
     if out_of_files { "; raise the limit of open files with `ulimit -n`" } else { "" }
 }
 
-fn ending(status: ExitStatus) -> String {
+pub(crate) fn ending(status: ExitStatus) -> String {
     match status.signal() {
         Some(signal) => format!("was killed by signal {signal}"),
         None => format!("ended with exit code {}", status.code().unwrap_or_default()),

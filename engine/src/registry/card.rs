@@ -9,6 +9,7 @@ use crate::cluster::Builder;
 use crate::sim::cli::SimArgs;
 use crate::sim::{CheckedProtocol, Opaque, Simulator};
 use crate::spec::{ExperimentKind, Point};
+use crate::systems::System;
 
 /// The description of a protocol: its name, what it can do, and the functions that build and check it.
 #[derive(Clone, Copy, Debug)]
@@ -34,6 +35,39 @@ pub(crate) struct Card {
     pub(crate) version: Option<&'static str>,
     /// The differences from the built-in protocols that a reader of its row must know.
     pub(crate) differences: Option<&'static str>,
+    /// `None` unless its replicas are processes of another program.
+    pub(crate) system: Option<SystemCard>,
+}
+
+/// The adapter of a system, and the limits and needs of its members.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SystemCard {
+    pub(crate) adapter: &'static dyn System,
+    /// The port of an endpoint that names none.
+    pub(crate) usual_port: Option<u16>,
+    /// The quota of a database whose members tell none.
+    pub(crate) usual_quota: Option<u64>,
+    pub(crate) max_value_bytes: usize,
+    /// True if a key must be created before it is written.
+    pub(crate) needs_keys: bool,
+    /// Writes that started members need before they run at their usual speed.
+    pub(crate) warm_up_writes: usize,
+    /// The document that lets a deposed leader answer reads with old values.
+    pub(crate) stale_reads: Option<&'static str>,
+}
+
+impl SystemCard {
+    pub(crate) const fn new(adapter: &'static dyn System) -> Self {
+        Self {
+            adapter,
+            usual_port: None,
+            usual_quota: None,
+            max_value_bytes: usize::MAX,
+            needs_keys: false,
+            warm_up_writes: 0,
+            stale_reads: None,
+        }
+    }
 }
 
 /// The part that a protocol plays in an experiment.
@@ -62,13 +96,46 @@ pub(crate) enum Checker {
     Own(fn(&SimArgs, u64, u64) -> ExitCode),
 }
 
-/// A key that a protocol declares for itself. The form of its default decides its type.
+/// A key that a protocol declares for itself.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct OwnSetting {
     pub(crate) name: &'static str,
     pub(crate) default: &'static str,
     pub(crate) doc: &'static str,
+    pub(crate) form: SettingForm,
 }
+
+/// The values of a protocol's own key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum SettingForm {
+    /// An axis, with the type of its default.
+    Axis,
+    /// One value, with the type of its default.
+    Single,
+    /// An axis of paths.
+    Paths,
+    Path,
+    /// A list of words, which is one value.
+    Words,
+}
+
+impl OwnSetting {
+    pub(crate) const fn new(name: &'static str, form: SettingForm, default: &'static str, doc: &'static str) -> Self {
+        Self { name, default, doc, form }
+    }
+}
+
+/// The keys that each system has.
+pub(crate) const SYSTEM_SETTINGS: [OwnSetting; 3] = [
+    OwnSetting::new("program", SettingForm::Paths, "auto", "the program of the members; auto for the installed one"),
+    OwnSetting::new("args", SettingForm::Words, "auto", "further arguments of each member; auto for none"),
+    OwnSetting::new(
+        "endpoints",
+        SettingForm::Words,
+        "auto",
+        "HOST:PORT of each member of a running cluster; auto to start members for each point",
+    ),
+];
 
 impl Card {
     /// Describes a protocol without replicas of a log.
@@ -87,6 +154,19 @@ impl Card {
             is_guest: false,
             version: None,
             differences: None,
+            system: None,
+        }
+    }
+
+    /// Describes a system.
+    pub(crate) const fn of_system(name: &'static str, purpose: &'static str, system: SystemCard) -> Self {
+        Self {
+            features: &[Feature::IndexReads, Feature::StaleReads],
+            settings: &SYSTEM_SETTINGS,
+            is_guest: true,
+            differences: Some("a whole service, with its own wire protocol, log and database"),
+            system: Some(system),
+            ..Self::new(name, purpose, Role::Led)
         }
     }
 
@@ -129,7 +209,7 @@ impl Card {
 
     /// Says how to get a library that this build lacks; `None` for any other protocol.
     pub(crate) fn missing(&self) -> Option<String> {
-        (self.role == Role::Led && self.builder.is_none()).then(|| {
+        (self.role == Role::Led && self.builder.is_none() && self.system.is_none()).then(|| {
             format!(
                 "{} is not in this build: get it with `cargo install --path engine --features libraries`, in the repository",
                 self.name

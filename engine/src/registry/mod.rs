@@ -10,7 +10,7 @@ mod card;
 mod family;
 pub(crate) mod lists;
 
-pub(crate) use card::{Card, Checker, OwnSetting, Role};
+pub(crate) use card::{Card, Checker, OwnSetting, Role, SYSTEM_SETTINGS, SettingForm, SystemCard};
 pub(crate) use family::{Checked, Family, Findings, LinePart, Requirement, Trials};
 pub(crate) use lists::flattened;
 

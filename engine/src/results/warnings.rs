@@ -150,7 +150,8 @@ pub enum Warning {
 /// Returns all warnings about a measured point.
 pub fn warnings(point: &Point, outcome: &Outcome, disk: Option<&Disk>, core_round_trip_ns: [f64; 2]) -> Vec<Warning> {
     let (recording, tally) = (&outcome.recording, &outcome.recording.tally);
-    let threads = point.nodes() + usize::from(outcome.packets.as_ref().is_some_and(|packets| packets.effort.is_some()));
+    let threads = if point.is_attached() { point.load.clients } else { point.nodes() };
+    let threads = threads + usize::from(outcome.packets.as_ref().is_some_and(|packets| packets.effort.is_some()));
     let cores = outcome.cores;
     let spins = point.cluster.wait == Wait::Spin && outcome.shared_threads(point).is_none();
     let dropped = outcome.replicas.counters.dropped_frames + outcome.clients.counters.dropped_frames;

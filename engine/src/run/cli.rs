@@ -240,10 +240,14 @@ impl RunArgs {
                 && point.cluster.machine != MachineName::Text
         };
         let only_merges = |spec: &Spec| spec.points().iter().all(has_no_check);
+        let has_short_values =
+            |point: &Point| point.cluster.protocol.is_system() && point.load.payload < size_of::<u64>();
         if self.check && specs.iter().flat_map(Spec::points).any(|point| !point.cluster.protocol.orders()) {
             Some("--check verifies answers to commands, and gossip and replicas that reconcile have none: leave it out")
         } else if self.check && specs.iter().any(only_merges) {
             Some("replicas that merge are not linearizable: leave --check out")
+        } else if self.check && specs.iter().flat_map(Spec::points).any(|point| has_short_values(&point)) {
+            Some("--check tells the writes to a system apart by their values: set `load.payload` to at least 8B")
         } else {
             (self.json && specs.len() > 1).then_some("--json prints one document: give it one CONFIG")
         }

@@ -83,6 +83,7 @@ fn measure(job: &mut Job<'_>) -> Result<(PointResult, Measured, FamilyParts), Ru
     let faults = point.faults();
     // Replicas that merge have no log to trace. Unless their family checks them, their results say that none did.
     let check = experiment.check && !point.cluster.protocol.merges();
+    let is_system = point.cluster.protocol.is_system();
     let extras = Extras { traced: check || point.liar() == LiarName::Twins, live: observer.live() };
     let progress = &mut |phase| observer.phase(phase);
     let measured = cluster::measure_placed(point, run, point_run.seed, faults, extras, interrupted, progress);
@@ -92,7 +93,7 @@ fn measure(job: &mut Job<'_>) -> Result<(PointResult, Measured, FamilyParts), Ru
     if experiment.check {
         observer.phase(Phase::Checking);
     }
-    let (parts, found) = examine(point, &measured, experiment.check, check).map_err(violated)?;
+    let (parts, found) = examine(point, &measured, experiment.check, check && !is_system).map_err(violated)?;
     let warnings = warnings(point, outcome, disk.as_ref(), round_trip);
     let mut result = figures::result(experiment.spec.name(), point, point_run, outcome, &warnings);
     if point.until_answered.is_some() && u128::from(outcome.window_ns) == run.duration.as_nanos() {
@@ -113,7 +114,7 @@ fn measure(job: &mut Job<'_>) -> Result<(PointResult, Measured, FamilyParts), Ru
     result.chosen.extend(hosts.iter().flat_map(|hosts| placed::chosen(point, hosts)));
     result.core_round_trip_ns = round_trip;
     references.compare(point, &mut result);
-    result.storage = disk.map(|disk| figures::storage(&disk, outcome));
+    result.storage = disk.filter(|_| !is_system).map(|disk| figures::storage(&disk, outcome));
     Ok((result, measured, parts))
 }
 

@@ -53,7 +53,7 @@ pub(super) fn result(
         staleness_ns: outcome.staleness.as_ref().map(|staleness| Percentiles::from(&staleness.times)),
         merged_share: outcome.staleness.as_ref().and_then(Staleness::merged_share),
         client_core_wait: outcome.client_core_wait(),
-        cost: cost(outcome),
+        cost: known_cost(point, cost(outcome)),
         polling: polling(outcome),
         storage: None,
         link: (point.network.emulation != Emulation::None).then(|| link(point, outcome)),
@@ -110,6 +110,9 @@ fn warning_text(warning: &Warning, outcome: &Outcome, effects: &[Effect]) -> Str
 
 /// Returns the window and the pinning that the program chose, unless they are axes, and the number of threads that nodes shared.
 fn chosen(point: &Point, outcome: &Outcome) -> Map<String, Json> {
+    if point.cluster.protocol.is_system() {
+        return Map::new();
+    }
     let mut chosen = Map::from_iter([("window".into(), point.batch.window.into())]);
     chosen.extend(
         (!point.is_virtual()).then(|| ("pin".into(), point.pin_on(outcome.cores, point.nodes()).name().into())),
@@ -185,6 +188,17 @@ fn cost(outcome: &Outcome) -> CommandCost {
         bytes_per_slot: per_slot(outcome.together.message_bytes),
         rounds_per_slot: per_slot(outcome.together.rounds),
     }
+}
+
+/// Leaves out the costs that a system does not tell.
+fn known_cost(point: &Point, mut cost: CommandCost) -> CommandCost {
+    if point.cluster.protocol.is_system() {
+        [cost.syscalls_per_command, cost.copied_bytes_per_command, cost.wire_bytes_per_command] = [f64::NAN; 3];
+    }
+    if point.is_attached() {
+        [cost.cpu_ns_per_command, cost.replica_cpu_ns_per_command] = [f64::NAN; 2];
+    }
+    cost
 }
 
 fn link(point: &Point, outcome: &Outcome) -> LinkStats {

@@ -148,7 +148,7 @@ pub(crate) fn examine(arguments: &DoctorArgs) -> Result<u8, Failure> {
 /// Names the setting that keeps a point from running over several hosts.
 fn obstacle(point: &Point) -> String {
     let (protocol, transport) = (point.cluster.protocol, point.cluster.transport);
-    if !protocol.orders() {
+    if !protocol.orders() || protocol.is_system() {
         format!("protocol \"{protocol}\"")
     } else if transport.has_sockets() {
         format!("network.emulation \"{}\"", point.network.emulation)

@@ -10,7 +10,8 @@ use crate::text::thousands;
 const FOLLOWER_WINDOWS: f64 = 8.0;
 
 pub(super) fn warnings(point: &Point, outcome: &Outcome, result: &PointResult) -> impl Iterator<Item = String> + use<> {
-    let has_distances = point.has_links() && point.cluster.protocol.has_leader() && !point.cluster.protocol.is_floor();
+    let protocol = point.cluster.protocol;
+    let has_distances = point.has_links() && protocol.has_leader() && !protocol.is_floor() && !protocol.is_system();
     let window = has_distances.then(|| slow_recovery(point, outcome).or_else(|| far_follower(point, outcome)));
     let proposers = more_proposers(point, outcome, result);
     let resend = resend_limited(point, outcome);

@@ -122,7 +122,7 @@ fn protocol_named(name: &str) -> Result<ProtocolName, String> {
         None if protocol.is_floor() => {
             Err(format!("{protocol} is a floor, which survives no faults: there is nothing to check"))
         }
-        None if protocol.is_chain() || protocol.is_coordinated() => Err(format!(
+        None if protocol.is_chain() || protocol.is_coordinated() || protocol.is_system() => Err(format!(
             "{protocol} has no log for the simulator to check; `{} run --check` checks its runs",
             program::name()
         )),

@@ -17,7 +17,8 @@ const LENGTH: u64 = 10;
 pub(crate) fn try_out(points: &[Point]) -> Result<(), String> {
     points.iter().try_for_each(|point| registry::families().try_for_each(|family| (family.preflight)(point)))?;
     let mut tried = Vec::new();
-    for point in points.iter().filter(|point| point.cluster.protocol.is_guest()) {
+    for point in points.iter().filter(|point| point.cluster.protocol.is_guest() && !point.cluster.protocol.is_system())
+    {
         let protocol = point.cluster.protocol;
         if let Some(why) = protocol.card().missing() {
             return Err(why);

@@ -21,6 +21,7 @@ use super::names::{Durability, Emulation, MachineName, Placement, ProtocolName, 
 use super::netem;
 use super::point::{Batch, Point};
 use super::rules::listed;
+use super::systems;
 use super::tcp;
 use super::units::{duration_text, size_text};
 use super::value::Value;
@@ -35,7 +36,11 @@ pub(super) fn expand(settings: &[Vec<Value>]) -> Option<Vec<Draft>> {
     let mut drafts = vec![Draft::blank()];
     for (&key, values) in point_keys().iter().zip(tcp::settled(settings).iter()) {
         let default = key.default_value();
-        let branches = drafts.into_iter().flat_map(|draft| branch(draft, key, values, default.as_ref()));
+        let branches = drafts.into_iter().flat_map(|mut draft| {
+            let is_decided = systems::decide(&mut draft, key, settings);
+            let (decided, open) = if is_decided { (Some(draft), None) } else { (None, Some(draft)) };
+            open.into_iter().flat_map(|draft| branch(draft, key, values, default.as_ref())).chain(decided)
+        });
         drafts = branches.take(MAX_POINTS + 1).collect();
         if drafts.len() > MAX_POINTS {
             return None;

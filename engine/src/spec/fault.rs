@@ -10,6 +10,7 @@ mod network;
 mod nodes;
 mod setting;
 mod shards;
+mod systems;
 
 pub(crate) use axes::fault_values;
 pub(super) use axes::{assume_targets, axis_named, key_named, set, varied};

@@ -33,6 +33,8 @@ pub struct Key {
     pub doc: &'static str,
     /// True if the protocol that its section is named after has declared it.
     pub(crate) is_own: bool,
+    /// True if a list of words is one value, which has spaces between them.
+    pub(crate) takes_words: bool,
     /// True if a family has declared it, so that [`Point::get`] finds its value.
     pub(crate) is_of_family: bool,
     /// True if only protocols that order commands have it, whatever its condition.
@@ -60,6 +62,9 @@ impl Key {
 
     /// Describes the key's values. The text completes "must be ...".
     pub(super) fn expects(&self) -> String {
+        if self.takes_words {
+            return "`auto` or a list of words, without quotes or backslashes".into();
+        }
         let several = if self.takes_several_nodes() { "; or a list of ids, or a region" } else { "" };
         format!("{}{several}", self.values())
     }
@@ -165,6 +170,7 @@ pub(crate) const fn key(name: &'static str, kind: Kind, default: &'static str) -
         applies: Applies::Always,
         doc: "",
         is_own: false,
+        takes_words: false,
         is_of_family: false,
         needs_commands: true,
         condition: None,

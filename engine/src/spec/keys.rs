@@ -18,7 +18,7 @@ use super::key::{BATCH_BYTES, DAY, HOUR, Key, MINUTE, SECOND, axis, count, durat
 use super::liar::LiarName;
 use super::names::{
     ArrivalName, Cipher, CounterName, Durability, Emulation, EntryName, JitterDistribution, MachineName, Mover, Pin,
-    Placement, ProtocolName, QuicCongestion, QuicStreams, ReadsMode, SnapshotBasis, TRANSPORTS, ThreadsName, Wait,
+    Placement, ProtocolName, QuicCongestion, QuicStreams, ReadsMode, SnapshotBasis, TCP, TRANSPORTS, ThreadsName, Wait,
 };
 use super::own_keys::own_key;
 use super::point::{Arrival, Point};
@@ -58,7 +58,8 @@ impl Point {
 
 /// Returns whether this value of a coordinate leaves the choice to the program.
 fn is_left_open(coordinate: &str, value: &Value) -> bool {
-    is_open_window(coordinate, value) || coordinate == PIN.coordinate && *value == Value::Choice(Pin::Auto.name())
+    let is = |key: &Key, name| coordinate == key.coordinate && *value == Value::Choice(name);
+    is_open_window(coordinate, value) || is(&PIN, Pin::Auto.name()) || is(&TRANSPORT, TCP.name)
 }
 
 fn is_open_window(coordinate: &str, value: &Value) -> bool {
@@ -340,7 +341,8 @@ pub(super) fn point_keys() -> &'static [&'static Key] {
         let mut keys = built_in();
         for card in registry::cards() {
             for setting in card.settings {
-                let is_free = !is_coordinate(setting.name, &keys);
+                // Systems have the same keys.
+                let is_free = card.system.is_none() && !is_coordinate(setting.name, &keys);
                 keys.push(Box::leak(Box::new(own_key(card.name, setting, is_free))));
             }
         }

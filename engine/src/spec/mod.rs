@@ -82,6 +82,7 @@ mod leader;
 pub(crate) mod liar;
 mod links;
 mod netem;
+mod systems;
 mod threads;
 
 // Whole configs: expansion, parsing and schema.
@@ -270,7 +271,7 @@ impl Spec {
     /// Returns notes to show before the run, if any: settings that some points ignore, and timeouts that are short for the
     /// emulated links.
     pub fn note(&self) -> Option<String> {
-        let mut notes: Vec<String> = self.passed_over().into_iter().collect();
+        let mut notes: Vec<String> = self.passed_over().into_iter().chain(systems::notes(&self.settings)).collect();
         for note in self.points.iter().flat_map(leader::notes) {
             if !notes.contains(&note) {
                 notes.push(note);

@@ -37,6 +37,11 @@ pub(super) fn read<'a>(source: &'a Source<'a>) -> Result<Written<'a>, SpecError>
     let text = &source.text[at.clone()];
     match DeValue::parse(text) {
         Ok(parsed) => Ok(shifted(Written::new(key, source, parsed.into_inner(), 0..text.len()), at.start)),
+        Err(_) if key.takes_words && !text.contains(['"', '\'']) => {
+            let inside = text.strip_prefix('[').and_then(|text| text.strip_suffix(']'));
+            let words = inside.map_or(Cow::Borrowed(text), |inside| inside.replace(',', " ").into());
+            Ok(Written::new(key, source, DeValue::String(words), at))
+        }
         Err(_) if !text.starts_with(['[', '{', '"', '\'']) => {
             let may_be_list = key.axis || !keys::point_keys().iter().any(|each| std::ptr::eq(*each, key));
             if !text.contains(',') || !may_be_list || matches!(key.kind, Kind::Folder | Kind::Regions) {

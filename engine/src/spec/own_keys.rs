@@ -8,14 +8,26 @@ use super::conditions::WITH_COMMANDS;
 use super::key::{DAY, Key, axis, count, duration, size};
 use super::scalar::scalar;
 use super::value::{EXACT, Kind, Value};
-use crate::registry::OwnSetting;
+use crate::registry::{OwnSetting, SettingForm};
 
 /// Returns the key of a protocol's setting. If its name is not free, its coordinate begins with the protocol's name.
 pub(super) fn own_key(protocol: &'static str, setting: &OwnSetting, is_free: bool) -> Key {
-    let OwnSetting { name, default, doc } = *setting;
-    let kind = kind_of(default).expect("a default is checked when it is registered");
-    let coordinate = if is_free { name } else { format!("{protocol}_{name}").leak() };
-    Key { section: protocol, coordinate, doc, is_own: true, ..axis(name, kind, default).only(WITH_COMMANDS) }
+    let OwnSetting { name, default, doc, form } = *setting;
+    let kind = match form {
+        SettingForm::Axis | SettingForm::Single => {
+            kind_of(default).expect("a default is checked when it is registered")
+        }
+        SettingForm::Paths | SettingForm::Path | SettingForm::Words => Kind::Folder,
+    };
+    Key {
+        section: protocol,
+        coordinate: if is_free { name } else { format!("{protocol}_{name}").leak() },
+        doc,
+        axis: matches!(form, SettingForm::Axis | SettingForm::Paths),
+        is_own: true,
+        takes_words: form == SettingForm::Words,
+        ..axis(name, kind, default).only(WITH_COMMANDS)
+    }
 }
 
 /// Returns the type that a default stands for; `None` if it has none that a key can take.
@@ -47,7 +59,7 @@ mod tests {
             ("2KiB", Setting::Count(2048)),
             ("eager", Setting::Text("eager".into())),
         ] {
-            let key = own_key("mine", &OwnSetting { name: "x", default, doc: "" }, true);
+            let key = own_key("mine", &OwnSetting::new("x", SettingForm::Axis, default, ""), true);
             assert_eq!(key.default_value().map(|value| value.to_setting()), Some(expected));
         }
         assert_eq!(["", "-1", "4 apples", "two words", "[1]"].map(kind_of), [None; 5]);

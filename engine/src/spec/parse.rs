@@ -15,6 +15,7 @@ use super::names::CounterName;
 use super::overrides;
 use super::point::Point;
 use super::question::Question;
+use super::systems;
 use super::tables::{self, Written};
 use super::threads;
 use super::tune;
@@ -60,6 +61,9 @@ pub(super) fn read(document: &Source<'_>, overrides: &[Source<'_>], is_resolved:
         None => key.default_value().map(|value| vec![value]).ok_or_else(|| missing(key, document)),
     });
     let mut settings = settings.collect::<Result<Vec<_>, _>>()?;
+    for key in systems::assume(&mut settings, |key| given[keys::position(key)].is_some()) {
+        expand::reset_if_idle(key, &mut settings);
+    }
     let counter = keys::position(&keys::INSTRUCTIONS);
     if given[counter].is_none() && question.figures.iter().any(|figure| figure.is_counted()) {
         settings[counter] = vec![Value::Choice(CounterName::Auto.name())];
@@ -116,7 +120,8 @@ fn validate(
         let given = given[keys::position(key)].as_ref();
         is_resolved || given.is_some_and(|given| !std::ptr::eq(given.source, document))
     };
-    if let Some(conflict) = expand::idle(settings, is_overridden).or_else(|| expand::shared(settings, &drafts)) {
+    let unfit = systems::conflict(settings).or_else(|| expand::idle(settings, is_overridden));
+    if let Some(conflict) = unfit.or_else(|| expand::shared(settings, &drafts)) {
         return Err(conflicting(conflict, None, given, document));
     }
     for draft in &drafts {

@@ -120,7 +120,7 @@ impl Point {
     /// Returns whether this point can run over several hosts: it orders commands, over sockets in the hosts' own network.
     pub fn fits_hosts(&self) -> bool {
         let has_sockets = self.cluster.protocol.orders() && self.cluster.transport.has_sockets();
-        has_sockets && self.network.emulation != Emulation::Packets
+        has_sockets && self.network.emulation != Emulation::Packets && !self.cluster.protocol.is_system()
     }
 
     /// Returns the core that node `index` of `nodes` on a machine with these cores is pinned to, if it is.

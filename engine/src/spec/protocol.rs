@@ -87,6 +87,11 @@ impl ProtocolName {
         self.card().is_guest
     }
 
+    /// Returns whether the protocol is a whole service, whose members are processes of another program.
+    pub(crate) const fn is_system(self) -> bool {
+        self.card().system.is_some()
+    }
+
     /// Returns the kind of experiment that the protocol takes part in.
     pub const fn experiment(self) -> ExperimentKind {
         if let Role::Trials(kind) = self.card().role { kind } else { ExperimentKind::Commands }

@@ -85,6 +85,10 @@ impl Value {
             (Kind::Folder | Kind::Leader, DeValue::String(text)) if is_word(text, AUTO) => Some(Self::Auto),
             (Kind::Leader, DeValue::String(text)) => Regions::is_name(text).then(|| Self::Label(text.to_string())),
             (Kind::Folder, DeValue::String(text)) => folder(text),
+            (Kind::Folder, DeValue::Array(words)) if key.takes_words => {
+                let words: Option<Vec<&str>> = words.iter().map(|word| word.get_ref().as_str()).collect();
+                words.and_then(|words| if words.is_empty() { Some(Self::Auto) } else { folder(&words.join(" ")) })
+            }
             (Kind::Address, DeValue::String(text)) => text.parse().ok().map(Self::Address),
             (Kind::Keys, DeValue::String(text)) => {
                 return Keys::parse(text).map(Self::Keys).map_err(|problem| unfit(written, kind, &problem));

@@ -49,6 +49,7 @@ fn property(key: &Key) -> Json {
     let ids = json!({"type": "array", "minItems": 1, "items": {"type": "integer", "minimum": 0}});
     let several = json!({"anyOf": [scalar(key.values()), {"type": "string"}, ids]});
     let scalar = if key.takes_several_nodes() { several } else { scalar(key.values()) };
+    let scalar = if key.takes_words { json!({"type": ["string", "array"], "items": scalar}) } else { scalar };
     let values =
         if key.axis { json!({"anyOf": [scalar, {"type": "array", "minItems": 1, "items": scalar}]}) } else { scalar };
     let about = if key.axis { format!("{}; a list makes it an axis", key.doc) } else { key.doc.to_owned() };

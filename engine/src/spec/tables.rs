@@ -24,9 +24,9 @@ pub(super) struct Written<'a> {
 
 impl<'a> Written<'a> {
     pub(super) fn new(key: &'static Key, source: &'a Source<'a>, value: DeValue<'a>, at: Range<usize>) -> Self {
-        let list = value.is_array();
+        let list = value.is_array() && !key.takes_words;
         let items = match value {
-            DeValue::Array(items) => items.into_iter().map(|item| (item.span(), item.into_inner())).collect(),
+            DeValue::Array(items) if list => items.into_iter().map(|item| (item.span(), item.into_inner())).collect(),
             scalar => vec![(at.clone(), scalar)],
         };
         let items = items.into_iter().map(|(at, item)| (item, at)).collect();

@@ -68,3 +68,17 @@ fn replicas_in_processes_wait_for_both_quorums() {
     let line = &Story::checked("quorums", &set).lines[0];
     assert!(number(line, "/quorum/read_ns") >= 4e6 && number(line, "/quorum/write_ns") >= 4e6, "{}", line["quorum"]);
 }
+
+#[test]
+fn too_few_replicas_for_a_write_are_named_as_the_cause_of_an_outage() {
+    let config = "name = 'x'
+        cluster = { protocol = 'nwr', replicas = 5, transport = 'sim', machine = 'kv' }
+        quorum = { write = [2, 3] }
+        load = { rate = 200 }
+        run = { warmup = '100ms', duration = '2s' }
+        faults = [{ at = '500ms', kind = 'kill', target = [0, 1, 2] }]";
+    let story = Story::of_text(config, &[]);
+    let lacks_quorum =
+        |write| story.at("write", write).warnings.iter().any(|warning| warning.starts_with("no_majority"));
+    assert_eq!(["2", "3"].map(lacks_quorum), [false, true]);
+}

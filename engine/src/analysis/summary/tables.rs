@@ -91,7 +91,13 @@ impl<'a> Tables<'a> {
         axes.extend(self.group.choices().into_iter().filter(|_| table.needs == Needs::Commands));
         let column = |axis: &&str| {
             let name = |row: &Row<'_>| {
-                let floor = if row.point.floor_axis() == Some(axis) { " (floor)" } else { "" };
+                let floor = match () {
+                    () if row.point.floor_axis() == Some(axis) => " (floor)",
+                    () if *axis == "protocol" && row.point.lines.iter().any(|line| line["system"].is_object()) => {
+                        " (service)"
+                    }
+                    () => "",
+                };
                 value_text(&row.point.setting(axis)) + floor
             };
             Column::names(axis, rows.iter().map(name))

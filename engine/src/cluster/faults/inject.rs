@@ -21,7 +21,7 @@ pub(crate) struct ActiveFaults {
     /// Takes no turns.
     pub(crate) paused: bool,
     /// Set after a power-off. The replica is paused until it is told to die.
-    is_off: bool,
+    pub(crate) is_off: bool,
     /// Loses all frames, whatever the sides.
     isolated: bool,
     /// Loses frames from and to the other side.
@@ -58,32 +58,35 @@ impl ActiveFaults {
         received: u64,
     ) -> Option<EventKind> {
         match order {
-            Order::Die => return (!self.is_off).then_some(EventKind::Killed),
-            Order::Transfer { to } => {
-                replica.transfer(NodeId(to));
-                return Some(EventKind::Transfer);
+            Order::Transfer { to } => replica.transfer(NodeId(to)),
+            Order::Split(Sides { replicas, .. }) => {
+                let all = PeerSet::first(PeerSet::CAPACITY);
+                replica.begin_split(now, if replicas.contains(id) { replicas } else { all.minus(replicas) });
             }
+            Order::Join => replica.end_split(now),
+            Order::Reconfigure(wanted) => replica.approach(wanted),
+            _ => {}
+        }
+        self.take(order, id, received)
+    }
+
+    /// Carries out the part of an order that needs nothing of the replica itself.
+    pub(crate) fn take(&mut self, order: Order, id: NodeId, received: u64) -> Option<EventKind> {
+        match order {
+            Order::Die => return (!self.is_off).then_some(EventKind::Killed),
+            Order::Transfer { .. } => return Some(EventKind::Transfer),
             Order::Fault { kind, on } => return self.switch(kind, on, received),
             Order::Split(sides) => {
                 self.sides = Some(sides);
-                let all = PeerSet::first(PeerSet::CAPACITY);
-                replica.begin_split(
-                    now,
-                    if sides.replicas.contains(id) { sides.replicas } else { all.minus(sides.replicas) },
-                );
                 return (sides.target == id).then_some(EventKind::Split { side: sides.replicas });
             }
-            Order::Join => {
-                self.sides = None;
-                self.received = received;
-                replica.end_split(now);
-            }
+            Order::Join => (self.sides, self.received) = (None, received),
             Order::Cut { links, on: true } => self.cuts.push(links),
             Order::Cut { links, on: false } => {
                 self.cuts.iter().position(|cut| *cut == links).map(|index| self.cuts.remove(index));
                 self.received = received;
             }
-            Order::Reconfigure(wanted) => replica.approach(wanted),
+            Order::Reconfigure(_) => {}
             Order::CatchUp { slot } => self.behind.push(CatchUpTarget { slot, received: self.received }),
         }
         None

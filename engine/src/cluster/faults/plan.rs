@@ -432,6 +432,10 @@ impl FaultPlan {
             return;
         }
         self.sampled_at = now;
+        // A system tells nothing of its log.
+        if self.point.cluster.protocol.is_system() {
+            return;
+        }
         let healed = self.done.iter_mut().filter(|done| done.sides.is_some() && done.ended.is_some());
         // Miners have no log whose slots could be overwritten. Their family counts reverted blocks.
         let has_counts = self.point.cluster.protocol.has_log() || !self.point.cluster.protocol.is_chain();

@@ -251,7 +251,8 @@ impl Cluster for Processes {
         let datagram_bytes = nodes.iter().filter_map(|node| node.datagram_bytes).min();
         let hosts = self.hosts.as_ref().map(|hosts| hosts.report(&self.point, &cpu_ns, datagram_bytes));
         let hosts = hosts.transpose().map_err(lost_host)?;
-        Ok(ClusterReport { nodes, elsewhere_cpu_ns: cpu_ns.iter().sum(), hosts, packets: self.network.end()? })
+        let elsewhere_cpu_ns = cpu_ns.iter().sum();
+        Ok(ClusterReport { nodes, elsewhere_cpu_ns, hosts, packets: self.network.end()?, system: None })
     }
 }
 

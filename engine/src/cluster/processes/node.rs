@@ -82,7 +82,11 @@ fn serve(assignment: Assignment<'_>, outlet: &Outlet, mut inlet: Inlet) -> Resul
         if let Some(live) = shared.control.live.clone() {
             publish(SHOW_FIGURES, outlet.clone(), move |outlet| outlet.send(&ToConductor::Seen(live.read())))?;
         }
-        loops::join(loops::spawn(name, setup.core, loops::client_body(&point, setup, endpoint, shared.clone())))?
+        loops::join(loops::spawn(
+            name,
+            setup.core,
+            loops::client_body(&point, setup, || endpoint.join(), shared.clone()),
+        ))?
     };
     Ok(send_report(outlet, report)?)
 }

@@ -1,7 +1,7 @@
 //! Consensus libraries of other projects, each behind a cargo feature. Every build knows their names and keys.
 
 use crate::bundled::configs;
-use crate::registry::{Card, Family, OwnSetting};
+use crate::registry::{Card, Family, OwnSetting, SettingForm};
 
 pub(super) static FAMILY: Family =
     Family { protocols: &[&RAFT_RS, &OMNIPAXOS, &OPENRAFT], configs: configs!("libraries"), ..Family::EMPTY };
@@ -26,11 +26,12 @@ macro_rules! library {
 }
 
 static RAFT_RS: Card = Card {
-    settings: &[OwnSetting {
-        name: "batch-append",
-        default: "true",
-        doc: "true to join the appends of a turn in one message",
-    }],
+    settings: &[OwnSetting::new(
+        "batch-append",
+        SettingForm::Axis,
+        "true",
+        "true to join the appends of a turn in one message",
+    )],
     ..library!("raft-rs", RaftRs, "library: raft-rs, the Raft of TiKV; needs the feature libraries")
 };
 static OMNIPAXOS: Card =

@@ -1,5 +1,6 @@
 //! The keys that `nwr` has in `[quorum]`, and their combinations that are refused.
 
+use quorumbench_protocols::PeerSet;
 use quorumbench_protocols::nwr::{Confirm, NwrRules};
 use quorumbench_protocols::quorum::majority;
 
@@ -35,6 +36,12 @@ pub(super) fn rules(point: &Point) -> Option<NwrRules> {
     // A machine without reads needs no replica for them.
     let read = if point.cluster.machine == MachineName::Kv { size(&READ) } else { 1 };
     (point.cluster.protocol.name() == NAME).then(|| NwrRules::new(size(&WRITE), read, point.get(&CONFIRM)))
+}
+
+/// Returns whether these replicas can answer all commands of the load.
+pub(super) fn is_quorum(point: &Point, replicas: PeerSet) -> bool {
+    let has_reads = point.load.reads > 0.0;
+    rules(point).is_some_and(|rules| replicas.len() >= rules.write.max(if has_reads { rules.read } else { 1 }))
 }
 
 pub(super) fn conflict(point: &Point) -> Option<Conflict> {

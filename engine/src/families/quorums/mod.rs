@@ -30,6 +30,7 @@ const NAME: &str = "nwr";
 
 static NWR: Card = Card {
     is_coordinated: true,
+    is_quorum: Some(keys::is_quorum),
     ..Card::new(
         NAME,
         "quorums: W of N replicas take a write, and R answer a read, by the rules in [quorum]",

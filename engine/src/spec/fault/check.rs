@@ -7,7 +7,7 @@ use super::setting::{
     AT, CASE, EVERY, EXTRA, FACTOR, FOR, FROM, JOINT, KIND, LEADER, LOSS, ONE_WAY, RAMP, REPLICAS, Setting, TARGET,
     TIMES, TO, Wrong,
 };
-use super::{members, network, nodes, shards};
+use super::{members, network, nodes, shards, systems};
 use crate::registry;
 use crate::spec::error::{Complaint, SpecError};
 use crate::spec::fault_kinds::{Fault, FaultName, Target};
@@ -196,6 +196,9 @@ fn at_point(setting: &Setting<'_>, point: &Point, spares: usize) -> Option<Wrong
             | FaultName::Split
             | FaultName::Transfer
     );
+    if let Some(wrong) = systems::at_point(setting) {
+        return Some(wrong);
+    }
     if target == Target::Client {
         return shards::of_client(setting, point);
     }

@@ -1,0 +1,373 @@
+//! The transport of a client of a system: it turns the client's frames into requests, and replies into frames.
+//!
+//! Members forward writes and never redirect, so the gateway answers in their place, from their status.
+
+use std::fmt::Write as _;
+use std::io::{self, ErrorKind};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, ReadMode, Recipients, Slot, Transmit};
+use quorumbench_transports::storage::{FileWrite, FileWritten};
+use quorumbench_transports::{Clock, ConnectionChange, Counters, Transport};
+use rustc_hash::FxHashMap;
+
+use super::report::{RecordedOperation, hash_of};
+use super::service::Service;
+use crate::load::KvCommand;
+use crate::load::batch::{BatchHead, Commands};
+use crate::load::probe::{LeaderProbe, PING};
+use crate::load::request::Request;
+use crate::spec::EntryName;
+use crate::systems::connection::{MemberConnection, wait};
+use crate::systems::{SystemReply, SystemRequest};
+
+/// A client's connections to all members.
+pub(super) struct Gateway {
+    service: Arc<Service>,
+    client: NodeId,
+    clock: Clock,
+    /// A link to each member; then, if the run is checked and has faults, a second one to each for the witness reads.
+    links: Vec<MemberLink>,
+    /// Frames for the client.
+    frames: Vec<Frame>,
+    changes: Vec<ConnectionChange>,
+    /// `None` unless the run is checked.
+    history: Option<Vec<RecordedOperation>>,
+    /// The election after which the last witness reads were sent, and the number of writes that still get some.
+    witnessed: (u64, usize),
+    next_id: u64,
+    /// Buffer for the path of a key.
+    path: String,
+    counters: Counters,
+}
+
+/// A connection that is opened again and again, with its open requests.
+#[derive(Default)]
+struct MemberLink {
+    member: usize,
+    connection: Option<MemberConnection>,
+    is_up: bool,
+    /// True if the connection has requests that need a turn.
+    is_due: bool,
+    /// The last time of a dial, a failure or a request.
+    used_at: Nanos,
+    open: FxHashMap<u64, OpenRequest>,
+    /// The sequences of open batches, each with the number of elections before it was sent.
+    batches: FxHashMap<u64, u64>,
+}
+
+struct OpenRequest {
+    purpose: RequestPurpose,
+    /// `None` for a stale read, which no check covers.
+    operation: Option<RecordedOperation>,
+    /// Estimated growth of the database.
+    bytes: u64,
+}
+
+#[derive(Clone, Copy)]
+enum RequestPurpose {
+    /// The command of the client's batch with this sequence.
+    Batch(u64),
+    /// The client's question whether the member lives.
+    Ping,
+    /// A read of the gateway's own.
+    Own,
+}
+
+impl Gateway {
+    pub(super) fn new(service: Arc<Service>, client: NodeId, is_checked: bool, has_faults: bool) -> Self {
+        let members = service.addresses.len();
+        let links = (0..members).cycle().take(if is_checked && has_faults { 2 * members } else { members });
+        Self {
+            client,
+            clock: service.control.clock(),
+            links: links.map(|member| MemberLink { member, ..MemberLink::default() }).collect(),
+            frames: Vec::new(),
+            changes: Vec::new(),
+            history: is_checked.then(Vec::new),
+            witnessed: (service.entry().1, 0),
+            next_id: 0,
+            path: service.prefix.clone(),
+            counters: Counters::default(),
+            service,
+        }
+    }
+
+    /// Handles a frame of the client for a member.
+    fn take(&mut self, member: usize, head: &Head, body: &Payload) -> io::Result<()> {
+        // The client learns of a closed connection, and sends again.
+        if !self.links[member].is_up {
+            return Ok(());
+        }
+        let (entry, elections) = self.service.entry();
+        let is_open = |sequence| self.links[member].batches.get(&sequence) == Some(&elections);
+        if head.kind == PING {
+            return self.request(member, RequestPurpose::Ping, 0, None, true);
+        }
+        if let Some(probe) = LeaderProbe::read(LeaderProbe::QUESTION, head) {
+            self.service.hurry();
+            if entry == Some(member) && !is_open(probe.sequence) {
+                self.tell(probe.head(LeaderProbe::CLAIM, NodeId(member as u32), 0));
+            }
+            return Ok(());
+        }
+        let Some(batch) = BatchHead::read(body).filter(|batch| !is_open(batch.sequence)) else { return Ok(()) };
+        let (point, from, sequence) = (&self.service.point, NodeId(member as u32), batch.sequence);
+        let mode = if let Some(Request::Read { mode, .. }) = Request::read(head) { Some(mode) } else { None };
+        let is_anywhere = match mode {
+            Some(_) => point.reads.followers || point.reads.mode.is_anywhere(point.cluster.protocol),
+            None => batch.commands > 0 && entry.is_some() && point.cluster.entry == EntryName::Forward,
+        };
+        if !is_anywhere && entry != Some(member) {
+            self.tell(Request::Redirect { sequence, leader: entry.map(|entry| NodeId(entry as u32)) }.head(from));
+            return Ok(());
+        }
+        let mut commands = Commands::new(&batch, body);
+        let (key, value) = match commands.next_command().and_then(KvCommand::read) {
+            Some(KvCommand::Put(key, value)) => (key, Some(value)),
+            Some(KvCommand::Get(key) | KvCommand::Delete(key)) => (key, None),
+            // The search for the cluster is over once all connections are open.
+            None => {
+                if self.links.iter().all(|link| link.is_up) {
+                    self.tell(Request::Applied { first: sequence, batches: 1, slot: Slot::ZERO }.head(from));
+                }
+                return Ok(());
+            }
+        };
+        self.links[member].batches.insert(sequence, elections);
+        let key = key.first_chunk().copied().map_or(0, u64::from_le_bytes);
+        self.request(member, RequestPurpose::Batch(sequence), key, value, mode == Some(ReadMode::Stale))
+    }
+
+    /// Writes a value over a link that is up, or else reads the key.
+    fn request(
+        &mut self,
+        link: usize,
+        purpose: RequestPurpose,
+        key: u64,
+        value: Option<&[u8]>,
+        is_stale: bool,
+    ) -> io::Result<()> {
+        self.path.truncate(self.service.prefix.len());
+        let _ = write!(self.path, "{key}");
+        let bytes = value.map_or(0, |value| RECORD_BYTES + 2 * (self.path.len() + value.len()) as u64);
+        let request = match value {
+            Some(value) => self.service.reserve(bytes).map(|()| SystemRequest::Put(&self.path, value))?,
+            None if is_stale => SystemRequest::StaleGet(&self.path),
+            None => SystemRequest::Get(&self.path),
+        };
+        let (link, now) = (&mut self.links[link], self.clock.now());
+        let operation = (!is_stale).then(|| RecordedOperation {
+            key,
+            is_write: value.is_some(),
+            value: value.filter(|_| self.history.is_some()).map(hash_of),
+            client: self.client.0,
+            member: link.member as u32,
+            sent_ns: now.0,
+            answered_ns: None,
+        });
+        self.next_id += 1;
+        link.connection.iter_mut().for_each(|connection| connection.request(self.next_id, request));
+        link.open.insert(self.next_id, OpenRequest { purpose, operation, bytes });
+        (link.is_due, link.used_at) = (true, now);
+        Ok(())
+    }
+
+    /// Gives a link a turn, and handles its replies.
+    fn turn(&mut self, index: usize, is_readable: bool) -> io::Result<()> {
+        let link = &mut self.links[index];
+        link.is_due = false;
+        let Some(connection) = &mut link.connection else { return Ok(()) };
+        let turned = connection.turn(is_readable);
+        let is_up = turned.is_ok() && (link.is_up || connection.is_ready());
+        let mut replies = std::mem::take(connection.replies());
+        let handled = replies.drain(..).map(|(id, reply)| self.on_reply(index, id, reply)).fold(Ok(()), Result::and);
+        self.links[index]
+            .connection
+            .iter_mut()
+            .for_each(|connection| std::mem::swap(connection.replies(), &mut replies));
+        if std::mem::replace(&mut self.links[index].is_up, is_up) != is_up && index < self.service.addresses.len() {
+            self.changes.push(ConnectionChange::new(NodeId(index as u32), is_up));
+            self.counters.lost_connections += u64::from(!is_up);
+            self.service.hurry();
+        }
+        match turned {
+            Err(error) if error.kind() == ErrorKind::PermissionDenied => return Err(error),
+            Err(_) => self.hang_up(index),
+            Ok(()) => {}
+        }
+        handled
+    }
+
+    fn on_reply(&mut self, index: usize, id: u64, reply: SystemReply) -> io::Result<()> {
+        let link = &mut self.links[index];
+        let Some(OpenRequest { purpose, operation, bytes }) = link.open.remove(&id) else { return Ok(()) };
+        let (from, now) = (NodeId(link.member as u32), self.clock.now());
+        if let RequestPurpose::Batch(sequence) = purpose {
+            link.batches.remove(&sequence);
+        }
+        self.service.settle(bytes);
+        let answer = match (purpose, &reply) {
+            (_, SystemReply::Failed(why)) => return Err(io::Error::other(why.clone())),
+            (RequestPurpose::Batch(first), SystemReply::Done) => {
+                Some(Request::Applied { first, batches: 1, slot: Slot::ZERO })
+            }
+            (RequestPurpose::Batch(sequence), SystemReply::Value(_)) => {
+                Some(Request::Served { sequence, slot: Slot::ZERO })
+            }
+            (RequestPurpose::Batch(sequence), SystemReply::Refused(_)) => Some(Request::Busy { sequence }),
+            _ => None,
+        };
+        answer.into_iter().for_each(|answer| self.tell(answer.head(from)));
+        if let (RequestPurpose::Ping, SystemReply::Value(_)) = (purpose, &reply) {
+            self.tell(Head { kind: PING, from, ..Head::default() });
+        }
+        let Some(operation) = operation else { return Ok(()) };
+        let answered = RecordedOperation { answered_ns: Some(now.0), ..operation };
+        match reply {
+            SystemReply::Done => {
+                self.record(answered);
+                return self.witness(answered);
+            }
+            SystemReply::Value(value) if self.history.is_some() => {
+                self.record(RecordedOperation { value: value.as_deref().map(hash_of), ..answered });
+            }
+            SystemReply::Unknown(_) if operation.is_write => self.record(operation),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Reads the first writes of a new leader at all other members, of which one may still take itself for the leader. These
+    /// reads have links of their own, so that they wait behind no write.
+    fn witness(&mut self, write: RecordedOperation) -> io::Result<()> {
+        let witnesses = self.service.addresses.len()..self.links.len();
+        if witnesses.is_empty() {
+            return Ok(());
+        }
+        let (_, elections) = self.service.entry();
+        let left = if elections == self.witnessed.0 { self.witnessed.1 } else { WITNESSED_WRITES };
+        self.witnessed = (elections, left.saturating_sub(1));
+        for index in witnesses.filter(|_| left > 0) {
+            if self.links[index].is_up && self.links[index].member != write.member as usize {
+                self.request(index, RequestPurpose::Own, write.key, None, false)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn record(&mut self, operation: RecordedOperation) {
+        if operation.is_write {
+            self.service.has_keys.store(true, Ordering::Relaxed);
+        }
+        self.history.iter_mut().for_each(|history| history.push(operation));
+    }
+
+    fn tell(&mut self, head: Head) {
+        self.frames.push(Frame { head, body: Payload::EMPTY });
+    }
+
+    /// Closes a link. The outcome of its open writes stays unknown.
+    fn hang_up(&mut self, index: usize) {
+        let fresh = MemberLink { member: self.links[index].member, used_at: self.clock.now(), ..MemberLink::default() };
+        for request in std::mem::replace(&mut self.links[index], fresh).open.into_values() {
+            self.service.settle(request.bytes);
+            request.operation.filter(|operation| operation.is_write).into_iter().for_each(|write| self.record(write));
+        }
+    }
+
+    /// Dials links that are closed or hang, and keeps idle sessions alive.
+    fn tend(&mut self, now: Nanos) -> io::Result<()> {
+        for index in 0..self.links.len() {
+            let link = &mut self.links[index];
+            let idle_ns = now.saturating_since(link.used_at);
+            if link.is_up && link.open.is_empty() && idle_ns > KEEP_ALIVE_NS {
+                self.request(index, RequestPurpose::Own, 0, None, true)?;
+            } else if !link.is_up && idle_ns > if link.connection.is_some() { DIAL_PATIENCE_NS } else { DIAL_PAUSE_NS }
+            {
+                (link.connection, link.used_at) = (self.service.connect(link.member).ok(), now);
+            }
+        }
+        self.flush()
+    }
+
+    /// Waits until a link has work, and no longer than `limit_ns`, and does that work.
+    fn serve(&mut self, limit_ns: u64) -> io::Result<()> {
+        let connections =
+            self.links.iter().enumerate().filter_map(|(index, link)| Some((index, link.connection.as_ref()?)));
+        let (mut indices, mut interests): (Vec<_>, Vec<_>) =
+            connections.map(|(index, connection)| (index, connection.interest())).unzip();
+        wait(&mut interests, Duration::from_nanos(limit_ns))?;
+        let mut events = interests.iter().map(|interest| !interest.revents().is_empty());
+        indices.retain(|_| events.next() == Some(true));
+        indices.into_iter().try_for_each(|index| self.turn(index, true))
+    }
+}
+
+impl Transport for Gateway {
+    fn send(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
+        for Transmit { to, head, body } in transmits.drain(..) {
+            if let Recipients::One(member) = to {
+                self.take(member.0 as usize, &head, &body)?;
+            }
+        }
+        self.flush()
+    }
+
+    fn recv(&mut self, deadline: Nanos, inbox: &mut Vec<Frame>) -> io::Result<()> {
+        let now = self.clock.now();
+        self.tend(now)?;
+        let has_news = !self.frames.is_empty() || !self.changes.is_empty();
+        self.serve(if has_news { 0 } else { deadline.saturating_since(now).min(DIAL_PAUSE_NS) })?;
+        inbox.append(&mut self.frames);
+        Ok(())
+    }
+
+    fn write_file(&mut self, _: FileWrite) -> io::Result<()> {
+        Err(ErrorKind::Unsupported.into())
+    }
+
+    fn written(&mut self, _: &mut Vec<FileWritten>) {}
+
+    fn counters(&self) -> Counters {
+        self.counters
+    }
+
+    fn connections(&mut self, changes: &mut Vec<ConnectionChange>) {
+        changes.append(&mut self.changes);
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        (0..self.links.len())
+            .try_for_each(|index| if self.links[index].is_due { self.turn(index, false) } else { Ok(()) })
+    }
+}
+
+impl Drop for Gateway {
+    /// Waits for the open writes to a user's cluster, which would otherwise land after the keys were removed.
+    fn drop(&mut self) {
+        let limit = self.clock.now() + if self.service.point.is_attached() { DRAIN_NS } else { 0 };
+        let has_writes = |link: &MemberLink| link.open.values().any(|request| request.bytes > 0);
+        while self.clock.now() < limit && self.links.iter().any(has_writes) {
+            if self
+                .flush()
+                .and_then(|()| self.serve(DIAL_PAUSE_NS))
+                .is_err_and(|error| error.kind() != ErrorKind::Other)
+            {
+                break;
+            }
+        }
+        (0..self.links.len()).for_each(|index| self.hang_up(index));
+        self.service.history.lock().extend(self.history.take().into_iter().flatten());
+    }
+}
+
+/// Bytes that a database takes for a write, besides key and value. These count twice, since pages may be half empty.
+const RECORD_BYTES: u64 = 64;
+const WITNESSED_WRITES: usize = 8;
+const DIAL_PAUSE_NS: u64 = 20_000_000;
+const DIAL_PATIENCE_NS: u64 = 5_000_000_000;
+const KEEP_ALIVE_NS: u64 = 1_000_000_000;
+const DRAIN_NS: u64 = 20_000_000_000;

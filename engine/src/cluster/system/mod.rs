@@ -1,0 +1,421 @@
+//! A cluster of a [system](crate::systems): members that the run starts, or that a user's `endpoints` name, and a thread for each
+//! client.
+
+use std::io::{self, ErrorKind};
+use std::net::TcpStream;
+use std::sync::Arc;
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
+
+use quorumbench_protocols::NodeId;
+use quorumbench_protocols::quorum::majority;
+use quorumbench_transports::Transport;
+use rustix::process::Signal;
+
+use super::control::{Begun, Control};
+use super::endpoint::fresh_run;
+use super::event::EventKind;
+use super::faults::{ActiveFaults, FaultTarget};
+use super::loops;
+use super::node_report::{NodeReport, Usage};
+use super::orders::{Order, ReplicaStatus, Shared};
+use super::outcome::ClusterReport;
+use super::running::Cluster;
+use super::setup::{NodeSetup, RecordOptions};
+use crate::packets::{LinkFault, LinkLoss, Network};
+use crate::process::error::DriveError;
+use crate::registry::SystemCard;
+use crate::spec::Point;
+use crate::systems::address::{MemberAddress, WrittenEndpoint, tls_of};
+use crate::text::console::note;
+
+mod gateway;
+mod members;
+pub(super) mod report;
+mod service;
+mod upkeep;
+
+use gateway::Gateway;
+use members::StartedMembers;
+pub(crate) use report::{RecordedOperation, SystemReport};
+use service::Service;
+use upkeep::Upkeep;
+
+/// A system with its clients.
+pub(super) struct SystemCluster {
+    service: Arc<Service>,
+    /// `None` for a user's own cluster.
+    members: Option<StartedMembers>,
+    faults: Vec<ActiveFaults>,
+    clients: Vec<JoinHandle<io::Result<NodeReport>>>,
+    /// State shared with each client.
+    shared: Vec<Arc<Shared>>,
+    watchers: Vec<JoinHandle<()>>,
+    /// Readings from the start and the end of the window, as far as these have passed.
+    readings: Vec<MembersReading>,
+    is_checked: bool,
+    /// True if this run has created the parent of the keys of all runs.
+    has_root: bool,
+    network: Network,
+}
+
+struct MembersReading {
+    cpu_ns: Vec<u64>,
+    leader: Option<usize>,
+}
+
+impl SystemCluster {
+    /// Starts or finds the members, waits until they serve, and starts the clients. `goes_on` is called every few milliseconds.
+    pub(super) fn start(
+        point: &Point,
+        card: SystemCard,
+        setups: &[NodeSetup],
+        control: &Control,
+        network: Network,
+        goes_on: &mut dyn FnMut() -> bool,
+    ) -> Result<Self, DriveError> {
+        let (run, failed) = (fresh_run(), DriveError::at(point.cluster.protocol.name()));
+        let members = (!point.is_attached()).then(|| StartedMembers::new(point, card.adapter, run, &network));
+        let members = members.transpose().map_err(failed)?;
+        let addresses = members.as_ref().map_or_else(|| reach(point, card), |members| Ok(members.addresses()));
+        let mut cluster = Self {
+            service: Arc::new(Service::new(point, card, addresses.map_err(failed)?, run, control)),
+            members,
+            faults: (0..point.cluster.replicas).map(|_| ActiveFaults::default()).collect(),
+            clients: Vec::new(),
+            shared: Vec::new(),
+            watchers: Vec::new(),
+            readings: Vec::new(),
+            is_checked: setups.iter().any(|setup| setup.record.trace),
+            has_root: false,
+            network,
+        };
+        let prepared = cluster.prepare(goes_on);
+        prepared.map_err(|error| if goes_on() { failed(error) } else { DriveError::Interrupted })?;
+        setups[point.cluster.replicas..].iter().try_for_each(|&setup| cluster.start_client(setup)).map_err(failed)?;
+        Ok(cluster)
+    }
+
+    fn prepare(&mut self, goes_on: &mut dyn FnMut() -> bool) -> io::Result<()> {
+        let service = self.service.clone();
+        let (count, first) = (service.addresses.len(), service.settings.first_leader);
+        if let Some(members) = &mut self.members {
+            members.start(first, &self.network)?;
+            let listens = |cluster: &Self| {
+                cluster.network.at(NodeId(first as u32), || TcpStream::connect(service.addresses[first].socket).is_ok())
+            };
+            self.wait_until(&listens, goes_on)?;
+            (0..count).filter(|&id| id != first).try_for_each(|id| self.start_member(id))?;
+        }
+        for member in 0..count {
+            let (service, name) = (service.clone(), format!("watcher {member}"));
+            let start = || thread::Builder::new().name(name).spawn(move || service.watch(member));
+            self.watchers.push(self.network.at(NodeId(member as u32), start)??);
+        }
+        self.wait_until(&Self::serves, goes_on)?;
+        service.reserve(1)?;
+        let Self { members, network, has_root, .. } = self;
+        let look = &mut || look(members, goes_on);
+        let mut upkeep = Upkeep::new(&service, network, look);
+        *has_root = upkeep.create_root()?;
+        upkeep.prepare()?;
+        drop(upkeep);
+        let hands_over = self.members.is_some() && service.point.cluster.protocol.hands_over();
+        let has_settled = |cluster: &Self| {
+            let other = service.entry().0.filter(|&leader| hands_over && leader != first);
+            other.iter().for_each(|&leader| service.hand_over(leader, first));
+            Ok(other.is_none() && cluster.serves()?)
+        };
+        self.wait_until(&has_settled, goes_on)
+    }
+
+    fn start_member(&mut self, id: usize) -> io::Result<()> {
+        self.members.as_mut().map_or(Ok(()), |members| members.start(id, &self.network))
+    }
+
+    fn wait_until(
+        &mut self,
+        is_so: &dyn Fn(&Self) -> io::Result<bool>,
+        goes_on: &mut dyn FnMut() -> bool,
+    ) -> io::Result<()> {
+        let usual = if self.members.is_some() { START_PATIENCE } else { ATTACH_PATIENCE };
+        let (began, patience) = (Instant::now(), usual + 4 * self.service.point.cluster.election_timeout);
+        while !is_so(self)? {
+            look(&mut self.members, goes_on)?;
+            if began.elapsed() > patience {
+                let board = self.service.board.lock();
+                let id = board.members.iter().position(|member| !member.status.serves).unwrap_or_default();
+                let why = board.members[id].error.as_ref().map_or("it knows no leader".into(), ToString::to_string);
+                let words = self.members.as_ref().map(|members| members.last_words(id)).unwrap_or_default();
+                let (name, seconds) = (&self.service.addresses[id].name, patience.as_secs());
+                return Err(io::Error::other(format!("{name} does not serve after {seconds} s: {why}{words}")));
+            }
+            self.service.hurry();
+            thread::sleep(PAUSE);
+        }
+        Ok(())
+    }
+
+    /// Returns whether all members serve. A user's cluster is expected to answer at once.
+    fn serves(&self) -> io::Result<bool> {
+        let has_entry = self.service.entry().0.is_some();
+        let board = self.service.board.lock();
+        for (member, address) in board.members.iter().zip(&self.service.addresses) {
+            let (name, table) = (&address.name, self.service.point.cluster.protocol);
+            match &member.error {
+                Some(error) if error.kind() == ErrorKind::PermissionDenied => {
+                    return Err(io::Error::other(format!("{name}: {error}")));
+                }
+                Some(error) if self.members.is_none() && error.kind() != ErrorKind::Other => {
+                    let tls = match address.tls {
+                        _ if self.service.point.settings.text("ca").is_err() => String::new(),
+                        None => format!(", and set `{table}.ca` if it has TLS"),
+                        Some(_) => format!(", and leave `{table}.ca` out if it has no TLS"),
+                    };
+                    return Err(io::Error::other(format!("{name}: {error}; name a port for clients of {table}{tls}")));
+                }
+                _ => {}
+            }
+        }
+        let serves = has_entry && board.members.iter().all(|member| member.status.serves);
+        if serves && board.members.iter().any(|member| member.status.cluster_id != board.members[0].status.cluster_id) {
+            return Err(io::Error::other("the endpoints belong to different clusters"));
+        }
+        Ok(serves)
+    }
+
+    fn start_client(&mut self, setup: NodeSetup) -> io::Result<()> {
+        let (service, is_checked) = (self.service.clone(), self.is_checked);
+        let Service { point, control, .. } = &*self.service;
+        // The gateway keeps the history.
+        let mut setup = setup;
+        setup.record = RecordOptions { trace: false, ..setup.record };
+        let shared = Shared::new(point, setup, control.clone());
+        let join = move || {
+            Ok(Box::new(Gateway::new(service, setup.id(), is_checked, setup.record.timeline)) as Box<dyn Transport>)
+        };
+        let body = loops::client_body(point, setup, join, shared.clone());
+        let name = format!("{}, {}", point.cluster.protocol, setup.name(point));
+        self.clients.push(self.network.at(setup.id(), || loops::spawn(name, None, body))?);
+        self.shared.push(shared);
+        Ok(())
+    }
+
+    /// Takes the readings that are due.
+    fn read_members(&mut self) {
+        let Some(window) = self.service.control.window() else { return };
+        while [window.from, window.until].get(self.readings.len()).is_some_and(|&edge| self.now() >= edge) {
+            let cpu_ns = |id| self.members.as_ref().map_or(0, |members| members.cpu_ns(id));
+            let cpu_ns = (0..self.faults.len()).map(cpu_ns).collect();
+            self.readings.push(MembersReading { cpu_ns, leader: self.service.board.lock().leader });
+        }
+    }
+
+    /// Tells the mover which links the faults of the members cut or slow down.
+    fn update_links(&self) {
+        let nodes = (0..self.service.point.nodes() as u32).map(NodeId);
+        let at = |node: NodeId| self.faults.get(node.0 as usize);
+        let fault = |(from, to)| LinkFault {
+            is_cut: [from, to].into_iter().filter_map(at).any(|faults| faults.loses(from, to)),
+            extra_ns: at(from).map_or(0, |faults| faults.link_extra.as_nanos() as u64),
+        };
+        let pairs = nodes.clone().flat_map(|from| nodes.clone().map(move |to| (from, to)));
+        self.network.set_faults(pairs.map(fault).collect());
+    }
+
+    /// Ends all faults that keep a majority from serving, and reads the written keys.
+    fn read_back(&mut self, history: &[RecordedOperation]) -> io::Result<Vec<RecordedOperation>> {
+        if let Some(members) = &mut self.members {
+            let ids = 0..self.faults.len();
+            ids.clone().filter(|&id| self.faults[id].is_off).for_each(|id| members.kill(id));
+            ids.clone().for_each(|id| members.signal(id, Signal::CONT));
+            let down: Vec<usize> = ids.filter(|&id| !members.is_up(id)).collect();
+            if self.faults.len() - down.len() < majority(self.faults.len()) {
+                down.into_iter().try_for_each(|id| members.start(id, &self.network))?;
+            }
+        }
+        self.faults.fill_with(ActiveFaults::default);
+        self.update_links();
+        let Self { service, members, network, .. } = self;
+        let read = Upkeep::new(service, network, &mut || look(members, &mut || true)).read_back(history);
+        read.map_err(|error| io::Error::other(format!("the check cannot read the keys back: {error}")))
+    }
+
+    /// Removes the run's keys from a user's cluster.
+    fn remove_keys(&mut self) -> io::Result<()> {
+        if self.members.is_some() {
+            return Ok(());
+        }
+        let has_root = std::mem::take(&mut self.has_root);
+        let removed = Upkeep::new(&self.service, &self.network, &mut || Ok(())).remove(has_root);
+        removed.map_err(|error| io::Error::other(format!("the keys below {} are left: {error}", self.service.prefix)))
+    }
+
+    fn member_report(&self, id: usize) -> NodeReport {
+        let [before, after] = &self.readings[..] else { return NodeReport::default() };
+        let cpu_ns = after.cpu_ns[id].saturating_sub(before.cpu_ns[id]);
+        NodeReport {
+            usage: Usage { cpu_ns, ..Usage::default() },
+            groups_led: [before, after].map(|reading| (reading.leader == Some(id)).into()),
+            peak_rss_bytes: self.members.as_ref().map(|members| members.peak_rss_bytes(id)),
+            ..NodeReport::default()
+        }
+    }
+
+    fn failed(&self, error: io::Error) -> DriveError {
+        DriveError::at(self.service.point.cluster.protocol.name())(error)
+    }
+
+    fn note(&self, kind: EventKind, id: usize) {
+        self.service.control.note(kind, NodeId(id as u32));
+    }
+}
+
+impl Cluster for SystemCluster {
+    fn begin(&mut self, begun: Begun) {
+        self.service.control.begin(begun);
+        self.network.begin(begun.window);
+    }
+
+    fn check(&mut self) -> Result<(), DriveError> {
+        self.read_members();
+        look(&mut self.members, &mut || true).map_err(|error| self.failed(error))?;
+        if let Some(failed) = self.clients.iter().position(JoinHandle::is_finished) {
+            loops::join(self.clients.remove(failed))?;
+        }
+        for id in 0..self.faults.len() {
+            if !self.faults[id].behind.is_empty() {
+                self.service.hurry();
+                let status = self.service.board.lock().members[id].status.clone();
+                let reached = if status.serves { self.faults[id].catch_up(status.applied, 0) } else { Vec::new() };
+                reached.into_iter().for_each(|kind| self.note(kind, id));
+            }
+        }
+        self.network.check()
+    }
+
+    fn end(mut self: Box<Self>) -> Result<ClusterReport, DriveError> {
+        self.read_members();
+        self.service.control.stop();
+        let clients: Vec<_> = self.clients.drain(..).map(loops::join).collect();
+        let mut nodes: Vec<_> = (0..self.faults.len()).map(|id| self.member_report(id)).collect();
+        let elsewhere_cpu_ns = nodes.iter().map(|node| node.usage.cpu_ns).sum();
+        nodes.extend(clients.into_iter().collect::<Result<Vec<_>, _>>()?);
+        let history = std::mem::take(&mut *self.service.history.lock());
+        let last_reads = if self.is_checked { self.read_back(&history) } else { Ok(Vec::new()) };
+        let last_reads = self.remove_keys().and(last_reads).map_err(|error| self.failed(error))?;
+        let board = self.service.board.lock();
+        let versions = board.members.iter().map(|member| member.status.version.clone());
+        let versions = versions.filter(|version| !version.is_empty()).collect();
+        let lost = board.members.iter().zip(&self.service.addresses).filter(|(member, _)| member.error.is_some());
+        let lost_endpoints = lost.filter(|_| self.members.is_none()).map(|(_, address)| address.name.clone()).collect();
+        drop(board);
+        let system = Some(SystemReport {
+            versions,
+            lost_endpoints,
+            command: self.members.as_ref().map(|members| members.command.clone()).unwrap_or_default(),
+            is_forwarded: self.members.is_none() && self.readings.iter().all(|reading| reading.leader.is_none()),
+            history,
+            last_reads,
+        });
+        Ok(ClusterReport { nodes, elsewhere_cpu_ns, hosts: None, packets: self.network.end()?, system })
+    }
+}
+
+impl FaultTarget for SystemCluster {
+    fn control(&self) -> &Control {
+        &self.service.control
+    }
+
+    fn status(&self, index: usize) -> Option<ReplicaStatus> {
+        let delivered = self.service.board.lock().members[index].status.applied;
+        Some(ReplicaStatus { delivered, ..ReplicaStatus::default() })
+    }
+
+    fn kill(&mut self, index: usize) -> Result<(), DriveError> {
+        look(&mut self.members, &mut || true).map_err(|error| self.failed(error))?;
+        self.note(EventKind::Killed, index);
+        self.members.iter_mut().for_each(|members| members.kill(index));
+        self.service.board.lock().note(index, Err(ErrorKind::ConnectionRefused.into()));
+        Ok(())
+    }
+
+    fn power_off(&mut self, index: usize) {
+        self.members.iter().for_each(|members| members.signal(index, Signal::STOP));
+        self.faults[index].is_off = true;
+        self.note(EventKind::Killed, index);
+    }
+
+    fn set_loss(&mut self, links: &[LinkLoss]) {
+        self.network.set_loss(links);
+    }
+
+    fn restart(&mut self, index: usize) -> Result<(), DriveError> {
+        let Some(members) = self.members.as_mut().filter(|members| self.faults[index].is_off || !members.is_up(index))
+        else {
+            return Ok(());
+        };
+        members.kill(index);
+        self.faults[index] = ActiveFaults::default();
+        self.update_links();
+        self.note(EventKind::Restarted, index);
+        self.start_member(index).map_err(|error| self.failed(error))
+    }
+
+    fn order(&mut self, index: usize, order: Order) {
+        let Some(faults) = self.faults.get_mut(index) else {
+            return self.shared[index - self.faults.len()].orders.send(order);
+        };
+        let was_paused = faults.paused;
+        let event = faults.take(order, NodeId(index as u32), 0);
+        if faults.paused != was_paused {
+            let signal = if was_paused { Signal::CONT } else { Signal::STOP };
+            self.members.iter().for_each(|members| members.signal(index, signal));
+        }
+        match order {
+            Order::Transfer { to } => self.service.hand_over(index, to as usize),
+            // Only a status from after the fault shows that the member has caught up.
+            Order::CatchUp { .. } => self.service.board.lock().members[index].status.serves = false,
+            _ => {}
+        }
+        self.update_links();
+        event.into_iter().for_each(|kind| self.note(kind, index));
+    }
+}
+
+impl Drop for SystemCluster {
+    fn drop(&mut self) {
+        self.service.control.stop();
+        self.clients.drain(..).for_each(|client| drop(loops::join(client)));
+        // The caller has an error already.
+        if let Err(error) = self.remove_keys() {
+            note(&format!("warning: {}: {error}", self.service.point.cluster.protocol));
+        }
+        self.service.close();
+        self.watchers.drain(..).for_each(|watcher| drop(watcher.join()));
+    }
+}
+
+/// Fails if a member has ended unasked, or the run does not go on.
+fn look(members: &mut Option<StartedMembers>, goes_on: &mut dyn FnMut() -> bool) -> io::Result<()> {
+    if goes_on() { members.as_mut().map_or(Ok(()), StartedMembers::check) } else { Err(ErrorKind::Interrupted.into()) }
+}
+
+/// Finds the members that a user's `endpoints` name.
+fn reach(point: &Point, card: SystemCard) -> io::Result<Vec<MemberAddress>> {
+    let tls = tls_of(point).map_err(io::Error::other)?;
+    let reach = |text| {
+        let endpoint = WrittenEndpoint::parse(text, card.usual_port).map_err(io::Error::other)?;
+        endpoint.reach(tls.as_ref()).map_err(|error| {
+            io::Error::other(format!(
+                "cannot connect to {endpoint}: {error}; correct `{}.endpoints`",
+                point.cluster.protocol
+            ))
+        })
+    };
+    point.endpoints().map(reach).collect()
+}
+
+const START_PATIENCE: Duration = Duration::from_secs(60);
+const ATTACH_PATIENCE: Duration = Duration::from_secs(10);
+const PAUSE: Duration = Duration::from_millis(10);

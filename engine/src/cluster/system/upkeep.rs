@@ -1,0 +1,140 @@
+//! The conductor's own requests to a system: it creates the keys, warms the members up, reads the keys back and removes them.
+
+use std::io::{self, ErrorKind};
+use std::sync::atomic::Ordering;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use quorumbench_protocols::NodeId;
+
+use super::report::{RecordedOperation, hash_of};
+use super::service::{ROOT, Service};
+use crate::packets::Network;
+use crate::systems::connection::MemberConnection;
+use crate::systems::{SystemReply, SystemRequest};
+
+/// A connection to whichever member takes writes.
+pub(super) struct Upkeep<'a> {
+    service: &'a Service,
+    network: &'a Network,
+    /// Called every few milliseconds; its error ends the work.
+    look: &'a mut dyn FnMut() -> io::Result<()>,
+    connection: Option<MemberConnection>,
+}
+
+impl<'a> Upkeep<'a> {
+    pub(super) fn new(service: &'a Service, network: &'a Network, look: &'a mut dyn FnMut() -> io::Result<()>) -> Self {
+        Self { service, network, look, connection: None }
+    }
+
+    /// Creates the parent of the keys of all runs, if the system needs it. Returns whether this run has created it.
+    pub(super) fn create_root(&mut self) -> io::Result<bool> {
+        Ok(self.service.card.needs_keys && self.ask(&[SystemRequest::Create(ROOT)])? == [SystemReply::Done])
+    }
+
+    /// Creates the keys if the system needs that, and warms started members up. All keys stay without a value.
+    pub(super) fn prepare(&mut self) -> io::Result<()> {
+        let Service { point, card, prefix, has_keys, .. } = self.service;
+        if card.needs_keys {
+            has_keys.store(true, Ordering::Relaxed);
+            self.ask(&[SystemRequest::Create(prefix.trim_end_matches('/'))])?;
+            self.for_keys(0..point.load.keys.count(), |key| SystemRequest::Create(key))?;
+        }
+        if point.is_attached() {
+            return Ok(());
+        }
+        let keys = (0..point.load.keys.count()).cycle().take(card.warm_up_writes);
+        self.for_keys(keys, |key| SystemRequest::Put(key, &[])).map(drop)
+    }
+
+    /// Reads each key that the history has written.
+    pub(super) fn read_back(&mut self, history: &[RecordedOperation]) -> io::Result<Vec<RecordedOperation>> {
+        let mut keys: Vec<u64> = history.iter().filter(|each| each.is_write).map(|each| each.key).collect();
+        keys.sort_unstable();
+        keys.dedup();
+        let clock = self.service.control.clock();
+        let sent_ns = clock.now().0;
+        let replies = self.for_keys(keys.iter().copied(), |key| SystemRequest::Get(key))?;
+        let (client, answered_ns) = (self.service.point.nodes() as u32, Some(clock.now().0));
+        let member = self.service.entry().0.unwrap_or_default() as u32;
+        let read =
+            |(key, value)| RecordedOperation { key, is_write: false, value, client, member, sent_ns, answered_ns };
+        Ok(keys.into_iter().zip(replies).map(read).collect())
+    }
+
+    /// Removes the keys of the run, and their parent if the run `has_root`.
+    pub(super) fn remove(&mut self, has_root: bool) -> io::Result<()> {
+        let Service { point, card, prefix, has_keys, .. } = self.service;
+        if has_keys.swap(false, Ordering::Relaxed) {
+            let last = if card.needs_keys {
+                self.for_keys(0..point.load.keys.count(), |key| SystemRequest::Delete(key))?;
+                SystemRequest::Delete(prefix.trim_end_matches('/'))
+            } else {
+                SystemRequest::DeleteAll(prefix)
+            };
+            self.ask(&[last])?;
+        }
+        if has_root { self.ask(&[SystemRequest::Delete(ROOT)]).map(drop) } else { Ok(()) }
+    }
+
+    /// Sends a request for each key. Returns the hash of each value that was read.
+    fn for_keys(
+        &mut self,
+        keys: impl Iterator<Item = u64>,
+        request: fn(&str) -> SystemRequest<'_>,
+    ) -> io::Result<Vec<Option<u64>>> {
+        let mut keys = keys.peekable();
+        let mut values = Vec::new();
+        let at_once = (MAX_OPEN_BYTES / self.service.point.load.payload.max(1)).clamp(1, MAX_OPEN);
+        while keys.peek().is_some() {
+            let paths: Vec<String> =
+                keys.by_ref().take(at_once).map(|key| format!("{}{key}", self.service.prefix)).collect();
+            let replies = self.ask(&paths.iter().map(|path| request(path)).collect::<Vec<_>>())?;
+            let value =
+                |reply| if let SystemReply::Value(value) = reply { value.as_deref().map(hash_of) } else { None };
+            values.extend(replies.into_iter().map(value));
+        }
+        Ok(values)
+    }
+
+    /// Sends requests that may be repeated, until all of them succeed together.
+    fn ask(&mut self, requests: &[SystemRequest<'_>]) -> io::Result<Vec<SystemReply>> {
+        let patience = PATIENCE + 4 * self.service.point.cluster.election_timeout;
+        let began = Instant::now();
+        loop {
+            let asked = self.ask_once(requests);
+            (self.look)()?;
+            match asked {
+                Err(error) if error.kind() != ErrorKind::PermissionDenied && began.elapsed() < patience => {
+                    self.service.hurry();
+                    thread::sleep(PAUSE);
+                }
+                asked => return asked,
+            }
+        }
+    }
+
+    fn ask_once(&mut self, requests: &[SystemRequest<'_>]) -> io::Result<Vec<SystemReply>> {
+        let Self { service, network, look, .. } = self;
+        let entry = service.entry().0.ok_or_else(|| io::Error::other("no member leads"))?;
+        let dial = || network.at(NodeId(entry as u32), || service.connect(entry))?;
+        let mut connection = self.connection.take().map_or_else(dial, Ok)?;
+        let began = Instant::now();
+        let replies = connection.ask(requests, &mut || began.elapsed() > PATIENCE / 2 || look().is_err())?;
+        for reply in &replies {
+            match reply {
+                SystemReply::Failed(why) => return Err(io::Error::new(ErrorKind::PermissionDenied, why.clone())),
+                SystemReply::Refused(why) | SystemReply::Unknown(why) => return Err(io::Error::other(why.clone())),
+                _ => {}
+            }
+        }
+        self.connection = Some(connection);
+        Ok(replies)
+    }
+}
+
+/// Limits of the requests that are open at once, and of their values.
+const MAX_OPEN: usize = 250;
+const MAX_OPEN_BYTES: usize = 4 << 20;
+const PATIENCE: Duration = Duration::from_secs(30);
+const PAUSE: Duration = Duration::from_millis(20);

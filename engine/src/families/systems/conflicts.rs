@@ -1,0 +1,123 @@
+//! Settings that a system cannot take, and the programs and files that it needs.
+
+use quorumbench_protocols::SettingError;
+
+use super::etcd;
+use crate::registry::SystemCard;
+use crate::spec::conflict::Conflict;
+use crate::spec::keys::{COMMANDS, DURABILITY, EMULATION, INSTRUCTIONS, KEYS, MACHINE, MODE, PAYLOAD, PROTOCOL};
+use crate::spec::{CounterName, Durability, Emulation, Key, MachineName, Point, ReadsMode, Spec, size_text};
+use crate::systems::SystemSettings;
+use crate::systems::address::{WrittenEndpoint, tls_of};
+use crate::text::thousands;
+
+pub(super) fn conflict(point: &Point) -> Option<Conflict> {
+    let card = point.cluster.protocol.card().system?;
+    unlike(point, card).or_else(|| {
+        let refusal = if point.is_attached() { of_endpoints(point, card) } else { of_members(point, card) };
+        let SettingError { name, reason, .. } = refusal.err()?;
+        let named = |section: &str| Spec::keys().iter().find(|key| key.section == section && key.name == name).copied();
+        let key = named(point.cluster.protocol.name()).or_else(|| named("cluster")).unwrap_or(&PROTOCOL);
+        let (why, help) = reason.split_once("; ").unwrap_or((&reason, "change it"));
+        Some(Conflict { keys: [key, &PROTOCOL], message: format!("{key} {why}"), help: help.into() })
+    })
+}
+
+/// Refuses a program, a certificate or a password that is missing.
+pub(super) fn preflight(point: &Point) -> Result<(), String> {
+    match point.cluster.protocol.card().system {
+        None => Ok(()),
+        Some(_) if point.is_attached() => tls_of(point).and_then(|_| etcd::login(&point.settings).map(drop)),
+        Some(card) => card.adapter.program(&SystemSettings::of(point)).map(drop),
+    }
+}
+
+/// Refuses a load or a cluster that the system's row could not share with the others.
+fn unlike(point: &Point, card: SystemCard) -> Option<Conflict> {
+    let Point { cluster, load, .. } = point;
+    let refused = |key: &'static Key, why: &str, help: &str| {
+        let value = point.coordinate(key).map(|value| format!(" {}", value.to_toml())).unwrap_or_default();
+        let message = format!("{key}{value} with {PROTOCOL} \"{}\", {why}", cluster.protocol);
+        Some(Conflict { keys: [key, &PROTOCOL], message, help: help.into() })
+    };
+    match () {
+        () if cluster.machine != MachineName::Kv => {
+            refused(&MACHINE, "which stores keys and values", "set it to \"kv\"")
+        }
+        () if point.batch.commands != 1 => refused(&COMMANDS, "which takes one command a request", "set it to 1"),
+        () if point.storage.durability != Durability::Fsync && !point.is_attached() => {
+            refused(&DURABILITY, "which syncs its log", "set it to \"fsync\"")
+        }
+        () if load.reads > 0.0 && point.reads.mode == ReadsMode::Log => {
+            refused(&MODE, "which reads beside its log", "set it to \"index\" or \"stale\"")
+        }
+        () if load.payload > card.max_value_bytes => {
+            let help = format!("it can be at most \"{}\"", size_text(card.max_value_bytes as u64));
+            refused(&PAYLOAD, "which refuses such values", &help)
+        }
+        () if card.needs_keys && load.keys.count() > MAX_CREATED_KEYS => {
+            let help = format!("there can be at most {}", thousands(MAX_CREATED_KEYS as f64));
+            refused(&KEYS, "whose keys are created before each point", &help)
+        }
+        () if point.network.emulation == Emulation::Shape => {
+            refused(&EMULATION, "which does not delay its own messages", "as root, set it to \"packets\"")
+        }
+        () if point.counter != CounterName::Off => refused(&INSTRUCTIONS, "which has no virtual time", "leave it out"),
+        () => None,
+    }
+}
+
+fn of_members(point: &Point, card: SystemCard) -> Result<(), SettingError> {
+    let has_login = |name: &&str| *name == "user" && etcd::user(&point.settings).is_some();
+    match ["ca", "cert", "key"]
+        .into_iter()
+        .find(|name| point.system_text(name).is_some())
+        .or(Some("user").filter(has_login))
+    {
+        Some(name) => {
+            Err(SettingError::new(name, "without `endpoints`: started members have no TLS and no login; leave it out"))
+        }
+        None => card.adapter.accepts(&SystemSettings::of(point)),
+    }
+}
+
+fn of_endpoints(point: &Point, card: SystemCard) -> Result<(), SettingError> {
+    let has = |name| point.system_text(name).is_some();
+    let refuse = |name, reason: &str| Err(SettingError::new(name, reason));
+    if let Some(name) = ["program", "args"].into_iter().find(|&name| has(name)) {
+        return refuse(name, "with `endpoints`, for which no member is started; leave it out");
+    }
+    let mut seen = Vec::new();
+    for (number, text) in (1..).zip(point.endpoints()) {
+        let flawed = |flaw| format!("has an item, number {number}, that {flaw}; write HOST:PORT");
+        let endpoint = WrittenEndpoint::parse(text, card.usual_port)
+            .map_err(|flaw| SettingError::new("endpoints", flawed(flaw)))?;
+        match endpoint.is_secure {
+            Some(true) if point.settings.text("ca").is_err() => {
+                return refuse("endpoints", "has https, which this system lacks; name a plain port");
+            }
+            Some(true) if !has("ca") => {
+                return refuse("endpoints", "has https; set `ca` to the file of the authority's certificate");
+            }
+            Some(false) if has("ca") => return refuse("endpoints", "has http, but `ca` asks for TLS; write https"),
+            _ if seen.contains(&endpoint.to_string()) => {
+                return refuse("endpoints", &format!("lists {endpoint} twice; leave one out"));
+            }
+            _ => seen.push(endpoint.to_string()),
+        }
+    }
+    match () {
+        () if seen.len() != point.cluster.replicas => {
+            refuse("endpoints", "must name 1 to 63 members; write HOST:PORT for each")
+        }
+        () if has("cert") != has("key") => {
+            refuse(if has("key") { "key" } else { "cert" }, "is half of a pair; set both `cert` and `key`")
+        }
+        () if has("cert") && !has("ca") => {
+            refuse("cert", "needs TLS; set `ca` to the file of the authority's certificate")
+        }
+        () => Ok(()),
+    }
+}
+
+const MAX_CREATED_KEYS: u64 = 1_000_000;

@@ -1,0 +1,82 @@
+//! The fields of etcd's messages that a run needs, with their numbers from etcd's API, version 3.
+
+use bytes::Bytes;
+use prost::Message;
+
+#[derive(Message)]
+pub(super) struct PutRequest {
+    #[prost(string, tag = "1")]
+    pub(super) key: String,
+    #[prost(bytes = "vec", tag = "2")]
+    pub(super) value: Vec<u8>,
+}
+
+/// A request to read keys, and without `serializable` one to delete them.
+#[derive(Message)]
+pub(super) struct RangeRequest {
+    #[prost(string, tag = "1")]
+    pub(super) key: String,
+    #[prost(bytes = "vec", tag = "2")]
+    pub(super) range_end: Vec<u8>,
+    #[prost(bool, tag = "7")]
+    pub(super) serializable: bool,
+}
+
+#[derive(Message)]
+pub(super) struct RangeResponse {
+    #[prost(message, repeated, tag = "2")]
+    pub(super) kvs: Vec<KeyValue>,
+}
+
+#[derive(Message)]
+pub(super) struct KeyValue {
+    #[prost(bytes = "bytes", tag = "5")]
+    pub(super) value: Bytes,
+}
+
+#[derive(Message)]
+pub(super) struct StatusResponse {
+    #[prost(message, required, tag = "1")]
+    pub(super) header: ResponseHeader,
+    #[prost(string, tag = "2")]
+    pub(super) version: String,
+    #[prost(uint64, tag = "3")]
+    pub(super) db_size: u64,
+    #[prost(uint64, tag = "4")]
+    pub(super) leader: u64,
+    #[prost(uint64, tag = "6")]
+    pub(super) raft_term: u64,
+    #[prost(uint64, tag = "7")]
+    pub(super) raft_applied_index: u64,
+    /// Zero before etcd 3.6, and negative without a quota.
+    #[prost(int64, tag = "12")]
+    pub(super) db_size_quota: i64,
+}
+
+#[derive(Message)]
+pub(super) struct ResponseHeader {
+    #[prost(uint64, tag = "1")]
+    pub(super) cluster_id: u64,
+    #[prost(uint64, tag = "2")]
+    pub(super) member_id: u64,
+}
+
+#[derive(Message)]
+pub(super) struct MoveLeaderRequest {
+    #[prost(uint64, tag = "1")]
+    pub(super) target_id: u64,
+}
+
+#[derive(Message)]
+pub(in crate::families::systems) struct AuthenticateRequest {
+    #[prost(string, tag = "1")]
+    pub(super) name: String,
+    #[prost(string, tag = "2")]
+    pub(super) password: String,
+}
+
+#[derive(Message)]
+pub(super) struct AuthenticateResponse {
+    #[prost(string, tag = "2")]
+    pub(super) token: String,
+}

@@ -1,0 +1,69 @@
+//! The question `srvr`, which a member of `ZooKeeper` answers with lines of text before it closes the connection.
+
+use std::io;
+
+use crate::systems::{MemberStatus, SessionBuffers, SystemReply, SystemRequest, SystemSession};
+
+#[derive(Default)]
+pub(super) struct StatusQuestion {
+    /// The id of the open request.
+    id: Option<u64>,
+    is_used: bool,
+}
+
+impl SystemSession for StatusQuestion {
+    fn request(&mut self, id: u64, _: SystemRequest<'_>, buffers: &mut SessionBuffers) {
+        buffers.output.extend_from_slice(b"srvr");
+        (self.id, self.is_used) = (Some(id), true);
+    }
+
+    fn exchange(&mut self, buffers: &mut SessionBuffers) -> io::Result<()> {
+        if buffers.input.len() > MAX_BYTES {
+            return Err(io::Error::new(io::ErrorKind::InvalidData, "its answer is not ZooKeeper's"));
+        }
+        if let Some(reply) = reply_in(&String::from_utf8_lossy(&buffers.input)) {
+            buffers.replies.extend(self.id.take().map(|id| (id, reply)));
+        }
+        Ok(())
+    }
+
+    fn is_ready(&self) -> bool {
+        !self.is_used
+    }
+}
+
+/// Parses an answer; `None` while it is not whole.
+fn reply_in(text: &str) -> Option<SystemReply> {
+    if text.contains("not currently serving") {
+        return Some(SystemReply::Status(MemberStatus::default()));
+    }
+    if text.contains("not in the whitelist") {
+        return Some(SystemReply::Failed("it does not answer `srvr`; add that to its 4lw.commands.whitelist".into()));
+    }
+    let value = |name| text.split_inclusive('\n').find_map(|line| line.strip_prefix(name)?.strip_suffix('\n'));
+    let (mode, zxid) = (value("Mode: ")?, u64::from_str_radix(value("Zxid: 0x")?, 16).ok()?);
+    Some(SystemReply::Status(MemberStatus {
+        serves: mode != "read-only",
+        leads: ["leader", "standalone"].contains(&mode),
+        term: zxid >> 32,
+        applied: zxid,
+        version: value("Zookeeper version: ")?.split(['-', ',']).next()?.into(),
+        ..MemberStatus::default()
+    }))
+}
+
+const MAX_BYTES: usize = 64 << 10;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_answer_counts_once_its_mode_is_whole() {
+        let text = "Zookeeper version: 3.8.0-abc, built on x\nOutstanding: 0\nZxid: 0x200000007\nMode: leader\n";
+        assert!((0..text.len()).all(|end| reply_in(&text[..end]).is_none()));
+        let (version, applied) = ("3.8.0".into(), 0x2_0000_0007);
+        let expected = MemberStatus { serves: true, leads: true, term: 2, applied, version, ..MemberStatus::default() };
+        assert_eq!(reply_in(text), Some(SystemReply::Status(expected)));
+    }
+}

@@ -1,0 +1,129 @@
+//! Processes of other programs, which end with the run and leave no files, even if the run is killed.
+//!
+//! Each starts as `quorumbench member`, which asks the kernel to kill it with the run, and then becomes the other program. A
+//! further child, the sweeper, outlives the run to kill what these have started, and to remove their folder.
+
+use std::ffi::OsString;
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::ffi::OsStringExt as _;
+use std::os::unix::process::CommandExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::thread;
+use std::time::Duration;
+
+use rustix::process::{Pid, Signal, getppid, kill_process_group, set_parent_process_death_signal};
+use serde::{Deserialize, Serialize};
+
+use super::channel::{Inlet, Outlet};
+use super::child::{self, ChildError};
+use crate::text::console::note;
+
+/// The run's handle on its sweeper. Dropping it removes the folder.
+#[derive(Debug)]
+pub(crate) struct Sweeper {
+    folder: PathBuf,
+    process: Child,
+    outlet: Outlet,
+}
+
+/// A message to the sweeper, which replaces the last one.
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct Leftovers {
+    folder: Vec<u8>,
+    groups: Vec<u32>,
+}
+
+impl Sweeper {
+    /// Starts a sweeper, and creates its folder.
+    pub(crate) fn start(folder: &Path) -> io::Result<Self> {
+        let folder = std::path::absolute(folder)?;
+        // Its own group and name keep away the signals that are meant for the run.
+        let (process, stream) =
+            child::start_as(Command::new(child::program()?).arg0(SWEEPER).process_group(0), SWEEPER)?;
+        let sweeper = Self { folder, process, outlet: Outlet::new(stream) };
+        sweeper.watch(Vec::new())?;
+        fs::create_dir_all(&sweeper.folder)?;
+        Ok(sweeper)
+    }
+
+    pub(crate) fn folder(&self) -> &Path {
+        &self.folder
+    }
+
+    /// Names the process groups that run now.
+    pub(crate) fn watch(&self, groups: Vec<u32>) -> io::Result<()> {
+        self.outlet.send(&Leftovers { folder: self.folder.clone().into_os_string().into_vec(), groups })
+    }
+}
+
+impl Drop for Sweeper {
+    fn drop(&mut self) {
+        remove(&self.folder);
+        let _ = self.process.kill();
+        let _ = self.process.wait();
+    }
+}
+
+/// Starts a command in a folder and in a process group of its own, with its output in `log`. The calling thread must outlive it.
+pub(crate) fn start(command: &Command, folder: &Path, log: &Path) -> io::Result<Child> {
+    let log = File::options().create(true).append(true).open(log)?;
+    let mut member = Command::new(std::path::absolute(child::program()?)?);
+    member.args([MEMBER, &std::process::id().to_string(), "--"]).arg(command.get_program()).args(command.get_args());
+    for (name, value) in command.get_envs() {
+        match value {
+            Some(value) => member.env(name, value),
+            None => member.env_remove(name),
+        };
+    }
+    member.current_dir(folder).process_group(0).stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).spawn()
+}
+
+/// Sends a signal to a process group.
+pub(crate) fn signal(group: u32, signal: Signal) {
+    if let Some(group) = Pid::from_raw(group.cast_signed()) {
+        let _ = kill_process_group(group, signal);
+    }
+}
+
+/// Becomes the program of `command`, which the kernel kills with the process `run`. Returns only on failure.
+pub(crate) fn member(run: i32, command: &[OsString]) -> Result<(), ChildError> {
+    set_parent_process_death_signal(Some(Signal::KILL)).map_err(io::Error::from)?;
+    let (program, arguments) =
+        command.split_first().filter(|_| getppid() == Pid::from_raw(run.max(0))).ok_or(by_hand(MEMBER))?;
+    let error = Command::new(program).args(arguments).exec();
+    note(&format!("cannot run {}: {error}", program.display()));
+    Err(ChildError::Failed)
+}
+
+/// Waits for the end of the run at standard input, and clears up after it.
+pub(crate) fn sweep() -> Result<(), ChildError> {
+    let mut inlet = Inlet::new(child::standard_input().ok_or(by_hand(SWEEPER))?);
+    let mut last = None;
+    while let Ok(Some(leftovers)) = inlet.receive() {
+        last = Some(leftovers);
+    }
+    let Leftovers { folder, groups } = last.ok_or(ChildError::Failed)?;
+    groups.into_iter().for_each(|group| signal(group, Signal::KILL));
+    remove(Path::new(&OsString::from_vec(folder)));
+    Ok(())
+}
+
+fn by_hand(subcommand: &'static str) -> ChildError {
+    ChildError::ByHand { subcommand, setting: ["cluster.protocol", "etcd"] }
+}
+
+/// Removes a folder, into which dying processes may still write.
+fn remove(folder: &Path) {
+    for _ in 0..MAX_TRIES {
+        if fs::remove_dir_all(folder).is_ok() || !folder.exists() {
+            return;
+        }
+        thread::sleep(Duration::from_millis(20));
+    }
+}
+
+const MEMBER: &str = "member";
+const SWEEPER: &str = "sweeper";
+const MAX_TRIES: usize = 100;

@@ -1,0 +1,154 @@
+//! The keys of a config that names a system: those that the system decides itself, and the defaults that suit it.
+
+use super::conflict::Conflict;
+use super::key::{Draft, Key};
+use super::keys::{
+    self, BASE_PORT, BIND, BYTES, COMMANDS, DIRECT, DURABILITY, ELECTION_TIMEOUT, EMULATION, GROUPS, HEARTBEAT, KEYS,
+    LEADER, LIAR, LINGER, MACHINE, MAX_BATCH, MODE, PATH, PIN, PLACEMENT, PROTOCOL, RATE, READS, REPLICAS, SEGMENT,
+    SNAPSHOT_BASIS, SNAPSHOT_BYTES, SNAPSHOT_SLOTS, STORAGE_LINGER, THREADS, TRANSPORT, WAIT, WINDOW, WRITES,
+    point_keys,
+};
+use super::names::{Pin, Placement, ProtocolName, TCP, TransportName, transport_named};
+use super::point::Point;
+use super::rules::listed;
+use super::scalar::scalar;
+use super::value::{AUTO, Value};
+use crate::text::joined;
+
+impl Point {
+    /// Returns the text of one of the system's own keys, unless it is left at `auto`.
+    pub(crate) fn system_text(&self, name: &str) -> Option<&str> {
+        self.settings.text(name).ok().filter(|&text| text != AUTO && self.cluster.protocol.is_system())
+    }
+
+    /// Lists the members of a user's own cluster.
+    pub(crate) fn endpoints(&self) -> impl Iterator<Item = &str> {
+        endpoints(self.system_text(ENDPOINTS).unwrap_or_default())
+    }
+
+    /// Returns whether the point measures a user's own cluster.
+    pub(crate) fn is_attached(&self) -> bool {
+        self.system_text(ENDPOINTS).is_some()
+    }
+}
+
+fn endpoints(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|c: char| c == ',' || c.is_whitespace()).filter(|endpoint| !endpoint.is_empty())
+}
+
+const ENDPOINTS: &str = "endpoints";
+
+/// Keys that every system decides itself, besides those of `[transport]`.
+#[rustfmt::skip]
+static OWN: [&Key; 20] = [
+    &TRANSPORT, &GROUPS, &WAIT, &PIN, &THREADS, &PLACEMENT, &BIND, &BASE_PORT, &SNAPSHOT_SLOTS, &SNAPSHOT_BYTES,
+    &SNAPSHOT_BASIS, &LIAR, &BYTES, &LINGER, &WINDOW, &DIRECT, &STORAGE_LINGER, &MAX_BATCH, &WRITES, &SEGMENT,
+];
+
+/// Further keys that the owner of a running cluster has decided.
+static OWNERS: [&Key; 7] = [&REPLICAS, &LEADER, &ELECTION_TIMEOUT, &HEARTBEAT, &DURABILITY, &PATH, &EMULATION];
+
+/// Sets a key that the draft's system decides, whatever the config says. Returns `false` for other keys and protocols.
+pub(super) fn decide(draft: &mut Draft, key: &Key, settings: &[Vec<Value>]) -> bool {
+    let is = |other: &Key| other.coordinate == key.coordinate;
+    let protocol = draft.point.cluster.protocol;
+    if !is_decided(key, protocol, settings) {
+        return false;
+    }
+    let value = match () {
+        () if is(&TRANSPORT) => Value::Choice(TransportName::TokioTcp.name()),
+        () if is(&PLACEMENT) => Value::Choice(Placement::Processes.name()),
+        () if is(&PIN) => Value::Choice(Pin::Off.name()),
+        () if is(&BYTES) => Value::Size(MAX_BATCH_BYTES),
+        () if is(&WINDOW) => Value::Count(MAX_WINDOW),
+        () if is(&REPLICAS) => Value::Count(endpoint_count(protocol, settings).unwrap_or_default() as u64),
+        () => key.default_value().expect("these keys have defaults"),
+    };
+    key.apply(draft, &value);
+    if is(&TRANSPORT) {
+        // The keys of emulated links depend on it.
+        draft.point.add_coordinate(key, Value::Choice(TCP.name));
+    }
+    true
+}
+
+/// Gives the keys that a config does not set the values that its systems need. All points get them, so that rows are alike.
+/// Returns these keys.
+pub(super) fn assume(settings: &mut [Vec<Value>], is_given: impl Fn(&Key) -> bool) -> Vec<&'static Key> {
+    if !protocols(settings).any(ProtocolName::is_system) {
+        return Vec::new();
+    }
+    let has_reads = settings[keys::position(&READS)] != [Value::Number(0.0)];
+    let has_timeouts = is_given(&ELECTION_TIMEOUT) || is_given(&HEARTBEAT);
+    let assumed = [
+        (&MACHINE, "kv", true),
+        (&COMMANDS, "1", true),
+        (&DURABILITY, "fsync", true),
+        (&KEYS, "uniform:10000", true),
+        (&RATE, "1000", true),
+        (&MODE, "index", has_reads),
+        (&ELECTION_TIMEOUT, "1s", !has_timeouts),
+        (&HEARTBEAT, "100ms", !has_timeouts),
+    ];
+    let mut keys = Vec::new();
+    for (key, text, applies) in assumed {
+        if applies && !is_given(key) && !protocols(settings).all(|protocol| is_decided(key, protocol, settings)) {
+            settings[keys::position(key)] = vec![Value::read(&scalar(text), key).expect("it is in range")];
+            keys.push(key);
+        }
+    }
+    keys
+}
+
+/// Refuses a system in a config without TCP, which would take its figures for those of another transport.
+pub(super) fn conflict(settings: &[Vec<Value>]) -> Option<Conflict> {
+    let system = protocols(settings).find(|protocol| protocol.is_system())?;
+    let transports = &settings[keys::position(&TRANSPORT)];
+    let is_tcp = |value: &Value| transport_named(&value.to_string()).is_some_and(TransportName::is_tcp);
+    (!transports.iter().any(is_tcp)).then(|| Conflict {
+        keys: [&TRANSPORT, &PROTOCOL],
+        message: format!(
+            "{TRANSPORT} {} with {PROTOCOL} \"{system}\", which speaks TCP in real time",
+            listed(transports)
+        ),
+        help: format!("set {TRANSPORT} to \"{}\"", TCP.name),
+    })
+}
+
+/// Names the settings of a config that its systems pass over.
+pub(super) fn notes(settings: &[Vec<Value>]) -> Vec<String> {
+    let note = |system: ProtocolName| {
+        let is_set = |key: &&&Key| {
+            let values = &settings[keys::position(key)];
+            let is_true = *values == [Value::Choice(Placement::Processes.name())];
+            !is_true && key.default_value().is_some_and(|default| *values != [default])
+        };
+        let decided = point_keys().iter().filter(|key| is_decided(key, system, settings));
+        let keys: Vec<_> = decided.filter(is_set).map(ToString::to_string).collect();
+        (!keys.is_empty()).then(|| format!("{system} has settings of its own in place of {}", joined(&keys, "and")))
+    };
+    protocols(settings).filter_map(note).collect()
+}
+
+fn is_decided(key: &Key, protocol: ProtocolName, settings: &[Vec<Value>]) -> bool {
+    let is_among = |keys: &[&Key]| keys.iter().any(|each| each.coordinate == key.coordinate);
+    protocol.is_system()
+        && (key.section == "transport"
+            || is_among(&OWN)
+            || is_among(&OWNERS) && endpoint_count(protocol, settings).is_some())
+}
+
+/// Returns the number of a system's endpoints, within the limits of a cluster; `None` if the run starts its members.
+fn endpoint_count(system: ProtocolName, settings: &[Vec<Value>]) -> Option<usize> {
+    let index = point_keys().iter().position(|key| key.section == system.name() && key.name == ENDPOINTS)?;
+    let [Value::Folder(text)] = &settings[index][..] else { return None };
+    Some(endpoints(text).count().clamp(1, 63))
+}
+
+fn protocols(settings: &[Vec<Value>]) -> impl Iterator<Item = ProtocolName> {
+    settings[keys::position(&PROTOCOL)].iter().map(Value::get)
+}
+
+/// Limits of a client that leave the limits of values and of requests in flight to the system.
+const MAX_BATCH_BYTES: u64 = 16 << 20;
+const MAX_WINDOW: u64 = 65536;

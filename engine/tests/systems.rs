@@ -1,0 +1,310 @@
+//! etcd and `ZooKeeper`: their keys in a config, members that a run starts, and a user's own cluster.
+//!
+//! The long tests need Debian's packages `etcd-server`, `etcd-client` and `zookeeper`.
+
+use crate::support;
+
+use std::fs;
+use std::net::TcpListener;
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+
+use base64::Engine as _;
+use quorumbench::spec::Spec;
+use quorumbench_testing::{skip, wait_until};
+use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
+use rustix::process::{Pid, Signal};
+use serde_json::Value as Json;
+use support::alive::{children, is_alive};
+use support::desk::{Desk, ENDLESS, Said, end, fails, signal};
+use support::story::{Story, number};
+use support::{packets_work, set_arguments};
+
+const CONFIG: &str = "name = 'x'
+cluster = { protocol = 'etcd' }
+load = { rate = 200, reads = 0.5, keys = 'uniform:20' }
+run = { warmup = '10ms', duration = '3m', until_answered = 100 }
+";
+const ZK_CLI: &str = "/usr/share/zookeeper/bin/zkCli.sh";
+
+fn is_installed() -> bool {
+    let has = |program, argument| Command::new(program).arg(argument).output().is_ok();
+    let is_installed = has("etcd", "--version") && has("etcdctl", "version") && Path::new(ZK_CLI).exists();
+    if !is_installed {
+        skip("systems", "etcd, etcdctl or ZooKeeper is not installed");
+    }
+    is_installed
+}
+
+fn run(desk: &Desk, set: &[&str]) -> Said {
+    desk.run(&[&["run", "x.toml", "--quiet", "--check"][..], &set_arguments(set)].concat())
+}
+
+#[track_caller]
+fn assert_ends_with(said: &Said, cause: &str) {
+    assert!(said.code == Some(1) && said.err.contains(cause), "no {cause:?} in {said:?}");
+}
+
+#[test]
+fn all_points_of_a_config_with_a_system_get_the_load_that_it_needs() {
+    let set = ["protocol=raft,etcd,zookeeper", "transport=uring,quic"].map(String::from);
+    let points = Spec::parse("name = 'x'", "x.toml", &set).expect("a config").points();
+    let axes: Vec<_> = points.iter().map(quorumbench::spec::Point::axes).collect();
+    assert!(axes.iter().all(|at| at["machine"] == "kv" && at["commands"] == 1 && at["durability"] == "fsync"));
+    let has_transport: Vec<_> = axes.iter().map(|at| at.contains_key("transport")).collect();
+    assert_eq!(has_transport, [true, true, false, false]);
+}
+
+#[test]
+fn endpoints_are_one_value_however_they_are_written() {
+    for written in ["a:1,b:2", "[a:1, b:2]", "['a:1', 'http://B:2/']", "a:1 [::1]:2"] {
+        let spec = Spec::parse(CONFIG, "x.toml", &[format!("etcd.endpoints={written}")]).expect(written);
+        let again = Spec::from_resolved(&spec.resolved(), "manifest.json").expect("it reads back");
+        assert_eq!(again.points(), spec.points());
+        let [point] = &spec.points()[..] else { panic!("one point for {written}") };
+        assert!(point.cluster.replicas == 2 && !point.axes().contains_key("election_timeout"), "{written}");
+    }
+}
+
+#[test]
+fn a_setting_that_a_system_cannot_take_is_refused_before_the_run() {
+    let desk = Desk::new(CONFIG);
+    for (set, message) in [
+        (&["commands=64"][..], "one command a request"),
+        (&["transport=sim"], "speaks TCP"),
+        (&["payload=4B"], "at least 8B"),
+        (&["payload=2MiB"], "refuses such values"),
+        (&["election_timeout=200ms"], "5 or more whole heartbeats"),
+        (&["protocol=zookeeper", "election_timeout=250ms"], "try \"300ms\""),
+        (&["etcd.args=--listen-client-urls=http://0.0.0.0:1"], "which the run decides"),
+        (&["protocol=zookeeper", "zookeeper.args=admin.enableServer=true"], "which the run decides"),
+        (&["etcd.endpoints=root:secret@a:1"], "has a login"),
+        (&["etcd.endpoints=https://a:1"], "set `ca`"),
+        (&["etcd.endpoints=a:1", "etcd.ca=x.toml"], "has no certificate"),
+        (&["etcd.endpoints=a:1", "etcd.user=me"], "QUORUMBENCH_PASSWORD"),
+        (&["etcd.user=me"], "without `endpoints`"),
+        (&["etcd.program=./none"], "etcd-server"),
+        (&["protocol=zookeeper", "zookeeper.program=none"], "package zookeeper"),
+    ] {
+        fails(&run(&desk, set), 2, &[message]);
+    }
+    for (kind, set, message) in
+        [("kill", "etcd.endpoints=a:1", "no fault is injected"), ("partition", "seed=1", "as root")]
+    {
+        let desk = Desk::new(&format!("{CONFIG}faults = [{{ at = '1s', kind = '{kind}' }}]"));
+        fails(&run(&desk, &[set]), 2, &[message]);
+    }
+}
+
+#[test]
+#[ignore = "long"]
+fn etcd_elects_catches_up_and_stays_linearizable_under_signals() {
+    if !is_installed() {
+        return;
+    }
+    let faults =
+        "faults = [{ at = '10ms', kind = 'kill', for = '10ms' }, { at = '30ms', kind = 'pause', for = '10ms' }]";
+    let line = &Story::of_text(&format!("{CONFIG}{faults}"), &[]).lines[0];
+    for fault in ["/faults/0", "/faults/1"] {
+        assert!(number(line, &format!("{fault}/leader_ns")) > 0.0 && number(line, &format!("{fault}/lost")) == 0.0);
+    }
+    assert!(number(line, "/faults/0/catch_up_ns") > 0.0 && number(line, "/cost/replica_cpu_ns_per_command") > 0.0);
+    assert!(number(line, "/system/check/reads_of_writes") > 20.0 && number(line, "/system/check/stale_reads") == 0.0);
+}
+
+#[test]
+#[ignore = "long"]
+fn etcd_elects_on_the_large_side_of_a_split() {
+    if !is_installed() || !packets_work() {
+        return;
+    }
+    let config = format!("{CONFIG}faults = [{{ at = '10ms', kind = 'split', for = '10ms' }}]");
+    let line = &Story::of_text(&config, &["emulation=packets", "clients=3", "load.timeout=2s"]).lines[0];
+    assert!(number(line, "/faults/0/leader_ns") > 0.0 && number(line, "/faults/0/split/large/answered") > 0.0);
+    assert_eq!(line["faults"][0]["split"]["small"]["answered"], 0);
+}
+
+#[test]
+#[ignore = "long"]
+fn members_and_their_files_end_with_the_run_however_it_ends() {
+    if !is_installed() {
+        return;
+    }
+    for stop in [Signal::INT, Signal::KILL] {
+        let desk = Desk::new(CONFIG);
+        let child = desk.command(&[&["run", "x.toml", "--quiet"][..], &ENDLESS].concat()).spawn().expect("it starts");
+        let own = || children(Pid::from_child(&child));
+        wait_until("three members run", || own().iter().filter(|(name, _)| name == "etcd").count() == 3);
+        let (processes, logs) = (own(), desk.only_run("results").join("logs"));
+        signal(&child, stop);
+        end(child);
+        wait_until("all have ended", || !processes.iter().any(|&(_, process)| is_alive(process)));
+        assert_eq!(fs::read_dir(logs).into_iter().flatten().count(), 0);
+    }
+}
+
+/// A server on loopback, as its owner would run it.
+struct OwnServer {
+    desk: Desk,
+    address: String,
+    process: Child,
+}
+
+impl OwnServer {
+    fn etcd(desk: Desk, scheme: &str, flags: &[&str]) -> Self {
+        let [client, peer] = free_addresses();
+        let mut command = Command::new("etcd");
+        command
+            .args(["listen-client-urls", "advertise-client-urls"].map(|flag| format!("--{flag}={scheme}://{client}")));
+        let peers = ["listen-peer-urls=", "initial-advertise-peer-urls=", "initial-cluster=default="];
+        command
+            .args(peers.map(|flag| format!("--{flag}http://{peer}")))
+            .args(flags)
+            .env("ETCD_UNSUPPORTED_ARCH", "arm64");
+        Self::start(desk, format!("{scheme}://{client}"), command, |server| server.etcdctl("put other 1").is_some())
+    }
+
+    fn zookeeper() -> Self {
+        let (desk, [client, _]) = (Desk::new(CONFIG), free_addresses());
+        let (host, port) = client.split_once(':').expect("a port");
+        let config = format!("dataDir=data\nclientPortAddress={host}\nclientPort={port}\nadmin.enableServer=false");
+        fs::write(desk.path("zoo.cfg"), config).expect("written");
+        let mut command = Command::new("java");
+        command.args(["-XX:-UsePerfData", "-cp", "/usr/share/java/zookeeper.jar"]);
+        command.args(["org.apache.zookeeper.server.ZooKeeperServerMain", "./zoo.cfg"]);
+        Self::start(desk, client, command, |server| std::net::TcpStream::connect(&server.address).is_ok())
+    }
+
+    fn start(desk: Desk, address: String, mut command: Command, serves: fn(&Self) -> bool) -> Self {
+        let process = command.current_dir(&desk.folder).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
+        let server = Self { desk, address, process: process.expect("it starts") };
+        wait_until("the server serves", || serves(&server));
+        server
+    }
+
+    /// Returns the output of a command that succeeds.
+    fn etcdctl(&self, words: &str) -> Option<String> {
+        let mut command = Command::new("etcdctl");
+        command.args(["--endpoints", &self.address, "--command-timeout=1m"]).args(words.split(' '));
+        if self.address.starts_with("https") {
+            command.args(["--cacert=ca.pem", "--cert=own.pem", "--key=own.key"]);
+        }
+        let said = Said::from(command.current_dir(&self.desk.folder).output().expect("it starts"));
+        (said.code == Some(0)).then_some(said.out)
+    }
+}
+
+impl Drop for OwnServer {
+    fn drop(&mut self) {
+        let _ = self.process.kill();
+        let _ = self.process.wait();
+    }
+}
+
+/// Returns addresses on a loopback address of this process's own, so that no other test takes their ports.
+fn free_addresses() -> [String; 2] {
+    let host = format!("127.40.{}.1", std::process::id() % 256);
+    let listeners = [(); 2].map(|()| TcpListener::bind((host.as_str(), 0)).expect("a port"));
+    listeners.map(|listener| listener.local_addr().expect("an address").to_string())
+}
+
+/// Writes an authority's certificate to `{prefix}ca.pem`, and one that it has signed to `{prefix}own.pem`.
+fn write_certificates(desk: &Desk, prefix: &str) {
+    let write = |name: &str, label: &str, der: &[u8]| {
+        let body = base64::engine::general_purpose::STANDARD.encode(der);
+        let text = format!("-----BEGIN {label}-----\n{body}\n-----END {label}-----\n");
+        fs::write(desk.path(&format!("{prefix}{name}")), text).expect("written");
+    };
+    let mut authority = CertificateParams::default();
+    authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    authority.distinguished_name.push(rcgen::DnType::CommonName, "authority");
+    let authority = CertifiedIssuer::self_signed(authority, KeyPair::generate().expect("a key")).expect("signed");
+    let host = free_addresses()[0].split(':').next().expect("a host").to_owned();
+    let key = KeyPair::generate().expect("a key");
+    let own = CertificateParams::new([host]).and_then(|own| own.signed_by(&key, &authority)).expect("signed");
+    write("ca.pem", "CERTIFICATE", authority.der());
+    write("own.pem", "CERTIFICATE", own.der());
+    write("own.key", "PRIVATE KEY", &key.serialize_der());
+}
+
+#[test]
+#[ignore = "long"]
+fn a_users_etcd_with_tls_and_a_login_keeps_no_key_and_results_keep_no_secret() {
+    if !is_installed() {
+        return;
+    }
+    let desk = Desk::new(CONFIG);
+    write_certificates(&desk, "");
+    write_certificates(&desk, "other-");
+    let tls = ["--cert-file=own.pem", "--key-file=own.key", "--trusted-ca-file=ca.pem", "--client-cert-auth"];
+    let server = OwnServer::etcd(desk, "https", &[&tls[..], &["--bcrypt-cost=4"]].concat());
+    for words in ["user add root:a-secret", "user grant-role root root", "auth enable"] {
+        server.etcdctl(words).expect(words);
+    }
+    let endpoints = format!("etcd.endpoints={}", server.address);
+    let attempt = |password: &str, out: &str, set: &[&str]| {
+        let usual = [&endpoints, "etcd.ca=ca.pem", "etcd.cert=own.pem", "etcd.key=own.key", "etcd.user=root"];
+        let arguments =
+            [vec!["run", "x.toml", "--quiet", "--check", "--out", out], set_arguments(&usual), set_arguments(set)];
+        let mut command = server.desk.command(&arguments.concat());
+        Said::from(command.env("QUORUMBENCH_PASSWORD", password).output().expect("it starts"))
+    };
+    assert_ends_with(&attempt("wrong", "failed", &[]), "authentication failed");
+    assert_ends_with(&attempt("a-secret", "failed", &["etcd.ca=other-ca.pem"]), "must be signed by `ca`");
+    let stranger = ["etcd.cert=other-own.pem", "etcd.key=other-own.key"];
+    assert_ends_with(&attempt("a-secret", "failed", &stranger), "wants a client's certificate");
+    let said = attempt("a-secret", "results", &[]);
+    assert_eq!(said.code, Some(0), "{said:?}");
+    let keys = server.etcdctl("--user root:a-secret get --from-key --keys-only ! --write-out json").expect("keys");
+    let keys: Json = serde_json::from_str(&keys).expect("JSON");
+    assert!(keys["count"] == 1 && number(&keys, "/header/revision") > 20.0, "{keys}");
+    for file in fs::read_dir(server.desk.only_run("results")).expect("a run").flatten() {
+        assert!(!fs::read_to_string(file.path()).expect("text").contains("a-secret"), "{file:?}");
+    }
+}
+
+#[test]
+#[ignore = "long"]
+fn a_run_stops_at_half_of_a_small_quota_and_the_cluster_still_takes_writes() {
+    if !is_installed() {
+        return;
+    }
+    let server = OwnServer::etcd(Desk::new(CONFIG), "http", &["--quota-backend-bytes=4194304"]);
+    let endpoints = format!("etcd.endpoints={}", server.address);
+    let said = run(&server.desk, &[&endpoints, "etcd.quota=4MiB", "payload=3KiB", "rate=1000", "until_answered=0"]);
+    assert_ends_with(&said, "half of its quota of 4MiB");
+    let status: Json =
+        serde_json::from_str(&server.etcdctl("endpoint status --write-out json").expect("a status")).expect("JSON");
+    assert!(number(&status, "/0/Status/dbSize") < 2.2e6, "{status}");
+    assert!(server.etcdctl("put other 2").is_some());
+    assert_eq!(server.etcdctl("get --from-key --keys-only !").expect("keys").trim(), "other");
+}
+
+#[test]
+#[ignore = "long"]
+fn a_users_zookeeper_keeps_no_node() {
+    if !is_installed() {
+        return;
+    }
+    let server = OwnServer::zookeeper();
+    let said = run(&server.desk, &["protocol=zookeeper", &format!("zookeeper.endpoints={}", server.address)]);
+    assert_eq!(said.code, Some(0), "{said:?}");
+    let listed =
+        Said::from(Command::new(ZK_CLI).args(["-server", &server.address, "ls", "/"]).output().expect("it starts"));
+    assert_eq!(listed.out.lines().last(), Some("[zookeeper]"), "{listed:?}");
+}
+
+/// The resumed leader answers reads only until it notices that it is deposed, so the test takes either outcome of that race.
+#[test]
+#[ignore = "long"]
+fn zookeeper_loses_no_write_in_a_pause_and_its_stale_reads_are_called_documented() {
+    if !is_installed() {
+        return;
+    }
+    let config = format!("{CONFIG}faults = [{{ at = '10ms', kind = 'pause', for = '10ms' }}]");
+    let story = Story::of_text(&config, &["protocol=zookeeper", "election_timeout=3s"]);
+    let line = &story.lines[0];
+    assert!(number(line, "/faults/0/leader_ns") > 0.0 && number(line, "/faults/0/lost") == 0.0);
+    let has_stale_reads = number(line, "/system/check/stale_reads") > 0.0;
+    assert_eq!(story.answer.contains("documented for a deposed leader of zookeeper (ZOOKEEPER-1675)"), has_stale_reads);
+}
