@@ -415,7 +415,7 @@ fn bundled_configs_are_valid_and_ask_a_question() {
         ("slow-follower", 3, 126_000),
         ("smoke", 24, 9_600),
         ("split-brain", 3, 63_600),
-        ("systems", 12, 234_000),
+        ("systems", 12, 309_600),
         ("transports", 80, 256_000),
         ("tune-raft", 24, 156_000),
         ("uneven-links", 8, 96_000),
