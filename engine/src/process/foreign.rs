@@ -1,6 +1,6 @@
 //! Processes of other programs, which end with the run and leave no files, even if the run is killed.
 //!
-//! Each starts as `quorumbench member`, which asks the kernel to kill it with the run, and then becomes the other program. A
+//! A member starts as `quorumbench member`, which asks the kernel to kill it with the run, and then becomes the other program. A
 //! further child, the sweeper, outlives the run to kill what these have started, and to remove their folder.
 
 use std::ffi::OsString;
@@ -39,7 +39,7 @@ impl Sweeper {
     /// Starts a sweeper, and creates its folder.
     pub(crate) fn start(folder: &Path) -> io::Result<Self> {
         let folder = std::path::absolute(folder)?;
-        // Its own group and name keep away the signals that are meant for the run.
+        // Signals to the run's process group or name must miss the sweeper.
         let (process, stream) =
             child::start_as(Command::new(child::program()?).arg0(SWEEPER).process_group(0), SWEEPER)?;
         let sweeper = Self { folder, process, outlet: Outlet::new(stream) };

@@ -110,7 +110,7 @@ pub(crate) struct OwnSetting {
 pub(crate) enum SettingForm {
     /// An axis, with the type of its default.
     Axis,
-    /// One value, with the type of its default.
+    /// A single value, with the type of its default.
     Single,
     /// An axis of paths.
     Paths,

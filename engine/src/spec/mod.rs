@@ -301,7 +301,8 @@ impl Spec {
     /// Explains why this machine provides no ring, where that decides the transport of a point.
     pub fn fallback(&self) -> Option<String> {
         let is_fallback = |point: &Point| {
-            point.cluster.transport == TransportName::TokioTcp && point.cluster.placement != Placement::Hosts
+            let is_decided_here = point.cluster.placement != Placement::Hosts && !point.cluster.protocol.is_system();
+            point.cluster.transport == TransportName::TokioTcp && is_decided_here
         };
         if !self.lists_tcp() || !self.points.iter().any(is_fallback) {
             return None;

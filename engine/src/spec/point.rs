@@ -12,8 +12,8 @@ use serde::{Deserialize, Serialize};
 use super::distribution::Keys;
 use super::fault_kinds::Fault;
 use super::names::{
-    ArrivalName, Cipher, CounterName, Durability, Emulation, EntryName, MachineName, Pin, Placement, ProtocolName,
-    QuicCongestion, QuicStreams, ReadsMode, SnapshotBasis, ThreadsName, TransportName, Wait,
+    ArrivalName, Cipher, CounterName, Durability, Emulation, EntryName, MachineName, Mover, Pin, Placement,
+    ProtocolName, QuicCongestion, QuicStreams, ReadsMode, SnapshotBasis, ThreadsName, TransportName, Wait,
 };
 use super::network::Network;
 use super::value::{FromValue, Value};
@@ -150,6 +150,11 @@ impl Point {
     pub(crate) fn port(&self, id: usize) -> u16 {
         let base = self.cluster.base_port;
         if base == 0 { 0 } else { base + id as u16 }
+    }
+
+    /// Returns whether the run's own process moves each packet, and so can lose or delay it.
+    pub(super) fn moves_packets(&self) -> bool {
+        (self.network.emulation, self.network.mover) == (Emulation::Packets, Mover::Tun)
     }
 
     /// Returns whether replicas and clients communicate through the memory of one process.

@@ -117,6 +117,11 @@ impl Verdict {
     pub fn is_linearizable(&self) -> bool {
         *self == Self::Linearizable
     }
+
+    /// Describes a violation in one line, without the words "not linearizable:".
+    pub(crate) fn detail(&self) -> String {
+        self.to_string().split_whitespace().skip(2).collect::<Vec<_>>().join(" ")
+    }
 }
 
 impl fmt::Display for Verdict {

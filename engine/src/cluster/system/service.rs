@@ -102,7 +102,7 @@ impl Service {
         (board.leader.or_else(forwarder), board.elections)
     }
 
-    /// Has all members asked often for a while.
+    /// Shortens the pause between two questions to each member, for a while.
     pub(super) fn hurry(&self) {
         let now = Instant::now();
         if std::mem::replace(&mut self.board.lock().hurry_until, now + HURRY) < now {

@@ -85,9 +85,7 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
             None
         }
         Some(violation) if rules.confirm != Confirm::None => {
-            // The verdict in one line, without the words "not linearizable:".
-            let detail = violation.to_string().split_whitespace().skip(2).collect::<Vec<_>>().join(" ");
-            return Err(WitnessViolation::OfFamily { property: "linearizability", detail });
+            return Err(WitnessViolation::OfFamily { property: "linearizability", detail: violation.detail() });
         }
         Some(_) => {
             warnings.push(format!(

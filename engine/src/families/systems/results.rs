@@ -94,13 +94,7 @@ fn judge(point: &Point, measured: &Measured, found: &HistoryFindings) -> Result<
                 "undecided, because too many commands overlap on one key; use more keys".into(),
             );
         }
-        // The verdict in one line, without the words "not linearizable:".
-        Some(verdict) => {
-            return violated(
-                "linearizability",
-                verdict.to_string().split_whitespace().skip(2).collect::<Vec<_>>().join(" "),
-            );
-        }
+        Some(verdict) => return violated("linearizability", verdict.detail()),
     }
     let Some(first) = found.stale_reads.first() else { return Ok(None) };
     let reads =

@@ -32,9 +32,8 @@ pub(super) fn by_itself(setting: &Setting<'_>) -> Option<Wrong> {
 
 pub(super) fn at_point(setting: &Setting<'_>) -> Option<Wrong> {
     let (kind, point) = (setting.name(), setting.point);
-    let moves_packets = (point.network.emulation, point.network.mover) == (Emulation::Packets, Mover::Tun);
     let (wrong, help) = match kind {
-        FaultName::Loss if !point.is_virtual() && !moves_packets => (
+        FaultName::Loss if !point.is_virtual() && !point.moves_packets() => (
             "over links whose packets the run cannot touch".to_owned(),
             format!(
                 "set {TRANSPORT} to \"sim\", or {EMULATION} to \"{}\" and {MOVER} to \"{}\"",

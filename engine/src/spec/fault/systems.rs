@@ -9,14 +9,13 @@ use crate::spec::names::{Emulation, Mover};
 pub(super) fn at_point(setting: &Setting<'_>) -> Option<Wrong> {
     let (kind, point) = (setting.name(), setting.point);
     let system = Some(point.cluster.protocol).filter(|protocol| protocol.is_system())?;
-    let moves_packets = (point.network.emulation, point.network.mover) == (Emulation::Packets, Mover::Tun);
     let (wrong, help) = match kind {
         _ if point.is_attached() => (
             format!("`{system}.endpoints`: no fault is injected into a running cluster"),
             "leave out the faults, or the endpoints so that the run starts members".to_owned(),
         ),
         FaultName::Partition | FaultName::Cut | FaultName::Split | FaultName::SlowLink | FaultName::Loss
-            if !moves_packets =>
+            if !point.moves_packets() =>
         {
             (
                 format!("{PROTOCOL} \"{system}\", over links whose packets the run cannot touch"),

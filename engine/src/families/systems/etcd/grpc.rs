@@ -28,7 +28,7 @@ pub(super) struct GrpcStatus {
     pub(super) message: String,
 }
 
-/// One connection. Each call has a tag `T`, which comes back with its answer.
+/// The client's side of a connection. Each call has a tag `T`, which comes back with its answer.
 pub(super) struct GrpcClient<T> {
     pipe: BufferPipe,
     connection: Connection<BufferPipe, Bytes>,

@@ -20,7 +20,7 @@ pub(super) struct EtcdSession {
     login: Option<AuthenticateRequest>,
     token: Option<HeaderValue>,
     is_logging_in: bool,
-    /// Set once the member has sent anything. One that is still starting accepts connections, and stays silent.
+    /// Set once the member has sent anything. A member that is still starting accepts connections, and stays silent.
     is_heard: bool,
     answers: Vec<((u64, EtcdMethod), GrpcAnswer)>,
 }

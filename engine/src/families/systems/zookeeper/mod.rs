@@ -61,7 +61,7 @@ impl System for ZooKeeper {
 
     fn command(&self, settings: &SystemSettings, member: &MemberPlan<'_>) -> io::Result<Command> {
         let count = member.cluster.len();
-        // Of members with equal logs, the one with the highest id is elected.
+        // The highest id wins an election among equal logs.
         let id_of = |index: usize| count - (index + count - settings.first_leader) % count;
         let (tick, client) = (2 * settings.heartbeat, member.cluster[member.id].client);
         let sync_limit = settings.election_timeout.as_millis() / tick.as_millis();
