@@ -81,6 +81,9 @@ enum Command {
     /// Serves as one node of a run whose replicas and clients are processes. The run starts it
     #[command(hide = true)]
     Node,
+    /// Serves as one of the processes that share the nodes of trials. The run starts it
+    #[command(hide = true)]
+    Trials,
     /// Serves as the agent on one of the hosts of a run. The run starts it
     #[command(hide = true)]
     Host,
@@ -129,6 +132,7 @@ impl Cli {
             Command::List { config: Some(path) } => bundled::text(&path).map(print).map_err(Failure::usage),
             Command::Sim(arguments) => return arguments.execute(),
             Command::Node => return child(cluster::node()),
+            Command::Trials => return child(crate::trials::hosts::child()),
             Command::Host => return child(remote::host()),
             Command::Count => return child(cluster::counting::serve()),
             Command::Member { run, command } => return child(foreign::member(run, &command)),

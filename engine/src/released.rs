@@ -43,6 +43,7 @@ pub(crate) mod results {
     pub use crate::families::stores::results::{
         CONVERGENCE_SCHEMA, Convergence, ConvergenceResult, Parts, Remainder, Restored,
     };
+    pub(crate) use crate::families::swim::results::DetectionLine;
     pub use crate::families::swim::results::{DETECTION_SCHEMA, Detection, DetectionResult};
     pub use crate::families::transactions::results::{PerUser, TransactionResult, TransactionTheory};
 }

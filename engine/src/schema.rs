@@ -5,7 +5,7 @@ use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema};
 use serde_json::Value as Json;
 
-use crate::results::{ConvergenceResult, DetectionResult, EpidemicResult, PointLine};
+use crate::results::{ConvergenceResult, DetectionLine, EpidemicResult, PointLine, TrialsLine};
 use crate::spec::config_schema;
 
 /// Documents that have a schema.
@@ -32,9 +32,9 @@ impl Document {
         match self {
             Self::Config => config_schema(),
             Self::Point => of::<PointLine<'_>>(),
-            Self::Epidemic => of::<EpidemicResult>(),
+            Self::Epidemic => of::<TrialsLine<EpidemicResult>>(),
             Self::Convergence => of::<ConvergenceResult>(),
-            Self::Detection => of::<DetectionResult>(),
+            Self::Detection => of::<TrialsLine<DetectionLine>>(),
         }
     }
 

@@ -54,6 +54,7 @@ mod systems;
 mod terminal;
 mod tidy;
 mod tune;
+mod tune_families;
 mod type_names;
 mod wal;
 mod warnings;

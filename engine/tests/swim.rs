@@ -6,6 +6,7 @@ use std::fs;
 
 use quorumbench::results::{Detection, DetectionResult};
 use quorumbench::spec::Spec;
+use serde_json::{Value as Json, json};
 use support::desk::{Desk, fails};
 use support::reported::{inside, lines};
 
@@ -105,6 +106,88 @@ fn section_4_2_suspicion_saves_slow_nodes() {
     assert!(patient.false_alarms.mean > 0.01 && patient.false_deaths.max == 0.0, "{patient:?}");
 }
 
+/// Runs a bundled config, and returns the stored lines. `settings` are overrides, separated by spaces.
+fn stored(config: &str, settings: &str) -> Vec<Json> {
+    let desk = Desk::new("");
+    let settings: Vec<_> = settings.split(' ').collect();
+    let said = desk.run(&[&["run", config, "--quiet"][..], &support::set_arguments(&settings)].concat());
+    assert_eq!(said.code, Some(0), "{said:?}");
+    lines(&desk.only_run("results"))
+}
+
+fn mean(line: &Json, place: &str) -> f64 {
+    line.pointer(place).and_then(|spread| spread["mean"].as_f64()).unwrap_or_else(|| panic!("{place}: {line}"))
+}
+
+#[test]
+#[ignore = "long"]
+fn the_config_serf_predicts_the_times_of_serf_within_a_quarter() {
+    // Seconds that Serf 0.9.4 took on loopback, as in `docs/swim.md`.
+    for (nodes, measured) in [(10, [1.77, 5.77, 0.16]), (20, [1.88, 7.09, 0.25]), (32, [1.90, 7.92, 0.30])] {
+        let line = stored("serf", &format!("nodes={nodes} trials=400")).remove(0);
+        for (stage, seconds) in ["first_detection", "declared_dead", "spread"].into_iter().zip(measured) {
+            let predicted = mean(&line, &format!("/timed/{stage}_ns")) / 1e9;
+            assert!((predicted / seconds - 1.0).abs() < 0.25, "{stage} among {nodes}: {predicted} for {seconds}");
+        }
+    }
+}
+
+#[test]
+fn lifeguard_keeps_slow_nodes_from_declaring_others_dead() {
+    let [without, with] = ["false", "true"].map(|lifeguard| {
+        stored("swim-false-alarms", &format!("nodes=40 loss=0 slow_nodes=4 trials=2 lifeguard={lifeguard}")).remove(0)
+    });
+    assert!(mean(&without, "/detection/false_deaths") > 0.5 && mean(&with, "/detection/false_deaths") < 0.1, "{with}");
+    assert_eq!(with["detection"]["unfinished"], 0);
+}
+
+#[test]
+fn after_a_long_split_all_are_dead_for_the_other_side_and_return_only_if_they_may() {
+    let settings = "nodes=12 split_nodes=4 split_periods=60 trials=3";
+    let [rejoining, last] =
+        ["true", "false"].map(|rejoin| stored("swim-split", &format!("{settings} rejoin={rejoin}")).remove(0));
+    for line in [&rejoining, &last] {
+        assert_eq!(
+            [&line["healing"]["cut_off_dead"]["mean"], &line["healing"]["rest_dead"]["mean"]],
+            [1.0; 2].map(Json::from).each_ref()
+        );
+    }
+    assert!((1e8..1e11).contains(&mean(&rejoining, "/healing/agreement/time_ns")), "{rejoining}");
+    assert_eq!(rejoining["healing"]["agreement"]["reached"], 1.0);
+    assert_eq!(last["healing"]["agreement"], json!({"time_ns": null, "unfinished": 3, "reached": 0.0}));
+    assert_eq!(last["detection"]["false_deaths"]["max"], 0.0, "a death on the other side is not a false one");
+}
+
+#[test]
+fn gossip_spreads_the_news_of_newcomers_sooner_than_probes_do() {
+    let [probes, gossip] = ["0s", "200ms"].map(|interval| {
+        let line = stored("serf", &format!("nodes=30 newcomers=3 trials=5 gossip_interval={interval}")).remove(0);
+        assert_eq!((&line["joining"]["reached"], &line["detection"]["unfinished"]), (&json!(1.0), &json!(0)), "{line}");
+        mean(&line, "/joining/time_ns")
+    });
+    assert!(gossip < 2e9 && probes > 1.5 * gossip, "{probes} {gossip}");
+}
+
+#[test]
+fn a_time_that_leaves_out_unfinished_crashes_meets_no_limit() {
+    let set = support::set_arguments(&["trials=20", "periods_after=19"]);
+    let said = Desk::new(CONFIG).run(&[&["run", "x.toml", "--slo", "all-know-time<1h"][..], &set].concat());
+    assert!(said.code == Some(4) && said.out.contains("all-know-time was not reached"), "{said:?}");
+}
+
+#[test]
+fn a_name_of_several_keys_means_the_one_that_has_an_effect() {
+    let trials = |settings: &[&str]| {
+        let settings: Vec<_> = settings.iter().map(ToString::to_string).collect();
+        let point = Spec::parse(CONFIG, "x", &settings).unwrap_or_else(|error| panic!("{error}")).points().remove(0);
+        [point.swim.trials, point.gossip.trials, point.replication.trials]
+    };
+    assert_eq!(trials(&["trials=5"]), [5, 100, 20]);
+    assert_eq!(trials(&["trials=5", "swim.trials=7"]), [7, 100, 20]);
+    assert_eq!(trials(&["trials=5", "protocol=gossip"]), [20, 5, 20]);
+    assert_eq!(trials(&["protocol=crdt", "trials=5"]), [20, 100, 5]);
+}
+
 #[test]
 fn a_trial_that_ends_too_early_has_a_warning_and_no_time() {
     let result = run("periods_after=17");
@@ -129,7 +212,7 @@ fn over_real_transports_no_frame_is_malformed() {
 fn bundled_configs_answer_and_their_results_are_reported_exported_compared_and_resumed() {
     for (config, set, answer) in [
         ("swim", "nodes=[8,12]", "(first-detection) by nodes: "),
-        ("swim-false-alarms", "nodes=4", "(false-alarms) by indirect and suspicion at "),
+        ("swim-false-alarms", "nodes=6", "(false-deaths) by lifeguard at "),
     ] {
         let desk = Desk::new("");
         let said = desk.run(&["run", config, "--quiet", "--set", set, "--set", "swim.trials=2"]);
@@ -167,6 +250,13 @@ fn settings_that_cannot_work_are_refused_with_their_cause() {
     for (settings, cause) in [
         ("crashes=30", "no node is left"),
         ("slow_nodes=30", "more than survive"),
+        ("split_nodes=29", "no member is left on the other side"),
+        ("newcomers=29", "no member is left to join"),
+        ("split_nodes=3 split_periods=45", "a trial ends before the split heals"),
+        ("newcomers=3 newcomers_after=45", "a trial ends before the newcomers join"),
+        ("probe_timeout=1s", "no time is left for indirect pings"),
+        ("gossip_interval=1ms", "less than a hundredth"),
+        ("reconnect_interval=30s", "does nothing with `swim.rejoin` false"),
         ("slow_by=2s", "does nothing with `swim.slow_nodes` 0"),
         ("suspicion=44", "a trial ends before"),
         ("nodes=100001", "at most 100000"),

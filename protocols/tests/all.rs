@@ -17,4 +17,5 @@ mod recovery;
 mod script;
 mod support;
 mod swim;
+mod swim_extensions;
 mod zab_connections;

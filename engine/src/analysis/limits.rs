@@ -52,6 +52,15 @@ impl Limit {
         low < high || self.inclusive && low <= high
     }
 
+    /// Returns true for a limit that allows no single case, such as `false-deaths<=0`.
+    pub(crate) fn is_absolute(&self) -> bool {
+        if self.figure.more_is_better {
+            self.figure.scale == Scale::Share && self.value >= 1.0
+        } else {
+            self.value == 0.0
+        }
+    }
+
     /// Refuses a config that cannot have the figure.
     pub(crate) fn check(&self, spec: &Spec) -> Result<(), String> {
         let needs = self.figure.needs();
@@ -66,6 +75,8 @@ impl Limit {
         let all = point.lines.len();
         if values.iter().any(|value| value.is_infinite()) {
             return Some((f64::INFINITY, format!("{name} never reached a finite value")));
+        } else if point.lines.iter().any(|line| self.figure.is_unfinished(line)) {
+            return Some((f64::INFINITY, format!("{name} was not reached in every trial")));
         } else if values.len() < all {
             return Some((f64::MIN, format!("there is no value of {}", self.figure.as_absent())));
         }

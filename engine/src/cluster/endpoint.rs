@@ -59,7 +59,7 @@ pub(crate) struct EndpointConfig {
 impl EndpointConfig {
     /// Returns the settings of all nodes. No other node can join, since the authority that signs their credentials is
     /// dropped here.
-    pub(super) fn all(point: &Point, run: u64, replicas: &[SocketAddr]) -> io::Result<Vec<Self>> {
+    pub(crate) fn all(point: &Point, run: u64, replicas: &[SocketAddr]) -> io::Result<Vec<Self>> {
         let authority = (point.cluster.transport == TransportName::Quic).then(|| Authority::new(run)).transpose()?;
         let config = |id| {
             let credentials = authority.as_ref().map(|authority| authority.admit(id)).transpose()?;
@@ -69,7 +69,7 @@ impl EndpointConfig {
     }
 
     /// Makes the endpoint. A replica passes its `listener`, a client `None`.
-    pub(super) fn endpoint(&self, point: &Point, clock: Clock, listener: Option<TcpListener>) -> Endpoint {
+    pub(crate) fn endpoint(&self, point: &Point, clock: Clock, listener: Option<TcpListener>) -> Endpoint {
         let Self { run, id, replicas, credentials } = self.clone();
         let role = if listener.is_some() { Role::Replica } else { Role::Client };
         let dial = (0..id.0).map(NodeId).zip(replicas).collect();
@@ -82,7 +82,7 @@ impl EndpointConfig {
 pub(crate) type NodeEndpoint = (Endpoint, Option<EndpointConfig>);
 
 /// Reserves the ports of all replicas.
-pub(super) fn hold(point: &Point, network: &Network) -> io::Result<Vec<ReservedPort>> {
+pub(crate) fn hold(point: &Point, network: &Network) -> io::Result<Vec<ReservedPort>> {
     let hold = |wanted: SocketAddr| reserve(wanted, point.cluster.transport == TransportName::Quic);
     let ids = (0..point.cluster.replicas).map(|id| NodeId(id as u32));
     ids.map(|id| network.at(id, || hold(network.address(point, id)))?).collect()

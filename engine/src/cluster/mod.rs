@@ -27,7 +27,7 @@ use crate::text::program;
 pub use crate::spec::{Fault, FaultKind, Target};
 
 mod build;
-pub(crate) mod control;
+mod control;
 mod core_thread;
 pub(crate) mod counting;
 pub(crate) mod endpoint;
@@ -65,6 +65,7 @@ pub use node_report::{Memory, Usage};
 pub use outcome::Outcome;
 use processes::Processes;
 pub use processes::node;
+pub(crate) use processes::{NodeFailure, Process};
 use running::Cluster;
 use setup::{NodeSetup, RecordOptions};
 pub(crate) use stalls::{Stall, StallCause};

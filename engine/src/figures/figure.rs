@@ -228,6 +228,11 @@ impl Figure {
         self.theories.into_iter().flatten().find_map(|place| line.pointer(place)?.as_f64())
     }
 
+    /// Returns true if the value leaves out cases that had not ended with their trial. It then meets no limit.
+    pub(crate) fn is_unfinished(self, line: &Json) -> bool {
+        self.doubted_if.and_then(|place| line.pointer(place)?.as_u64()).is_some_and(|cases| cases > 0)
+    }
+
     /// Returns the worse of two values.
     pub(crate) fn worse(self, one: f64, other: f64) -> f64 {
         if self.more_is_better { one.min(other) } else { one.max(other) }

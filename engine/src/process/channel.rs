@@ -32,6 +32,13 @@ impl Outlet {
         self.send_marked(message, 0)
     }
 
+    /// Sends a message of any length, for [`Inlet::receive_in_pieces`]. No other may be sent meanwhile.
+    pub(crate) fn send_in_pieces(&self, message: &impl Serialize) -> io::Result<()> {
+        let bytes = postcard::to_allocvec(message).map_err(io::Error::other)?;
+        let pieces = bytes.chunks(MAX_BYTES / 2);
+        (0..pieces.len()).rev().zip(pieces).try_for_each(|(following, piece)| self.send(&(following, piece)))
+    }
+
     /// Sends a message that the run needs only after the point. Such messages keep their order among each other.
     pub(crate) fn send_for_later(&self, message: &impl Serialize) -> io::Result<()> {
         self.send_marked(message, LATER)
@@ -84,6 +91,18 @@ impl Inlet {
                 .map_or(error, |text| unfit(format!("the text {text:?} in place of a message")))),
             other => other.map(|_| None),
         }
+    }
+
+    /// Waits for the next message of [`Outlet::send_in_pieces`]. `None` if the other end is closed first.
+    pub(crate) fn receive_in_pieces<T: DeserializeOwned>(&mut self) -> io::Result<Option<T>> {
+        let mut bytes = Vec::new();
+        while let Some((following, piece)) = self.receive::<(usize, Vec<u8>)>()? {
+            bytes.extend(piece);
+            if following == 0 {
+                return postcard::from_bytes(&bytes).map(Some).map_err(|error| unfit(error.to_string()));
+            }
+        }
+        Ok(None)
     }
 
     /// Returns the line of text that begins with `prefix`, as far as it has arrived; `None` if that is no text.
@@ -156,6 +175,16 @@ mod tests {
         sender.join().expect("it sends");
         drop(outlet);
         assert_eq!(inlet.receive::<String>().expect("the end"), None);
+    }
+
+    #[test]
+    fn a_message_in_pieces_may_exceed_the_limit() {
+        let (outlet, mut inlet) = pair();
+        let long = "x".repeat(MAX_BYTES + 1);
+        std::thread::scope(|scope| {
+            scope.spawn(|| outlet.send_in_pieces(&long).expect("sent"));
+            assert!(inlet.receive_in_pieces::<String>().expect("a message").as_ref() == Some(&long));
+        });
     }
 
     #[test]

@@ -94,6 +94,11 @@ impl DriveError {
     pub(crate) fn at(node: &str) -> impl Fn(io::Error) -> Self + Copy {
         move |source| Self::Transport { node: node.into(), source }
     }
+
+    /// Returns the error for a node whose process did not start.
+    pub(crate) fn unstarted(node: String, error: &io::Error) -> Self {
+        Self::Transport { node, source: io::Error::new(error.kind(), format!("cannot start a process: {error}")) }
+    }
 }
 
 /// Returns the remedy for a lack of descriptors, and nothing for other errors.

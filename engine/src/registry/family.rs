@@ -18,6 +18,7 @@ use crate::results::PointResult;
 use crate::run::runner::Runner;
 use crate::spec::conflict::Conflict;
 use crate::spec::{Key, Point};
+use crate::trials::hosts::ServeHost;
 
 /// Protocols or workloads that belong together. A family names what it has, and takes the rest from [`EMPTY`](Self::EMPTY).
 pub(crate) struct Family {
@@ -121,8 +122,8 @@ pub(crate) struct Trials {
     pub(crate) estimate: fn(&Point) -> Duration,
     /// The help for a config that has `[[faults]]`.
     pub(crate) faults: &'static str,
-    /// True if `[network]` describes the links between nodes in virtual time too.
-    pub(crate) has_virtual_links: bool,
+    /// `None` if its nodes use no transport.
+    pub(crate) serve_host: Option<ServeHost>,
 }
 
 /// A protocol or setting that a point needs to have a family's figures.

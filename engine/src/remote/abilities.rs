@@ -9,6 +9,7 @@ use crate::spec::Point;
 impl Hosts {
     /// Explains why some host cannot have a ring for each of its nodes in one of these points; `None` if all can.
     pub(crate) fn missing_rings(&self, points: &[Point]) -> Option<String> {
+        let points: Vec<_> = points.iter().map(|point| self.as_cluster(point)).collect();
         let placed: Vec<_> = points.iter().map(|point| (point, self.places(point))).collect();
         let probe = |&host: &usize| {
             let connections = |(point, places): &(&Point, Vec<usize>)| -> Vec<usize> {

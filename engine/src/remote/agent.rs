@@ -217,7 +217,7 @@ impl Agent {
         match question {
             Question::Time => encode(&now()),
             Question::OwnName => encode(&address::look_up(&rustix::system::uname().nodename().to_string_lossy())),
-            Question::Start { child } => encode(&self.start(child)?),
+            Question::Start { child, subcommand } => encode(&self.start(child, &subcommand)?),
             Question::Held { of, child } => {
                 let held = self.point.lock().held.remove(&of).unwrap_or_default();
                 held.release(|bytes| self.pass_on(child, bytes))?;
@@ -274,12 +274,12 @@ impl Agent {
     }
 
     /// Starts a node's process, and a thread that relays its messages. Returns the process id.
-    fn start(self: &Arc<Self>, number: u32) -> io::Result<u32> {
+    fn start(self: &Arc<Self>, number: u32, subcommand: &str) -> io::Result<u32> {
         if self.leaves.load(Ordering::Relaxed) {
             return Err(io::Error::other("the agent is ending"));
         }
         let failed = |why| io::Error::other(format!("cannot start a process: {why}"));
-        let (process, socket) = child::start(child::NODE).map_err(failed)?;
+        let (process, socket) = child::start(subcommand).map_err(failed)?;
         let id = process.id();
         let process = Arc::new(Mutex::new(process));
         let running =

@@ -163,8 +163,8 @@ impl Connection {
 
     /// Starts a process for a node on the host, without waiting for the agent. Returns it with a socket that behaves as the
     /// node's own, and closes if the process cannot start.
-    pub(super) fn start(self: &Arc<Self>) -> io::Result<(RemoteChild, UnixStream)> {
-        let (child, ours, relayed) = self.open(|child| Question::Start { child })?;
+    pub(super) fn start(self: &Arc<Self>, subcommand: &str) -> io::Result<(RemoteChild, UnixStream)> {
+        let (child, ours, relayed) = self.open(|child| Question::Start { child, subcommand: subcommand.into() })?;
         let outlet = self.outlet.clone();
         thread::Builder::new().name("relay".into()).spawn(move || relay(child, relayed, &outlet))?;
         Ok((RemoteChild { connection: Arc::clone(self), child, started: None }, ours))

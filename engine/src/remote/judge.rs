@@ -167,7 +167,8 @@ impl Hosts {
                     failed.extend((!failed.contains(&why)).then_some(why));
                 }
                 Err(error) => failed.push(format!(
-                    "{source} cannot reach replica {id} on {target} ({address}): {error}; there, open {} ports {}",
+                    "{source} cannot reach {} {id} on {target} ({address}): {error}; there, open {} ports {}",
+                    if point.cluster.protocol.orders() { "replica" } else { "host" },
                     if datagrams { "UDP" } else { "TCP" },
                     ports(point)
                 )),

@@ -64,7 +64,7 @@ pub(super) enum Question {
     /// The addresses that the host finds for its own name: `Vec<IpAddr>`.
     OwnName,
     /// Starts a child process of this number that will run a node: its id, a `u32`.
-    Start { child: u32 },
+    Start { child: u32, subcommand: String },
     /// Sends the messages that were held of the child `of`, as the bytes of `child`, and ends that.
     Held { of: u32, child: u32 },
     /// Tries to have rings of `io_uring` for so many connections each.

@@ -48,7 +48,7 @@ pub use agent::host;
 pub(crate) use clock::LOOSE_NS;
 use connection::Connection;
 pub(crate) use connection::{HeldMessages, RemoteChild};
-use list::{HERE, HostEntry, HostRole};
+use list::{HERE, HostEntry};
 pub use list::{HostList, HostListError};
 pub(crate) use list::{pass_to_children, passed_to_children};
 use message::Question;
@@ -76,7 +76,6 @@ pub struct Hosts {
 #[derive(Debug)]
 struct Host {
     connection: Arc<Connection>,
-    role: Option<HostRole>,
     /// Address that other hosts use.
     address: IpAddr,
 }
@@ -236,7 +235,7 @@ impl Host {
                 address::choose(&connection.hello, network, known_here.chain(known_there).flatten())?
             }
         };
-        Ok(Self { connection, role: entry.role, address })
+        Ok(Self { connection, address })
     }
 
     /// Returns whether packets to `address` stay on this host.

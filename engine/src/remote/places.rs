@@ -20,14 +20,15 @@ impl Roles {
     /// Assigns the roles for these points, to hosts of which some may be `reserved` for one.
     ///
     /// The largest cluster has a host for each replica, and the clients have the rest. If none is left, they share the host of
-    /// the replica that they talk to in the fewest points.
+    /// the replica that they talk to in the fewest points. Points that run trials have neither, and do not count.
     fn of(reserved: &[Option<HostRole>], points: &[Point]) -> Self {
         let hosts = |fits: &dyn Fn(Option<HostRole>) -> bool| -> Vec<usize> {
             (0..reserved.len()).filter(|&host| fits(reserved[host])).collect()
         };
         let mut replicas = hosts(&|role| role != Some(HostRole::Clients));
         let clients = hosts(&|role| role == Some(HostRole::Clients));
-        if !clients.is_empty() {
+        let points: Vec<_> = points.iter().filter(|point| point.cluster.protocol.orders()).collect();
+        if !clients.is_empty() || points.is_empty() {
             return Self { replicas, clients };
         }
         let free = hosts(&|role| role.is_none());
@@ -92,7 +93,8 @@ impl Hosts {
     pub(super) fn roles_for(&self, points: &[Point]) -> Roles {
         let wanted = Roles::of(&self.list.reserved(), points);
         let mut roles = self.roles.lock();
-        let kept = roles.take().filter(|roles| roles.replicas.len() >= wanted.replicas.len());
+        let has_room = |roles: &Roles| roles.replicas.len() >= wanted.replicas.len() && !roles.clients.is_empty();
+        let kept = roles.take().filter(|roles| wanted.clients.is_empty() || has_room(roles));
         roles.insert(kept.unwrap_or(wanted)).clone()
     }
 
@@ -112,12 +114,24 @@ impl Hosts {
 
     /// Returns the index of the host for each node of `point`, replicas first.
     pub(super) fn places(&self, point: &Point) -> Vec<usize> {
+        if !point.cluster.protocol.orders() {
+            return self.list.for_trials().into_iter().cycle().take(point.cluster.replicas).collect();
+        }
         self.roles_for(std::slice::from_ref(point)).places(point)
+    }
+
+    /// Returns the point with a replica for each of its processes. If it runs trials, there is one for each core by default, as
+    /// far as every host has as many.
+    pub(crate) fn as_cluster(&self, point: &Point) -> Point {
+        let hellos: Vec<_> = self.list.for_trials().into_iter().map(|host| &self.all[host].connection.hello).collect();
+        let sharing = |machine: &str| hellos.iter().filter(|hello| hello.machine == machine).count();
+        let cores = hellos.iter().map(|hello| hello.cores.len() / sharing(&hello.machine)).min();
+        if point.cluster.protocol.orders() { point.clone() } else { point.on_cores(hellos.len(), cores.unwrap_or(1)) }
     }
 
     /// Returns the number of hosts that replicas may run on.
     pub(crate) fn for_replicas(&self) -> usize {
-        self.all.iter().filter(|host| host.role != Some(HostRole::Clients)).count().max(1)
+        self.list.for_trials().len().max(1)
     }
 }
 
@@ -126,10 +140,25 @@ impl HostList {
         self.hosts.iter().map(|host| host.role).collect()
     }
 
+    /// Returns the hosts that share the nodes of trials: all that are not reserved for clients.
+    fn for_trials(&self) -> Vec<usize> {
+        (0..self.hosts.len()).filter(|&host| self.hosts[host].role != Some(HostRole::Clients)).collect()
+    }
+
+    /// Names the hosts that have nodes in any of these points, which run trials.
+    fn names_for_trials(&self, points: &[&Point]) -> Vec<&str> {
+        let hosts = self.for_trials();
+        let most = points.iter().map(|point| point.on_cores(hosts.len(), 1).cluster.replicas).max();
+        hosts.into_iter().take(most.unwrap_or(0)).map(|host| self.hosts[host].name.as_str()).collect()
+    }
+
     /// Says for each of `points` which host each node runs on, without connecting. The roles are those for `all` points.
     pub(crate) fn placement_texts(&self, points: &[Point], all: &[Point]) -> Vec<String> {
         let roles = Roles::of(&self.reserved(), all);
         let text = |point: &Point| {
+            if !point.cluster.protocol.orders() {
+                return format!("nodes on {}, in turn", self.names_for_trials(&[point]).join(", "));
+            }
             let names: Vec<&str> = roles.places(point).iter().map(|&host| self.hosts[host].name.as_str()).collect();
             let (replicas, clients) = names.split_at(point.cluster.replicas);
             format!("replicas on {}; clients on {}", replicas.join(", "), clients.join(", "))
@@ -137,8 +166,16 @@ impl HostList {
         points.iter().map(text).collect()
     }
 
-    /// Says which hosts run the replicas and the clients of any of these points, and which of them are shared.
+    /// Says which hosts run the nodes of any of these points.
     pub(super) fn roles_text(&self, roles: &Roles, points: &[Point]) -> String {
+        let (commands, trials): (Vec<_>, Vec<_>) = points.iter().partition(|point| point.cluster.protocol.orders());
+        let commands = (!commands.is_empty()).then(|| self.clusters_text(roles, &commands));
+        let trials = (!trials.is_empty()).then(|| format!("{} (nodes)", self.names_for_trials(&trials).join(" ")));
+        commands.into_iter().chain(trials).collect::<Vec<_>>().join("; ")
+    }
+
+    /// Says which hosts run the replicas and the clients of any of these points, and which of them are shared.
+    fn clusters_text(&self, roles: &Roles, points: &[&Point]) -> String {
         let (mut replicas, mut clients, mut is_moved) = (Vec::new(), Vec::new(), false);
         for point in points {
             let mut places = roles.places(point);

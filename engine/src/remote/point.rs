@@ -132,8 +132,8 @@ impl PointHosts {
     }
 
     /// Starts a node's process on its host.
-    pub(crate) fn start(&self, node: usize) -> io::Result<(RemoteChild, UnixStream)> {
-        self.host(node).connection.start()
+    pub(crate) fn start(&self, subcommand: &str, node: usize) -> io::Result<(RemoteChild, UnixStream)> {
+        self.host(node).connection.start(subcommand)
     }
 
     /// Asks a node's host for the time at which it has carried out all orders so far.

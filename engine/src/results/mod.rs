@@ -32,6 +32,7 @@ pub use stored::{Coordinates, ReadError, SIDES, StoredRun};
 pub(crate) use stored::{
     THREADS, WORLD, counter_of, default_of, may_be_run, named, read_lines, read_manifest, runs_in, shared_unasked,
 };
+pub(crate) use trials::{NodeHosts, TrialsLine};
 pub use trials::{NodeLinks, Real, Spread};
 
 pub use crate::figures::POINT_SCHEMA;

@@ -13,7 +13,9 @@ use serde::Serialize;
 use serde_json::{Value as Json, json};
 
 use super::stored::{ReadError, read_lines, read_manifest};
-use super::{ConvergenceResult, DetectionResult, EpidemicResult, Percentiles, PointLine, PointResult, encode};
+use super::{
+    ConvergenceResult, DetectionResult, EpidemicResult, Percentiles, PointLine, PointResult, TrialsLine, encode,
+};
 use crate::measure::{INTERVAL_NS, Recording};
 use crate::spec::SpecError;
 use crate::text::files::MAX_RECORD;
@@ -216,6 +218,11 @@ impl RunDir {
     /// Appends the results of a point of failure detection, which have no intervals or response times.
     pub fn append_detection(&mut self, result: &DetectionResult) -> Result<(), StoreError> {
         self.points.append_line(result)
+    }
+
+    /// Appends the results of a point with trials, with all that the stored line has besides them.
+    pub(crate) fn append_trials(&mut self, line: &TrialsLine<impl Serialize>) -> Result<(), StoreError> {
+        self.points.append_line(line)
     }
 
     /// Records the number of finished points in the manifest. If this fails, the points that [`append`](Self::append)

@@ -1,15 +1,53 @@
 //! Parts of results that the trials of all families share.
 
+use std::time::Duration;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::percentiles::{Percentiles, number_or_nan};
 use crate::host::Interference;
+use crate::spec::Key;
+use crate::text::time_text;
+
+/// A line of `points.jsonl` for a point with trials: one run of all of them.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "{R}")]
+pub(crate) struct TrialsLine<R> {
+    #[serde(flatten)]
+    pub(crate) result: R,
+    /// The machines of `--hosts`; absent on one machine.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) hosts: Option<NodeHosts>,
+}
+
+/// The machines that shared the nodes of a point.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub(crate) struct NodeHosts {
+    /// The machine of each process. Node i lived in process i modulo their number.
+    pub(crate) names: Vec<String>,
+    /// The most that the clocks of two processes can have differed, and so the error of times from one node to another.
+    pub(crate) clock_error_ns: u64,
+}
+
+impl NodeHosts {
+    /// Warns if the clocks' error is more than a tenth of a cycle, whose length `key` sets.
+    pub(crate) fn warning(&self, cycle: Duration, key: &Key) -> Option<String> {
+        (u128::from(self.clock_error_ns) > cycle.as_nanos() / 10).then(|| {
+            format!(
+                "loose_clocks: the hosts' clocks agree to within {} only, and so do their rounds and times; raise {}, or run \
+                 quorumbench near the hosts",
+                time_text(self.clock_error_ns as f64),
+                key.full()
+            )
+        })
+    }
+}
 
 /// Costs of epidemics on a real transport.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Real {
-    /// Threads, each with an endpoint of the transport, that the nodes lived on.
+    /// Threads or processes, each with an endpoint of the transport, that the nodes lived on.
     pub hosts: usize,
     /// Arrival time of the last update, in nanoseconds from the beginning of the first cycle.
     pub last_ns: Spread,

@@ -14,7 +14,7 @@ const TESTING_LINKS: &str = "testing the links between the hosts";
 /// Option `--hosts`.
 #[derive(Debug, Args)]
 pub(crate) struct HostsArgs {
-    /// Runs replicas and clients on these hosts: names for ssh, such as `a,b,n[1-4]`; `slurm` for those of a job; or a TOML file
+    /// Runs the nodes on these hosts: names for ssh, such as `a,b,n[1-4]`; `slurm` for those of a job; or a TOML file
     /// with more settings. `here` is this machine
     #[arg(long, value_name = "LIST", value_parser = HostList::parse)]
     hosts: Option<HostList>,
@@ -148,7 +148,7 @@ pub(crate) fn examine(arguments: &DoctorArgs) -> Result<u8, Failure> {
 /// Names the setting that keeps a point from running over several hosts.
 fn obstacle(point: &Point) -> String {
     let (protocol, transport) = (point.cluster.protocol, point.cluster.transport);
-    if !protocol.orders() || protocol.is_system() {
+    if !protocol.sends_messages() || protocol.is_system() {
         format!("protocol \"{protocol}\"")
     } else if transport.has_sockets() {
         format!("network.emulation \"{}\"", point.network.emulation)

@@ -8,7 +8,6 @@ use super::keys::{ARRIVAL, DURABILITY, EMULATION, GROUPS, JITTER, LOSS, MACHINE,
 use super::names::{
     ArrivalName, Durability, Emulation, MachineName, ProtocolName, ReadsMode, TransportName, transport_named,
 };
-use crate::registry;
 use crate::released::Applies;
 
 pub(crate) const WITH_COMMANDS: Condition =
@@ -61,6 +60,7 @@ pub(crate) const WITH_LEADER_READS: Condition =
 pub(crate) const WITH_SOCKETS: Condition =
     when(&TRANSPORT, Names(|name| transport_named(name).is_some_and(TransportName::has_sockets)))
         .released_as(Applies::Sockets);
+pub(crate) const WITH_NODE_SOCKETS: Condition = WITH_SOCKETS.within(&WITH_MESSAGES);
 pub(crate) const WITH_TCP: Condition =
     when(&TRANSPORT, Names(|name| transport_named(name).is_some_and(TransportName::is_tcp))).released_as(Applies::Tcp);
 pub(crate) const WITH_QUIC: Condition = when(&TRANSPORT, Name(TransportName::Quic.name())).released_as(Applies::Quic);
@@ -78,7 +78,7 @@ pub(crate) const WITH_HOSTS: Condition =
 pub(crate) const WITH_VIRTUAL_TIME: Condition =
     when(&TRANSPORT, Name(TransportName::Sim.name())).released_as(Applies::Sim);
 const WITH_MESSAGES: Condition =
-    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(|each| each.orders() || each.shares_hosts())));
+    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::sends_messages)));
 pub(crate) const WITH_REAL_LINKS: Condition =
     when(&TRANSPORT, Names(|name| transport_named(name).is_some_and(TransportName::is_real)))
         .within(&WITH_MESSAGES)
@@ -88,21 +88,12 @@ pub(crate) const WITH_PACKETS: Condition =
 pub(crate) const WITH_CLIENT_LINKS: Condition = when(&TRANSPORT, Name(TransportName::Sim.name()))
     .or(&EMULATION, Names(|name| name != Emulation::None.name()))
     .released_as(Applies::Links);
-const WITH_LINK_MODELS: Condition =
-    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(has_virtual_links)))
-        .or(&EMULATION, Names(|name| name != Emulation::None.name()))
-        .within(&WITH_MESSAGES);
 pub(crate) const WITH_NODE_LINKS: Condition = when(&TRANSPORT, Name(TransportName::Sim.name()))
     .or(&EMULATION, Names(|name| name != Emulation::None.name()))
-    .within(&WITH_LINK_MODELS)
+    .within(&WITH_MESSAGES)
     .released_as(Applies::Ways);
 pub(crate) const WITH_JITTER: Condition =
     when(&JITTER, AboveDefault).within(&WITH_MESSAGES).released_as(Applies::Jitter);
 pub(crate) const WITH_LOSS: Condition = when(&LOSS, AboveDefault).released_as(Applies::Loss);
 pub(crate) const WITH_REORDER: Condition =
     when(&REORDER, AboveDefault).within(&WITH_MESSAGES).released_as(Applies::Reorder);
-
-/// Returns whether the protocol's nodes have links in virtual time.
-fn has_virtual_links(protocol: ProtocolName) -> bool {
-    protocol.orders() || registry::trials_of(protocol).is_some_and(|trials| trials.has_virtual_links)
-}

@@ -12,14 +12,14 @@ use super::copies;
 use super::key::{BATCH_BYTES, Draft, Key, MAX_POINTS};
 use super::keys::{
     self, ARRIVAL, BASE_PORT, BIND, BYTES, CLIENT_DELAY, CLIENTS, DELAY, DISK_BANDWIDTH, DURABILITY, ELECTION_TIMEOUT,
-    EMULATION, GROUPS, HEARTBEAT, KEYS, LOSS, MODE, OBSERVERS, PAYLOAD, PHASE1, PHASE2, PLACEMENT, PROPOSERS, PROTOCOL,
-    REORDER, REPLICAS, SYNC, TRANSPORT, TURN, point_keys,
+    EMULATION, GROUPS, HEARTBEAT, HOSTS, KEYS, LOSS, MODE, OBSERVERS, PAYLOAD, PHASE1, PHASE2, PLACEMENT, PROPOSERS,
+    PROTOCOL, REORDER, REPLICAS, SYNC, TRANSPORT, TURN, point_keys,
 };
 use super::leader;
 use super::links::lost_from_streams;
 use super::names::{Durability, Emulation, MachineName, Placement, ProtocolName, ReadsMode, TransportName};
 use super::netem;
-use super::point::{Batch, Point};
+use super::point::{Batch, MAX_HOSTS, Point};
 use super::rules::listed;
 use super::systems;
 use super::tcp;
@@ -145,14 +145,19 @@ fn heartbeat_in_time(point: &Point) -> Option<Conflict> {
 }
 
 fn ports_exist(point: &Point) -> Option<Conflict> {
-    let (base, replicas) = (usize::from(point.cluster.base_port), point.cluster.replicas);
-    (base > 0 && base + replicas > MAX_PORTS).then(|| Conflict {
-        keys: [&BASE_PORT, &REPLICAS],
+    let base = usize::from(point.cluster.base_port);
+    let (key, listeners) = match point.cluster.hosts {
+        _ if point.cluster.protocol.orders() => (&REPLICAS, point.cluster.replicas),
+        0 => (&HOSTS, MAX_HOSTS),
+        hosts => (&HOSTS, hosts),
+    };
+    (base > 0 && base + listeners > MAX_PORTS).then(|| Conflict {
+        keys: [&BASE_PORT, key],
         message: format!(
-            "{BASE_PORT} {base} and {REPLICAS} {replicas} add up to {}, beyond the last port, {MAX_PORTS}",
-            base + replicas
+            "{BASE_PORT} {base} and {key} {listeners} add up to {}, beyond the last port, {MAX_PORTS}",
+            base + listeners
         ),
-        help: format!("{BASE_PORT} can be at most {}", MAX_PORTS - replicas),
+        help: format!("{BASE_PORT} can be at most {}", MAX_PORTS - listeners),
     })
 }
 
@@ -369,9 +374,7 @@ pub(super) fn idle(settings: &[Vec<Value>], is_overridden: impl Fn(&Key) -> bool
             let with = rules.iter().map(|rule| format!("{} {}", rule.key, listed(chosen(rule, settings))));
             let set = rules.iter().map(|rule| format!("{} to {}", rule.key, rule.allowed()));
             let [with, set] = [with.collect::<Vec<_>>().join(" and "), set.collect::<Vec<_>>().join(", or ")];
-            // An override without a section means the first key of that name.
-            let namesake =
-                point_keys().iter().find(|other| other.name == key.name && hindrance(other, settings).is_none());
+            let namesake = point_keys().iter().find(|other| other.name == key.name && has_effect(other, settings));
             let meant = namesake.map_or_else(String::new, |other| format!("set {other} if you mean that, or "));
             Conflict {
                 keys: [key, decides],
@@ -382,9 +385,14 @@ pub(super) fn idle(settings: &[Vec<Value>], is_overridden: impl Fn(&Key) -> bool
     })
 }
 
+/// Returns whether a key has an effect at some point.
+pub(super) fn has_effect(key: &Key, settings: &[Vec<Value>]) -> bool {
+    hindrance(key, settings).is_none()
+}
+
 /// Gives a key its default if it has no effect at any point.
 pub(super) fn reset_if_idle(key: &Key, settings: &mut [Vec<Value>]) {
-    if hindrance(key, settings).is_some() {
+    if !has_effect(key, settings) {
         settings[keys::position(key)] = key.default_value().into_iter().collect();
     }
 }

@@ -10,9 +10,10 @@ use serde_json::{Map, Value as Json};
 
 use super::conditions::{
     WITH_CLIENT_LINKS, WITH_CLOSED_LOOP, WITH_DISK, WITH_ELECTIONS, WITH_GROUPS, WITH_HOSTS, WITH_JITTER, WITH_KV,
-    WITH_LEADER, WITH_LEADER_READS, WITH_LIARS, WITH_LOG, WITH_LOSS, WITH_NODE_LINKS, WITH_OBSERVERS, WITH_OPEN_LOOP,
-    WITH_PACKETS, WITH_PROPOSERS, WITH_QUIC, WITH_QUORUMS, WITH_REAL_LINKS, WITH_REAL_TIME, WITH_REORDER, WITH_SOCKETS,
-    WITH_STREAMS, WITH_SYNCS, WITH_TCP, WITH_TRIALS, WITH_URING, WITH_VIRTUAL_TIME,
+    WITH_LEADER, WITH_LEADER_READS, WITH_LIARS, WITH_LOG, WITH_LOSS, WITH_NODE_LINKS, WITH_NODE_SOCKETS,
+    WITH_OBSERVERS, WITH_OPEN_LOOP, WITH_PACKETS, WITH_PROPOSERS, WITH_QUIC, WITH_QUORUMS, WITH_REAL_LINKS,
+    WITH_REAL_TIME, WITH_REORDER, WITH_SOCKETS, WITH_STREAMS, WITH_SYNCS, WITH_TCP, WITH_TRIALS, WITH_URING,
+    WITH_VIRTUAL_TIME,
 };
 use super::key::{BATCH_BYTES, DAY, HOUR, Key, MINUTE, SECOND, axis, count, duration, key, size, table};
 use super::liar::LiarName;
@@ -21,7 +22,7 @@ use super::names::{
     Placement, ProtocolName, QuicCongestion, QuicStreams, ReadsMode, SnapshotBasis, TCP, TRANSPORTS, ThreadsName, Wait,
 };
 use super::own_keys::own_key;
-use super::point::{Arrival, Point};
+use super::point::{Arrival, MAX_HOSTS, Point};
 use super::value::{Kind, Value};
 use crate::figures::Figure;
 use crate::registry;
@@ -128,8 +129,8 @@ table! {
         COPIES = axis("copies", count(0, 63), "0").only(WITH_GROUPS) => cluster.copies;
         /// the transport between nodes
         TRANSPORT = axis("transport", Kind::Choice(TRANSPORTS), "tcp").without_commands() => cluster.transport;
-        /// threads that nodes share, each with an endpoint of the transport; 0 for as many as cores, and at least 2
-        HOSTS = axis("hosts", count(0, 63), "0").only(WITH_HOSTS).without_commands() => cluster.hosts;
+        /// threads or processes that nodes share, each with an endpoint of the transport; 0 for one on each core, and at least 2
+        HOSTS = axis("hosts", count(0, MAX_HOSTS as u64), "0").only(WITH_HOSTS).without_commands() => cluster.hosts;
         /// the state machine that commands are applied to
         MACHINE = axis("machine", Kind::Choice(MachineName::CHOICES), "null") => cluster.machine;
         /// how nodes wait for input; CPU time per command excludes the polling that block does before it sleeps
@@ -138,13 +139,13 @@ table! {
         PIN = axis("pin", Kind::Choice(Pin::CHOICES), "auto").only(WITH_REAL_TIME) => cluster.pin;
         /// a thread for each node, or one for each core
         THREADS = axis("threads", Kind::Choice(ThreadsName::CHOICES), "own").only(WITH_REAL_TIME) => threads;
-        /// threads of one process, or a process for each node
+        /// threads of one process, or a process for each node, or for each of cluster.hosts
         PLACEMENT = axis("placement", Kind::Choice(Placement::CHOICES), "threads")
-            .only(WITH_SOCKETS) => cluster.placement;
+            .only(WITH_NODE_SOCKETS).without_commands() => cluster.placement;
         /// the address that replicas listen on
-        BIND = key("bind", Kind::Address, "127.0.0.1").only(WITH_SOCKETS) => cluster.bind;
+        BIND = key("bind", Kind::Address, "127.0.0.1").only(WITH_NODE_SOCKETS).without_commands() => cluster.bind;
         /// replica i listens on base_port + i; 0 for ports of the system's choice
-        BASE_PORT = key("base_port", count(0, 65535), "0").only(WITH_SOCKETS) => cluster.base_port;
+        BASE_PORT = key("base_port", count(0, 65535), "0").only(WITH_NODE_SOCKETS).without_commands() => cluster.base_port;
         /// the shortest silence after which a follower stands for election
         ELECTION_TIMEOUT = axis("election_timeout", duration(Duration::from_millis(1), HOUR), "300ms")
             => cluster.election_timeout;

@@ -1,6 +1,7 @@
 //! Overrides from the command line: `--set key=value`.
 //!
-//! The key is a full name (`batch.commands`) or a coordinate name (`commands`). The value is TOML. Anything else counts as a
+//! The key is a full name (`batch.commands`) or a coordinate name (`commands`). A name that keys of several tables have means
+//! the one that has an effect in the config. The value is TOML. Anything else counts as a
 //! string, because shells remove quotes: `--set transport=mem`, `--set payload=[64B,1KiB]`. A list needs no brackets, which
 //! some shells take for a pattern: `--set rate=10000,20000`.
 
@@ -23,13 +24,23 @@ pub(super) fn source(text: &str) -> Source<'_> {
     Source { file: format!("--set {}", super::error::brief(text)), text }
 }
 
-/// Parses an override.
-pub(super) fn read<'a>(source: &'a Source<'a>) -> Result<Written<'a>, SpecError> {
+/// Returns the keys of all tables that have the name which an override sets.
+pub(super) fn namesakes(source: &Source<'_>) -> Vec<&'static Key> {
+    let name = source.text.split('=').next().unwrap_or_default().trim();
+    keys::point_keys().iter().copied().filter(|key| key.name == name).collect()
+}
+
+/// Parses an override. `has_effect` chooses among keys with the same name.
+pub(super) fn read<'a>(source: &'a Source<'a>, has_effect: &dyn Fn(&Key) -> bool) -> Result<Written<'a>, SpecError> {
     let Some((name, value)) = source.text.split_once('=') else {
         let complaint = Complaint::new("an override must be `key=value`").help("for example `--set batch.commands=64`");
         return Err(source.error(&(0..source.text.len()), None, complaint));
     };
-    let key = find(name.trim()).map_err(|complaint| {
+    let key = match namesakes(source).into_iter().filter(|key| has_effect(key)).collect::<Vec<_>>()[..] {
+        [only] => Ok(only),
+        _ => find(name.trim()),
+    };
+    let key = key.map_err(|complaint| {
         let full = Some(super::error::brief(name.trim()));
         source.error(&trimmed(name, 0), full, complaint)
     })?;

@@ -1,5 +1,6 @@
 //! Parsing of TOML and overrides into settings, checked against the table of keys.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::Spec;
@@ -34,9 +35,9 @@ struct Given<'a> {
 /// Parses a config and its overrides. In a resolved one, overrides are already merged into the document.
 pub(super) fn read(document: &Source<'_>, overrides: &[Source<'_>], is_resolved: bool) -> Result<Spec, SpecError> {
     let mut given: Vec<Option<Given<'_>>> = point_keys().iter().map(|_| None).collect();
-    let overridden = overrides.iter().map(overrides::read);
     let Document { written, links, mut faults } = read_document(document)?;
     fault::assume_targets(&mut faults);
+    let overridden = read_overrides(&written, overrides);
     let mut tuned = Vec::new();
     let mut question = Question::default();
     for written in written.into_iter().map(Ok).chain(overridden) {
@@ -82,6 +83,29 @@ pub(super) fn read(document: &Source<'_>, overrides: &[Source<'_>], is_resolved:
     let Draft { name, run, .. } = drafts[0].clone();
     let points = drafts.into_iter().map(|draft| draft.point).collect();
     Ok(Spec { name, run, points, chosen: None, faults, links, tuned, question, settings, lists })
+}
+
+/// Parses the overrides. Those with a name that several keys have come last, when it is known which keys have an effect.
+fn read_overrides<'a>(written: &[Written<'_>], sources: &'a [Source<'a>]) -> Vec<Result<Written<'a>, SpecError>> {
+    let mut settings: Vec<Vec<Value>> =
+        point_keys().iter().map(|key| key.default_value().into_iter().collect()).collect();
+    written.iter().for_each(|written| note(written, &mut settings));
+    let mut sources: Vec<_> = sources.iter().enumerate().collect();
+    sources.sort_by_cached_key(|(_, source)| overrides::namesakes(source).len() > 1);
+    let read = |(index, source)| {
+        let read = overrides::read(source, &|key| expand::has_effect(key, &settings));
+        read.iter().for_each(|written| note(written, &mut settings));
+        (index, read)
+    };
+    sources.into_iter().map(read).collect::<BTreeMap<_, _>>().into_values().collect()
+}
+
+/// Puts the values of a point's key into the settings, if they are valid.
+fn note(written: &Written<'_>, settings: &mut [Vec<Value>]) {
+    let place = point_keys().iter().position(|key| std::ptr::eq(*key, written.key));
+    if let Some((place, values)) = place.zip(written.check_length().and_then(|()| written.values()).ok()) {
+        settings[place] = values;
+    }
 }
 
 /// Resets keys without effect to their defaults, because an override had disabled them.

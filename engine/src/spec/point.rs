@@ -117,10 +117,23 @@ impl Point {
         self.cluster.placement == Placement::Threads || self.storage.durability != Durability::None
     }
 
-    /// Returns whether this point can run over several hosts: it orders commands, over sockets in the hosts' own network.
+    /// Returns whether this point can run over several hosts: its nodes exchange messages, over sockets in the hosts' own network.
     pub fn fits_hosts(&self) -> bool {
-        let has_sockets = self.cluster.protocol.orders() && self.cluster.transport.has_sockets();
+        let has_sockets = self.cluster.protocol.sends_messages() && self.cluster.transport.has_sockets();
         has_sockets && self.network.emulation != Emulation::Packets && !self.cluster.protocol.is_system()
+    }
+
+    /// Returns a point of trials as a cluster without clients, whose replicas are the hosts that share its nodes. By default,
+    /// each of so many `machines` has one for each of its `cores`.
+    pub(crate) fn on_cores(&self, machines: usize, cores: usize) -> Self {
+        let most = self.cluster.nodes.min(MAX_HOSTS);
+        let mut point = self.clone();
+        point.cluster.replicas = match self.cluster.hosts {
+            0 => (machines * cores.min(most / machines).max(1)).clamp(2, most),
+            hosts => hosts,
+        };
+        point.load.clients = 0;
+        point
     }
 
     /// Returns the core that node `index` of `nodes` on a machine with these cores is pinned to, if it is.
@@ -157,11 +170,14 @@ impl Point {
         (self.network.emulation, self.network.mover) == (Emulation::Packets, Mover::Tun)
     }
 
-    /// Returns whether replicas and clients communicate through the memory of one process.
+    /// Returns whether the nodes communicate through the memory of one process.
     pub(super) fn shares_memory(&self) -> bool {
-        self.cluster.protocol.orders() && self.cluster.transport == TransportName::Mem
+        self.cluster.protocol.sends_messages() && self.cluster.transport == TransportName::Mem
     }
 }
+
+/// Most hosts that share the nodes of trials; with more, they wait for each other more than for messages.
+pub(super) const MAX_HOSTS: usize = 63;
 
 /// `[cluster]`: protocol, nodes and transport.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

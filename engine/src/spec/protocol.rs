@@ -113,6 +113,11 @@ impl ProtocolName {
         matches!(self.experiment(), ExperimentKind::Epidemics | ExperimentKind::Detection)
     }
 
+    /// Returns whether the protocol's nodes send each other messages, over a transport or in virtual time.
+    pub(crate) const fn sends_messages(self) -> bool {
+        self.orders() || self.shares_hosts()
+    }
+
     /// Returns whether replicas are updated separately and reconcile later, without an order. Runs measure the cost of
     /// reaching agreement.
     pub const fn reconciles(self) -> bool {

@@ -8,8 +8,8 @@ use quorumbench_protocols::gossip::message::Message;
 use quorumbench_protocols::{Frame, Head, Nanos, Prng};
 use quorumbench_transports::shape::{Fate, LinkModel, LinkState};
 use rustc_hash::FxHashMap;
+use serde::{Deserialize, Serialize};
 
-use crate::measure::histogram;
 use crate::spec::{Emulation, Point};
 use crate::virtual_time::queue::Queue;
 
@@ -33,7 +33,7 @@ pub(crate) struct Links {
 }
 
 /// Counts of the frames sent over links.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Passed {
     /// Frames sent, with those that did not arrive.
     pub(crate) frames: u64,
@@ -67,7 +67,7 @@ impl Links {
             held_bytes: 0,
             dice: Prng::new(seed),
             passed: Passed::default(),
-            lateness: histogram(),
+            lateness: small_histogram(),
         })
     }
 
@@ -113,22 +113,23 @@ impl Links {
         let (at, frame) = self.held.pop_due(until)?;
         self.held_frames -= 1;
         self.held_bytes -= bytes(&frame);
-        self.lateness.saturating_record(now.saturating_since(at));
+        self.lateness.record(now.saturating_since(at)).expect("the histogram grows");
         Some(frame)
     }
 
-    /// Drops all frames under way. Returns the counts since the last call.
-    pub(crate) fn clear(&mut self) -> Passed {
-        self.open.clear();
-        self.held = Queue::new();
-        (self.held_frames, self.held_bytes) = (0, 0);
-        std::mem::take(&mut self.passed)
+    pub(crate) fn passed(&self) -> Passed {
+        self.passed
     }
 
-    /// Returns how much later than due frames left their links.
-    pub(crate) fn into_lateness(self) -> Histogram<u64> {
-        self.lateness
+    /// Returns how much later than due frames left their links, since the last call.
+    pub(crate) fn take_lateness(&mut self) -> Histogram<u64> {
+        std::mem::replace(&mut self.lateness, small_histogram())
     }
+}
+
+/// Creates a histogram that takes memory only up to its highest value.
+fn small_histogram() -> Histogram<u64> {
+    Histogram::new(3).expect("three digits are possible")
 }
 
 fn bytes(frame: &Frame) -> usize {
@@ -174,7 +175,7 @@ mod tests {
             let frame = links.arrived(ms(100 + way), ms(100 + way)).expect("it has arrived");
             assert_eq!((Message::sender(&frame.head).0, Message::recipient(&frame.head).0), (from, to));
         }
-        assert_eq!((links.next_at(), links.into_lateness().max()), (Nanos::NEVER, 0));
+        assert_eq!((links.next_at(), links.take_lateness().max()), (Nanos::NEVER, 0));
     }
 
     #[test]
@@ -205,8 +206,8 @@ mod tests {
         let one = mebibyte();
         let taken = (0..300).filter(|_| links.take(ms(0), one.clone())).count();
         assert_eq!(taken, 255, "each has a head, too");
-        let passed = links.clear();
+        let passed = links.passed();
         assert_eq!((passed.frames, passed.lost, passed.full), (300, 0, 45));
-        assert!(links.take(ms(0), mebibyte()) && links.next_at() == ms(1000), "there is room again");
+        assert!(links.arrived(ms(1000), ms(1000)).is_some() && links.take(ms(1000), mebibyte()), "there is room again");
     }
 }

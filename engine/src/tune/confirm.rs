@@ -116,12 +116,13 @@ impl Descent {
         }
     }
 
-    fn contender(self, goal: Goal) -> Contender {
+    fn contender(self, &Plan { goal, ref slo, .. }: &Plan) -> Contender {
+        let is_refuted = self.levels.iter().flat_map(|(_, runs)| runs).any(|(seen, _)| slo.is_refuted_by(seen));
         let levels: Vec<LoadLevel> = self.levels.iter().map(|(load, seen)| level(goal, *load, seen)).collect();
-        // A rate needs all runs to hold it; for epidemics most are enough.
+        // A rate needs all runs to hold it; for trials most are enough, unless a limit allows no single case.
         let holds = |level: &LoadLevel| match goal {
             Goal::MaxThroughput => level.held == level.values.len(),
-            Goal::MinTraffic => level.held * 2 > level.values.len(),
+            Goal::MinTraffic => level.held * 2 > level.values.len() && !is_refuted,
         };
         let confirmed = levels.len().checked_sub(1).filter(|&last| holds(&levels[last]));
         Contender { levels, confirmed, ..self.finalist }
@@ -155,7 +156,7 @@ pub(super) fn confirm<B: Bench>(
             }
         }
     }
-    let mut contenders: Vec<Contender> = descents.into_iter().map(|descent| descent.contender(plan.goal)).collect();
+    let mut contenders: Vec<Contender> = descents.into_iter().map(|descent| descent.contender(plan)).collect();
     against_the_default(search, &mut contenders)?;
     Ok(contenders)
 }

@@ -14,7 +14,7 @@ use crate::results::{PointResult, warnings_of};
 use crate::run::{self, Experiment, NoObserver, RunError};
 use crate::spec::SpecError;
 use crate::text::console::{note, typed};
-use crate::text::{digits, thousands, time_text};
+use crate::text::{thousands, time_text};
 
 /// Bench that stores its runs in the folder of a search.
 #[derive(Debug)]
@@ -58,14 +58,14 @@ impl Bench for Measured<'_> {
         let seen = observed(finished.lines().first().expect("a successful run has a point"), finished.points.first());
         self.next += 1;
         if !self.quiet {
-            note(&line(step, trial, &seen, &self.slo.verdict(&seen)));
+            note(&line(step, trial, &seen, &self.space.figures(), &self.slo.verdict(&seen)));
         }
         Ok(seen)
     }
 }
 
 /// Describes a finished step in one line of text.
-fn line(step: usize, trial: &TuneTrial, seen: &Observation, verdict: &SloVerdict) -> String {
+fn line(step: usize, trial: &TuneTrial, seen: &Observation, figures: &[Figure; 2], verdict: &SloVerdict) -> String {
     let (phase, settings) = (trial.phase.name(), trial.settings.text());
     let found = match trial.load {
         TrialLoad::Closed => format!("peaks at {} commands/s", thousands(seen.throughput)),
@@ -73,8 +73,9 @@ fn line(step: usize, trial: &TuneTrial, seen: &Observation, verdict: &SloVerdict
             format!("{} commands/s, p99 {}", thousands(rate), time_text(seen.figure("p99")))
         }
         TrialLoad::Epidemics { trials } => {
-            let [traffic, rounds] = ["traffic", "rounds_mean"].map(|figure| digits(seen.figure(figure)));
-            format!("{trials} trials, traffic {traffic}, rounds {rounds}")
+            let [goal, delay] =
+                figures.map(|figure| format!("{} {}", figure.name, figure.text(seen.figure(figure.name))));
+            format!("{trials} trials, {goal}, {delay}")
         }
     };
     let verdict = match (trial.load, verdict) {
@@ -95,6 +96,7 @@ fn observed(line: &Json, point: Option<&PointResult>) -> Observation {
         .filter(|_| point.is_none());
     let named =
         family.figures().map(|figure| (figure.name, figure)).chain(own.map(|(own, name)| (own, Figure::known(name))));
+    let named = named.filter(|(_, figure)| !figure.is_unfinished(line));
     let figures = named.filter_map(|(name, figure)| Some((name.to_owned(), figure.of(line)?))).collect();
     let Some(point) = point else {
         let late = warnings_of(line).find_map(|warning| warning.strip_prefix("late_rounds: "));

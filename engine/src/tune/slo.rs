@@ -158,6 +158,11 @@ impl Slo {
         Some((name, (1.0 / (1.0 - quantile)).round()))
     }
 
+    /// Returns whether a run misses a condition that allows no single case.
+    pub(super) fn is_refuted_by(&self, seen: &Observation) -> bool {
+        self.conditions.iter().any(|condition| condition.limit.is_absolute() && !condition.holds(seen))
+    }
+
     pub(super) fn names(&self, name: &str) -> bool {
         self.conditions.iter().any(|condition| condition.name == name)
     }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::grid::grid;
 use super::slo::Slo;
 use super::{Goal, Plan, Settings, TrialLoad, TuneTrial};
+use crate::figures::{Figure, RESULT_KINDS};
 use crate::spec::{Arrival, FaultName, Key, Kind, Point, Spec, SpecError, Value, duration_text, protocols_with_trials};
 
 /// A config with tuned keys.
@@ -41,7 +42,7 @@ impl Space {
         let mut axes = Vec::new();
         let mut default = Settings::default();
         for key in tuned {
-            let (usual, values) = axis(key, spec.values(key), spec.is_list(key))?;
+            let (usual, values) = axis(key, &spec)?;
             default = default.with(key.full(), usual.to_string());
             axes.push((key, values, usual));
         }
@@ -153,6 +154,12 @@ impl Space {
         all
     }
 
+    /// Returns the figure that the search optimises, and the delay that it weighs against that.
+    pub(super) fn figures(&self) -> [Figure; 2] {
+        let kind = RESULT_KINDS.iter().find(|kind| self.spec.has(kind.tables[0].needs)).expect("a point has results");
+        [kind.goal, kind.delay].map(Figure::known)
+    }
+
     fn point(&self) -> Point {
         self.spec.points().swap_remove(0)
     }
@@ -204,16 +211,27 @@ fn check(spec: &Spec, tuned: &[&'static Key], overrides: &[String], goal: Goal) 
 }
 
 /// Returns the default of a key, and the values to try: those that the config lists, or a grid around its single value.
-fn axis(key: &'static Key, listed: &[Value], is_list: bool) -> Result<(Value, Vec<Value>), String> {
-    if let ([only], false) = (listed, is_list) {
+fn axis(key: &'static Key, spec: &Spec) -> Result<(Value, Vec<Value>), String> {
+    let listed = spec.values(key);
+    if let ([only], false) = (listed, spec.is_list(key)) {
         let usual = if key.default_value().as_ref() == Some(only) { key.usual_value() } else { None };
         let usual = usual.unwrap_or_else(|| only.clone());
-        let grid = grid(key, &usual).map_err(|why| format!("{key} {why}"))?;
+        let grid = match key.kind {
+            Kind::Quorum { .. } => quorum_sizes(&usual, spec.points()[0].voters() as u64),
+            _ => grid(key, &usual).map_err(|why| format!("{key} {why}"))?,
+        };
         return Ok((usual, grid));
     }
     // Without its list, the key would have its own default.
     let usual = key.usual_value().filter(|value| listed.contains(value));
     Ok((usual.unwrap_or_else(|| listed[0].clone()), listed.to_vec()))
+}
+
+/// Returns all sizes of a quorum, with `usual` in the place of its number.
+fn quorum_sizes(usual: &Value, voters: u64) -> Vec<Value> {
+    let size =
+        |size| if *usual == Value::Majority && size == voters / 2 + 1 { Value::Majority } else { Value::Count(size) };
+    (1..=voters).map(size).collect()
 }
 
 /// Drops every other value of the longest axes, until there are few enough combinations. Defaults stay, and so do all named
@@ -280,7 +298,7 @@ mod tests {
         refused("tune = ['comands']", &[], "did you mean `batch.commands`?");
         refused("tune = ['batch.commands', 'commands']", &[], "twice");
         refused("tune = ['cluster.bind']", &[], "takes one value");
-        refused("tune = ['quorum.phase2']\n[cluster]\nprotocol = 'multipaxos'", &[], "list the values to try");
+        refused("tune = ['cluster.leader']", &[], "list the values to try");
     }
 
     #[test]

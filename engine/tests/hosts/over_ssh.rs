@@ -11,6 +11,7 @@ use super::CONFIG;
 use crate::support::desk::{PROGRAM, Said, fails, whole};
 
 mod networks;
+mod trials;
 
 /// Shell functions for the scripts.
 const FUNCTIONS: &str = "

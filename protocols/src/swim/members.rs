@@ -6,14 +6,16 @@ use std::collections::BTreeMap;
 use super::message::{Status, Update};
 use crate::wire::NodeId;
 
-/// The member list. A member without an entry is alive in its first incarnation.
-#[derive(Clone, Debug, Default)]
+/// The member list. A founder without an entry is alive in its first incarnation; any other node without one is unknown.
+#[derive(Clone, Debug)]
 pub(super) struct Members {
+    founders: u32,
     entries: BTreeMap<NodeId, (Update, Priority)>,
     /// Members whose entries are still being passed on, the most urgent first.
     pending: BTreeMap<Priority, NodeId>,
     changes: u32,
-    dead: usize,
+    /// Number of members that are known, and not dead.
+    living: usize,
 }
 
 /// Order of updates that compete for a message: the least often sent first, and of these the newest.
@@ -24,16 +26,20 @@ struct Priority {
 }
 
 impl Members {
+    pub(super) fn new(founders: u32) -> Self {
+        Self { founders, entries: BTreeMap::new(), pending: BTreeMap::new(), changes: 0, living: founders as usize }
+    }
+
     /// Replaces a member's entry, and passes the new one on instead of the old.
     pub(super) fn set(&mut self, update: Update) {
+        self.living += usize::from(update.status != Status::Dead);
+        self.living -= usize::from(self.entry(update.member).status != Status::Dead);
         self.changes = self.changes.wrapping_add(1);
         let priority = Priority { sent: 0, change: Reverse(self.changes) };
-        if let Some((old, priority)) = self.entries.insert(update.member, (update, priority)) {
+        if let Some((_, priority)) = self.entries.insert(update.member, (update, priority)) {
             self.pending.remove(&priority);
-            self.dead -= usize::from(old.status == Status::Dead);
         }
         self.pending.insert(priority, update.member);
-        self.dead += usize::from(update.status == Status::Dead);
     }
 
     /// Takes up to `room` updates for a message. Each is taken `transmissions` times in all.
@@ -50,13 +56,21 @@ impl Members {
         chosen.into_iter().map(count).collect()
     }
 
+    /// Returns a member's entry; an unknown node counts as dead.
     pub(super) fn entry(&self, member: NodeId) -> Update {
-        let first = Update { member, status: Status::Alive, incarnation: 0 };
-        self.entries.get(&member).map_or(first, |&(update, _)| update)
+        self.known(member).unwrap_or(Update { member, status: Status::Dead, incarnation: 0 })
     }
 
-    /// Number of dead members.
-    pub(super) fn dead(&self) -> usize {
-        self.dead
+    pub(super) fn known(&self, member: NodeId) -> Option<Update> {
+        let first = (member.0 < self.founders).then_some(Update { member, status: Status::Alive, incarnation: 0 });
+        self.entries.get(&member).map(|&(update, _)| update).or(first)
+    }
+
+    pub(super) fn has_pending(&self) -> bool {
+        !self.pending.is_empty()
+    }
+
+    pub(super) fn living(&self) -> usize {
+        self.living
     }
 }

@@ -29,17 +29,36 @@ pub enum Message {
     },
 }
 
+/// A message of the paper, or of an [extension](super::SwimExtensions).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Packet {
+    Probe(Message),
+    /// Tells the origin of an indirect ping that its request has arrived, but no ack.
+    Nack {
+        probe: u64,
+    },
+    /// Carries only updates.
+    Gossip,
+    /// Carries the sender's whole list, and asks for the recipient's.
+    Sync,
+    SyncAnswer,
+}
+
 const PING: u8 = 0x20;
 const PING_REQ: u8 = 0x21;
 const ACK: u8 = 0x22;
+const NACK: u8 = 0x23;
+const GOSSIP: u8 = 0x24;
+const SYNC: u8 = 0x25;
+const SYNC_ANSWER: u8 = 0x26;
 
 impl Message {
     /// Reads a frame, and checks all that can be checked without knowing the receiver.
     ///
     /// # Errors
-    /// If no correct node in any state sends such a frame.
+    /// If no correct node without extensions, in any state, sends such a frame.
     pub fn read(frame: &Frame) -> Result<Self, Malformed> {
-        frame.read(Self::of_words, Self::check, "not a message of SWIM")
+        frame.read(Self::of_words, |&message, frame| Packet::Probe(message).check(frame), NOT_SWIM)
     }
 
     /// Builds the head of a message from `from` to `to`. The caller fills in group and body length.
@@ -70,6 +89,37 @@ impl Message {
             _ => None,
         }
     }
+}
+
+impl Packet {
+    pub(super) fn read(frame: &Frame) -> Result<Self, Malformed> {
+        frame.read(Self::of_words, Self::check, NOT_SWIM)
+    }
+
+    pub(super) fn head(self, from: NodeId, to: NodeId) -> Head {
+        let (kind, probe) = match self {
+            Self::Probe(message) => return message.head(from, to),
+            Self::Nack { probe } => (NACK, probe),
+            Self::Gossip => (GOSSIP, 0),
+            Self::Sync => (SYNC, 0),
+            Self::SyncAnswer => (SYNC_ANSWER, 0),
+        };
+        Head { kind, from, words: [to.0.into(), from.0.into(), probe, 0, 0, 0], ..Head::default() }
+    }
+
+    pub(super) fn has_list(self) -> bool {
+        matches!(self, Self::Sync | Self::SyncAnswer)
+    }
+
+    fn of_words(head: &Head) -> Option<Self> {
+        match head.kind {
+            NACK => Some(Self::Nack { probe: head.words[2] }),
+            GOSSIP => Some(Self::Gossip),
+            SYNC => Some(Self::Sync),
+            SYNC_ANSWER => Some(Self::SyncAnswer),
+            _ => Message::of_words(head).map(Self::Probe),
+        }
+    }
 
     fn check(&self, frame: &Frame) -> Result<(), &'static str> {
         let head = &frame.head;
@@ -78,9 +128,18 @@ impl Message {
         reject(said.words != head.words, "unused words of the head are set")?;
         frame.check(0, true)?;
         reject(!frame.body.len().is_multiple_of(8), "the body ends within an update")?;
-        reject(words(&frame.body).any(|word| Update::of_word(word).is_none()), "an update has an unknown status")
+        let read = accusations(&frame.body).map(|(_, accuser)| 1 + usize::from(accuser.is_some()));
+        reject(8 * read.sum::<usize>() != frame.body.len(), "an update has an unknown status")
     }
 }
+
+impl From<Message> for Packet {
+    fn from(message: Message) -> Self {
+        Self::Probe(message)
+    }
+}
+
+const NOT_SWIM: &str = "not a message of SWIM";
 
 /// Status of a member in a node's list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -136,3 +195,22 @@ pub fn body(updates: &[Update]) -> Payload {
 pub fn updates(body: &Payload) -> impl Iterator<Item = Update> {
     words(body).filter_map(Update::of_word)
 }
+
+/// Encodes updates, each with its accuser if it has one. That takes another word.
+pub(super) fn body_with_accusers(updates: impl Iterator<Item = (Update, Option<NodeId>)>) -> Payload {
+    let word = |accuser: NodeId| u64::from(accuser.0) << 32 | u64::from(ACCUSER);
+    list(updates.flat_map(|(update, accuser)| std::iter::once(update.word()).chain(accuser.map(word))))
+}
+
+/// Returns the updates in a body with their accusers, up to the first word that is neither.
+pub(super) fn accusations(body: &Payload) -> impl Iterator<Item = (Update, Option<NodeId>)> {
+    let mut words = words(body).peekable();
+    std::iter::from_fn(move || {
+        let update = Update::of_word(words.next()?)?;
+        let accuser = words.next_if(|&word| update.status == Status::Suspect && word as u32 == ACCUSER);
+        Some((update, accuser.map(|word| NodeId((word >> 32) as u32))))
+    })
+}
+
+/// Lower half of a word that names the accuser of the suspicion before it. No status has this number.
+const ACCUSER: u32 = 3;

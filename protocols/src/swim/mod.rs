@@ -8,7 +8,15 @@
 //! | 4.2 | A member that was silent for the period is suspected. It refutes that, or is declared dead after a timeout. |
 //! | 4.3 | Members are pinged in turn, in a random order, which bounds the time until a crash is found. |
 //!
-//! All nodes are members from the start. Death is final: a node that hears of its own leaves the group.
+//! All nodes are members from the start. Death is final: a node that hears of its own leaves the group. [`SwimExtensions`]
+//! change that, and add gossip beside the probes, and Lifeguard: Dadgar, Phillips, Currey, *Lifeguard: Local Health Awareness
+//! for More Accurate Failure Detection* (DSN Workshops 2018).
+//!
+//! | section | rule of Lifeguard |
+//! |---|---|
+//! | IV-A | A node that misses the nacks of its relays, or has to refute, may be slow itself, and gives its targets more time. |
+//! | IV-B | A suspicion begins six times as long, and shrinks with each further accuser. |
+//! | IV-C | A ping tells a suspected target of the suspicion. |
 //!
 //! A node is driven like one that [gossips](crate::gossip), and its frames name sender and recipient in the same way.
 //!
@@ -25,21 +33,29 @@
 //! # Ok::<(), quorumbench_protocols::Malformed>(())
 //! ```
 
+mod dissemination;
+mod extensions;
 mod members;
 pub mod message;
+mod probes;
 mod round_robin;
+mod suspicions;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
+use self::extensions::Ticker;
 use self::members::Members;
-use self::message::{MAX_INCARNATION, Message};
+use self::message::{MAX_INCARNATION, Message, Packet};
+use self::probes::{Probe, Relayed};
 use self::round_robin::RoundRobin;
-use crate::gossip::{self, other};
+use self::suspicions::Suspicions;
+use crate::gossip;
 use crate::io::{Input, Outbox};
 use crate::mutant::{Mutant, Switch};
 use crate::prng::Prng;
 use crate::wire::{Frame, Head, Malformed, Nanos, NodeId, Recipients, reject};
 
+pub use self::extensions::SwimExtensions;
 pub use self::message::{Status, Update};
 
 // Former name.
@@ -107,7 +123,7 @@ crate::names! {
 /// A finding of a node, for its driver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// A period ended without an ack of this member, direct or indirect.
+    /// A probe ended without an ack of this member, direct or indirect.
     ProbeFailed(NodeId),
     /// The node's list has a new entry for a member.
     Changed(Update),
@@ -117,20 +133,31 @@ pub enum Event {
 #[derive(Clone, Debug)]
 pub struct Swim {
     config: SwimConfig,
+    extensions: SwimExtensions,
     prng: Prng,
     members: Members,
     order: RoundRobin,
-    /// Periods begun. The count also numbers the probe of the current one.
+    /// Periods begun.
     periods: u64,
+    /// Probes begun.
+    probes: u64,
     next_period: Nanos,
-    /// The member whose ack is still missing in this period.
-    target: Option<NodeId>,
-    /// Time of the requests for indirect pings; never once they are sent or needless.
-    indirect_at: Nanos,
-    /// Suspicions with their timeouts, the earliest first. Refuted ones are dropped when they are due.
-    suspicions: VecDeque<(Nanos, Update)>,
+    probe: Option<Probe>,
+    /// Pings for other nodes whose acks are missing, the oldest first.
+    relayed: VecDeque<Relayed>,
+    /// Lifeguard's local health multiplier: the periods that a probe lasts beyond its first.
+    health: u64,
+    suspicions: Suspicions,
+    /// Time at which each dead member died, if it may rejoin.
+    died_at: BTreeMap<NodeId, Nanos>,
+    gossip: Ticker,
+    sync: Ticker,
+    reconnect: Ticker,
+    /// False for a newcomer until it has the list of another node.
+    has_joined: bool,
     has_left: bool,
     events: Vec<Event>,
+    admitted: Vec<NodeId>,
 }
 
 impl Swim {
@@ -139,24 +166,48 @@ impl Swim {
     /// # Panics
     /// If `config` has fewer than two nodes, or not this one, or a timeout that is not within a period.
     pub fn new(config: SwimConfig, seed: u64) -> Self {
-        assert!(
-            config.nodes > 1 && config.id.0 < config.nodes,
-            "SWIM needs at least two nodes, and an id below their number"
-        );
+        Self::extended(config, SwimExtensions::default(), seed)
+    }
+
+    /// Creates a node like [`new`](Self::new), with further rules.
+    ///
+    /// # Panics
+    /// As [`new`](Self::new), and if all nodes are newcomers.
+    pub fn extended(config: SwimConfig, extensions: SwimExtensions, seed: u64) -> Self {
+        let SwimConfig { id, nodes, first_period, .. } = config;
+        assert!(nodes > 1 && id.0 < nodes, "SWIM needs at least two nodes, and an id below their number");
         assert!(config.ack_timeout < config.period, "`ack_timeout` must be shorter than `period`");
+        assert!(extensions.newcomers < nodes, "newcomers need a member to join");
+        let mut members = Members::new(nodes - extensions.newcomers);
+        let has_joined = members.known(id).is_some();
+        if !has_joined {
+            members.set(Update { member: id, status: Status::Alive, incarnation: 0 });
+        }
+        // Neither the suspect nor its first accuser can confirm a suspicion.
+        let is_confirmed = extensions.lifeguard && extensions.confirmations <= nodes as usize - 2;
+        let suspicion_ns = extensions.suspicion_ns.unwrap_or(config.suspicion.saturating_mul(config.period));
         let mut prng = Prng::new(seed);
         Self {
-            order: RoundRobin::new(config.nodes, prng.next_u64()),
+            order: RoundRobin::new(nodes, prng.next_u64()),
+            gossip: Ticker::new(first_period, extensions.gossip_interval),
+            sync: Ticker::staggered(first_period, extensions.sync_interval, &mut prng),
+            reconnect: Ticker::staggered(first_period, extensions.reconnect_interval, &mut prng),
             prng,
-            members: Members::default(),
+            members,
             periods: 0,
-            next_period: config.first_period,
-            target: None,
-            indirect_at: Nanos::NEVER,
-            suspicions: VecDeque::new(),
+            probes: 0,
+            next_period: first_period,
+            probe: None,
+            relayed: VecDeque::new(),
+            health: 0,
+            suspicions: Suspicions::new(suspicion_ns, if is_confirmed { extensions.confirmations } else { 0 }),
+            died_at: BTreeMap::new(),
+            has_joined,
             has_left: false,
             events: Vec::new(),
+            admitted: Vec::new(),
             config,
+            extensions,
         }
     }
 
@@ -166,6 +217,11 @@ impl Swim {
     /// [`Malformed`] for a frame that no correct peer sends; the state stays unchanged.
     pub fn step(&mut self, now: Nanos, input: Input<'_>, out: &mut Outbox) -> Result<(), Malformed> {
         self.events.clear();
+        self.admitted.clear();
+        if !self.members.has_pending() {
+            // The node does not wake for ticks at which it has nothing to tell.
+            self.gossip.tick(now);
+        }
         match input {
             Input::Frame(frame) if !self.has_left => self.on_frame(now, frame, out)?,
             Input::Timeout if !self.has_left => self.on_timeout(now, out),
@@ -179,15 +235,27 @@ impl Swim {
         &self.events
     }
 
-    /// Time at which [`Input::Timeout`] is due. From the first period on, no frame makes it earlier.
-    pub fn deadline(&self) -> Nanos {
-        let suspicion = self.suspicions.front().map_or(Nanos::NEVER, |&(at, _)| at);
-        if self.has_left { Nanos::NEVER } else { self.next_period.min(self.indirect_at).min(suspicion) }
+    /// Members that the last step took into the group: newcomers, this node among them, and members that were dead.
+    pub fn admitted(&self) -> &[NodeId] {
+        &self.admitted
     }
 
-    /// Returns a member's status in this node's list.
+    /// Time at which [`Input::Timeout`] is due. Without extensions, no frame makes it earlier from the first period on.
+    pub fn deadline(&self) -> Nanos {
+        let indirect_at = self.probe.map_or(Nanos::NEVER, |probe| probe.indirect_at);
+        let nack_at = self.relayed.front().map_or(Nanos::NEVER, |relayed| relayed.nack_at);
+        let timers = [indirect_at, nack_at, self.suspicions.next_at(), self.disseminates_at()];
+        if self.has_left { Nanos::NEVER } else { timers.into_iter().fold(self.next_period, Nanos::min) }
+    }
+
+    /// Returns a member's status in this node's list. A newcomer that it has not heard of counts as dead.
     pub fn status(&self, member: NodeId) -> Status {
         self.members.entry(member).status
+    }
+
+    /// Number of members in this node's list that are not dead, itself among them; 1 until it has joined.
+    pub fn members(&self) -> usize {
+        if self.has_joined { self.members.living() } else { 1 }
     }
 
     /// Periods that the node has begun.
@@ -195,34 +263,50 @@ impl Swim {
         self.periods
     }
 
+    /// Probes that the node has begun. With Lifeguard, one may last several periods.
+    pub fn probes(&self) -> u64 {
+        self.probes
+    }
+
     fn on_frame(&mut self, now: Nanos, frame: &Frame, out: &mut Outbox) -> Result<(), Malformed> {
-        let message = Message::read(frame)?;
+        let is_extended = self.extensions != SwimExtensions::default();
+        let packet = if is_extended { Packet::read(frame)? } else { Message::read(frame)?.into() };
         let from = gossip::message::Message::sender(&frame.head);
-        self.check(from, message, frame).map_err(|what| Malformed { kind: frame.head.kind, what })?;
-        message::updates(&frame.body).for_each(|update| self.apply(now, update));
-        match message {
+        self.check(from, packet, frame).map_err(|what| Malformed { kind: frame.head.kind, what })?;
+        for (update, accuser) in message::accusations(&frame.body) {
+            if packet.has_list() {
+                self.merge(now, update);
+            } else {
+                self.apply(now, update, accuser.unwrap_or(from));
+            }
+        }
+        if packet.has_list() && !std::mem::replace(&mut self.has_joined, true) {
+            self.admitted.push(self.config.id);
+        }
+        match packet {
             _ if self.has_left => {}
-            Message::Ping { probe, origin } => self.send(Message::Ack { probe, origin }, from, out),
-            Message::PingReq { probe, target } => self.send(Message::Ping { probe, origin: from }, target, out),
-            Message::Ack { origin, .. } if origin != self.config.id => self.send(message, origin, out),
-            Message::Ack { probe, .. } if probe == self.periods => self.end_probe(),
-            Message::Ack { .. } => {}
+            Packet::Probe(message) => self.on_message(now, from, message, out),
+            Packet::Nack { probe } => self.on_nack(probe),
+            Packet::Sync => self.send(Packet::SyncAnswer, from, out),
+            Packet::Gossip | Packet::SyncAnswer => {}
         }
         Ok(())
     }
 
-    fn check(&self, from: NodeId, message: Message, frame: &Frame) -> Result<(), &'static str> {
+    fn check(&self, from: NodeId, packet: Packet, frame: &Frame) -> Result<(), &'static str> {
         let SwimConfig { id, nodes, group, .. } = self.config;
         reject(frame.head.group != group, "the frame belongs to another group")?;
         reject(gossip::message::Message::recipient(&frame.head) != id, "the frame is addressed to another node")?;
         reject(from == id || from.0 >= nodes, "the sender is not a peer")?;
-        reject(message.member().0 >= nodes, "the probed node is not a member")?;
-        reject(
-            message.member() == id && !matches!(message, Message::Ack { .. }),
-            "the probed node is the receiver itself",
-        )?;
-        message::updates(&frame.body).try_for_each(|Update { member, incarnation, .. }| {
-            reject(member.0 >= nodes, "an update names a node that is not a member")?;
+        if let Packet::Probe(message) = packet {
+            reject(message.member().0 >= nodes, "the probed node is not a member")?;
+            reject(
+                message.member() == id && !matches!(message, Message::Ack { .. }),
+                "the probed node is the receiver itself",
+            )?;
+        }
+        message::accusations(&frame.body).try_for_each(|(Update { member, incarnation, .. }, accuser)| {
+            reject(member.max(accuser.unwrap_or(member)).0 >= nodes, "an update names a node that is not a member")?;
             reject(
                 member == id && incarnation > self.members.entry(id).incarnation,
                 "an update has a higher incarnation number of this node than its own",
@@ -231,100 +315,74 @@ impl Swim {
     }
 
     fn on_timeout(&mut self, now: Nanos, out: &mut Outbox) {
-        while let Some(&(at, suspicion)) = self.suspicions.front()
-            && at <= now
-        {
-            self.suspicions.pop_front();
+        // As in memberlist, gossip is in step with the periods, and the findings of a period's end wait for its next tick.
+        if self.has_joined {
+            self.disseminate(now, out);
+        }
+        while let Some(suspicion) = self.suspicions.pop_due(now) {
             if self.members.entry(suspicion.member) == suspicion {
-                self.apply(now, Update { status: Status::Dead, ..suspicion });
+                self.apply(now, Update { status: Status::Dead, ..suspicion }, self.config.id);
             }
         }
-        if now >= self.next_period {
-            self.end_period(now);
-            self.begin_period(now, out);
-        } else if now >= self.indirect_at {
-            self.request_pings(out);
+        self.advance_probes(now, out);
+    }
+
+    /// Takes an update into the list, and passes it on, if it overrides the member's entry (section 4.2). A suspicion that
+    /// the node has already may have a new `accuser`.
+    fn apply(&mut self, now: Nanos, mut update: Update, accuser: NodeId) {
+        let SwimConfig { id, mutant, .. } = self.config;
+        let known = self.members.known(update.member);
+        if known == Some(update) && self.suspicions.confirm(now, update, accuser) {
+            return self.members.set(update);
         }
-    }
-
-    /// Suspects the target unless it has answered (section 4.2).
-    fn end_period(&mut self, now: Nanos) {
-        let Some(target) = self.target else { return };
-        self.end_probe();
-        self.events.push(Event::ProbeFailed(target));
-        let status = if self.config.suspicion == 0 { Status::Dead } else { Status::Suspect };
-        self.apply(now, Update { status, ..self.members.entry(target) });
-    }
-
-    fn end_probe(&mut self) {
-        self.target = None;
-        self.indirect_at = Nanos::NEVER;
-    }
-
-    /// Pings the next member that is not dead (sections 3.1 and 4.3).
-    fn begin_period(&mut self, now: Nanos, out: &mut Outbox) {
-        let SwimConfig { id, nodes, period, ack_timeout, targets, .. } = self.config;
-        // A node that has overslept gives its target a whole period, and makes up for none that it missed.
-        let has_overslept = now.saturating_since(self.next_period) > period / 2;
-        self.next_period = if has_overslept { now } else { self.next_period }.later(period);
-        self.periods += 1;
-        while self.target.is_none() && self.others() > 0 {
-            let target = NodeId(match targets {
-                Targets::RoundRobin => self.order.next(),
-                Targets::Random => other(id.0, nodes, &mut self.prng),
-            });
-            if target != id && self.status(target) != Status::Dead {
-                self.target = Some(target);
-                self.indirect_at = now.later(ack_timeout);
-                self.send(Message::Ping { probe: self.periods, origin: id }, target, out);
-            }
-        }
-    }
-
-    /// Asks random members to ping the target (section 3.1).
-    fn request_pings(&mut self, out: &mut Outbox) {
-        self.indirect_at = Nanos::NEVER;
-        let Some(target) = self.target.filter(|&target| self.status(target) != Status::Dead) else { return };
-        let mut asked = Vec::new();
-        while asked.len() < self.config.indirect.min(self.others() - 1) {
-            let relay = NodeId(other(self.config.id.0, self.config.nodes, &mut self.prng));
-            if relay != target && self.status(relay) != Status::Dead && !asked.contains(&relay) {
-                asked.push(relay);
-                self.send(Message::PingReq { probe: self.periods, target }, relay, out);
-            }
-        }
-    }
-
-    /// Number of other members that are not dead.
-    fn others(&self) -> usize {
-        self.config.nodes as usize - 1 - self.members.dead()
-    }
-
-    /// Takes an update into the list, and passes it on, if it overrides the member's entry (section 4.2).
-    fn apply(&mut self, now: Nanos, mut update: Update) {
-        let SwimConfig { id, suspicion, period, mutant, .. } = self.config;
-        let known = self.members.entry(update.member);
-        let revives = mutant.is(Mutant::SW2) && (known.status, update.status) == (Status::Dead, Status::Alive);
-        if !update.overrides(known) && !revives {
+        if known.is_some_and(|known| !self.overrides(update, known)) {
             return;
         }
+        // Only the member itself raises its incarnation, to refute an accusation.
+        if update.member == id && (update.status == Status::Suspect || self.extensions.rejoin) {
+            update.status = Status::Alive;
+            update.incarnation = (update.incarnation + u32::from(!mutant.is(Mutant::SW1))).min(MAX_INCARNATION);
+            self.doubt_own_health(1);
+        }
+        self.suspicions.end(update.member);
         match update.status {
-            // Only the member itself raises its incarnation, to refute a suspicion.
-            Status::Suspect if update.member == id => {
-                update.status = Status::Alive;
-                update.incarnation = (update.incarnation + u32::from(!mutant.is(Mutant::SW1))).min(MAX_INCARNATION);
-            }
-            Status::Suspect => self.suspicions.push_back((now.later(suspicion.saturating_mul(period)), update)),
+            Status::Suspect => self.suspicions.begin(now, update, accuser),
+            Status::Dead if self.extensions.rejoin => _ = self.died_at.entry(update.member).or_insert(now),
             Status::Dead => self.has_left |= update.member == id,
             Status::Alive => {}
+        }
+        if update.status != Status::Dead && known.is_none_or(|known| known.status == Status::Dead) {
+            self.died_at.remove(&update.member);
+            self.admitted.push(update.member);
         }
         self.members.set(update);
         self.events.push(Event::Changed(update));
     }
 
-    fn send(&mut self, message: Message, to: NodeId, out: &mut Outbox) {
+    /// Returns whether `update` replaces `known`. Where members rejoin, a death ends only its own incarnation, and only the
+    /// member's refutation brings it back.
+    fn overrides(&self, update: Update, known: Update) -> bool {
+        match (known.status, update.status) {
+            (Status::Dead, Status::Alive) if self.config.mutant.is(Mutant::SW2) => true,
+            (Status::Dead, Status::Suspect) => false,
+            _ if self.extensions.rejoin => (update.incarnation, update.status) > (known.incarnation, known.status),
+            _ => update.overrides(known),
+        }
+    }
+
+    fn send(&mut self, packet: Packet, to: NodeId, out: &mut Outbox) {
         let SwimConfig { id, group, piggyback, transmissions, .. } = self.config;
-        let body = message::body(&self.members.piggyback(piggyback, transmissions));
-        out.transmit(Recipients::One(to), Head { group, ..message.head(id, to) }, body);
+        let body = if packet.has_list() {
+            message::body(&self.list())
+        } else {
+            let mut updates = self.members.piggyback(piggyback, transmissions);
+            if self.extensions.lifeguard && matches!(packet, Packet::Probe(Message::Ping { .. })) {
+                let entry = self.members.entry(to);
+                updates.extend((entry.status == Status::Suspect && !updates.contains(&entry)).then_some(entry));
+            }
+            let accusers = |update: Update| (update, self.suspicions.last_accuser(update.member));
+            message::body_with_accusers(updates.into_iter().map(accusers))
+        };
+        out.transmit(Recipients::One(to), Head { group, ..packet.head(id, to) }, body);
     }
 }

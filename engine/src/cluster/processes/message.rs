@@ -85,7 +85,7 @@ pub(super) enum ToConductor<'a> {
 
 /// Reason why a node failed.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) enum Failure {
+pub(crate) enum Failure {
     Transport { text: String, os_error: Option<i32> },
     Panicked,
 }
@@ -119,7 +119,7 @@ impl From<io::Error> for Failure {
 
 impl Failure {
     /// Returns the error that `node` would have caused as a thread.
-    pub(super) fn of(self, node: String) -> DriveError {
+    pub(crate) fn of(self, node: String) -> DriveError {
         match self {
             Self::Panicked => DriveError::Panicked { node },
             Self::Transport { os_error: Some(code), .. } => {

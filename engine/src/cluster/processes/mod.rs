@@ -12,14 +12,13 @@ use std::io;
 use std::mem;
 use std::net::SocketAddr;
 use std::os::unix::net::UnixStream;
-use std::process::{Child, ExitStatus};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use quorumbench_protocols::NodeId;
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
 
 use super::build::Incarnations;
 use super::control::{Begun, Control, Notice};
@@ -32,22 +31,24 @@ use super::orders::{Order, ReplicaStatus};
 use super::outcome::ClusterReport;
 use super::running::{Cluster, LEAD_NS};
 use super::setup::NodeSetup;
-use crate::host;
 use crate::packets::{LinkLoss, Network};
 use crate::process::channel::{Inlet, Outlet};
 use crate::process::child;
 use crate::process::error::DriveError;
 use crate::process::ports::ReservedPort;
-use crate::remote::{HeldMessages, PointHosts, RemoteChild, Stamp};
+use crate::remote::{HeldMessages, PointHosts, Stamp};
 use crate::spec::{FaultKind, Placement, Point};
 
 mod child_report;
 mod message;
 mod node;
+mod process;
 
 use child_report::{ChildReport, Shown};
+pub(crate) use message::Failure as NodeFailure;
 use message::{Assignment, ToNode};
 pub use node::node;
+pub(crate) use process::Process;
 
 /// A cluster with its clients, one process for each node.
 #[derive(Debug)]
@@ -145,13 +146,10 @@ impl Processes {
         let endpoint = self.endpoints[index].clone();
         let address = self.listen.get(index).copied();
         let assignment = Assignment { point, setup, endpoint, incarnations, epoch_ns, address };
-        let start = || Process::start(index, self.hosts.as_ref());
+        let start = || Process::start(child::NODE, index, self.hosts.as_ref());
         let spawned = self.network.at(setup.id(), start).flatten();
         let spawned = spawned.and_then(|process| NodeProcess::spawn(process, name.clone(), assignment, &self.control));
-        spawned.map_err(|error| {
-            let what = format!("cannot start a process: {error}");
-            DriveError::Transport { node: name, source: io::Error::new(error.kind(), what) }
-        })
+        spawned.map_err(|error| DriveError::unstarted(name, &error))
     }
 
     fn tell_all(&self, message: &ToNode<'_>) {
@@ -430,72 +428,6 @@ impl NodeProcess {
                 Err(DriveError::Died { node: name, process: self.process.id(), status })
             }
             (None, Ok(_)) => Ok(Some(heard)),
-        }
-    }
-}
-
-/// A node's process, on this machine or on another host.
-#[derive(Debug)]
-enum Process {
-    /// A child of this process.
-    Here(Child),
-    /// A child of an agent on another host.
-    Remote(RemoteChild),
-}
-
-impl Process {
-    /// Starts the process of node `index`, on this machine or on its host. Returns it with the socket to it.
-    fn start(index: usize, hosts: Option<&PointHosts>) -> io::Result<(Self, UnixStream)> {
-        match hosts {
-            None => child::start(child::NODE).map(|(process, stream)| (Self::Here(process), stream)),
-            Some(hosts) => hosts.start(index).map(|(process, stream)| (Self::Remote(process), stream)),
-        }
-    }
-
-    /// Returns the process id on its machine.
-    fn id(&self) -> u32 {
-        match self {
-            Self::Here(process) => process.id(),
-            Self::Remote(process) => process.id(),
-        }
-    }
-
-    /// Sends a signal to a process that has not been waited for.
-    fn signal(&self, signal: Signal) {
-        match self {
-            Self::Here(process) => drop(kill_process(Pid::from_child(process), signal)),
-            Self::Remote(process) => process.signal(signal),
-        }
-    }
-
-    fn has_ended(&mut self) -> bool {
-        match self {
-            Self::Here(process) => matches!(process.try_wait(), Ok(Some(_))),
-            Self::Remote(process) => process.has_ended(),
-        }
-    }
-
-    /// Kills the process and waits for its end. Returns its peak memory in bytes.
-    fn kill(&mut self) -> u64 {
-        match self {
-            Self::Here(process) => {
-                let peak_rss_bytes = host::peak_rss_bytes_of(process.id());
-                let _ = process.kill();
-                let _ = process.wait();
-                peak_rss_bytes
-            }
-            Self::Remote(process) => {
-                process.signal(Signal::KILL);
-                process.wait().map_or(0, |(_, peak_rss_bytes)| peak_rss_bytes)
-            }
-        }
-    }
-
-    /// Waits for the end of the process.
-    fn wait(&mut self) -> io::Result<ExitStatus> {
-        match self {
-            Self::Here(process) => process.wait(),
-            Self::Remote(process) => process.wait().map(|(status, _)| status),
         }
     }
 }

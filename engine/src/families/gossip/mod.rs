@@ -14,6 +14,7 @@ mod troubles;
 use crate::bundled::configs;
 use crate::registry::{Card, Family, Role, Trials};
 use crate::spec::ExperimentKind;
+use crate::trials::hosts::serve;
 
 pub(super) static FAMILY: Family = Family {
     protocols: &[&GOSSIP],
@@ -26,7 +27,7 @@ pub(super) static FAMILY: Family = Family {
         count: &keys::TRIALS,
         estimate: |point| point.gossip.takes(point),
         faults: "its faults are `gossip.crash` and `gossip.loss`",
-        has_virtual_links: false,
+        serve_host: Some(serve::<hosts::Progress>),
     }),
     configs: configs! {
         "tune-gossip" "gossip-demers" "gossip-fanout" "gossip-real" "gossip-far" "gossip-scale" "gossip-loss-churn"

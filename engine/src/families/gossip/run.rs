@@ -2,12 +2,13 @@
 
 use serde_json::Value as Json;
 
+use super::keys::INTERVAL;
 use super::population::{self, TrialProgress};
 use super::{epidemic, hosts};
 use crate::cluster::DriveError;
 use crate::host::cores;
-use crate::results::warnings::of_epidemic;
-use crate::results::{EPIDEMIC_SCHEMA, EpidemicResult};
+use crate::results::warnings::{Warning, of_epidemic};
+use crate::results::{EPIDEMIC_SCHEMA, EpidemicResult, TrialsLine};
 use crate::run::finished::{Finished, RunError};
 use crate::run::job::{Job, PointRun};
 use crate::run::references::References;
@@ -18,10 +19,10 @@ pub(super) struct Epidemics;
 
 impl Runner for Epidemics {
     fn run(&self, mut job: Job<'_>) -> Result<(), RunError> {
-        let result = measure(&mut job).map_err(|source| RunError::of_point(job.label, source))?;
-        job.dir.append_epidemic(&result)?;
-        job.observer.spread(&result);
-        job.finished.epidemics.push(result);
+        let line = measure(&mut job).map_err(|source| RunError::of_point(job.label, source))?;
+        job.dir.append_trials(&line)?;
+        job.observer.spread(&line.result);
+        job.finished.epidemics.push(line.result);
         Ok(())
     }
 
@@ -30,7 +31,7 @@ impl Runner for Epidemics {
     }
 }
 
-fn measure(job: &mut Job<'_>) -> Result<EpidemicResult, DriveError> {
+fn measure(job: &mut Job<'_>) -> Result<TrialsLine<EpidemicResult>, DriveError> {
     let Job { point, point_run: PointRun { seed, repetition, .. }, interrupted, ref mut observer, .. } = *job;
     let mut is_told = false;
     let progress = &mut |so_far: TrialProgress| {
@@ -40,31 +41,41 @@ fn measure(job: &mut Job<'_>) -> Result<EpidemicResult, DriveError> {
         }
     };
     let (nodes, gossip) = (point.cluster.nodes, &point.gossip);
-    let (world, epidemic, real) = match point.cluster.transport {
+    let mut warnings = Vec::new();
+    let (world, epidemic, costs) = match point.cluster.transport {
         TransportName::Population => {
             ("population", population::epidemic(nodes, gossip, seed, cores(), interrupted, progress), None)
+        }
+        TransportName::Sim if point.gossips_over_links() => {
+            let (epidemic, frames) = hosts::in_virtual_time(point, seed, cores(), interrupted, progress).unzip();
+            warnings.extend(frames.filter(|&frames| frames > 0).map(|frames| Warning::DroppedFrames { frames }));
+            ("virtual", epidemic, None)
         }
         TransportName::Sim => {
             ("virtual", epidemic::epidemic(nodes, gossip, seed, cores(), interrupted, progress), None)
         }
         _ => {
-            let (epidemic, real) = hosts::measure(point, seed, interrupted, progress)?;
-            ("real", Some(epidemic), Some(real))
+            let (epidemic, costs) = hosts::measure_with_costs(point, seed, interrupted, progress)?;
+            ("real", Some(epidemic), Some(costs))
         }
     };
     let epidemic = epidemic.ok_or(DriveError::Interrupted)?;
+    let (real, hosts) = costs.map_or((None, None), |costs| (Some(costs.real), costs.machines));
+    warnings.extend(of_epidemic(real.as_ref()));
     let split = epidemic.split.filter(|&split| split > 0).map(|split| split_view(split, epidemic.trials));
-    Ok(EpidemicResult {
+    let clocks = hosts.as_ref().and_then(|hosts| hosts.warning(gossip.interval, &INTERVAL));
+    let result = EpidemicResult {
         schema: EPIDEMIC_SCHEMA.into(),
         name: job.experiment.spec.name().into(),
         repetition,
         world: world.into(),
         seed,
         axes: point.axes(),
-        warnings: split.into_iter().chain(of_epidemic(real.as_ref()).iter().map(ToString::to_string)).collect(),
+        warnings: split.into_iter().chain(warnings.iter().map(ToString::to_string)).chain(clocks).collect(),
         epidemic,
         real,
-    })
+    };
+    Ok(TrialsLine { result, hosts })
 }
 
 fn split_view(split: usize, trials: usize) -> String {

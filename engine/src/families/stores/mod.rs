@@ -26,7 +26,7 @@ pub(super) static FAMILY: Family = Family {
         count: &keys::REPLICATION_TRIALS,
         estimate: conflicts::estimate,
         faults: "its faults are keys of [replication]",
-        has_virtual_links: false,
+        serve_host: None,
     }),
     configs: configs!("gossip-digests" "gossip-deletion" "crdt" "replicas-that-merge"),
     ..Family::EMPTY

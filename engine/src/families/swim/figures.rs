@@ -1,7 +1,8 @@
 //! Figures of failure detection.
 
+use super::keys::{NEWCOMERS, SPLIT_NODES};
 use crate::figures::Scale::{Bytes, Number, Share, Time};
-use crate::figures::{Curve, Figure, Needs, ResultKind, Table, less};
+use crate::figures::{Curve, Figure, Needs, ResultKind, Table, less, more};
 use crate::registry::Requirement;
 use crate::results::DETECTION_SCHEMA;
 use crate::spec::ProtocolName;
@@ -11,20 +12,50 @@ pub(super) const DETECTIONS: ResultKind = ResultKind {
     schema: DETECTION_SCHEMA,
     subject: "SWIM",
     benchmark: "Detection",
-    void: |line| line.pointer("/detection/all_know")?.is_null().then_some("no crash became known to all"),
-    main: &["false-deaths", "all-know", "false-alarms", "first-detection", "messages-per-period"],
+    void: |line| {
+        let is_void = line.pointer("/detection/all_know")?.is_null() && line["axes"]["crashes"] != 0;
+        is_void.then_some("no crash became known to all")
+    },
+    main: &[
+        "reunion-time",
+        "cut-off-dead",
+        "join-time",
+        "false-deaths",
+        "all-know",
+        "false-alarms",
+        "first-detection",
+        "messages-per-period",
+    ],
     progress: &["first-detection", "all-know", "messages-per-period"],
     history: &["all-know"],
-    goal: "messages-per-period",
-    delay: "all-know",
-    tables: &[Table {
-        section: "detection",
-        title: "Failure detection, means over the trials",
-        legend: "first detection, all know: periods from a crash until a probe fails, and until all hold the node to be dead. \
+    goal: "messages-per-second",
+    delay: "all-know-time",
+    tables: &[
+        Table {
+            section: "detection",
+            title: "Failure detection, means over the trials",
+            legend: "first detection, all know: periods from a crash until a probe fails, and until all hold the node to be dead. \
                  Messages and bytes are those of one node. \u{b1} is half of a 95 % interval",
-        needs: Needs::Own(&DETECTS),
-        figures: DETECTION,
-    }],
+            needs: Needs::Own(&DETECTS),
+            figures: DETECTION,
+        },
+        Table {
+            section: "detection",
+            title: "The split",
+            legend: "cut off dead, rest dead: members of that side that the other declared dead; false deaths are \
+                     those within a side. reunion time: from the end of the \
+                 split until nobody holds a running member to be dead",
+            needs: Needs::Own(&IS_SPLIT),
+            figures: HEALING,
+        },
+        Table {
+            section: "detection",
+            title: "Members that join",
+            legend: "join time: until every member has all newcomers in its list",
+            needs: Needs::Own(&HAS_NEWCOMERS),
+            figures: JOINING,
+        },
+    ],
     title: "Failure detection",
     curve: Some(Curve {
         id: "crash",
@@ -39,6 +70,10 @@ pub(super) const DETECTIONS: ResultKind = ResultKind {
 
 const DETECTS: Requirement =
     Requirement { text: "cluster.protocol \"swim\"", is_met: |point| point.cluster.protocol == ProtocolName::Swim };
+const IS_SPLIT: Requirement =
+    Requirement { text: "swim.split_nodes", is_met: |point| point.get::<u32>(&SPLIT_NODES) > 0 };
+const HAS_NEWCOMERS: Requirement =
+    Requirement { text: "swim.newcomers", is_met: |point| point.get::<u32>(&NEWCOMERS) > 0 };
 
 #[rustfmt::skip]
 const DETECTION: &[Figure] = &[
@@ -55,6 +90,29 @@ const DETECTION: &[Figure] = &[
     less("messages-per-period", "/detection/messages/mean", Number, "messages that a node sent in a period").rank(1).compared(),
     less("busiest", "/detection/busiest/mean", Number, "messages that the busiest node sent in a period").rank(7),
     less("bytes-per-period", "/detection/bytes/mean", Bytes, "bytes that a node sent in a period").rank(4),
+    less("first-detection-time", "/timed/first_detection_ns/mean", Time, "time until a crash was first detected"),
+    less("declared-dead-time", "/timed/declared_dead_ns/mean", Time, "time until a crashed node was declared dead"),
+    less("spread-time", "/timed/spread_ns/mean", Time, "time from the first declaration of a death until all knew")
+        .doubted_if(UNFINISHED),
+    less("all-know-time-p99", "/timed/all_know_ns/p99", Time, "p99 of the time until all knew of a crash").doubted_if(UNFINISHED),
+    less("messages-per-second", "/timed/messages_per_s/mean", Number, "messages that a node sent in a second"),
+    less("bytes-per-second", "/timed/bytes_per_s/mean", Bytes, "bytes that a node sent in a second"),
+];
+
+#[rustfmt::skip]
+const HEALING: &[Figure] = &[
+    less("cut-off-dead", "/healing/cut_off_dead/mean", Share, "members that were cut off, and declared dead by the rest").rank(0),
+    less("rest-dead", "/healing/rest_dead/mean", Share, "members of the rest that those declared dead").rank(1),
+    less("reunion-time", "/healing/agreement/time_ns/mean", Time, "time from the end of a split until all were members again")
+        .rank(0).compared().doubted_if("/healing/agreement/unfinished"),
+    more("reunited", "/healing/agreement/reached", Share, "trials in which all were members again in the end").rank(0),
+];
+
+#[rustfmt::skip]
+const JOINING: &[Figure] = &[
+    less("join-time", "/joining/time_ns/mean", Time, "time until all members knew all newcomers")
+        .rank(0).compared().doubted_if("/joining/unfinished"),
+    more("joined", "/joining/reached", Share, "trials in which all members knew all newcomers in the end").rank(0),
 ];
 
 /// Place of the number of crashes that the times until all knew leave out.

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use quorumbench_protocols::swim::Targets;
 
-use crate::spec::condition::Allows::{AboveDefault, Name};
+use super::settings::Scaling;
+use crate::spec::condition::Allows::{AboveDefault, Name, Switch};
 use crate::spec::condition::{Condition, when};
 use crate::spec::key::{HOUR, Key, axis, count, duration, key, table};
 use crate::spec::keys::PROTOCOL;
@@ -13,7 +14,7 @@ use crate::spec::{Applies, Kind, ProtocolName, Rounds};
 table! {
     Key::of_trials;
     "swim" {
-        /// duration of a period, in which each node pings one member; indirect pings follow after a third of it
+        /// duration of a period, in which each node pings one member
         PERIOD = axis("period", duration(Duration::from_millis(1), HOUR), "1s").only(WITH_SWIM) => swim.period;
         /// the times at which nodes begin their periods
         CLOCKS = axis("clocks", Kind::Choice(Rounds::CHOICES), "synchronous").only(WITH_SWIM) => swim.clocks;
@@ -25,20 +26,49 @@ table! {
         SUSPICION = axis("suspicion", count(0, 10_000), "15").only(WITH_SWIM) => swim.suspicion;
         /// most updates of the member list on one message
         PIGGYBACK = axis("piggyback", count(1, 128), "6").only(WITH_SWIM) => swim.piggyback;
-        /// messages on which a node sends an update, in multiples of ln(nodes + 1), rounded up
+        /// messages on which a node sends an update, in multiples of the logarithm that scaling names
         RETRANSMIT = axis("retransmit", count(1, 100), "3").only(WITH_SWIM) => swim.retransmit;
         /// nodes that crash in a trial, all at once
-        CRASHES = axis("crashes", count(1, 1000), "1").only(WITH_SWIM) => swim.crashes;
+        CRASHES = axis("crashes", count(0, 1000), "1").only(WITH_SWIM) => swim.crashes;
         /// nodes that handle all messages late, while their timers run on time
         SLOW_NODES = axis("slow_nodes", count(0, 100_000), "0").only(WITH_SWIM) => swim.slow_nodes;
         /// mean wait of a message at a slow node; each waits up to twice as long, at random
         SLOW_BY = axis("slow_by", duration(Duration::from_micros(1), HOUR), "1s")
             .when(&SLOW_NODES, AboveDefault)
             .released_as(Applies::SlowNodes) => swim.slow_by;
-        /// periods of a trial before the crash
+        /// periods of a trial before the crash or the split
         PERIODS_BEFORE = axis("periods_before", count(0, 100_000), "5").only(WITH_SWIM) => swim.periods_before;
-        /// periods of a trial after the crash
+        /// periods of a trial from then on
         PERIODS_AFTER = axis("periods_after", count(2, 100_000), "45").only(WITH_SWIM) => swim.periods_after;
+        /// wait for an ack before indirect pings follow; 0s for a third of the period
+        PROBE_TIMEOUT = axis("probe_timeout", duration(Duration::ZERO, HOUR), "0s").only(WITH_SWIM);
+        /// the growth of suspicion, retransmit and sync_interval with the number of nodes
+        SCALING = axis("scaling", Kind::Choice(Scaling::CHOICES), "paper").only(WITH_SWIM);
+        /// interval at which a node sends its new updates in messages of their own; 0s for never
+        GOSSIP_INTERVAL = axis("gossip_interval", duration(Duration::ZERO, HOUR), "0s").only(WITH_SWIM);
+        /// members that get such a message each time
+        GOSSIP_FANOUT = axis("gossip_fanout", count(1, 64), "3").when(&GOSSIP_INTERVAL, AboveDefault);
+        /// true for Lifeguard: a slow node waits longer for acks, and a suspicion lasts six times as long until others confirm it
+        LIFEGUARD = axis("lifeguard", Kind::Switch, "false").only(WITH_SWIM);
+        /// further accusers with which a suspicion is as short as without Lifeguard
+        CONFIRMATIONS = axis("confirmations", count(0, 16), "2").known_as("swim_confirmations")
+            .when(&LIFEGUARD, Switch(true));
+        /// true if a member that hears of its own death refutes it; otherwise it leaves
+        REJOIN = axis("rejoin", Kind::Switch, "false").only(WITH_SWIM);
+        /// interval at which a node exchanges its whole list with a member; 0s for never
+        SYNC_INTERVAL = axis("sync_interval", duration(Duration::ZERO, HOUR), "0s").only(WITH_SWIM);
+        /// interval in which the group tries such an exchange with each dead member about once; 0s for never
+        RECONNECT_INTERVAL = axis("reconnect_interval", duration(Duration::ZERO, HOUR), "0s")
+            .when(&REJOIN, Switch(true));
+        /// nodes that a split cuts off from the others, at the time of the crash
+        SPLIT_NODES = axis("split_nodes", count(0, 100_000), "0").only(WITH_SWIM);
+        /// periods after which the split heals
+        SPLIT_PERIODS = axis("split_periods", count(1, 100_000), "10").when(&SPLIT_NODES, AboveDefault);
+        /// nodes, of cluster.nodes, that are absent at first and then join
+        NEWCOMERS = axis("newcomers", count(0, 100_000), "0").known_as("swim_newcomers").only(WITH_SWIM);
+        /// periods after the time of the crash at which they join
+        NEWCOMERS_AFTER = axis("newcomers_after", count(0, 100_000), "0").known_as("swim_newcomers_after")
+            .when(&NEWCOMERS, AboveDefault);
         /// trials of each point, each with new nodes and randomness of its own
         SWIM_TRIALS = key("trials", count(1, 100_000), "20").known_as("swim_trials").only(WITH_SWIM) => swim.trials;
     }

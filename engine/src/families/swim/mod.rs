@@ -5,11 +5,13 @@ mod conflicts;
 mod figures;
 mod hosts;
 mod keys;
+mod member;
 mod nodes;
 mod observed;
 pub mod properties;
 pub(crate) mod results;
 mod run;
+mod scenario;
 pub(crate) mod settings;
 mod tally;
 mod troubles;
@@ -18,6 +20,7 @@ mod virtual_time;
 use crate::bundled::configs;
 use crate::registry::{Card, Checker, Family, Role, Trials};
 use crate::spec::{ExperimentKind, ProtocolName};
+use crate::trials::hosts::serve;
 
 pub(super) static FAMILY: Family = Family {
     protocols: &[&SWIM],
@@ -29,10 +32,10 @@ pub(super) static FAMILY: Family = Family {
     trials: Some(Trials {
         count: &keys::SWIM_TRIALS,
         estimate: conflicts::estimate,
-        faults: "its faults are `swim.crashes` and `swim.slow_nodes`",
-        has_virtual_links: true,
+        faults: "its faults are `swim.crashes`, `swim.slow_nodes` and `swim.split_nodes`",
+        serve_host: Some(serve::<hosts::FailureDetection>),
     }),
-    configs: configs!("swim" "swim-false-alarms" "swim-real"),
+    configs: configs!("swim" "swim-false-alarms" "swim-real" "swim-split" "serf" "tune-swim"),
     ..Family::EMPTY
 };
 

@@ -3,10 +3,12 @@
 use hdrhistogram::Histogram;
 use quorumbench_protocols::gossip::message::Message;
 use quorumbench_protocols::mutant::Switch;
-use quorumbench_protocols::swim::{Event, Status, Swim as Node, SwimConfig, Update};
+use quorumbench_protocols::swim::{Swim as Node, SwimConfig};
 use quorumbench_protocols::{Frame, Head, Input, Nanos, NodeId, Outbox, Prng, Transmit};
 
-use super::observed::{FailedProbe, Observed, Survivor};
+use super::member::Member;
+use super::observed::Observed;
+use super::scenario::Scenario;
 use crate::spec::{Point, Rounds};
 use crate::trials::links::Links;
 use crate::virtual_time::queue::Queue;
@@ -25,9 +27,9 @@ pub(super) struct Share {
 pub(super) struct Nodes<'a> {
     point: &'a Point,
     share: Share,
-    period: u64,
+    scenario: Scenario,
     members: Vec<Member>,
-    /// Timers of the running nodes: one each, at its deadline or earlier.
+    /// Timers of the running nodes. Of several for one node, the earliest counts.
     timers: Queue<NodeId>,
     /// Frames that have reached this host, by the time at which their recipients handle them.
     inbox: Queue<Frame>,
@@ -40,57 +42,50 @@ pub(super) struct Nodes<'a> {
     observed: Observed,
 }
 
-struct Member {
-    id: NodeId,
-    node: Node,
-    sent: u64,
-    knows_since: Vec<Nanos>,
-}
-
 impl<'a> Nodes<'a> {
     /// Creates a host's nodes. A node's randomness follows from `prng` and its id, wherever it lives.
     pub(super) fn new(point: &'a Point, share: Share, prng: &Prng, mutant: Switch) -> Self {
-        let swim = &point.swim;
-        let rules = SwimConfig { group: share.group, mutant, ..rules(point) };
-        let mut timers = Queue::new();
+        let scenario = Scenario::of(point);
+        let rules = SwimConfig { group: share.group, mutant, ..scenario.rules };
         let member = |id: NodeId| {
             let mut prng = prng.fork(id.0.into());
-            let phase = if swim.clocks == Rounds::Asynchronous { prng.below(rules.period) } else { 0 };
-            let node = Node::new(SwimConfig { id, first_period: share.start + phase, ..rules }, prng.next_u64());
-            timers.push(node.deadline(), id);
-            Member { id, node, sent: 0, knows_since: vec![Nanos::NEVER; swim.crashes] }
+            let phase = if point.swim.clocks == Rounds::Asynchronous { prng.below(rules.period) } else { 0 };
+            let absence = if scenario.newcomers.contains(&id.0) { scenario.join_ns } else { 0 };
+            let config = SwimConfig { id, first_period: share.start + absence + phase, ..rules };
+            Member::new(id, Node::extended(config, scenario.extensions, prng.next_u64()), &scenario)
         };
         let members: Vec<_> = (share.host..rules.nodes).step_by(share.hosts as usize).map(NodeId).map(member).collect();
-        let crash_at = share.start + swim.periods_before as u64 * rules.period;
-        let crashing = members.iter().take_while(|member| (member.id.0 as usize) < swim.crashes);
+        let crash_at = share.start + scenario.crash_ns;
+        let crashing = members.iter().take_while(|member| scenario.crashing.contains(&member.id.0));
         let stopped = crashing.map(|member| (member.id, crash_at)).collect();
         let mut prng = prng.fork(u64::from(rules.nodes + share.host));
-        Self {
+        let mut nodes = Self {
             point,
             share,
-            period: rules.period,
+            scenario,
             members,
-            timers,
+            timers: Queue::new(),
             inbox: Queue::new(),
             links: Links::of(point, prng.next_u64()),
             outgoing: Vec::new(),
             prng,
             out: Outbox::default(),
             observed: Observed { crash_at, stopped, ..Observed::default() },
-        }
+        };
+        (0..nodes.members.len()).for_each(|index| nodes.set_timer(index));
+        nodes
     }
 
-    /// Takes a frame that has reached this host. Returns false if it is of another trial, or for no node here.
-    pub(super) fn receive(&mut self, now: Nanos, frame: Frame) -> bool {
-        let Point { swim, cluster, .. } = self.point;
+    /// Takes a frame that has reached this host.
+    pub(super) fn receive(&mut self, now: Nanos, frame: Frame) {
         let to = Message::recipient(&frame.head);
-        let is_ours = frame.head.group == self.share.group && (to.0 as usize) < cluster.nodes && self.is_here(to);
-        if is_ours {
-            let is_slow = to.0 as usize >= cluster.nodes - swim.slow_nodes;
-            let wait = if is_slow { self.prng.below(2 * swim.slow_by.as_nanos() as u64) } else { 0 };
-            self.inbox.push(now + wait, frame);
+        if to.0 >= self.scenario.rules.nodes || !self.is_here(to) {
+            self.observed.malformed += 1;
+            return;
         }
-        is_ours
+        let is_slow = self.scenario.slow.contains(&to.0);
+        let wait = if is_slow { self.prng.below(2 * self.point.swim.slow_by.as_nanos() as u64) } else { 0 };
+        self.inbox.push(now + wait, frame);
     }
 
     /// Handles all that is due by `now`. Frames come first, so that a late host misses no ack that has arrived.
@@ -100,8 +95,8 @@ impl<'a> Nodes<'a> {
                 self.step(now, Message::recipient(&frame.head), Input::Frame(&frame));
             } else if let Some(frame) = self.links.as_mut().and_then(|links| links.arrived(now, now)) {
                 self.carry(now, frame);
-            } else if let Some((_, id)) = self.timers.pop_due(now) {
-                self.wake(now, id);
+            } else if let Some((at, id)) = self.timers.pop_due(now) {
+                self.wake(now, at, id);
             } else {
                 return;
             }
@@ -110,17 +105,17 @@ impl<'a> Nodes<'a> {
 
     /// Ends the trial. Also returns how much later than due frames left their links, if there are any.
     pub(super) fn finish(self) -> (Observed, Option<Histogram<u64>>) {
-        let Self { mut observed, mut links, members, .. } = self;
-        observed.passed = links.as_mut().map(Links::clear).unwrap_or_default();
-        for Member { id, node, sent, knows_since } in members {
-            observed.periods += node.periods();
-            observed.messages += sent;
-            if !observed.stopped.contains_key(&id) {
-                let messages_per_period = sent as f64 / node.periods().max(1) as f64;
-                observed.survivors.push(Survivor { id, knows_since, messages_per_period });
+        let Self { mut observed, links, members, scenario, .. } = self;
+        observed.passed = links.as_ref().map(Links::passed).unwrap_or_default();
+        for member in members {
+            observed.periods += member.node.periods();
+            observed.probes += member.node.probes();
+            observed.messages += member.sent;
+            if !observed.stopped.contains_key(&member.id) {
+                observed.survivors.push(member.survivor(&scenario));
             }
         }
-        (observed, links.map(Links::into_lateness))
+        (observed, links.map(|mut links| links.take_lateness()))
     }
 
     /// Returns the time of the next event, or the end of the trial.
@@ -130,21 +125,23 @@ impl<'a> Nodes<'a> {
     }
 
     pub(super) fn ends_at(&self) -> Nanos {
-        self.share.start + self.point.swim.periods() as u64 * self.period
+        self.share.start + self.scenario.end_ns
     }
 
-    fn wake(&mut self, now: Nanos, id: NodeId) {
-        if self.has_crashed(now, id) {
+    /// Handles a node's timer that was set for `at`.
+    fn wake(&mut self, now: Nanos, at: Nanos, id: NodeId) {
+        let index = self.index(id);
+        if self.has_crashed(now, id) || self.members[index].wakes_at != at {
             return;
         }
-        let index = self.index(id);
+        self.members[index].wakes_at = Nanos::NEVER;
         let due = self.members[index].node.deadline();
         if due <= now {
             self.observed.timeouts += 1;
-            self.observed.late_timeouts += u64::from(now.saturating_since(due) > self.period / 2);
+            self.observed.late_timeouts += u64::from(now.saturating_since(due) > self.scenario.rules.period / 2);
             self.step(now, id, Input::Timeout);
         }
-        self.timers.push(self.members[index].node.deadline(), id);
+        self.set_timer(index);
     }
 
     fn step(&mut self, now: Nanos, id: NodeId, input: Input<'_>) {
@@ -156,14 +153,26 @@ impl<'a> Nodes<'a> {
         let due = member.node.deadline();
         self.observed.malformed += u64::from(member.node.step(now, input, &mut self.out).is_err());
         member.sent += self.out.transmits.len() as u64;
-        member.report(due, now, &mut self.observed);
+        member.report(due, now, &self.scenario, &mut self.observed);
+        self.set_timer(index);
+        let is_split = self.scenario.split_ns.contains(&now.saturating_since(self.share.start));
         while let Some(Transmit { head, body, .. }) = self.out.transmits.pop() {
             self.observed.bytes += (Head::BYTES + body.len()) as u64;
-            if let Some(links) = &mut self.links {
-                links.take(now, Frame { head, body });
-            } else {
-                self.carry(now, Frame { head, body });
+            match &mut self.links {
+                _ if is_split && self.scenario.separates(id, Message::recipient(&head)) => {}
+                Some(links) => drop(links.take(now, Frame { head, body })),
+                None => self.carry(now, Frame { head, body }),
             }
+        }
+    }
+
+    /// Sets a timer for a node's deadline, unless it has an earlier one.
+    fn set_timer(&mut self, index: usize) {
+        let member = &mut self.members[index];
+        let deadline = member.node.deadline();
+        if deadline < member.wakes_at {
+            member.wakes_at = deadline;
+            self.timers.push(deadline, member.id);
         }
     }
 
@@ -178,7 +187,7 @@ impl<'a> Nodes<'a> {
     }
 
     fn has_crashed(&self, now: Nanos, id: NodeId) -> bool {
-        (id.0 as usize) < self.point.swim.crashes && now >= self.observed.crash_at
+        self.scenario.crashing.contains(&id.0) && now >= self.observed.crash_at
     }
 
     fn is_here(&self, id: NodeId) -> bool {
@@ -187,47 +196,5 @@ impl<'a> Nodes<'a> {
 
     fn index(&self, id: NodeId) -> usize {
         (id.0 / self.share.hosts) as usize
-    }
-}
-
-impl Member {
-    /// Records the events of the node's last step, before which its deadline was `due`.
-    fn report(&mut self, due: Nanos, now: Nanos, observed: &mut Observed) {
-        for &event in self.node.events() {
-            match event {
-                Event::ProbeFailed(target) => observed.failed_probes.push(FailedProbe { target, due, at: now }),
-                Event::Changed(Update { member, status: Status::Dead, .. }) => {
-                    observed.declare(member, now);
-                    if member == self.id {
-                        observed.stopped.insert(member, now);
-                    } else if let Some(since) = self.knows_since.get_mut(member.0 as usize) {
-                        *since = now;
-                    }
-                }
-                Event::Changed(Update { member, .. }) => {
-                    if self.knows_since.get(member.0 as usize).is_some_and(|&since| since <= now) {
-                        observed.revival.get_or_insert((self.id, member));
-                    }
-                }
-            }
-        }
-    }
-}
-
-/// Returns the configuration that all nodes share, with the id 0.
-fn rules(point: &Point) -> SwimConfig {
-    let swim = &point.swim;
-    let nodes = point.cluster.nodes as u32;
-    let period = swim.period.as_nanos() as u64;
-    SwimConfig {
-        period,
-        // A period has room for three round trips: one for the ping, two for the indirect ones (section 3.1).
-        ack_timeout: period / 3,
-        indirect: swim.indirect,
-        suspicion: swim.suspicion as u64,
-        piggyback: swim.piggyback,
-        transmissions: swim.retransmit as u32 * f64::from(nodes + 1).ln().ceil() as u32,
-        targets: swim.targets,
-        ..SwimConfig::new(NodeId(0), nodes)
     }
 }

@@ -1,14 +1,15 @@
 //! Observations of one trial, from which its figures and its checks follow.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_protocols::{Nanos, NodeId};
+use serde::{Deserialize, Serialize};
 
 use crate::trials::links::Passed;
 
 /// Observations of some hosts, or of all.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Observed {
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Observed {
     pub(super) crash_at: Nanos,
     /// Time at which a node crashed, or left because it heard of its own death.
     pub(super) stopped: BTreeMap<NodeId, Nanos>,
@@ -17,10 +18,15 @@ pub(super) struct Observed {
     pub(super) failed_probes: Vec<FailedProbe>,
     /// Nodes that run at the end.
     pub(super) survivors: Vec<Survivor>,
-    /// A node that held a crashed member to be dead and later not, and that member.
+    /// Members that a node on the other side of the split declared dead, from its start on.
+    pub(super) dead_across: BTreeSet<NodeId>,
+    /// Time at which a member was first declared dead by a node that no split had separated from it.
+    pub(super) declared_nearby: BTreeMap<NodeId, Nanos>,
+    /// A node that took a crashed member back, in an incarnation that it knew to be dead, and that member.
     pub(super) revival: Option<(NodeId, NodeId)>,
     /// Periods that nodes have begun.
     pub(super) periods: u64,
+    pub(super) probes: u64,
     pub(super) messages: u64,
     pub(super) bytes: u64,
     /// Frames that their recipients refused.
@@ -33,8 +39,8 @@ pub(super) struct Observed {
     pub(super) late_timeouts: u64,
 }
 
-/// A period that ended without an ack.
-#[derive(Clone, Copy, Debug)]
+/// A probe that ended without an ack.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) struct FailedProbe {
     pub(super) target: NodeId,
     /// The end of the period by the schedule, and by the clock.
@@ -43,11 +49,15 @@ pub(super) struct FailedProbe {
 }
 
 /// A node that runs at the end of a trial.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Survivor {
     pub(super) id: NodeId,
     /// Time since which it holds each crashed node to be dead, by id; [`Nanos::NEVER`] if it does not.
     pub(super) knows_since: Vec<Nanos>,
+    /// Time since which it has all founders in its list that did not crash; [`Nanos::NEVER`] if it has not.
+    pub(super) has_founders_since: Nanos,
+    /// The same for the newcomers.
+    pub(super) has_newcomers_since: Nanos,
     pub(super) messages_per_period: f64,
 }
 
@@ -56,11 +66,14 @@ impl Observed {
     pub(super) fn plus(&self, other: &Self) -> Self {
         let mut sum = self.clone();
         sum.stopped.extend(&other.stopped);
-        other.declared.iter().for_each(|(&member, &at)| sum.declare(member, at));
+        other.declared.iter().for_each(|(&member, &at)| keep_first(&mut sum.declared, member, at));
         sum.failed_probes.extend(&other.failed_probes);
         sum.survivors.extend_from_slice(&other.survivors);
+        sum.dead_across.extend(&other.dead_across);
+        other.declared_nearby.iter().for_each(|(&member, &at)| keep_first(&mut sum.declared_nearby, member, at));
         sum.revival = sum.revival.or(other.revival);
         sum.periods += other.periods;
+        sum.probes += other.probes;
         sum.messages += other.messages;
         sum.bytes += other.bytes;
         sum.malformed += other.malformed;
@@ -71,15 +84,19 @@ impl Observed {
         sum
     }
 
-    /// Records that some node holds `member` to be dead.
-    pub(super) fn declare(&mut self, member: NodeId, at: Nanos) {
-        let first = self.declared.entry(member).or_insert(at);
-        *first = at.min(*first);
+    /// Records that some node holds `member` to be dead, perhaps because a split `has_separated` them.
+    pub(super) fn declare(&mut self, member: NodeId, at: Nanos, has_separated: bool) {
+        keep_first(&mut self.declared, member, at);
+        if has_separated {
+            self.dead_across.insert(member);
+        } else {
+            keep_first(&mut self.declared_nearby, member, at);
+        }
     }
 
-    /// Returns the members that were declared dead while they were running.
+    /// Returns the members that were declared dead while they were running, and within reach.
     pub(super) fn false_deaths(&self) -> impl Iterator<Item = NodeId> {
-        self.declared.iter().filter(|&(&member, &at)| self.ran_until(member, at)).map(|(&member, _)| member)
+        self.declared_nearby.iter().filter(|&(&member, &at)| self.ran_until(member, at)).map(|(&member, _)| member)
     }
 
     /// Counts the probes that failed although their target was running.
@@ -90,4 +107,9 @@ impl Observed {
     pub(super) fn ran_until(&self, member: NodeId, at: Nanos) -> bool {
         self.stopped.get(&member).is_none_or(|&stopped| at <= stopped)
     }
+}
+
+fn keep_first(times: &mut BTreeMap<NodeId, Nanos>, member: NodeId, at: Nanos) {
+    let first = times.entry(member).or_insert(at);
+    *first = at.min(*first);
 }

@@ -2,15 +2,17 @@
 //!
 //! | property | rule | section of the paper |
 //! |---|---|---|
-//! | dead members stay dead | a node that holds a crashed member to be dead never changes its mind | 4.2 |
+//! | dead members stay dead | a node that holds a crashed member to be dead takes it back only for a later incarnation, and only with `rejoin` | 4.2 |
 //! | a suspected member refutes | with ample time and retransmissions, no running member is declared dead | 4.2 |
 //! | strong completeness | every running node holds every crashed member to be dead in bounded time | 4.3 |
+//! | all members agree again | with `rejoin` and exchanges of lists, all have each other and the newcomers in their lists after a split | |
 //! | correct nodes are well-formed | no node refuses a frame of another | |
 
 use quorumbench_protocols::mutant::Switch;
 use quorumbench_protocols::{Nanos, Prng};
 
-use super::observed::Observed;
+use super::observed::{Observed, Survivor};
+use super::scenario::Scenario;
 use super::virtual_time::trial;
 use crate::sim::Violation;
 use crate::spec::Spec;
@@ -35,11 +37,13 @@ pub use SwimOutcome as Outcome;
 pub fn run(seed: u64, mutant: Switch) -> SwimOutcome {
     let mut prng = Prng::new(seed);
     let is_patient = prng.below(2) == 0;
-    let settings = draw(is_patient, &mut prng);
+    let mut settings = draw(is_patient, &mut prng);
+    settings.extend(draw_extensions(is_patient, &mut prng));
     let config = "name = 'sim'\ncluster = { protocol = 'swim', transport = 'sim' }";
     let spec = Spec::parse(config, "sim", &settings).expect("drawn settings are valid");
-    let observed = trial(&spec.points()[0], &prng, mutant, &|| true).expect("nothing stops it");
-    let violation = violation(&observed, is_patient);
+    let point = &spec.points()[0];
+    let observed = trial(point, &prng, mutant, &|| true).expect("nothing stops it");
+    let violation = violation(&observed, is_patient).or_else(|| disagreement(&observed, &Scenario::of(point)));
     SwimOutcome { settings, messages: observed.messages, false_alarms: observed.false_alarms() as u64, violation }
 }
 
@@ -68,6 +72,39 @@ fn draw(is_patient: bool, prng: &mut Prng) -> Vec<String> {
         format!("reorder=0.{:02}", 1 + prng.below(10)),
         format!("reorder_delay={}s", 1 + prng.below(MAX_DELAY)),
     ]
+}
+
+/// Draws memberlist's rules for one in three groups. Half of those that are not patient are split, and get a newcomer; their
+/// links are good, so that no member is declared dead after the split, and all must agree.
+fn draw_extensions(is_patient: bool, prng: &mut Prng) -> Vec<String> {
+    if prng.below(3) > 0 {
+        return Vec::new();
+    }
+    let has_lifeguard = prng.below(2) == 0;
+    let mut settings = vec![
+        format!("lifeguard={has_lifeguard}"),
+        format!("gossip_interval={}ms", 200 * prng.below(3)),
+        format!("sync_interval={}s", 5 + prng.below(10)),
+    ];
+    if has_lifeguard {
+        // Lifeguard makes probes up to eight times as long, and suspicions six times.
+        settings.push(format!("periods_after={}", if is_patient { 1200 } else { 600 }));
+    }
+    if is_patient {
+        settings.push(format!("rejoin={}", prng.below(2) == 0));
+    } else if prng.below(2) == 0 {
+        settings.extend(["rejoin=true", "reconnect_interval=5s", "split_nodes=1", "newcomers=1"].map(String::from));
+        settings.extend(["crashes=1", "slow_nodes=0", "loss=0", "reorder_delay=1ms", "jitter=0ms"].map(String::from));
+        settings.extend(["suspicion=20", "piggyback=12", "retransmit=4", "periods_after=600"].map(String::from));
+        settings.push(format!("split_periods={}", 1 + prng.below(200)));
+    }
+    settings
+}
+
+fn disagreement(observed: &Observed, scenario: &Scenario) -> Option<Violation> {
+    let lacks = |node: &&Survivor| node.has_founders_since.max(node.has_newcomers_since) == Nanos::NEVER;
+    let node = observed.survivors.iter().find(lacks).filter(|_| !scenario.cut_off.is_empty())?;
+    Some(Violation::new("all members agree again", format!("{} lacks a running member at the end", node.id)))
 }
 
 fn violation(observed: &Observed, is_patient: bool) -> Option<Violation> {

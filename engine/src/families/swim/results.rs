@@ -34,11 +34,67 @@ pub struct DetectionResult {
     pub warnings: Vec<String>,
 }
 
+/// A result, with the figures that its stored line has besides.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "DetectionResult")]
+pub(crate) struct DetectionLine {
+    #[serde(flatten)]
+    pub(super) result: DetectionResult,
+    /// Times and load in terms of the clock, which compare between periods of different lengths.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) timed: Option<Timed>,
+    /// The effects of a split; absent without one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) healing: Option<Healing>,
+    /// The joining of newcomers; absent without any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) joining: Option<Agreement>,
+}
+
+/// Times in nanoseconds, over the crashes that reached the stage, and null if none did; and a node's load in a second.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(super) struct Timed {
+    /// From a crash until the first probe of the crashed node has failed.
+    pub(super) first_detection_ns: Option<Spread>,
+    /// From a crash until the first member declares the node dead.
+    pub(super) declared_dead_ns: Option<Spread>,
+    /// From then until all remaining members hold it to be dead.
+    pub(super) spread_ns: Option<Spread>,
+    /// From a crash until then.
+    pub(super) all_know_ns: Option<Spread>,
+    /// Messages that a node sends in a second, lost ones included.
+    pub(super) messages_per_s: Spread,
+    /// Bytes that a node sends in a second, with heads.
+    pub(super) bytes_per_s: Spread,
+}
+
+/// The members that were declared dead from the start of a split on, without those that crashed, and their return.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(super) struct Healing {
+    /// Share of the members that were cut off, and that one of the rest declared dead.
+    pub(super) cut_off_dead: Spread,
+    /// Share of the rest that one of those declared dead.
+    pub(super) rest_dead: Spread,
+    /// From the end of the split until all run, and nobody holds another to be dead.
+    pub(super) agreement: Agreement,
+}
+
+/// The time until every member has certain others in its list.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(super) struct Agreement {
+    /// In nanoseconds, over the trials that came to it; null if none did.
+    pub(super) time_ns: Option<Spread>,
+    /// Trials that ended before.
+    pub(super) unfinished: usize,
+    /// Share of the trials that came to it.
+    pub(super) reached: f64,
+}
+
 /// Figures of failure detection. Times are in periods from a crash, over the crashes that reached that stage, and null
 /// if none did.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Detection {
-    /// Members at the start of a trial.
+    /// Members of a trial, newcomers included.
     pub nodes: usize,
     /// Trials.
     pub trials: usize,
@@ -48,8 +104,8 @@ pub struct Detection {
     pub unfinished: usize,
     /// Time until the first probe of the crashed node has failed.
     pub first_detection: Option<Spread>,
-    /// The mean of `first_detection` by section 3.1 of the SWIM paper; null with asynchronous clocks, and where more
-    /// than half of the nodes crash.
+    /// The mean of `first_detection` by section 3.1 of the SWIM paper; null with asynchronous clocks, Lifeguard, a split
+    /// or newcomers, and where more than half of the nodes crash.
     pub first_detection_theory: Option<f64>,
     /// Time until the first member declares the node dead.
     pub declared_dead: Option<Spread>,
@@ -59,7 +115,7 @@ pub struct Detection {
     pub all_know_ns: Option<f64>,
     /// Share of all probes that failed although their target was running.
     pub false_alarms: Spread,
-    /// Share of the nodes that were declared dead while they were running.
+    /// Share of the nodes that were declared dead while they were running; in a split, by their own side.
     pub false_deaths: Spread,
     /// Messages that a node sends in a period, lost ones included.
     pub messages: Spread,

@@ -3,11 +3,13 @@
 use serde_json::Value as Json;
 
 use super::hosts;
+use super::keys::PERIOD;
+use super::results::DetectionLine;
 use super::virtual_time::in_virtual_time;
 use crate::cluster::DriveError;
 use crate::host::cores;
 use crate::results::warnings::{Warning, of_epidemic};
-use crate::results::{DETECTION_SCHEMA, Detection, DetectionResult};
+use crate::results::{DETECTION_SCHEMA, Detection, DetectionResult, TrialsLine};
 use crate::run::finished::{Finished, RunError};
 use crate::run::job::{Job, PointRun};
 use crate::run::references::References;
@@ -18,8 +20,9 @@ pub(super) struct FailureDetection;
 
 impl Runner for FailureDetection {
     fn run(&self, mut job: Job<'_>) -> Result<(), RunError> {
-        let result = measure(&mut job).map_err(|source| RunError::of_point(job.label, source))?;
-        job.dir.append_detection(&result)?;
+        let line = measure(&mut job).map_err(|source| RunError::of_point(job.label, source))?;
+        job.dir.append_trials(&line)?;
+        let result = line.result.result;
         job.observer.detected(&result);
         job.finished.detections.push(result);
         Ok(())
@@ -30,32 +33,35 @@ impl Runner for FailureDetection {
     }
 }
 
-fn measure(job: &mut Job<'_>) -> Result<DetectionResult, DriveError> {
+fn measure(job: &mut Job<'_>) -> Result<TrialsLine<DetectionLine>, DriveError> {
     let Job { point, point_run: PointRun { seed, repetition, .. }, interrupted, .. } = *job;
     let progress = &mut |finished| job.observer.trials(finished, point.swim.trials);
-    let (tally, real) = if point.is_virtual() {
+    let (tally, costs) = if point.is_virtual() {
         (in_virtual_time(point, seed, cores(), interrupted, progress).ok_or(DriveError::Interrupted)?, None)
     } else {
-        hosts::detect(point, seed, interrupted, progress).map(|(tally, real)| (tally, Some(real)))?
+        hosts::detect(point, seed, interrupted, progress).map(|(tally, costs)| (tally, Some(costs)))?
     };
-    let detection = tally.detection();
+    let (real, hosts) = costs.map_or((None, None), |costs| (Some(costs.real), costs.machines));
+    let (detection, healing, joining) = (tally.detection(), tally.healing(), tally.joining());
     let mut warnings = of_epidemic(real.as_ref());
     if real.is_none() && tally.dropped_frames > 0 {
         warnings.push(Warning::DroppedFrames { frames: tally.dropped_frames });
     }
     // The warnings are shared with gossip, but SWIM sets the length of a cycle by another key.
     let warnings = warnings.iter().map(|warning| warning.to_string().replace("gossip.interval", "swim.period"));
-    Ok(DetectionResult {
+    let clocks = hosts.as_ref().and_then(|hosts| hosts.warning(point.swim.period, &PERIOD));
+    let result = DetectionResult {
         schema: DETECTION_SCHEMA.into(),
         name: job.experiment.spec.name().into(),
         repetition,
         world: if real.is_some() { "real" } else { "virtual" }.into(),
         seed,
         axes: point.axes(),
-        warnings: warnings.chain(unfinished(&detection)).collect(),
+        warnings: warnings.chain(clocks).chain(unfinished(&detection)).collect(),
         detection,
         real,
-    })
+    };
+    Ok(TrialsLine { result: DetectionLine { result, timed: Some(tally.timed()), healing, joining }, hosts })
 }
 
 fn unfinished(&Detection { unfinished, crashes, .. }: &Detection) -> Option<String> {

@@ -6,7 +6,7 @@ use quorumbench_protocols::swim::Targets;
 use serde::{Deserialize, Serialize};
 
 use crate::spec::Rounds;
-use crate::spec::names::choices;
+use crate::spec::names::{choices, names};
 
 /// Rules and trials of failure detection, described in `docs/swim.md`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,7 +27,7 @@ pub struct Swim {
     pub retransmit: usize,
     /// Nodes that crash: those with the lowest ids.
     pub crashes: usize,
-    /// Nodes that handle messages late: those with the highest ids.
+    /// Nodes that handle messages late: those with the highest ids but for the newcomers.
     pub slow_nodes: usize,
     /// Mean wait of a message at a slow node.
     pub slow_by: Duration,
@@ -43,6 +43,15 @@ impl Swim {
     /// Periods of a trial.
     pub const fn periods(&self) -> usize {
         self.periods_before + self.periods_after
+    }
+}
+
+names! {
+    /// Growth of some settings with the number of nodes, n.
+    Scaling {
+        Paper = "paper": "retransmit times ln(n + 1), rounded up",
+        Memberlist = "memberlist": "retransmit times log10(n + 1), rounded up; suspicion times log10 n, from 10 nodes on; \
+            sync_interval once more for each doubling beyond 32 nodes",
     }
 }
 

@@ -4,11 +4,32 @@ use serde_json::Value as Json;
 
 use crate::analysis::answer::troubles::{Found, Source, Trouble, harm, told};
 
-pub(super) const TROUBLES: &[Trouble] =
-    &[harm("false-deaths", None, "declared running nodes dead"), told(Source::Line(unknown_crashes))];
+pub(super) const TROUBLES: &[Trouble] = &[
+    harm("false-deaths", None, "declared running nodes dead"),
+    told(Source::Line(unknown_crashes)),
+    told(Source::Line(unhealed)),
+    told(Source::Line(unjoined)),
+];
 
 fn unknown_crashes(line: &Json) -> Option<Found> {
     let (unknown, all) = line["detection"]["unfinished"].as_f64().zip(line["detection"]["crashes"].as_f64())?;
     let text = format!("crashes that not all knew of after swim.periods_after: {unknown} of {all}");
     (unknown > 0.0).then_some(Found { size: Some(unknown / all), text })
+}
+
+fn unhealed(line: &Json) -> Option<Found> {
+    unfinished(
+        line,
+        &line["healing"]["agreement"],
+        "trials in which members were still dead or had left after swim.periods_after",
+    )
+}
+
+fn unjoined(line: &Json) -> Option<Found> {
+    unfinished(line, &line["joining"], "trials in which not all knew the newcomers after swim.periods_after")
+}
+
+fn unfinished(line: &Json, agreement: &Json, trials: &str) -> Option<Found> {
+    let (unfinished, all) = agreement["unfinished"].as_f64().zip(line["detection"]["trials"].as_f64())?;
+    (unfinished > 0.0).then(|| Found { size: Some(unfinished / all), text: format!("{trials}: {unfinished} of {all}") })
 }

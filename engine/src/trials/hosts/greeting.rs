@@ -1,36 +1,64 @@
-//! Greetings, which hosts exchange until each has heard from all others.
+//! Greetings, by which a host finds out whether it reaches all others, and they reach it.
 
-use std::io;
+use quorumbench_protocols::{Head, Nanos, NodeId, Payload, Recipients, Transmit};
 
-use quorumbench_protocols::{Head, NodeId, Payload, Recipients, Transmit};
-use quorumbench_transports::Transport;
-
-use super::stage::{Hosted, LOOK_NS, Stage};
+use crate::cluster::PATIENCE;
 
 /// Kind of a greeting's frame.
-pub(crate) const GREETING: u8 = Head::FIRST_FOREIGN_KIND + 0x10;
+pub(super) const GREETING: u8 = Head::FIRST_FOREIGN_KIND + 0x10;
 
-/// Greets the other hosts in the name of host `id` until each has answered, and is therefore connected.
-pub(super) fn greet(id: u32, stage: &Stage<impl Hosted>, transport: &mut dyn Transport) -> io::Result<()> {
-    let mut inbox = Vec::new();
-    let mut silent: Vec<_> = (0..stage.hosts as u32).filter(|&host| host != id).map(NodeId).collect();
-    while !(stage.control.stopped() || silent.is_empty()) {
-        transport.send(&mut silent.iter().map(|&host| greeting(id, host, true)).collect())?;
-        transport.recv(stage.control.clock().now() + LOOK_NS, &mut inbox)?;
-        silent.retain(|&host| inbox.iter().all(|frame| frame.head.from != host));
-        transport.send(&mut inbox.drain(..).filter_map(|frame| answer(id, &frame.head)).collect())?;
+/// A host's greetings. It repeats them until they are answered, because a transport drops frames while it connects.
+#[derive(Debug)]
+pub(super) struct Greetings {
+    id: NodeId,
+    hosts: u32,
+    /// Hosts that have not answered yet; `None` while the host greets nobody.
+    silent: Option<Vec<u32>>,
+    /// Repetitions so far. Unlike time, they do not run out while the host stands still.
+    repetitions: u64,
+    next_at: Nanos,
+}
+
+impl Greetings {
+    pub(super) fn new(id: u32, hosts: u32) -> Self {
+        Self { id: NodeId(id), hosts, silent: None, repetitions: 0, next_at: Nanos::ZERO }
     }
-    stage.greet();
-    Ok(())
+
+    /// Begins to greet all other hosts.
+    pub(super) fn begin(&mut self) {
+        let others = (0..self.hosts).filter(|&host| host != self.id.0);
+        *self = Self { silent: Some(others.collect()), ..Self::new(self.id.0, self.hosts) };
+    }
+
+    /// Answers a greeting, or takes the answer to one.
+    pub(super) fn receive(&mut self, head: &Head, transmits: &mut Vec<Transmit>) {
+        if head.words[0] == ASKS {
+            transmits.push(greeting(self.id, head.from, ANSWERS));
+        } else if let Some(silent) = &mut self.silent {
+            silent.retain(|&host| host != head.from.0);
+        }
+    }
+
+    /// Sends the greetings that are due. Returns the silent hosts once there are none, or the host gives them up.
+    pub(super) fn advance(&mut self, now: Nanos, transmits: &mut Vec<Transmit>) -> Option<Vec<u32>> {
+        let silent = self.silent.as_ref()?;
+        if silent.is_empty() || self.repetitions * REPEAT_NS > PATIENCE.as_nanos() as u64 {
+            return self.silent.take();
+        }
+        if now >= self.next_at {
+            self.next_at = now + REPEAT_NS;
+            self.repetitions += 1;
+            transmits.extend(silent.iter().map(|&host| greeting(self.id, NodeId(host), ASKS)));
+        }
+        None
+    }
 }
 
-/// Returns the answer of host `id` to a greeting, if that asks for one.
-pub(crate) fn answer(id: u32, head: &Head) -> Option<Transmit> {
-    (head.words[0] > 0).then(|| greeting(id, head.from, false))
-}
-
-fn greeting(id: u32, to: NodeId, asks: bool) -> Transmit {
-    let words = [u64::from(asks), 0, 0, 0, 0, 0];
-    let head = Head { kind: GREETING, from: NodeId(id), words, ..Head::default() };
+fn greeting(from: NodeId, to: NodeId, word: u64) -> Transmit {
+    let head = Head { kind: GREETING, from, words: [word, 0, 0, 0, 0, 0], ..Head::default() };
     Transmit { to: Recipients::One(to), head, body: Payload::EMPTY }
 }
+
+const ANSWERS: u64 = 0;
+const ASKS: u64 = 1;
+const REPEAT_NS: u64 = 20_000_000;

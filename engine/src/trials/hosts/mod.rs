@@ -1,45 +1,51 @@
-//! Trials on real transports: each host is one thread with one transport endpoint and many nodes.
+//! Trials on real transports: each host is a thread or a process, with one transport endpoint and many nodes.
 //!
 //! Node i lives on host i mod `cluster.hosts`. Frames to nodes of other hosts go over the transport, in the host's name;
 //! frames within a host are handed over in memory and counted apart. The conductor starts one trial after the other: each
-//! host creates new nodes with new randomness, and their first cycle begins at one time of the shared clock. Emulated links
-//! run between nodes, wherever these live: a frame is held before it goes either way. The family, which is [`Hosted`],
-//! provides the nodes, and decides when a trial is over.
+//! host creates new nodes with new randomness, and their first cycle begins at one time. Emulated links run between nodes,
+//! wherever these live: a frame is held before it goes either way. The family, which is [`Hosted`], provides the nodes, and
+//! decides when a trial is over.
 
+mod clock;
+mod conductor;
+mod crew;
 mod event_loop;
+mod family;
 mod greeting;
-mod stage;
+mod message;
+mod processes;
 #[cfg(test)]
 pub(crate) mod tests;
+mod trial;
 
-use std::io;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread::JoinHandle;
-use std::time::Duration;
+use std::sync::atomic::AtomicBool;
 
 use hdrhistogram::Histogram;
-use quorumbench_protocols::Prng;
-use quorumbench_transports::Clock;
+use quorumbench_protocols::Nanos;
 
-use crate::cluster::control::Control;
-use crate::cluster::endpoint::{self, NodeEndpoint};
-use crate::cluster::{DriveError, PATIENCE, loops, tcp_congestion};
-use crate::host::process_cpu_ns;
-use crate::host::{CoreTimes, Root, core_ids};
-use crate::measure::histogram;
-use crate::packets::Network;
-use crate::process::ports::ReservedPort;
-use crate::results::{NodeLinks, Percentiles, Real, Spread, encode_histogram};
-use crate::spec::{Emulation, Point};
+use crate::cluster::{DriveError, tcp_congestion};
+use crate::host::{CoreTimes, Root, core_ids, process_cpu_ns};
+use crate::measure::{Window, histogram};
+use crate::remote::{self, HostsReport};
+use crate::results::{NodeHosts, NodeLinks, Percentiles, Real, Spread, encode_histogram};
+use crate::spec::key::DAY;
+use crate::spec::{Emulation, Placement, Point};
 use crate::trials::links::Passed;
 
-pub(crate) use event_loop::Handler;
-pub(crate) use greeting::{GREETING, answer as answer_greeting};
-pub(crate) use stage::{Hosted, LOOK_NS, Plan, Record, Stage, lock};
+use conductor::TrialConductor;
+pub(crate) use event_loop::LOOK_NS;
+pub(crate) use family::{Checkpoint, Handler, HostOutput, Hosted};
+use message::HostSummary;
+pub(crate) use message::{Plan, Record};
+use processes::lost_machine;
+pub(crate) use processes::{ServeHost, child, serve};
 
-/// Interval at which the conductor polls the hosts.
-const TICK: Duration = Duration::from_millis(2);
+/// The costs of a point's trials, and the machines of `--hosts` if it ran there.
+#[derive(Debug)]
+pub(crate) struct Costs {
+    pub(crate) real: Real,
+    pub(crate) machines: Option<NodeHosts>,
+}
 
 /// Starts the hosts, and one trial after the other. `watch` receives a trial's index every few milliseconds while it runs,
 /// and once with its record.
@@ -49,47 +55,55 @@ pub(crate) fn conduct<F: Hosted>(
     trials: usize,
     interrupted: &AtomicBool,
     watch: &mut impl FnMut(usize, Option<&Record<F::Observed>>),
-) -> Result<Real, DriveError> {
+) -> Result<Costs, DriveError> {
     let point = &as_cluster::<F>(point);
     let tcp_congestion = tcp_congestion(point)?;
-    let control = Control::new(Clock::start());
-    let mut hosts = HostThreads::<F>::start(point, seed, &control)?;
+    let mut conductor = TrialConductor::<F>::start(point, interrupted)?;
+    let (root, cores, clock) = (Root::default(), core_ids(), conductor.clock);
+    let (cores_before, cpu_before, from) = (CoreTimes::read(&root, &cores), process_cpu_ns(), clock.now());
+    let observe_until = |conductor: &TrialConductor<'_, F>, until: Nanos| {
+        conductor.crew.machines().iter().for_each(|machines| machines.begin(Window { from, until }, clock));
+    };
+    observe_until(&conductor, from + DAY.as_nanos() as u64);
     let mut records = Vec::new();
-    hosts.wait(interrupted, &mut |stage| stage.greeted() == point.cluster.replicas)?;
-    let (root, cores) = (Root::default(), core_ids());
-    let (cores_before, cpu_before) = (CoreTimes::read(&root, &cores), process_cpu_ns());
     for index in 0..trials {
-        hosts.stage.begin(control.clock().now(), index as u64 + 1, Prng::new(seed).fork(index as u64));
-        hosts.wait(interrupted, &mut |stage| {
-            watch(index, None);
-            stage.family.look(control.clock().now());
-            stage.recorded() == point.cluster.replicas
-        })?;
-        let record = hosts.stage.take();
+        let record = conductor.trial(index, seed, &mut || watch(index, None))?;
         watch(index, Some(&record));
         records.push(Record { observed: F::Observed::default(), ..record });
     }
-    let own_cpu_ns = process_cpu_ns() - cpu_before;
+    observe_until(&conductor, clock.now());
+    let summaries = conductor.stop()?;
+    let real = Real { tcp_congestion, ..real(point, &records, &lateness(&summaries)) };
+    let cpu_ns: Vec<_> = summaries.iter().map(|summary| summary.process_cpu_ns).collect();
+    if let Some(machines) = conductor.crew.machines() {
+        let report = machines.report(point, &cpu_ns, None).map_err(lost_machine)?;
+        let real = Real { interference: report.interference, ..real };
+        return Ok(Costs { real, machines: Some(machines_of(report, &summaries)) });
+    }
+    let children_cpu_ns = if point.cluster.placement == Placement::Threads { 0 } else { cpu_ns.iter().sum() };
+    let own_cpu_ns = process_cpu_ns() - cpu_before + children_cpu_ns;
     let interference = CoreTimes::read(&root, &cores).since(&cores_before, own_cpu_ns);
-    let lateness = hosts.end()?;
-    Ok(Real { interference, tcp_congestion, ..real(point, &records, &lateness) })
+    Ok(Costs { real: Real { interference, ..real }, machines: None })
 }
 
 /// Converts the point to the form that the cluster's code expects: one replica per host, and no clients.
 fn as_cluster<F: Hosted>(point: &Point) -> Point {
-    let mut point = point.clone();
-    let most = point.cluster.nodes.min(MAX_HOSTS);
-    point.cluster.replicas = match point.cluster.hosts {
-        0 => core_ids().len().clamp(2, most),
-        hosts => hosts,
-    };
-    point.load.clients = 0;
+    let mut point = remote::of(point).map_or_else(|| point.on_cores(1, core_ids().len()), |all| all.as_cluster(point));
     point.batch.bytes = F::max_body(&point);
     point
 }
 
-/// Most hosts by default; with more, threads wait for each other more than for messages.
-const MAX_HOSTS: usize = 63;
+fn lateness(summaries: &[HostSummary]) -> Histogram<u64> {
+    let mut all = histogram();
+    summaries.iter().flat_map(|summary| &summary.lateness).for_each(|&(ns, count)| all.saturating_record_n(ns, count));
+    all
+}
+
+/// Describes the machines. The agents bound the error of each clock, and the hosts' frames that between any two.
+fn machines_of(report: HostsReport, summaries: &[HostSummary]) -> NodeHosts {
+    let between_hosts = summaries.iter().map(|summary| summary.clock_error_ns).max().unwrap_or_default();
+    NodeHosts { names: report.names, clock_error_ns: between_hosts.min(2 * report.clock_error_ns) }
+}
 
 fn real<T>(point: &Point, records: &[Record<T>], lateness: &Histogram<u64>) -> Real {
     let nodes = point.cluster.nodes as f64;
@@ -119,69 +133,5 @@ fn real<T>(point: &Point, records: &[Record<T>], lateness: &Histogram<u64>) -> R
             late_ns: Percentiles::from(lateness),
             late_histogram: encode_histogram(lateness),
         }),
-    }
-}
-
-/// Threads of all hosts. Dropping it ends them.
-struct HostThreads<F: Hosted> {
-    stage: Arc<Stage<F>>,
-    control: Control,
-    threads: Vec<JoinHandle<io::Result<Histogram<u64>>>>,
-    _ports: Vec<ReservedPort>,
-}
-
-impl<F: Hosted> HostThreads<F> {
-    fn start(point: &Point, seed: u64, control: &Control) -> Result<Self, DriveError> {
-        let failed = |source| DriveError::Transport { node: point.cluster.transport.name().into(), source };
-        let network = Network::of(point, 0, control.clock())?;
-        let (ports, endpoints) =
-            endpoint::endpoints(point, endpoint::fresh_run(), control.clock(), &network).map_err(failed)?;
-        let stage = Arc::new(Stage::new(point, control));
-        let cores = core_ids();
-        let start = |(id, (endpoint, _)): (usize, NodeEndpoint)| {
-            let (stage, point) = (stage.clone(), point.clone());
-            let body = move || {
-                let mut transport = endpoint.join()?;
-                event_loop::run(id as u32, F::host(id as u32, &point, &stage, seed), &stage, &mut *transport)
-            };
-            loops::spawn(format!("host {id}"), Some(cores[id % cores.len()]), body)
-        };
-        let threads = endpoints.into_iter().enumerate().map(start).collect();
-        Ok(Self { stage, control: control.clone(), threads, _ports: ports })
-    }
-
-    /// Waits until `done` returns true, polling it every few milliseconds.
-    fn wait(&mut self, interrupted: &AtomicBool, done: &mut dyn FnMut(&Stage<F>) -> bool) -> Result<(), DriveError> {
-        while !done(&self.stage) {
-            if interrupted.load(Ordering::Relaxed) {
-                return Err(DriveError::Interrupted);
-            }
-            if let Some(ended) = self.threads.iter().position(JoinHandle::is_finished) {
-                loops::join(self.threads.swap_remove(ended))?;
-            }
-            if self.stage.greeted() < self.stage.hosts && self.control.clock().now().0 > PATIENCE.as_nanos() as u64 {
-                return Err(DriveError::NoAnswer { waited: PATIENCE });
-            }
-            std::thread::sleep(TICK);
-        }
-        Ok(())
-    }
-
-    /// Stops all hosts. Returns how much later than due frames left the emulated links.
-    fn end(mut self) -> Result<Histogram<u64>, DriveError> {
-        self.control.stop();
-        let mut all = histogram();
-        for thread in std::mem::take(&mut self.threads) {
-            all.add(loops::join(thread)?).expect("all have the same bounds");
-        }
-        Ok(all)
-    }
-}
-
-impl<F: Hosted> Drop for HostThreads<F> {
-    fn drop(&mut self) {
-        self.control.stop();
-        // Errors of the threads are ignored, because the caller already reports an earlier one.
-        self.threads.drain(..).for_each(|thread| drop(loops::join(thread)));
     }
 }

@@ -5,16 +5,16 @@ use std::cell::Cell;
 use std::io;
 use std::ops::Range;
 
-use hdrhistogram::Histogram;
-use quorumbench_protocols::{Frame, Head, Nanos, Prng, Recipients, Transmit};
+use quorumbench_protocols::{Frame, Head, Nanos, Recipients, Transmit};
 use quorumbench_transports::storage::{FileWrite, FileWritten};
-use quorumbench_transports::{Clock, Counters, Transport};
+use quorumbench_transports::{Counters, Transport};
 
-use crate::cluster::control::Control;
-use crate::measure::histogram;
+use super::event_loop::HostLoop;
+use super::message::{FromHost, HostSummary, ToHost};
+use super::trial::{ConductedTrial, lead_ns};
+use super::{Hosted, Plan, Record, as_cluster, lateness, real};
 use crate::results::Real;
 use crate::spec::{Point, Spec};
-use crate::trials::hosts::{Handler, Hosted, Record, Stage, TICK, as_cluster, real};
 use crate::virtual_time::queue::Queue;
 
 pub(crate) const MS: u64 = 1_000_000;
@@ -31,6 +31,10 @@ pub(crate) fn parse(text: &str) -> Point {
 pub(crate) struct Conditions {
     /// Time that a frame takes from one host to another; `None` if all are lost.
     pub(crate) trip_ns: Option<u64>,
+    /// Time that an order takes from the conductor to a host.
+    pub(crate) order_ns: u64,
+    /// Time by which each host's own clock is ahead of that of the host before it.
+    pub(crate) skew_ns: u64,
     /// Hosts that stand still during `host_stall`, while the other hosts and the conductor run.
     pub(crate) stalled_hosts: Range<usize>,
     pub(crate) host_stall: Range<Nanos>,
@@ -40,7 +44,14 @@ pub(crate) struct Conditions {
 
 impl Default for Conditions {
     fn default() -> Self {
-        Self { trip_ns: Some(1_000), stalled_hosts: 0..0, host_stall: Nanos::ZERO..Nanos::ZERO, process_stall: None }
+        Self {
+            trip_ns: Some(1_000),
+            order_ns: 0,
+            skew_ns: 0,
+            stalled_hosts: 0..0,
+            host_stall: Nanos::ZERO..Nanos::ZERO,
+            process_stall: None,
+        }
     }
 }
 
@@ -48,7 +59,8 @@ impl Default for Conditions {
 pub(crate) struct Trials<F: Hosted> {
     pub(crate) point: Point,
     pub(crate) records: Vec<Record<F::Observed>>,
-    lateness: Vec<Histogram<u64>>,
+    summaries: Vec<HostSummary>,
+    /// The checkpoint at which the last trial was over.
     pub(crate) ended_at: Nanos,
     pub(crate) clock_readings: u64,
 }
@@ -56,75 +68,124 @@ pub(crate) struct Trials<F: Hosted> {
 impl<F: Hosted> Trials<F> {
     pub(crate) fn run(point: &Point, conditions: &Conditions) -> Self {
         let point = as_cluster::<F>(point);
-        let stage = stage::<F>(&point);
-        let mut driver = Driver::new(&stage, conditions, |id| F::host(id, &point, &stage, SEED));
+        let mut driver = Driver::<F>::new(&point, conditions);
         let records = (0..point.trials().1 as u64).map(|index| driver.trial(index)).collect();
-        driver.finish(&point, records)
+        Self {
+            point: point.clone(),
+            records,
+            summaries: driver.threads.iter().map(|thread| thread.host.summary()).collect(),
+            ended_at: driver.ended_at,
+            clock_readings: driver.clock.readings.get(),
+        }
     }
 
     pub(crate) fn real(&self) -> Real {
-        let mut all = histogram();
-        self.lateness.iter().for_each(|lateness| all.add(lateness).expect("all have the same bounds"));
-        real(&self.point, &self.records, &all)
+        real(&self.point, &self.records, &lateness(&self.summaries))
+    }
+
+    pub(crate) fn clock_error_ns(&self) -> u64 {
+        self.summaries.iter().map(|summary| summary.clock_error_ns).max().expect("there is a host")
     }
 }
 
 /// Returns when the first trial of a point has its first cycle.
 pub(crate) fn first_cycle<F: Hosted>(point: &Point) -> Nanos {
-    let stage = stage::<F>(point);
-    stage.begin(Nanos::ZERO, 1, Prng::new(SEED));
-    stage.next(0).expect("a trial is planned").first_cycle
+    Nanos(lead_ns::<F>(point))
 }
 
-fn stage<F: Hosted>(point: &Point) -> Stage<F> {
-    Stage::new(point, &Control::new(Clock::start()))
-}
-
-struct Driver<'a, F: Hosted, H> {
-    stage: &'a Stage<F>,
+struct Driver<'a, F: Hosted> {
+    point: &'a Point,
     conditions: &'a Conditions,
     clock: TestClock,
-    threads: Vec<HostThread<H>>,
+    threads: Vec<HostThread<'a, F>>,
+    /// Time by which the hosts' clocks were ahead at their last greeting.
+    ahead_ns: u64,
+    ended_at: Nanos,
 }
 
 /// A host that waits for a frame or for its deadline.
-struct HostThread<H> {
-    handler: H,
+struct HostThread<'a, F: Hosted> {
+    host: HostLoop<'a, F>,
     due: Nanos,
     incoming: Queue<Frame>,
+    orders: Queue<ToHost>,
     transport: TestTransport,
 }
 
-impl<'a, F: Hosted, H: Handler> Driver<'a, F, H> {
-    fn new(stage: &'a Stage<F>, conditions: &'a Conditions, host: impl Fn(u32) -> H) -> Self {
-        let thread = |handler| HostThread {
-            handler,
+impl<'a, F: Hosted> Driver<'a, F> {
+    fn new(point: &'a Point, conditions: &'a Conditions) -> Self {
+        let thread = |id| HostThread {
+            host: HostLoop::new(id, point),
             due: Nanos::ZERO,
             incoming: Queue::new(),
+            orders: Queue::new(),
             transport: TestTransport::default(),
         };
         let clock = TestClock { stall: conditions.process_stall, ..TestClock::default() };
-        Self { stage, conditions, clock, threads: (0..stage.hosts as u32).map(host).map(thread).collect() }
+        let threads = (0..point.cluster.replicas as u32).map(thread).collect();
+        let mut driver = Self { point, conditions, clock, threads, ahead_ns: 0, ended_at: Nanos::ZERO };
+        if conditions.skew_ns > 0 {
+            driver.greet();
+        }
+        driver
     }
 
-    /// Runs a trial. Of all threads that are due, the conductor runs first.
-    fn trial(&mut self, index: u64) -> Record<F::Observed> {
-        let mut tick = self.clock.read();
-        let limit = tick + MAX_TRIAL_NS;
-        self.stage.begin(tick, index + 1, Prng::new(SEED).fork(index));
-        while self.stage.recorded() < self.stage.hosts {
-            let (wakes_at, id) =
-                (0..self.stage.hosts).map(|id| (self.wakes_at(id), id)).min().expect("there is a host");
-            let now = self.clock.advance_to(tick.min(wakes_at));
-            assert!(now < limit, "trial {index} does not end");
-            if tick <= now {
-                self.stage.family.look(self.clock.read());
-                tick = self.clock.now.get() + TICK.as_nanos() as u64;
-            } else {
-                self.wake(id);
+    fn greet(&mut self) {
+        self.tell(ToHost::Greet);
+        let mut greeting = self.threads.len();
+        while greeting > 0 {
+            for message in self.wake_next().1 {
+                let FromHost::Greeted { at, silent } = message else { panic!("no trial has begun") };
+                assert!(silent.is_empty(), "{silent:?}");
+                self.ahead_ns = self.ahead_ns.max(at.saturating_since(self.clock.now.get()));
+                greeting -= 1;
             }
         }
-        self.stage.take()
+    }
+
+    /// Runs a trial. The conductor hears each message at once.
+    fn trial(&mut self, index: u64) -> Record<F::Observed> {
+        let now = self.clock.read();
+        let first_cycle = now + self.ahead_ns + self.conditions.order_ns + lead_ns::<F>(self.point);
+        self.tell(ToHost::Begin(Plan { number: index + 1, first_cycle, seed: SEED }));
+        let mut trial = ConductedTrial::new(self.point);
+        loop {
+            assert!(self.clock.now.get() < now + MAX_TRIAL_NS, "trial {index} does not end");
+            let (id, messages) = self.wake_next();
+            messages.into_iter().filter_map(|message| trial.hear(id, message)).for_each(|order| self.tell(order));
+            if let Some(record) = trial.take_record() {
+                return record;
+            }
+        }
+    }
+
+    fn tell(&mut self, order: ToHost) {
+        if let ToHost::End(at) = order {
+            self.ended_at = at;
+        }
+        let arrives_at = self.clock.now.get() + self.conditions.order_ns;
+        self.threads.iter_mut().for_each(|thread| thread.orders.push(arrives_at, order));
+    }
+
+    /// Runs one pass of the next host's loop, and carries the frames that it sends. Returns the host and its messages.
+    fn wake_next(&mut self) -> (usize, Vec<FromHost<F>>) {
+        let (wakes_at, id) = (0..self.threads.len()).map(|id| (self.wakes_at(id), id)).min().expect("there is a host");
+        let now = self.clock.advance_to(wakes_at);
+        let skew_ns = id as u64 * self.conditions.skew_ns;
+        let own_clock = || self.clock.read() + skew_ns;
+        let HostThread { host, due, incoming, orders, transport } = &mut self.threads[id];
+        let mut inbox = std::iter::from_fn(|| incoming.pop_due(now)).map(|(_, frame)| frame).collect();
+        let orders: Vec<_> = std::iter::from_fn(|| orders.pop_due(now)).map(|(_, order)| order).collect();
+        host.turn(&own_clock, &orders, &mut inbox, transport).expect("the transport never fails");
+        *due = Nanos(host.deadline(own_clock()).0.saturating_sub(skew_ns));
+        let messages = std::mem::take(&mut host.messages);
+        for Transmit { to, head, body } in std::mem::take(&mut transport.sent) {
+            let Recipients::One(to) = to else { panic!("a frame has one recipient") };
+            if let Some(trip_ns) = self.conditions.trip_ns {
+                self.threads[to.0 as usize].incoming.push(self.clock.now.get() + trip_ns, Frame { head, body });
+            }
+        }
+        (id, messages)
     }
 
     fn wakes_at(&self, id: usize) -> Nanos {
@@ -132,31 +193,6 @@ impl<'a, F: Hosted, H: Handler> Driver<'a, F, H> {
         let thread = &self.threads[id];
         let at = thread.due.min(thread.incoming.next_at().unwrap_or(Nanos::NEVER));
         if stalled_hosts.contains(&id) && host_stall.contains(&at) { host_stall.end } else { at }
-    }
-
-    /// Runs one pass of a host's loop, and carries the frames that it sends.
-    fn wake(&mut self, id: usize) {
-        let HostThread { handler, due, incoming, transport } = &mut self.threads[id];
-        let arrived = std::iter::from_fn(|| incoming.pop_due(self.clock.now.get()));
-        let mut inbox = arrived.map(|(_, frame)| frame).collect();
-        handler.handle(&|| self.clock.read(), *due, &mut inbox, transport).expect("the transport never fails");
-        *due = handler.deadline(self.clock.read());
-        for Transmit { to, head, body } in std::mem::take(&mut transport.sent) {
-            let Recipients::One(to) = to else { panic!("a frame has one recipient") };
-            if let Some(trip_ns) = self.conditions.trip_ns {
-                self.threads[to.0 as usize].incoming.push(self.clock.now.get() + trip_ns, Frame { head, body });
-            }
-        }
-    }
-
-    fn finish(self, point: &Point, records: Vec<Record<F::Observed>>) -> Trials<F> {
-        Trials {
-            point: point.clone(),
-            records,
-            lateness: self.threads.into_iter().map(|thread| thread.handler.into_lateness()).collect(),
-            ended_at: self.clock.now.get(),
-            clock_readings: self.clock.readings.get(),
-        }
     }
 }
 

@@ -5,9 +5,10 @@ use std::path::Path;
 
 use super::super::space::Space;
 use super::super::{Contender, Goal, LoadLevel, Plan, Tradeoff, TuneConclusion, TuneOutcome};
+use crate::figures::{Figure, Scale};
 use crate::spec::Point;
 use crate::text::terminal::{self, Column, width, wrap};
-use crate::text::{digits, thousands, time_text};
+use crate::text::{digits, thousands};
 
 /// Describes what the search would try.
 pub(super) fn plan(space: &Space, plan: &Plan) -> String {
@@ -33,14 +34,14 @@ pub(super) fn plan(space: &Space, plan: &Plan) -> String {
 
 /// Describes the outcome of a search.
 pub(super) fn outcome(outcome: &TuneOutcome, space: &Space, plan: &Plan, dir: &Path) -> String {
+    let figures = &space.figures();
     let mut text =
-        format!("\nThe finalists, in turn, {} runs each:\n{}\n", plan.repetitions, contenders(outcome, plan));
+        format!("\nThe finalists, in turn, {} runs each:\n{}\n", plan.repetitions, contenders(outcome, figures));
     if !outcome.front.is_empty() {
-        let what = match plan.goal {
-            Goal::MaxThroughput => "throughput and p99",
-            Goal::MinTraffic => "traffic and rounds",
-        };
-        let _ = writeln!(text, "\nThe Pareto front: no other run was better in both {what}:\n{}", front(outcome, plan));
+        let [goal, delay] = figures.map(|figure| figure.name);
+        let heading =
+            wrap(&format!("The Pareto front: no other run was better in both {goal} and {delay}:"), width(), "");
+        let _ = writeln!(text, "\n{heading}\n{}", front(outcome, figures));
     }
     text.push('\n');
     let notes = outcome.notes.iter().map(|note| format!("note: {note}"));
@@ -52,19 +53,9 @@ pub(super) fn outcome(outcome: &TuneOutcome, space: &Space, plan: &Plan, dir: &P
     text
 }
 
-fn value_text(goal: Goal, value: f64) -> String {
-    if goal == Goal::MaxThroughput { thousands(value) } else { digits(value) }
-}
-
-fn delay_text(goal: Goal, delay: f64) -> String {
-    if goal == Goal::MaxThroughput { time_text(delay) } else { digits(delay) }
-}
-
-fn figures(goal: Goal) -> [&'static str; 2] {
-    match goal {
-        Goal::MaxThroughput => ["commands/s", "p99"],
-        Goal::MinTraffic => ["traffic", "rounds"],
-    }
+/// Formats a value. Plain numbers keep five digits, because finalists differ little.
+fn value_text(figure: Figure, value: f64) -> String {
+    if figure.scale == Scale::Number && value.is_finite() { digits(value) } else { figure.short_text(value) }
 }
 
 /// Draws rows under these heads, each with its rank. The settings come before the table if they leave it no room.
@@ -86,8 +77,8 @@ fn table(heads: &[(&str, u8)], mut rows: Vec<Vec<String>>) -> String {
     legend + &terminal::table(columns(&rows), width())
 }
 
-fn contenders(outcome: &TuneOutcome, plan: &Plan) -> String {
-    let [value, delay] = figures(plan.goal);
+fn contenders(outcome: &TuneOutcome, figures: &[Figure; 2]) -> String {
+    let [value, delay] = &figures.map(Figure::title);
     let mut rows = Vec::new();
     for each in &outcome.contenders {
         let who = if each.is_default { " (default)" } else { "" };
@@ -97,9 +88,7 @@ fn contenders(outcome: &TuneOutcome, plan: &Plan) -> String {
         }
         for (index, level) in each.levels.iter().enumerate() {
             let name = if index == 0 { name.clone() } else { String::new() };
-            rows.push(
-                [name].into_iter().chain(level_cells(level, plan.goal)).chain(versus_cells(each, index)).collect(),
-            );
+            rows.push([name].into_iter().chain(level_cells(level, figures)).chain(versus_cells(each, index)).collect());
         }
     }
     table(
@@ -108,12 +97,12 @@ fn contenders(outcome: &TuneOutcome, plan: &Plan) -> String {
     )
 }
 
-fn level_cells(level: &LoadLevel, goal: Goal) -> [String; 4] {
+fn level_cells(level: &LoadLevel, &[goal, delay]: &[Figure; 2]) -> [String; 4] {
     let value = crate::analysis::compare::statistics::median(&level.values);
     [
         level.rate.map(thousands).unwrap_or_default(),
         value_text(goal, value),
-        delay_text(goal, level.delay),
+        value_text(delay, level.delay),
         format!("{} of {}", level.held, level.values.len()),
     ]
 }
@@ -131,10 +120,15 @@ fn versus_cells(contender: &Contender, level: usize) -> [String; 2] {
     }
 }
 
-fn front(outcome: &TuneOutcome, plan: &Plan) -> String {
-    let [value, delay] = figures(plan.goal);
+fn front(outcome: &TuneOutcome, figures: &[Figure; 2]) -> String {
+    let [value, delay] = &figures.map(Figure::title);
     let row = |Tradeoff { settings, value, delay, runs, held }: &Tradeoff| {
-        vec![settings.text(), value_text(plan.goal, *value), delay_text(plan.goal, *delay), format!("{held} of {runs}")]
+        vec![
+            settings.text(),
+            value_text(figures[0], *value),
+            value_text(figures[1], *delay),
+            format!("{held} of {runs}"),
+        ]
     };
     table(&[("settings", 0), (value, 0), (delay, 0), ("held", 0)], outcome.front.iter().map(row).collect())
 }
@@ -143,7 +137,7 @@ fn sentence(outcome: &TuneOutcome, space: &Space, plan: &Plan) -> String {
     let slo = &plan.slo;
     match &outcome.finding {
         TuneConclusion::Found { .. } => {
-            outcome.recommended().map(|best| recommendation(best, plan)).unwrap_or_default()
+            outcome.recommended().map(|best| recommendation(best, space.figures()[0], plan)).unwrap_or_default()
         }
         TuneConclusion::NoBetter => {
             let unclear = |each: &Contender| {
@@ -157,7 +151,8 @@ fn sentence(outcome: &TuneOutcome, space: &Space, plan: &Plan) -> String {
             format!("No better than the default: no candidate was shown to be better under {slo}.{more}")
         }
         TuneConclusion::NotFound { why } => {
-            format!("Not found: no candidate holds {slo} ({why}). Relax the SLO, or lower the load.")
+            let remedy = if plan.goal == Goal::MaxThroughput { "lower the load" } else { "list other values" };
+            format!("Not found: no candidate holds {slo} ({why}). Relax the SLO, or {remedy}.")
         }
         TuneConclusion::GeneratorLimited { why } => {
             let more = if plan.slo.accepts_send_lag() {
@@ -182,11 +177,11 @@ fn relief_of_clients(space: &Space) -> &'static str {
     }
 }
 
-fn recommendation(best: &Contender, plan: &Plan) -> String {
-    let value = value_text(plan.goal, best.value().unwrap_or_default());
+fn recommendation(best: &Contender, figure: Figure, plan: &Plan) -> String {
+    let value = value_text(figure, best.value().unwrap_or_default());
     let what = match plan.goal {
         Goal::MaxThroughput => format!("sustains {value} commands/s"),
-        Goal::MinTraffic => format!("has a traffic of {value}"),
+        Goal::MinTraffic => format!("has {} {value}", figure.name),
     };
     let beside = match best.versus_default.as_ref().map(|versus| versus.ratio) {
         Some(Some(ratio)) => format!("{ratio:.2} times the default's"),

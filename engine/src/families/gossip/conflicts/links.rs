@@ -1,23 +1,31 @@
-//! Gossip over emulated links: how much longer it takes, and which links are refused.
+//! Gossip over the links of `[network]`: how much longer it takes, and which links are refused.
 
 use std::time::Duration;
 
 use quorumbench_protocols::Head;
 
-use crate::families::gossip::keys::{CONNECTION_LIMIT, GOSSIP_LOSS, INTERVAL, STYLE};
+use crate::families::gossip::keys::{BROADCASTS, CONNECTION_LIMIT, GOSSIP_LOSS, INTERVAL, LATENCY, STYLE};
 use crate::families::gossip::settings::Style;
 use crate::spec::conflict::Conflict;
-use crate::spec::keys::{LOSS, REORDER};
-use crate::spec::{Emulation, Point, duration_text};
+use crate::spec::keys::{BANDWIDTH, DELAY, JITTER, LOSS, REORDER, ROUND_TRIPS};
+use crate::spec::{Emulation, Key, Point, duration_text};
 use crate::trials::limits::between_nodes;
 
 /// Trips of an exchange, each one-way: a digest, a request for the missing updates, and the updates.
 const TRIPS: u32 = 3;
 
+static LINK_KEYS: [&Key; 6] = [&DELAY, &JITTER, &LOSS, &REORDER, &BANDWIDTH, &ROUND_TRIPS];
+
 impl Point {
-    /// Estimates how many times more cycles gossip needs than over links without loss and delay; 1 without emulation.
+    /// Returns whether gossip goes over the links of `[network]`: emulated ones, or virtual ones of which a key is set.
+    pub(crate) fn gossips_over_links(&self) -> bool {
+        let is_set = |key: &Key| self.coordinate(key).is_some_and(|value| Some(value) != key.default_value().as_ref());
+        self.network.emulation != Emulation::None || LINK_KEYS.into_iter().any(is_set)
+    }
+
+    /// Estimates how many times more cycles gossip needs than over links without loss and delay; 1 without links.
     pub(crate) fn stretch(&self) -> f64 {
-        if self.network.emulation == Emulation::None {
+        if !self.gossips_over_links() {
             return 1.0;
         }
         let cycles = f64::from(TRIPS) * trip(self).as_secs_f64() / self.gossip.interval.as_secs_f64();
@@ -37,10 +45,25 @@ fn trip(point: &Point) -> Duration {
 
 /// Finds a property of the links that gossip does not support.
 pub(super) fn conflict(point: &Point) -> Option<Conflict> {
-    if point.network.emulation == Emulation::None {
+    if !point.gossips_over_links() {
         return None;
     }
-    between_nodes(point).or_else(|| trees_keep_connections(point)).or_else(|| answers_come_in_time(point))
+    let checks = [between_nodes, trees_keep_connections, virtual_links_fit, answers_come_in_time];
+    checks.into_iter().find_map(|check| check(point))
+}
+
+/// Refuses settings that virtual time has only without links: delays of its own, and a tree that has grown.
+fn virtual_links_fit(point: &Point) -> Option<Conflict> {
+    let gossip = &point.gossip;
+    let (key, help) = if !gossip.latency.is_zero() {
+        (&LATENCY, format!("leave it out, and set {DELAY} and {JITTER}"))
+    } else if point.is_virtual() && gossip.style == Style::Plumtree && gossip.broadcasts > 1 {
+        (&BROADCASTS, "set it to 1: over links, a tree has only its first broadcast".into())
+    } else {
+        return None;
+    };
+    let message = format!("{key} {} with links that `[network]` describes", point.coordinate(key)?);
+    Some(Conflict { keys: [key, &DELAY], message, help })
 }
 
 /// Refuses trees over links that lose or reorder. Nothing repairs a lost announcement, or a branch that never hears that it

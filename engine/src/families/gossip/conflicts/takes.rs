@@ -19,7 +19,7 @@ impl Gossip {
             // A contact is a few messages between state machines, and each new partner is compared with those chosen before.
             TransportName::Sim => {
                 let crowded = 1.0 + (self.fanout as f64 / 32.0).powi(2);
-                self.contacts_ns(cluster.nodes, 50.0 * crowded)
+                self.contacts_ns(cluster.nodes, 50.0 * crowded) * point.stretch()
             }
             // A trial waits for its cycles, after a short start-up; a tree has only one broadcast.
             _ => {

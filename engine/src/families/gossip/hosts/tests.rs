@@ -4,7 +4,7 @@ use std::sync::atomic::AtomicBool;
 
 use quorumbench_protocols::Nanos;
 
-use super::progress::Progress;
+use super::{Progress, in_virtual_time};
 use crate::families::gossip::epidemic::epidemic;
 use crate::families::gossip::population::Tally;
 use crate::results::Epidemic;
@@ -98,6 +98,45 @@ fn assert_agree(rules: &str, seen: &Epidemic, expected: &Epidemic) {
         let error = seen.sd.hypot(expected.sd) / trials.sqrt();
         assert!((seen.mean - expected.mean).abs() <= 4.0 * error + 1e-3, "{rules}: {name} {seen:?} for {expected:?}");
     }
+}
+
+#[test]
+fn figures_do_not_depend_on_the_way_to_the_conductor() {
+    for rules in ["style = 'anti-entropy', count_digests = true, crash = 0.02", "exchange = 'push-pull', crash = 0.02"]
+    {
+        let point = point("transport = 'mem', nodes = 40, hosts = 3", "", &format!("{rules}, trials = 5"));
+        let far = Trials::<Progress>::run(&point, &Conditions { order_ns: 75 * MS, ..Conditions::default() });
+        let near = run(&point);
+        assert_eq!(far.epidemic(), near.epidemic(), "{rules}");
+        assert_eq!(far.real().wire_bytes_per_node, near.real().wire_bytes_per_node, "{rules}");
+    }
+}
+
+#[test]
+fn rounds_do_not_depend_on_the_error_of_the_clocks() {
+    let point = point("transport = 'mem', nodes = 60, hosts = 3", "", "exchange = 'push', k = 3, trials = 5");
+    // The clocks are several cycles apart.
+    let skewed = Trials::<Progress>::run(&point, &Conditions { skew_ns: 47 * MS, ..Conditions::default() });
+    let [seen, expected] = [&skewed, &run(&point)].map(Trials::epidemic);
+    assert_eq!((seen.curve, seen.traffic), (expected.curve, expected.traffic));
+    assert!((1_000..=2_000).contains(&skewed.clock_error_ns()), "a trip, and what is left of the skew");
+    assert_eq!((skewed.real().stalls, skewed.real().malformed), (0, 0));
+}
+
+#[test]
+fn links_in_virtual_time_are_those_of_hosts() {
+    let network = "delay = '15ms', loss = 0.2";
+    let gossip = "style = 'anti-entropy', exchange = 'push-pull', trials = 30";
+    let seen = run(&point("transport = 'mem', nodes = 40, hosts = 3", network, gossip)).epidemic();
+    let computed = |network: &str| {
+        let point = parse(&format!(
+            "cluster = {{ protocol = 'gossip', transport = 'sim', nodes = 40 }}\nnetwork = {{ {network} }}\n\
+             gossip = {{ interval = '20ms', {gossip} }}"
+        ));
+        in_virtual_time(&point, 2, 1, &AtomicBool::new(false), &mut |_| ()).expect("it ends").0
+    };
+    assert_agree(network, &seen, &computed(network));
+    assert!(seen.rounds_last.mean > 1.5 * computed("").rounds_last.mean, "{seen:?}");
 }
 
 #[test]

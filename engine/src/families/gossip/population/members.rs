@@ -168,7 +168,8 @@ impl Members {
     /// it.
     pub(crate) fn finish(&self, updates: impl IntoIterator<Item = EpidemicTrial>) -> EpidemicTrial {
         let down = self.nodes as u64 - self.alive;
-        let is_split = self.views.as_ref().map(|views| self.was_split || views.is_split(self.up.as_ref()));
+        let is_split =
+            self.views.as_ref().map(|views| self.was_split || self.has_churn() && views.is_split(self.up.as_ref()));
         let mut updates = updates.into_iter().map(|trial| EpidemicTrial { down, is_split, ..trial });
         let first = updates.next().expect("at least one update spreads");
         EpidemicTrial { others: updates.collect(), ..first }

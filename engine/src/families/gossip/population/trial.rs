@@ -1,7 +1,9 @@
 //! The result of one epidemic.
 
+use serde::{Deserialize, Serialize};
+
 /// Result of one epidemic.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EpidemicTrial {
     /// Nodes that got the update in each round, or in each of its [`parts`](Self::parts), from the first round on. The
     /// origin, which had it from the start, is not counted.

@@ -1,0 +1,68 @@
+//! Searches in virtual time, one for each family, whose answers follow from the protocols.
+
+use crate::support::desk::{Desk, whole};
+
+/// Replicas are slow, so that runs at their highest rates are short.
+const COMMANDS: &str =
+    "cost = { frame = '100us' }\nbatch = { commands = 1 }\nrun = { warmup = '100ms', duration = '1s' }";
+
+/// Returns the recommended settings.
+fn recommended(config: &str, goal: &str, slo: &str) -> String {
+    let desk = Desk::new(&format!("name = 'x'\n{config}"));
+    let said = desk.run(&["tune", "x.toml", "--goal", goal, "--slo", slo, "--json", "--quiet", "--accept-send-lag"]);
+    assert_eq!(said.code, Some(0), "{said:?}");
+    whole(&said.out)["recommendation"].as_str().unwrap_or_else(|| panic!("{said:?}")).to_owned()
+}
+
+#[test]
+#[ignore = "long"]
+fn swim_gets_the_longest_period_that_is_fast_enough_with_a_suspicion_that_kills_nobody() {
+    let config = "tune = ['period', 'suspicion']
+        cluster = { protocol = 'swim', transport = 'sim', nodes = 30 }
+        network = { loss = 0.05 }
+        swim = { period = ['100ms', '200ms', '1s'], suspicion = [0, 15] }";
+    let settings = recommended(config, "min-traffic", "all-know-time<5s,false-deaths<=0");
+    assert_eq!(settings, "--set swim.period=200ms --set swim.suspicion=15");
+}
+
+#[test]
+#[ignore = "long"]
+fn replicas_that_reconcile_send_operations_and_peel_back() {
+    for (protocol, key, values, best) in [
+        ("crdt", "crdt.sync", "['state', 'op']", "op"),
+        ("database", "database.digest", "['whole', 'peel-back']", "peel-back"),
+    ] {
+        let config = format!(
+            "tune = ['{key}']\n{key} = {values}\ncluster = {{ protocol = '{protocol}', transport = 'sim', nodes = 8 }}
+            replication = {{ trials = 2, updates = 50, elements = 100 }}"
+        );
+        assert_eq!(recommended(&config, "min-traffic", "rounds-to-agree<50"), format!("--set {key}={best}"));
+    }
+}
+
+#[test]
+#[ignore = "long"]
+fn families_with_commands_get_the_settings_that_meet_limits_on_their_own_figures() {
+    for (config, slo, expected) in [
+        (
+            "tune = ['quorum.read']\ncluster = { protocol = 'nwr', transport = 'sim', machine = 'kv' }
+            quorum = { write = 1 }\nload = { reads = 0.5, keys = 'uniform:2', clients = 3 }
+            network = { round_trips = 'a-b 2ms, a-c 40ms, b-c 40ms' }",
+            "p99<200ms,stale-reads<=0",
+            "quorum.read=3",
+        ),
+        (
+            "tune = ['scheme']\ncluster = { transport = 'sim', machine = 'bank', groups = 2 }
+            transactions = { scheme = ['2pc', 'implicit'], cross = 1.0 }",
+            "p99<200ms,awaited-records<2.5",
+            "transactions.scheme=implicit",
+        ),
+        (
+            "tune = ['replicas']\ncluster = { protocol = 'tendermint', transport = 'sim', replicas = [7, 4] }",
+            "p99<500ms,height-messages<60",
+            "cluster.replicas=4",
+        ),
+    ] {
+        assert_eq!(recommended(&format!("{config}\n{COMMANDS}"), "max-throughput", slo), format!("--set {expected}"));
+    }
+}
