@@ -55,6 +55,7 @@ mod terminal;
 mod tidy;
 mod tune;
 mod tune_families;
+mod tutorial;
 mod type_names;
 mod wal;
 mod warnings;
