@@ -10,7 +10,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 if [ $# -eq 0 ]; then
-    set -- bench-configs/peak.toml --set protocol=echo --set transport=mem --set run.repetitions=24
+    set -- bench-configs/peak-long.toml --set protocol=echo --set transport=mem --set run.repetitions=24
 fi
 cargo build --release --locked -p quorumbench
 program=$(realpath "${CARGO_TARGET_DIR:-target}/release/quorumbench")

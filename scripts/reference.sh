@@ -21,7 +21,7 @@ take() { # NAME CONFIG [--set KEY=VALUE]...
 }
 
 take quickstart quickstart.toml
-take protocols compare-protocols.toml --set transport=mem --set duration=1500ms \
+take protocols compare-protocols.toml --set transport=mem --set warmup=500ms --set duration=1500ms \
     --set rate=[20_000,50_000,100_000,200_000,400_000,800_000]
 take gossip gossip-scale.toml --set nodes=[1_000,10_000,100_000]
 # The README's table.
