@@ -355,9 +355,11 @@ fn the_readme_has_the_table_of_the_reference_run() {
     const MARK: &str = "<!-- results/reference/quickstart/table.txt -->\n```text\n";
     let (readme, table) = (root().join("README.md"), root().join("results/reference/quickstart/table.txt"));
     let table = std::fs::read_to_string(table).expect("the reference run's table");
-    // The notes between the rows and the answer are for readers of the run.
-    let (rows, notes) = table.trim_end().split_once("\n wider terminals").expect("a table of 80 columns");
-    let table = format!("{rows}\n\n{}", notes.rsplit("\n\n").next().unwrap_or_default());
+    // The README has room for the rows of the first rate, and for the answer's sentence about their medians.
+    let (rows, rest) = table.split_once("\n\n").expect("rows of several rates");
+    let answer = &rest[rest.find("Median response time").expect("an answer")..];
+    let (sentence, _) = answer.split_once(".\n").expect("a whole sentence");
+    let table = format!("{rows}\n\n{sentence}.");
     let text = std::fs::read_to_string(&readme).expect("a README");
     let (before, after) = text.split_once(MARK).expect("the mark, and a block of text");
     let (shown, after) = after.split_once("```\n").expect("the block's end");
