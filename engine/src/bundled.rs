@@ -25,6 +25,11 @@ impl BundledConfig {
         self.path.trim_start_matches(FOLDER).trim_end_matches(EXTENSION)
     }
 
+    /// Returns the time that a run takes on two cores, such as `40 s`, from the config's opening comment.
+    pub(crate) fn takes(&self) -> Option<&'static str> {
+        self.text.lines().find_map(|line| line.strip_prefix("# Takes about ")?.strip_suffix(" on two cores."))
+    }
+
     /// Finds a bundled config by its name, its file name or its path in the repository.
     pub fn named(path: &Path) -> Option<&'static Self> {
         let path = path.to_str()?;
@@ -151,8 +156,15 @@ pub fn list() -> String {
     section("State machines (cluster.machine)", &machines);
     let arrivals: Vec<_> = ArrivalName::ALL.iter().map(|each| (each.name(), each.purpose())).collect();
     section("Arrivals (load.arrival)", &arrivals);
-    let configs: Vec<_> = CONFIGS.iter().map(|each| (each.name(), question(each.text).unwrap_or_default())).collect();
-    section("Bundled configs (`quorumbench run NAME` runs one, `quorumbench list NAME` prints it)", &configs);
+    let about = |each: &BundledConfig| {
+        format!("{} ({})", question(each.text).unwrap_or_default(), each.takes().unwrap_or_default())
+    };
+    let about: Vec<_> = CONFIGS.iter().map(about).collect();
+    let configs: Vec<_> = CONFIGS.iter().zip(&about).map(|(each, about)| (each.name(), about.as_str())).collect();
+    section(
+        "Bundled configs, with their times on two cores (`quorumbench run NAME` runs one, `quorumbench list NAME` prints it)",
+        &configs,
+    );
     text.truncate(text.trim_end().len());
     text
 }
@@ -173,6 +185,7 @@ mod tests {
         assert_eq!(files, listed);
         for config in CONFIGS {
             assert!(question(config.text).is_some_and(|question| question.contains('?')), "{}", config.path);
+            assert!(config.takes().is_some(), "{} does not say how long it takes", config.path);
         }
     }
 
@@ -193,7 +206,7 @@ mod tests {
         for (typed, expected) in [
             ("quikstart", format!("did you mean quickstart? {all}")),
             ("bench-configs/peek.toml", format!("did you mean peak? {all}")),
-            ("tune-", format!("did you mean tune-raft or tune-gossip? {all}")),
+            ("tune-", format!("did you mean tune-raft or tune-gossip or tune-swim? {all}")),
             ("regions", format!("did you mean wan-three-regions or wan-five-regions? {all}")),
             ("my-experiment.toml", all.to_owned()),
             ("transport=tcp", "did you mean `--set transport=tcp`?".to_owned()),

@@ -2,7 +2,6 @@
 
 use std::error::Error as _;
 use std::ffi::OsString;
-use std::path::PathBuf;
 use std::process::{self, ExitCode};
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
@@ -11,9 +10,7 @@ use crate::analysis::compare::cli::CompareArgs;
 use crate::analysis::export::cli::ExportArgs;
 use crate::analysis::history::cli::HistoryArgs;
 use crate::analysis::report::cli::ReportArgs;
-use crate::bundled;
 use crate::cluster::{self, ChildError};
-use crate::figures;
 use crate::host;
 use crate::host::doctor::cli::DoctorArgs;
 use crate::process::foreign;
@@ -25,8 +22,14 @@ use crate::schema::SchemaArgs;
 use crate::sim::cli::SimArgs;
 use crate::text::console::{Failure, exit, fail, note, print, shown, typed};
 use crate::text::program;
-use crate::text::terminal::{width, wrap};
+use crate::text::terminal::width;
 use crate::tune::cli::TuneArgs;
+
+mod list;
+mod manual;
+
+use list::ListArgs;
+use manual::{CompletedShell, completions, man_page};
 
 /// Measures distributed protocols: throughput, tail latency, and what each command cost.
 #[derive(Debug, Parser)]
@@ -51,13 +54,10 @@ Examples:
 Exit codes: 0 done, 1 it failed, 2 bad usage or config, 3 something got worse, 4 the SLO is not held,
 5 the run is invalid, 6 a comparison is inconclusive (with --fail-on inconclusive)";
 
-const LIST_EXAMPLES: &str = "\
+const COMPLETIONS_EXAMPLES: &str = "\
 Examples:
-  quorumbench list                          what there is to measure
-  quorumbench list figures                  what --metric and --slo can name
-  quorumbench list quickstart > mine.toml   a config to begin with
-
-Change it, and `quorumbench run mine.toml`.";
+  quorumbench completions bash > completions.bash
+  quorumbench completions fish | source";
 
 #[derive(Debug, Subcommand)]
 enum Command {
@@ -71,13 +71,15 @@ enum Command {
     Doctor(DoctorArgs),
     Tune(TuneArgs),
     Report(ReportArgs),
-    /// Lists protocols, transports, state machines, and the bundled configs with what each answers.
-    #[command(after_help = LIST_EXAMPLES)]
-    List {
-        /// Prints this bundled config instead; `figures` lists the figures of results
-        #[arg(value_name = "CONFIG")]
-        config: Option<PathBuf>,
+    List(ListArgs),
+    /// Prints the script with which a shell completes subcommands, options and the bundled configs.
+    #[command(after_help = COMPLETIONS_EXAMPLES)]
+    Completions {
+        /// The shell
+        shell: CompletedShell,
     },
+    /// Prints the man page, which `man -l -` shows.
+    Man,
     /// Serves as one node of a run whose replicas and clients are processes. The run starts it
     #[command(hide = true)]
     Node,
@@ -107,11 +109,7 @@ enum Command {
 impl Cli {
     /// Parses the command line. Prints help, fitted to the terminal, or an error, and exits if the arguments ask for it.
     pub fn read() -> Self {
-        let mut command = Self::command();
-        if let Some((name, version)) = program::guest() {
-            command = command.name(name).version(version);
-        }
-        let matches = laid_out(command, width()).try_get_matches();
+        let matches = Self::definition().try_get_matches();
         matches.and_then(|matches| Self::from_arg_matches(&matches)).unwrap_or_else(|error| refuse(&error))
     }
 
@@ -127,9 +125,9 @@ impl Cli {
             Command::Report(arguments) => arguments.execute(),
             Command::Schema(arguments) => Ok(print(&arguments.text())),
             Command::Doctor(arguments) => examine(&arguments),
-            Command::List { config: None } => Ok(print_list(&program::renamed(&bundled::list()))),
-            Command::List { config: Some(name) } if name.as_os_str() == "figures" => Ok(print_list(&figures::list())),
-            Command::List { config: Some(path) } => bundled::text(&path).map(print).map_err(Failure::usage),
+            Command::List(arguments) => arguments.execute(),
+            Command::Completions { shell } => Ok(print(&completions(shell, &Self::definition()))),
+            Command::Man => Ok(print(&man_page(Self::definition()))),
             Command::Sim(arguments) => return arguments.execute(),
             Command::Node => return child(cluster::node()),
             Command::Trials => return child(crate::trials::hosts::child()),
@@ -140,6 +138,15 @@ impl Cli {
             Command::Mover => return child(cluster::mover()),
         };
         ended.unwrap_or_else(Failure::report).into()
+    }
+
+    /// Returns the definition of the command line, under this program's name.
+    fn definition() -> clap::Command {
+        let mut command = Self::command();
+        if let Some((name, version)) = program::guest() {
+            command = command.name(name).version(version);
+        }
+        laid_out(command, width())
     }
 }
 
@@ -152,11 +159,6 @@ fn refuse(error: &clap::Error) -> ! {
     }
     note(&error.to_string());
     process::exit(error.exit_code())
-}
-
-/// Prints a list of two columns, wrapped to the terminal. Returns the exit code.
-fn print_list(list: &str) -> u8 {
-    print(&list.lines().map(|line| wrap(line, width(), &" ".repeat(second_column(line))) + "\n").collect::<String>())
 }
 
 /// Wraps the help of a command and its subcommands at `width` columns.
@@ -182,16 +184,6 @@ fn paragraphs(text: &str) -> String {
         before = line;
     }
     joined
-}
-
-/// Returns the column at which the description in a list's line begins; 0 for a title.
-fn second_column(line: &str) -> usize {
-    if !line.starts_with(' ') {
-        return 0;
-    }
-    let name = line.trim_start().split("  ").next().unwrap_or_default();
-    let after = line.find(name).map_or(0, |at| at + name.len());
-    after + line[after..].chars().take_while(|&c| c == ' ').count()
 }
 
 /// Converts the outcome of a child process of a run into an exit code.
@@ -231,6 +223,5 @@ mod tests {
     fn paragraphs_are_lines_and_examples_stay() {
         let text = "Examples:\n  one\n  two\n\nIt is\nlong.";
         assert_eq!(paragraphs(text), "Examples:\n  one\n  two\n\nIt is long.");
-        assert_eq!([second_column("  raft    a protocol"), second_column("Protocols (protocol)")], [10, 0]);
     }
 }

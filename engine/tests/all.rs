@@ -22,6 +22,7 @@ mod gossip_links;
 mod gossip_real;
 mod groups;
 mod growth;
+mod habits;
 mod history;
 mod hosts;
 mod instructions;

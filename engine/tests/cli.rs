@@ -65,7 +65,7 @@ fn list_names_what_there_is() {
 #[test]
 fn a_dry_run_prints_the_points_and_runs_nothing() {
     let desk = Desk::new(&five_points());
-    let said = desk.run(&["run", "x.toml", "--dry-run", "--set", "repetitions=3"]);
+    let said = desk.run(&["run", "x.toml", "--dry-run", "--verbose", "--set", "repetitions=3"]);
     assert_eq!((said.code, said.err.as_str()), (Some(0), ""));
     assert!(said.out.starts_with("five: 5 points x 3 repetitions"), "{}", said.out);
     assert_eq!(said.out.matches("\"protocol\":\"echo\"").count(), 5);
@@ -74,7 +74,7 @@ fn a_dry_run_prints_the_points_and_runs_nothing() {
     // The printed config includes all defaults, and gives the same result when used.
     let printed = said.out.split_once("\n\n").expect("the points, a blank line, the config").1;
     fs::write(desk.path("printed.toml"), printed).expect("written");
-    assert_eq!(desk.run(&["run", "printed.toml", "--dry-run"]).out, said.out);
+    assert_eq!(desk.run(&["run", "printed.toml", "--dry-run", "-v"]).out, said.out);
 }
 
 /// With the `mem` transport nodes are always threads, whatever `placement` says.
@@ -136,7 +136,7 @@ fn an_invisible_character_in_a_config_is_named() {
 #[test]
 fn points_can_be_chosen() {
     let desk = Desk::new(&five_points());
-    let said = desk.run(&["run", "x.toml", "--dry-run", "--point", "5", "--point", "2"]);
+    let said = desk.run(&["run", "x.toml", "--dry-run", "-v", "--point", "5", "--point", "2"]);
     assert_eq!((said.code, said.err.as_str()), (Some(0), ""));
     let rates =
         |text: &str| text.lines().filter_map(|line| line.split("\"rate\":").nth(1)?.get(..4)?.parse().ok()).collect();

@@ -41,7 +41,7 @@ fn naming_the_figure_asks_for_counts() {
         (&["--metric", "instructions", "--set", "instructions=valgrind"], "valgrind"),
     ];
     for (arguments, counter) in cases {
-        let said = desk.run(&[&["run", "x.toml", "--dry-run"], arguments].concat());
+        let said = desk.run(&[&["run", "x.toml", "--dry-run", "-v"], arguments].concat());
         assert!(said.out.contains(&format!("instructions = \"{counter}\"")), "{arguments:?}: {said:?}");
     }
 }

@@ -30,6 +30,22 @@ fn the_tree_has_what_the_program_prints() {
     }
 }
 
+/// With `UPDATE=1`, writes the pages instead.
+#[test]
+fn the_references_are_what_the_program_prints() {
+    for name in ["keys", "figures"] {
+        let path = folder().join(format!("../docs/{name}.md"));
+        let printed = Desk::new("").run(&["list", name, "--markdown"]).out;
+        if std::env::var_os("UPDATE").is_some() {
+            fs::write(&path, &printed).expect("written");
+        }
+        assert!(
+            fs::read_to_string(&path).is_ok_and(|kept| kept == printed),
+            "{name}.md is out of date: run this with UPDATE=1"
+        );
+    }
+}
+
 #[test]
 fn every_key_is_in_the_schema_with_what_it_means() {
     let schema = Document::Config.schema();

@@ -176,6 +176,19 @@ fn a_time_that_leaves_out_unfinished_crashes_meets_no_limit() {
 }
 
 #[test]
+fn the_time_of_the_first_detection_is_in_doubt_if_crashes_went_unnoticed() {
+    let set = support::set_arguments(&["crashes=29", "periods_after=20", "targets=random"]);
+    let said = Desk::new(CONFIG).run(&[&["run", "x.toml", "--slo", "first-detection-time<1h"][..], &set].concat());
+    assert_eq!(said.code, Some(4), "{said:?}");
+}
+
+#[test]
+fn points_without_the_links_of_the_config_get_a_note() {
+    let spec = Spec::parse(CONFIG, "x", &["transport=sim,mem".into(), "loss=0.1".into()]).expect("a config");
+    assert!(spec.note().is_some_and(|note| note.starts_with("`network.loss` is passed over at 1 of 2 points")));
+}
+
+#[test]
 fn a_name_of_several_keys_means_the_one_that_has_an_effect() {
     let trials = |settings: &[&str]| {
         let settings: Vec<_> = settings.iter().map(ToString::to_string).collect();

@@ -605,7 +605,7 @@ fn an_untunable_request_is_a_usage_error() {
         &["there is no such file"],
     );
     // `run` treats the axes listed in `tune` like any others.
-    let said = desk.run(&["run", "x.toml", "--dry-run"]);
+    let said = desk.run(&["run", "x.toml", "--dry-run", "-v"]);
     assert!(said.code == Some(0) && said.out.starts_with("virtual: 6 points x 1"), "{said:?}");
     assert!(said.out.contains("\ntune = [\"batch.commands\", \"batch.window\"]\n"), "{}", said.out);
 }

@@ -206,7 +206,8 @@ impl Figure {
     /// Returns the value for comparisons: infinity if it is missing because the repetition never came to a result.
     pub(crate) fn rank_value(self, line: &Json) -> Option<f64> {
         if !self.is_of_faults() {
-            return self.at(line, self.place).or_else(|| self.is_missed(line).then_some(f64::INFINITY));
+            let value = self.places().filter_map(|place| self.at(line, place)).reduce(f64::max);
+            return value.or_else(|| self.places().any(|place| self.is_missed(line, place)).then_some(f64::INFINITY));
         }
         let faults = line["faults"].as_array().map_or(0, Vec::len);
         let values = (0..faults).filter_map(|fault| self.of_fault(line, fault));
@@ -215,8 +216,8 @@ impl Figure {
 
     /// Returns the value for comparisons after one fault of a line.
     pub(crate) fn of_fault(self, line: &Json, fault: usize) -> Option<f64> {
-        let places = std::iter::once(self.place).chain(self.second_place);
-        let value = places.filter_map(|place| self.at(line, &place.replace('*', &fault.to_string()))).reduce(f64::max);
+        let value =
+            self.places().filter_map(|place| self.at(line, &place.replace('*', &fault.to_string()))).reduce(f64::max);
         let worst = if self.more_is_better { 0.0 } else { f64::INFINITY };
         value.or_else(|| {
             (line["faults"][fault]["gap_ns"].is_number() && (self.is_awaited)(line, fault)).then_some(worst)
@@ -293,6 +294,10 @@ impl Figure {
         }
     }
 
+    pub(super) fn places(self) -> impl Iterator<Item = &'static str> {
+        std::iter::once(self.place).chain(self.second_place)
+    }
+
     fn at(self, line: &Json, place: &str) -> Option<f64> {
         let stored = line.pointer(place)?;
         let value = stored.as_f64().or(stored.as_bool().map(f64::from))?;
@@ -300,11 +305,11 @@ impl Figure {
     }
 
     /// Returns true if the figure is null in a line without a valid result, though such a line would have it.
-    fn is_missed(self, line: &Json) -> bool {
-        let parent = self.place.rsplit_once('/').map_or("", |(parent, _)| parent);
+    fn is_missed(self, line: &Json, place: &str) -> bool {
+        let parent = place.rsplit_once('/').map_or("", |(parent, _)| parent);
         let is_null = |place: &str| line.pointer(place).is_some_and(Json::is_null);
-        let is_of_trials = self.place.ends_with("/mean") && is_null(parent);
-        !self.more_is_better && (is_null(self.place) || is_of_trials) && void(line).is_some()
+        let is_of_trials = place.ends_with("/mean") && is_null(parent);
+        !self.more_is_better && (is_null(place) || is_of_trials) && void(line).is_some()
     }
 }
 

@@ -6,6 +6,7 @@ use std::fmt::Write as _;
 use serde_json::{Value as Json, json};
 
 use crate::registry::{self, flattened};
+use crate::text::table_cell;
 
 mod commands;
 mod figure;
@@ -82,7 +83,7 @@ pub(crate) fn described_figures(lines: &[Json]) -> Json {
         json!({
             "name": figure.name,
             "definition": figure.definition,
-            "places": std::iter::once(figure.place).chain(figure.second_place).collect::<Vec<_>>(),
+            "places": figure.places().collect::<Vec<_>>(),
             "unit": figure.scale.name(),
             "better": if figure.more_is_better { "more" } else { "less" },
             "repetitions": figure.combine.name(),
@@ -109,6 +110,38 @@ pub(crate) fn list() -> String {
     }
     text + "* is compared by default. Of several faults the worst counts, and of repetitions the median."
 }
+
+/// Returns the reference of figures as a page in Markdown.
+pub(crate) fn page() -> String {
+    let mut text = INTRODUCTION.to_owned();
+    let tables: Vec<&Table> = RESULT_KINDS.iter().copied().flat_map(|kind| kind.tables).collect();
+    for alike in tables.chunk_by(|a, b| a.needs == b.needs) {
+        let _ = writeln!(text, "\n## With {}\n", alike[0].needs.text());
+        let _ = writeln!(
+            text,
+            "| figure | definition | unit | better | repetitions | stored at |\n|---|---|---|---|---|---|"
+        );
+        for figure in alike.iter().flat_map(|table| table.figures) {
+            let Figure { name, place, .. } = figure;
+            let mark = if figure.by_default { " \\*" } else { "" };
+            let better = if figure.more_is_better { "more" } else { "less" };
+            let (definition, unit, combine) =
+                (table_cell(figure.definition), figure.scale.name(), figure.combine.name());
+            let _ = writeln!(text, "| `{name}`{mark} | {definition} | {unit} | {better} | {combine} | `{place}` |");
+        }
+    }
+    text
+}
+
+const INTRODUCTION: &str = "\
+# Figures
+
+`quorumbench list figures --markdown` prints this page.
+
+A figure has the same name in [questions, limits and comparisons](answers.md#figures). Those with \\* are compared by default. The unit is that of
+exports; one without a unit is a count. *Repetitions* says how their values become one. The last column is the place in a line of
+`points.jsonl`, where `*` is a fault: of several, the worst counts.
+";
 
 /// Returns a figure by its index in all tables.
 const fn nth(mut index: usize) -> Option<Figure> {

@@ -4,6 +4,7 @@
 //! the host's description.
 
 mod encode;
+mod latest;
 mod line;
 mod machines;
 mod percentiles;
@@ -15,6 +16,7 @@ pub mod warnings;
 
 pub use encode::{decode_histogram, encode_histogram};
 pub(crate) use encode::{log_head, log_line};
+pub(crate) use latest::{RESULTS, latest_runs};
 pub(crate) use line::{FamilyParts, HostsLine, PointLine, Steps};
 pub(crate) use machines::Machines;
 pub use percentiles::Percentiles;

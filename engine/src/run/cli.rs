@@ -11,7 +11,8 @@ use std::time::{Instant, SystemTime};
 use clap::Args;
 
 use super::hosts::{HostsArgs, settle_tcp};
-use super::output::{draw, places_text, plan_text, show};
+use super::output::{draw, places_text, show};
+use super::plan::{details, summary};
 use super::{Experiment, Finished, StoppedRun, notes};
 use crate::analysis::compare::cli::{FailOn, gate, metric, percent};
 use crate::analysis::compare::{
@@ -54,14 +55,17 @@ pub(crate) struct RunArgs {
     /// Overrides a key of the config; a list makes it an axis. May be given several times
     #[arg(long = "set", value_name = "KEY=VALUE")]
     overrides: Vec<String>,
-    /// Runs only this one of the points that --dry-run lists. May be given several times
+    /// Runs only this one of the points that --dry-run --verbose lists. May be given several times
     #[arg(long = "point", value_name = "NUMBER")]
     points: Vec<usize>,
     #[command(flatten)]
     hosts: HostsArgs,
-    /// Prints the points that would be run, and the whole config with its defaults, and runs nothing
+    /// Says what would be run, for how long and where, and runs nothing
     #[arg(long)]
     dry_run: bool,
+    /// Makes --dry-run list each point, and the whole config with its defaults
+    #[arg(long, short, requires = "dry_run")]
+    verbose: bool,
     /// Shows no progress
     #[arg(long, short)]
     quiet: bool,
@@ -128,11 +132,13 @@ impl RunArgs {
         // All configs are read before the first is run: a typo in the last must not cost an hour.
         let mut specs = self.specs().map_err(Failure::usage)?;
         if self.dry_run {
-            let width = terminal::line_width(io::stdout().is_terminal());
+            // Programs read the details, which have a line for each point.
+            let width = terminal::line_width(io::stdout().is_terminal() || !self.verbose);
             if self.hosts.list().is_some() && specs.iter().any(Spec::lists_tcp) {
                 note("note: the hosts decide whether \"tcp\" is uring or tokio-tcp; this list shows what it is here");
             }
-            let plan = |spec| plan_text(spec, &self.hosts.placement_texts(spec, &specs), width);
+            let text = if self.verbose { details } else { summary };
+            let plan = |spec| text(spec, &self.hosts.placement_texts(spec, &specs), width);
             return Ok(print(&specs.iter().map(plan).collect::<String>()));
         }
         if let Some(conflict) = self.conflict(&specs) {

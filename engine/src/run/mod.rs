@@ -32,6 +32,7 @@ pub(crate) mod job;
 mod notes;
 mod output;
 mod placed;
+mod plan;
 pub(crate) mod references;
 mod resume;
 pub(crate) mod runner;

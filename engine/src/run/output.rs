@@ -1,11 +1,10 @@
-//! Terminal output about a run: its plan, its results, and where they are stored.
+//! Terminal output about a run: its results, and where they are stored.
 
 use std::env;
 use std::fmt::Write as _;
 use std::path::Path;
-use std::time::Duration;
 
-use serde_json::{Map, Value as Json, json};
+use serde_json::{Value as Json, json};
 
 use super::{Finished, RunError};
 use crate::analysis::answer::Answer;
@@ -19,7 +18,7 @@ use crate::results::{RUN_SCHEMA, StoredRun};
 use crate::spec::Spec;
 use crate::text::console::{Failure, exit, note, print, say};
 use crate::text::program;
-use crate::text::terminal::{self, fill, visible, wrap};
+use crate::text::terminal::{self, visible, wrap};
 
 /// Prints the results of a run: its tables, what ended it early, and last the answer and the paths, which so stay on the screen.
 /// Returns the exit code of the first failure.
@@ -139,40 +138,6 @@ fn conclude(finished: &Finished) -> u8 {
         return exit::INVALID;
     }
     0
-}
-
-/// Returns the list of points with the axes that tell them apart, wrapped at commas to `width` columns, each with its
-/// placement on hosts if it has one, and the whole config.
-pub(super) fn plan_text(spec: &Spec, placements: &[String], width: usize) -> String {
-    let points = spec.points();
-    let run = spec.run();
-    let total =
-        points.iter().map(|point| super::lasts(point, run)).sum::<Duration>().as_secs_f64() * run.repetitions as f64;
-    let (name, repetitions) = (spec.name(), run.repetitions);
-    let about = if points.iter().any(|point| point.until_answered.is_some()) { "up to" } else { "about" };
-    let mut text = format!("{name}: {} points x {repetitions} repetitions, {about} {total:.0} s\n", points.len());
-    let varied = spec.varied();
-    for (number, point) in (1..).zip(&points) {
-        let mut axes = point.axes();
-        axes.retain(|axis, _| varied.contains(&axis.as_str()) || ["protocol", "transport"].contains(&axis.as_str()));
-        let _ = writeln!(text, "{number:3}  {}", object_text(&axes, width));
-        if let Some(placement) = placements.get(number - 1) {
-            let _ = writeln!(text, "{}", wrap(&format!("     {placement}"), width, "     "));
-        }
-    }
-    let _ = writeln!(text, "\n{}", spec.to_toml());
-    text
-}
-
-/// Formats an object as JSON, wrapped to follow a number of three digits.
-fn object_text(object: &Map<String, Json>, width: usize) -> String {
-    const BEGIN: &str = "  1  {";
-    let end = |index: usize| if index < object.len() { "," } else { "" };
-    let members = (1..).zip(object).map(|(index, (key, value))| format!("\"{key}\":{value}{}", end(index)));
-    let members: Vec<String> = members.collect();
-    let indent = " ".repeat(BEGIN.len() - 1);
-    // The last line needs room for the closing brace.
-    format!("{{{}}}", fill(members.iter().map(String::as_str), "", BEGIN.len(), width - 1, &indent))
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use toml::de::{DeTable, DeValue};
 
-use super::error::{Complaint, Source, SpecError, brief, nearest};
+use super::error::{Complaint, Mistakes, Source, SpecError, brief, nearest};
 use super::fault;
 use super::key::Key;
 use super::keys::{self, point_keys};
@@ -17,7 +17,8 @@ pub(super) struct Document<'a> {
     pub(super) faults: Vec<tables::Given<'a>>,
 }
 
-pub(super) fn read_document<'a>(source: &'a Source<'a>) -> Result<Document<'a>, SpecError> {
+/// Reads all that is free of mistakes. Fails only if the text is no TOML.
+pub(super) fn read_document<'a>(source: &'a Source<'a>, mistakes: &mut Mistakes) -> Result<Document<'a>, SpecError> {
     let table = DeTable::parse(source.text).map_err(|bad| syntax(source, 0, None, &bad))?.into_inner();
     let (mut read, mut links, mut faults) = (Vec::new(), Vec::new(), Vec::new());
     let mut entries: Vec<_> = table.into_iter().collect();
@@ -27,26 +28,28 @@ pub(super) fn read_document<'a>(source: &'a Source<'a>) -> Result<Document<'a>, 
         let (name, value) = (name.into_inner(), value.into_inner());
         if let Some(list) = LISTS.into_iter().find(|list| list.name == name) {
             let to = if list.name == links::LIST.name { &mut links } else { &mut faults };
-            *to = list.read(source, value, &value_at)?;
+            *to = list.read(source, value, &value_at, mistakes);
             continue;
         }
         if !keys::sections().contains(&&*name) {
-            let unknown = if value.is_table() { unknown_section(&name) } else { unknown_key("", &name) };
-            let key = find("", &name).ok_or_else(|| source.error(&name_at, Some(brief(&name)), unknown))?;
-            read.push(Written::new(key, source, value, value_at));
+            let unknown = || if value.is_table() { unknown_section(&name) } else { unknown_key("", &name) };
+            let key =
+                mistakes.keep(|| find("", &name).ok_or_else(|| source.error(&name_at, Some(brief(&name)), unknown())));
+            read.extend(key.map(|key| Written::new(key, source, value, value_at)));
             continue;
         }
         let DeValue::Table(section) = value else {
-            return Err(source.error(&value_at, Some(name.to_string()), no_section(&name, &value)));
+            mistakes.keep::<()>(|| Err(source.error(&value_at, Some(name.to_string()), no_section(&name, &value))));
+            continue;
         };
         let mut entries: Vec<_> = section.into_iter().collect();
         entries.sort_by_key(|(name, _)| name.span().start);
         for (last, value) in entries {
             let full = || format!("{name}.{}", brief(last.get_ref()));
             let unknown = || source.error(&last.span(), Some(full()), unknown_key(&name, last.get_ref()));
-            let key = find(&name, last.get_ref()).ok_or_else(unknown)?;
+            let key = mistakes.keep(|| find(&name, last.get_ref()).ok_or_else(unknown));
             let at = value.span();
-            read.push(Written::new(key, source, value.into_inner(), at));
+            read.extend(key.map(|key| Written::new(key, source, value.into_inner(), at)));
         }
     }
     Ok(Document { written: read, links, faults })

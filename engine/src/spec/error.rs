@@ -7,6 +7,7 @@ use std::ops::Range;
 /// A mistake in a config or an override, with its place and a suggested correction.
 ///
 /// Displayed as `file:line:column: message; help`, followed by the source line with carets below the place.
+/// Further mistakes of the same config follow, each after `error: `.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SpecError {
     /// The file, or the override (`--set key=value`).
@@ -21,8 +22,55 @@ pub struct SpecError {
     pub message: String,
     /// Suggested correction.
     pub help: Option<String>,
-    /// Source line and the part to underline; `None` without text. Boxed because results carry errors by value.
-    excerpt: Option<Box<Excerpt>>,
+    /// Boxed because results carry errors by value.
+    details: Box<ErrorDetails>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct ErrorDetails {
+    /// Source line and the part to underline; `None` without text.
+    excerpt: Option<Excerpt>,
+    further: Vec<SpecError>,
+}
+
+/// The mistakes of a config so far.
+#[derive(Debug, Default)]
+pub(super) struct Mistakes(Vec<SpecError>);
+
+impl Mistakes {
+    /// Returns the value, or keeps the error. Finding an error's place takes a pass over the text, so `read` is skipped once
+    /// there are enough.
+    pub(super) fn keep<T>(&mut self, read: impl FnOnce() -> Result<T, SpecError>) -> Option<T> {
+        (self.0.len() < MAX_MISTAKES).then(read)?.map_err(|error| self.0.push(error)).ok()
+    }
+
+    /// Keeps an error about several keys, unless it names one that an earlier error is about, and may so follow from that.
+    /// Returns whether it did.
+    pub(super) fn keep_if_new(&mut self, error: SpecError) -> bool {
+        let mut named = error.message.split('`').skip(1).step_by(2).chain(error.key.as_deref());
+        let is_new =
+            self.0.len() < MAX_MISTAKES && !named.any(|key| self.0.iter().any(|earlier| earlier.concerns(key)));
+        self.0.extend(is_new.then_some(error));
+        is_new
+    }
+
+    /// Returns whether a whole table, or what follows the last mistake, was left unread.
+    pub(super) fn hide_settings(&self) -> bool {
+        self.0.len() == MAX_MISTAKES
+            || self.0.iter().any(|error| error.key.as_ref().is_none_or(|key| !key.contains('.')))
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Returns one error with all mistakes: those of the file in their order, and then those of the overrides.
+    pub(super) fn into_error(mut self, file: &str) -> SpecError {
+        self.0.sort_by_key(|error| if error.file == file { (error.line, error.column) } else { (usize::MAX, 0) });
+        let mut first = self.0.remove(0);
+        first.details.further = self.0;
+        first
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,7 +84,13 @@ impl SpecError {
     /// Creates the error for a file that cannot be read.
     pub(super) fn unreadable(file: String, why: &std::io::Error) -> Self {
         let message = format!("cannot read the config: {why}");
-        Self { file, line: 1, column: 1, key: None, message, help: None, excerpt: None }
+        Self { file, line: 1, column: 1, key: None, message, help: None, details: Box::default() }
+    }
+
+    /// Returns whether the mistake is in this key, or suggests it for a misspelt one.
+    fn concerns(&self, key: &str) -> bool {
+        self.key.as_deref() == Some(key)
+            || self.help.as_ref().is_some_and(|help| *help == format!("did you mean `{key}`?"))
     }
 }
 
@@ -48,10 +102,12 @@ impl fmt::Display for SpecError {
         if let Some(help) = &self.help {
             write!(f, "; {help}")?;
         }
-        let Some(Excerpt { line, indent, width }) = self.excerpt.as_deref() else { return Ok(()) };
-        let number = self.line.to_string();
-        let gutter = " ".repeat(number.len());
-        write!(f, "\n{gutter} |\n{number} | {line}\n{gutter} | {}{}", " ".repeat(*indent), "^".repeat(*width))
+        if let Some(Excerpt { line, indent, width }) = &self.details.excerpt {
+            let number = self.line.to_string();
+            let gutter = " ".repeat(number.len());
+            write!(f, "\n{gutter} |\n{number} | {line}\n{gutter} | {}{}", " ".repeat(*indent), "^".repeat(*width))?;
+        }
+        self.details.further.iter().try_for_each(|error| write!(f, "\nerror: {error}"))
     }
 }
 
@@ -97,7 +153,10 @@ impl Source<'_> {
             key,
             message: complaint.message,
             help: invisible.or(complaint.help),
-            excerpt: (!self.text.is_empty()).then(|| Box::new(Excerpt::new(line, before, width))),
+            details: Box::new(ErrorDetails {
+                excerpt: (!self.text.is_empty()).then(|| Excerpt::new(line, before, width)),
+                further: Vec::new(),
+            }),
         }
     }
 
@@ -166,6 +225,9 @@ pub(crate) fn nearest<'a>(word: &str, candidates: impl IntoIterator<Item = &'a s
     // Up to a third of the letters may be wrong; beyond that it is another word.
     (distance <= word.chars().count().div_ceil(3)).then_some(nearest)
 }
+
+/// Most mistakes that are reported at once.
+const MAX_MISTAKES: usize = 10;
 
 /// Characters of a source line that an error shows.
 const LINE_CHARS: usize = 100;

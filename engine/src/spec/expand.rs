@@ -414,6 +414,24 @@ pub(super) fn shared(settings: &[Vec<Value>], drafts: &[Draft]) -> Option<Confli
     })
 }
 
+/// Refuses links that gossip would have in virtual time only, beside transports whose rows would seem to have them too.
+pub(super) fn uneven_links(settings: &[Vec<Value>], drafts: &[Draft]) -> Option<Conflict> {
+    let is_emulated = settings[keys::position(&EMULATION)] != [Value::Choice(Emulation::None.name())];
+    let gossiping = || drafts.iter().map(|draft| &draft.point).filter(|point| point.cluster.protocol.is_gossip());
+    let key = gossiping().find_map(Point::changed_link_key).filter(|_| !is_emulated)?;
+    let transport = gossiping().find(|point| !point.is_virtual())?.cluster.transport;
+    let remedy = if transport.is_real() {
+        format!("set {EMULATION} to \"{}\"", Emulation::Shape)
+    } else {
+        "use `gossip.loss` and `gossip.latency`".into()
+    };
+    Some(Conflict {
+        keys: [key, &TRANSPORT],
+        message: format!("{key} would hold in virtual time, but not over {TRANSPORT} \"{transport}\""),
+        help: format!("{remedy}, or leave that transport out"),
+    })
+}
+
 /// Explains why a key has no effect whatever its value: returns rules of which none holds. They are the key's own, or those
 /// of a key that it depends on.
 fn hindrance(key: &Key, settings: &[Vec<Value>]) -> Option<Vec<Rule>> {

@@ -97,6 +97,9 @@ pub(super) static BY: Key = Key {
     ..key("by", Kind::Label { max: 64 }, "")
 };
 
+/// The keys that describe the links between nodes.
+pub(super) static NODE_LINK_KEYS: [&Key; 6] = [&DELAY, &JITTER, &LOSS, &REORDER, &BANDWIDTH, &ROUND_TRIPS];
+
 /// All keys of a config, except those of its [lists](super::tables).
 pub(super) fn all() -> impl Iterator<Item = &'static Key> + Clone {
     point_keys().iter().copied().chain([&TUNE, &FIGURES, &BY])

@@ -85,6 +85,13 @@ impl Point {
         if self.cluster.protocol.shares_hosts() { usize::MAX } else { self.cluster.replicas }
     }
 
+    /// Returns a key of the links between nodes that has an effect, and is not at its default.
+    pub(crate) fn changed_link_key(&self) -> Option<&'static Key> {
+        let is_changed =
+            |key: &&Key| self.coordinate(key).is_some_and(|value| Some(value) != key.default_value().as_ref());
+        super::keys::NODE_LINK_KEYS.into_iter().find(is_changed)
+    }
+
     /// Number of regions, at least one.
     pub(crate) fn regions(&self) -> usize {
         self.network.round_trips.as_ref().map_or(1, Regions::count)

@@ -56,6 +56,7 @@ pub(crate) mod names;
 mod network;
 mod point;
 mod protocol;
+pub(crate) mod reference;
 mod regions;
 mod units;
 pub(crate) mod value;
@@ -271,7 +272,8 @@ impl Spec {
     /// Returns notes to show before the run, if any: settings that some points ignore, and timeouts that are short for the
     /// emulated links.
     pub fn note(&self) -> Option<String> {
-        let mut notes: Vec<String> = self.passed_over().into_iter().chain(systems::notes(&self.settings)).collect();
+        let mut notes: Vec<String> =
+            self.passed_over().into_iter().chain(self.missing_links()).chain(systems::notes(&self.settings)).collect();
         for note in self.points.iter().flat_map(leader::notes) {
             if !notes.contains(&note) {
                 notes.push(note);
@@ -294,6 +296,22 @@ impl Spec {
                 self.name,
                 keys::TRANSPORT,
                 TransportName::Mem.name(),
+            )
+        })
+    }
+
+    /// Returns a note if the config describes links that some points with many nodes do not have.
+    fn missing_links(&self) -> Option<String> {
+        let is_set = |key: &&Key| key.default_value().is_some_and(|usual| self.values(key) != [usual]);
+        let key = keys::NODE_LINK_KEYS.into_iter().find(is_set)?;
+        let lacking =
+            self.points.iter().filter(|point| point.cluster.protocol.shares_hosts() && point.coordinate(key).is_none());
+        let (lacking, all) = (lacking.count(), self.points.len());
+        (lacking > 0).then(|| {
+            format!(
+                "{key} is passed over at {lacking} of {all} points of {}: links need virtual time, or {} \"shape\"",
+                self.name,
+                keys::EMULATION
             )
         })
     }
@@ -398,6 +416,25 @@ impl Spec {
             lines.extend(row.entries().map(|(key, _)| format!("{} = {}", key.name, table[key.name])));
         }
         lines.join("\n") + "\n"
+    }
+
+    /// Returns a line for each table with the keys that differ from their defaults, and for each fault and link.
+    pub(crate) fn changes(&self) -> Vec<String> {
+        let is_changed =
+            |(key, values): &(&Key, &Vec<Value>)| key.default_value().is_some_and(|usual| **values != [usual]);
+        let changed: Vec<_> = self.written().filter(is_changed).collect();
+        let setting = |(key, values): &(&Key, &Vec<Value>)| {
+            format!("{}={}", key.name, values.iter().map(Value::to_string).collect::<Vec<_>>().join(","))
+        };
+        let tables = changed.chunk_by(|(one, _), (other, _)| one.section == other.section);
+        let tables = tables
+            .map(|keys| format!("[{}] {}", keys[0].0.section, keys.iter().map(setting).collect::<Vec<_>>().join(" ")));
+        let rows = self.lists().into_iter().flat_map(|(list, rows)| rows.iter().map(move |row| (list, row)));
+        let rows = rows.map(|(list, row)| {
+            let settings = row.entries().map(|(key, values)| setting(&(key, &values.to_vec())));
+            format!("[[{}]] {}", list.name, settings.collect::<Vec<_>>().join(" "))
+        });
+        tables.chain(rows).collect()
     }
 
     /// Returns the keys with their values, except the own keys of protocols that the config does not name.

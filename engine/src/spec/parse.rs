@@ -6,7 +6,7 @@ use std::ops::Range;
 use super::Spec;
 use super::conflict::Conflict;
 use super::document::{Document, read_document};
-use super::error::{Complaint, Source, SpecError};
+use super::error::{Complaint, Mistakes, Source, SpecError};
 use super::expand;
 use super::fault;
 use super::key::{Draft, Key, MAX_POINTS};
@@ -35,29 +35,65 @@ struct Given<'a> {
 /// Parses a config and its overrides. In a resolved one, overrides are already merged into the document.
 pub(super) fn read(document: &Source<'_>, overrides: &[Source<'_>], is_resolved: bool) -> Result<Spec, SpecError> {
     let mut given: Vec<Option<Given<'_>>> = point_keys().iter().map(|_| None).collect();
-    let Document { written, links, mut faults } = read_document(document)?;
+    let mut mistakes = Mistakes::default();
+    let Document { written, links, mut faults } = read_document(document, &mut mistakes)?;
+    let has_all_faults = mistakes.is_empty() || !faults.is_empty();
     fault::assume_targets(&mut faults);
     let overridden = read_overrides(&written, overrides);
     let mut tuned = Vec::new();
     let mut question = Question::default();
     for written in written.into_iter().map(Ok).chain(overridden) {
-        let written = written?;
-        if std::ptr::eq(written.key, &raw const keys::TUNE) {
-            tuned = tune::read(written)?;
-            continue;
-        }
-        if written.key.section == keys::FIGURES.section {
-            question.read(written)?;
-            continue;
-        }
-        if written.key.section == fault::LIST.name {
-            fault::set(&mut faults, &written)?;
-            continue;
-        }
-        let place = keys::position(written.key);
-        given[place] = Some(check(written)?);
+        mistakes.keep(|| {
+            match written? {
+                written if std::ptr::eq(written.key, &raw const keys::TUNE) => tuned = tune::read(written)?,
+                written if written.key.section == keys::FIGURES.section => question.read(written)?,
+                written if written.key.section == fault::LIST.name && !has_all_faults => {}
+                written if written.key.section == fault::LIST.name => fault::set(&mut faults, &written)?,
+                written => {
+                    let place = keys::position(written.key);
+                    given[place] = Some(check(written)?);
+                }
+            }
+            Ok(())
+        });
     }
-    let settings = point_keys().iter().zip(&given).map(|(key, given)| match given {
+    let (settings, drafts) = loop {
+        if mistakes.hide_settings() {
+            return Err(mistakes.into_error(&document.file));
+        }
+        let checked = settings(&given, &question, document, is_resolved).and_then(|settings| {
+            validate(&settings, &given, [&links, &faults], document, is_resolved).map(|drafts| (settings, drafts))
+        });
+        let error = match checked {
+            Ok(checked) if mistakes.is_empty() => break checked,
+            Ok(_) => return Err(mistakes.into_error(&document.file)),
+            Err(error) => error,
+        };
+        // With the key at its default, the next mistake shows.
+        let place = point_keys().iter().position(|key| Some(key.full()) == error.key);
+        if !mistakes.keep_if_new(error) || place.and_then(|place| given[place].take()).is_none() {
+            return Err(mistakes.into_error(&document.file));
+        }
+    };
+    let faults = faults.into_iter().map(|fault| fault.row).collect();
+    let lists = point_keys().iter().zip(&given).filter(|(_, given)| given.as_ref().is_some_and(|given| given.list));
+    let lists = lists.map(|(key, _)| key.coordinate).collect();
+    // Overrides may have left no point with links; the tables are dropped then.
+    let has_links = drafts.iter().any(|draft| !draft.point.network.links.is_empty());
+    let links = links.into_iter().filter(|_| has_links).map(|link| link.row).collect();
+    let Draft { name, run, .. } = drafts[0].clone();
+    let points = drafts.into_iter().map(|draft| draft.point).collect();
+    Ok(Spec { name, run, points, chosen: None, faults, links, tuned, question, settings, lists })
+}
+
+/// Returns the values of all keys: those that are given, those that follow from them, and defaults.
+fn settings(
+    given: &[Option<Given<'_>>],
+    question: &Question,
+    document: &Source<'_>,
+    is_resolved: bool,
+) -> Result<Vec<Vec<Value>>, SpecError> {
+    let settings = point_keys().iter().zip(given).map(|(key, given)| match given {
         Some(given) => Ok(given.values.clone()),
         None => key.default_value().map(|value| vec![value]).ok_or_else(|| missing(key, document)),
     });
@@ -73,16 +109,7 @@ pub(super) fn read(document: &Source<'_>, overrides: &[Source<'_>], is_resolved:
     if is_resolved {
         reset_idle(&mut settings);
     }
-    let drafts = validate(&settings, &given, [&links, &faults], document, is_resolved)?;
-    let faults = faults.into_iter().map(|fault| fault.row).collect();
-    let lists = point_keys().iter().zip(&given).filter(|(_, given)| given.as_ref().is_some_and(|given| given.list));
-    let lists = lists.map(|(key, _)| key.coordinate).collect();
-    // Overrides may have left no point with links; the tables are dropped then.
-    let has_links = drafts.iter().any(|draft| !draft.point.network.links.is_empty());
-    let links = links.into_iter().filter(|_| has_links).map(|link| link.row).collect();
-    let Draft { name, run, .. } = drafts[0].clone();
-    let points = drafts.into_iter().map(|draft| draft.point).collect();
-    Ok(Spec { name, run, points, chosen: None, faults, links, tuned, question, settings, lists })
+    Ok(settings)
 }
 
 /// Parses the overrides. Those with a name that several keys have come last, when it is known which keys have an effect.
@@ -145,7 +172,9 @@ fn validate(
         is_resolved || given.is_some_and(|given| !std::ptr::eq(given.source, document))
     };
     let unfit = systems::conflict(settings).or_else(|| expand::idle(settings, is_overridden));
-    if let Some(conflict) = unfit.or_else(|| expand::shared(settings, &drafts)) {
+    if let Some(conflict) =
+        unfit.or_else(|| expand::shared(settings, &drafts)).or_else(|| expand::uneven_links(settings, &drafts))
+    {
         return Err(conflicting(conflict, None, given, document));
     }
     for draft in &drafts {

@@ -6,7 +6,7 @@ use std::ops::Range;
 use serde_json::{Map, Value as Json};
 use toml::de::{DeTable, DeValue};
 
-use super::error::{Complaint, Source, SpecError, brief, nearest};
+use super::error::{Complaint, Mistakes, Source, SpecError, brief, nearest};
 use super::key::Key;
 use super::scalar::described;
 use super::value::{FromValue, Value};
@@ -173,19 +173,22 @@ macro_rules! keys_of_list {
 pub(super) use keys_of_list;
 
 impl List {
-    /// Parses and validates every table of the list.
+    /// Parses and validates every table of the list. Returns none if one has a mistake, because they depend on each other.
     pub(super) fn read<'a>(
         &'static self,
         source: &'a Source<'a>,
         value: DeValue<'a>,
         at: &Range<usize>,
-    ) -> Result<Vec<Given<'a>>, SpecError> {
+        mistakes: &mut Mistakes,
+    ) -> Vec<Given<'a>> {
         let name = self.name;
         let no_list = |at: &Range<usize>, value: &DeValue<'_>| {
             let complaint = Complaint::new(format!("`{name}` is a list of tables, not {}", described(value)));
             source.error(at, Some(name.into()), complaint.help(format!("begin each of them with `[[{name}]]`")))
         };
-        let DeValue::Array(items) = value else { return Err(no_list(at, &value)) };
+        let DeValue::Array(items) = value else {
+            return mistakes.keep(|| Err(no_list(at, &value))).unwrap_or_default();
+        };
         let read = |item: toml::Spanned<DeValue<'a>>| {
             let at = item.span();
             match item.into_inner() {
@@ -193,7 +196,8 @@ impl List {
                 other => Err(no_list(&at, &other)),
             }
         };
-        items.into_iter().map(read).collect()
+        let tables: Vec<_> = items.into_iter().map(|item| mistakes.keep(|| read(item))).collect();
+        tables.into_iter().collect::<Option<_>>().unwrap_or_default()
     }
 
     fn read_one<'a>(

@@ -157,6 +157,11 @@ pub(crate) fn bytes_text(bytes: f64) -> String {
     }
 }
 
+/// Escapes the program's own text for a cell of a table in Markdown.
+pub(crate) fn table_cell(text: &str) -> String {
+    text.replace('|', "\\|").replace('<', "&lt;").replace('*', "\\*")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -68,12 +68,17 @@ pub struct Tradeoff {
 impl TuneOutcome {
     pub(super) fn new(plan: &Plan, contenders: Vec<Contender>, whole: &[Whole]) -> Self {
         let finding = finding(plan, &contenders, whole);
-        let notes = [lowest_rate_note(plan, &contenders), busy_note(whole)]
+        let notes = [plainer_note(plan, &finding, &contenders), lowest_rate_note(plan, &contenders), busy_note(whole)]
             .into_iter()
             .flatten()
             .chain(notes(&finding, &contenders))
             .collect();
-        Self { finding, contenders, front: front(plan.goal, whole), notes }
+        let is_refuted = |settings: &Settings| {
+            let mut runs = whole.iter().filter(|run| run.trial.settings == *settings);
+            plan.goal == Goal::MinTraffic && runs.any(|run| plan.slo.is_refuted_by(&run.seen))
+        };
+        let unrefuted: Vec<_> = whole.iter().filter(|run| !is_refuted(&run.trial.settings)).cloned().collect();
+        Self { finding, contenders, front: front(plan.goal, &unrefuted), notes }
     }
 
     /// Returns the recommended contender; `None` if no settings are recommended.
@@ -148,6 +153,17 @@ fn generators_reason(contender: &Contender) -> Option<String> {
     }
     let unclear = contender.confirmed.is_none() && contender.levels.iter().any(|level| level.generator_limited > 0);
     unclear.then(|| "the generator was the limit in confirming runs".into())
+}
+
+/// Says why the recommendation is not the best finalist, if it is not.
+fn plainer_note(plan: &Plan, finding: &TuneConclusion, contenders: &[Contender]) -> Option<String> {
+    let TuneConclusion::Found { settings } = finding else { return None };
+    let own = contenders.iter().find(|each| each.settings == *settings)?.value()?;
+    let is_better = |value: f64| if plan.goal == Goal::MaxThroughput { value > own } else { value < own };
+    let mut others = contenders.iter().filter(|each| is_plainer(settings, &each.settings, &plan.default));
+    others.any(|each| each.value().is_some_and(is_better)).then(|| {
+        "the recommendation is within --tolerance of the best finalist, and leaves more keys at their defaults".into()
+    })
 }
 
 /// Says why no lower rates were tried, if some contender held none down to the lowest.

@@ -1,7 +1,7 @@
 //! Command `quorumbench compare`: decides whether a new run is worse, for use in CI.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 use serde_json::{Value as Json, json};
@@ -10,10 +10,10 @@ use super::markdown::markdown;
 use super::{COUNTED_THRESHOLD, Comparison, ComparisonRow, ComparisonVerdict, Design, Judged, Metric, Terms};
 use crate::analysis::lists::{grouped, listed};
 use crate::figures::Combine;
-use crate::results::{Coordinates, StoredRun, runs_in};
+use crate::results::{Coordinates, RESULTS, StoredRun, latest_runs, runs_in};
 use crate::spec::{Question, figure_help};
 use crate::text::NONE;
-use crate::text::console::{Failure, exit, print};
+use crate::text::console::{Failure, exit, note, print};
 use crate::text::terminal::{self, Column, visible, width, wrap};
 
 /// The version of `compare --json`.
@@ -24,9 +24,10 @@ pub const COMPARE_SCHEMA: &str = "quorumbench.compare/1";
 #[command(after_help = EXAMPLES)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command line")]
 pub(crate) struct CompareArgs {
-    /// The older run: a folder that `quorumbench run` made. A folder from --interleave holds both runs
+    /// The older run: a folder that `quorumbench run` made. A folder from --interleave holds both runs [default: the latest
+    /// run in `results`, and the one before it with the same name]
     #[arg(value_name = "BASE")]
-    base: PathBuf,
+    base: Option<PathBuf>,
     /// The newer run
     #[arg(value_name = "NEW")]
     new: Option<PathBuf>,
@@ -63,6 +64,7 @@ pub(crate) enum FailOn {
 
 const EXAMPLES: &str = "\
 Examples:
+  quorumbench compare
   quorumbench compare BASE NEW
   quorumbench compare results/20261120T101500Z-peak-interleaved
   quorumbench compare BASE NEW --metric p99 --metric p99.9 --threshold 10%
@@ -92,14 +94,15 @@ pub(crate) fn gate(
     partial: bool,
 ) -> u8 {
     let (json, markdown, across_hosts) = (false, false, false);
-    let new = Some(new);
+    let (base, new) = (Some(base), Some(new));
     let arguments = CompareArgs { base, new, metrics, threshold, json, markdown, across_hosts, partial, fail_on };
     arguments.execute().unwrap_or_else(Failure::report)
 }
 
 impl CompareArgs {
     pub(crate) fn execute(&self) -> Result<u8, Failure> {
-        let paths = runs_in(&[Some(self.base.clone()), self.new.clone()].into_iter().flatten().collect::<Vec<_>>());
+        let named: Vec<_> = self.base.iter().chain(&self.new).cloned().collect();
+        let paths = runs_in(&if named.is_empty() { latest_pair()? } else { named });
         let [base, new] = &paths[..] else {
             return Err(Failure::usage(match paths.len() {
                 1 => "the new run is missing: quorumbench compare BASE NEW".into(),
@@ -131,6 +134,21 @@ impl CompareArgs {
             code => code,
         })
     }
+}
+
+/// Returns the latest run after the one before it with the same name, or alone if it holds two, and says which they are.
+fn latest_pair() -> Result<Vec<PathBuf>, Failure> {
+    let lacking =
+        |what: String| Failure::usage(format!("there is {what} in `{RESULTS}`: name two, as in `compare BASE NEW`"));
+    let mut runs = latest_runs(Path::new(RESULTS));
+    let new = runs.next().ok_or_else(|| lacking("no run".into()))?;
+    let mut paths = vec![new.path];
+    if !new.is_pair {
+        let base = runs.find(|run| run.name == new.name && !run.is_pair);
+        paths.insert(0, base.ok_or_else(|| lacking(format!("only one run of {}", new.name)))?.path);
+    }
+    note(&format!("comparing {}", listed(&paths, |path| path.display().to_string(), " and ")));
+    Ok(paths)
 }
 
 /// Returns the figures that are compared by default, that the new run's question asks for, or that count some harm.

@@ -10,7 +10,7 @@ use serde_json::json;
 
 use super::Report;
 use crate::analysis::lists::listed;
-use crate::results::{self, StoredRun};
+use crate::results::{self, RESULTS, StoredRun, latest_runs};
 use crate::text::console::{Failure, note, print};
 
 /// The version of `report --json`.
@@ -25,8 +25,8 @@ pub(crate) fn report_in(run: &Path) -> PathBuf {
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct ReportArgs {
-    /// Folders that `quorumbench run` made
-    #[arg(required = true, value_name = "RUN")]
+    /// Folders that `quorumbench run` made [default: the latest in `results`]
+    #[arg(value_name = "RUN")]
     runs: Vec<PathBuf>,
     /// Writes the page here [default: report.html in the first RUN's folder]
     #[arg(long, value_name = "FILE")]
@@ -41,6 +41,7 @@ pub(crate) struct ReportArgs {
 
 const EXAMPLES: &str = "\
 Examples:
+  quorumbench report
   quorumbench report results/20261120T101500Z-peak
   quorumbench report BEFORE AFTER --out before-after.html
   quorumbench report results/20261120T101500Z-peak --svg charts
@@ -49,8 +50,9 @@ Examples:
 
 impl ReportArgs {
     pub(crate) fn execute(&self) -> Result<u8, Failure> {
-        let page = self.out.clone().unwrap_or_else(|| report_in(&self.runs[0]));
-        let report = write(&self.runs, &page)?;
+        let runs = if self.runs.is_empty() { vec![latest()?] } else { self.runs.clone() };
+        let page = self.out.clone().unwrap_or_else(|| report_in(&runs[0]));
+        let report = write(&runs, &page)?;
         let (mut charts, mut removed) = (Vec::new(), Vec::new());
         if let Some(folder) = &self.svg {
             charts = write_charts(&report, folder)?;
@@ -75,6 +77,11 @@ impl ReportArgs {
         }
         Ok(print(&text))
     }
+}
+
+fn latest() -> Result<PathBuf, Failure> {
+    let none = || Failure::usage(format!("there is no run in `{RESULTS}`: name one, as in `report RUN`"));
+    latest_runs(Path::new(RESULTS)).next().map(|run| run.path).ok_or_else(none)
 }
 
 /// Writes the report of the runs in these folders to the file `page`.

@@ -78,20 +78,24 @@ const HAS_NEWCOMERS: Requirement =
 #[rustfmt::skip]
 const DETECTION: &[Figure] = &[
     less("first-detection", "/detection/first_detection/mean", Number, "periods until a crash was first detected")
-        .rank(1).compared().theory("/detection/first_detection_theory"),
-    less("declared-dead", "/detection/declared_dead/mean", Number, "periods until a crashed node was declared dead").rank(6),
+        .rank(1).compared().theory("/detection/first_detection_theory").doubted_if(UNDETECTED),
+    less("declared-dead", "/detection/declared_dead/mean", Number, "periods until a crashed node was declared dead")
+        .rank(6).doubted_if(UNDECLARED),
     less("all-know", "/detection/all_know/mean", Number, "periods until all knew of a crash")
         .rank(0).compared().doubted_if(UNFINISHED),
     less("all-know-p99", "/detection/all_know/p99", Number, "p99 of the periods until all knew of a crash")
         .doubted_if(UNFINISHED),
-    less("all-know-time", "/detection/all_know_ns", Time, "time until all knew of a crash").rank(5).doubted_if(UNFINISHED),
+    less("all-know-time", "/timed/all_know_ns/mean", Time, "time until all knew of a crash")
+        .or_larger("/detection/all_know_ns").rank(5).doubted_if(UNFINISHED),
     less("false-alarms", "/detection/false_alarms/mean", Share, "probes that failed at a running node").rank(0).compared(),
     less("false-deaths", "/detection/false_deaths/mean", Share, "running nodes that were declared dead").rank(0).compared(),
     less("messages-per-period", "/detection/messages/mean", Number, "messages that a node sent in a period").rank(1).compared(),
     less("busiest", "/detection/busiest/mean", Number, "messages that the busiest node sent in a period").rank(7),
     less("bytes-per-period", "/detection/bytes/mean", Bytes, "bytes that a node sent in a period").rank(4),
-    less("first-detection-time", "/timed/first_detection_ns/mean", Time, "time until a crash was first detected"),
-    less("declared-dead-time", "/timed/declared_dead_ns/mean", Time, "time until a crashed node was declared dead"),
+    less("first-detection-time", "/timed/first_detection_ns/mean", Time, "time until a crash was first detected")
+        .doubted_if(UNDETECTED),
+    less("declared-dead-time", "/timed/declared_dead_ns/mean", Time, "time until a crashed node was declared dead")
+        .doubted_if(UNDECLARED),
     less("spread-time", "/timed/spread_ns/mean", Time, "time from the first declaration of a death until all knew")
         .doubted_if(UNFINISHED),
     less("all-know-time-p99", "/timed/all_know_ns/p99", Time, "p99 of the time until all knew of a crash").doubted_if(UNFINISHED),
@@ -105,15 +109,18 @@ const HEALING: &[Figure] = &[
     less("rest-dead", "/healing/rest_dead/mean", Share, "members of the rest that those declared dead").rank(1),
     less("reunion-time", "/healing/agreement/time_ns/mean", Time, "time from the end of a split until all were members again")
         .rank(0).compared().doubted_if("/healing/agreement/unfinished"),
-    more("reunited", "/healing/agreement/reached", Share, "trials in which all were members again in the end").rank(0),
+    more("reunited", "/healing/agreement/reached", Share, "trials in which all were members again in the end")
+        .rank(0).compared(),
 ];
 
 #[rustfmt::skip]
 const JOINING: &[Figure] = &[
     less("join-time", "/joining/time_ns/mean", Time, "time until all members knew all newcomers")
         .rank(0).compared().doubted_if("/joining/unfinished"),
-    more("joined", "/joining/reached", Share, "trials in which all members knew all newcomers in the end").rank(0),
+    more("joined", "/joining/reached", Share, "trials in which all members knew all newcomers in the end").rank(0).compared(),
 ];
 
-/// Place of the number of crashes that the times until all knew leave out.
+/// Places of the numbers of crashes that the times of each stage leave out.
+const UNDETECTED: &str = "/timed/undetected";
+const UNDECLARED: &str = "/timed/undeclared";
 const UNFINISHED: &str = "/detection/unfinished";

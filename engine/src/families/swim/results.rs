@@ -54,6 +54,10 @@ pub(crate) struct DetectionLine {
 /// Times in nanoseconds, over the crashes that reached the stage, and null if none did; and a node's load in a second.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(super) struct Timed {
+    /// Crashes after which no probe of the crashed node failed within the trial.
+    pub(super) undetected: usize,
+    /// Crashes that nobody declared within the trial.
+    pub(super) undeclared: usize,
     /// From a crash until the first probe of the crashed node has failed.
     pub(super) first_detection_ns: Option<Spread>,
     /// From a crash until the first member declares the node dead.
@@ -119,7 +123,7 @@ pub struct Detection {
     pub false_deaths: Spread,
     /// Messages that a node sends in a period, lost ones included.
     pub messages: Spread,
-    /// Messages per period of the remaining member that sent most.
+    /// Messages per period of the node that sent most, among those that run at the end.
     pub busiest: Spread,
     /// Bytes that a node sends in a period, with heads.
     pub bytes: Spread,

@@ -79,7 +79,7 @@ impl<'a> Tally<'a> {
             false_alarms: observed.false_alarms() as f64 / observed.probes.max(1) as f64,
             false_deaths: observed.false_deaths().count() as f64 / self.point.cluster.nodes as f64,
             messages: observed.messages as f64 / periods,
-            busiest: remaining.iter().map(|node| node.messages_per_period).fold(0.0, f64::max),
+            busiest: observed.survivors.iter().map(|node| node.messages_per_period).fold(0.0, f64::max),
             bytes: observed.bytes as f64 / periods,
         });
     }
@@ -114,6 +114,8 @@ impl<'a> Tally<'a> {
         let in_ns =
             |of: fn(&Crash) -> Option<f64>| self.over_crashes(|crash| Some(of(crash)? * period.as_nanos() as f64));
         Timed {
+            undetected: self.crashes.iter().filter(|crash| crash.first_detection.is_none()).count(),
+            undeclared: self.crashes.iter().filter(|crash| crash.declared_dead.is_none()).count(),
             first_detection_ns: in_ns(|crash| crash.first_detection),
             declared_dead_ns: in_ns(|crash| crash.declared_dead),
             spread_ns: in_ns(|crash| Some(crash.all_know? - crash.declared_dead?)),

@@ -7,20 +7,17 @@ use quorumbench_protocols::Head;
 use crate::families::gossip::keys::{BROADCASTS, CONNECTION_LIMIT, GOSSIP_LOSS, INTERVAL, LATENCY, STYLE};
 use crate::families::gossip::settings::Style;
 use crate::spec::conflict::Conflict;
-use crate::spec::keys::{BANDWIDTH, DELAY, JITTER, LOSS, REORDER, ROUND_TRIPS};
-use crate::spec::{Emulation, Key, Point, duration_text};
+use crate::spec::keys::{DELAY, JITTER, LOSS, REORDER};
+use crate::spec::{Emulation, Point, duration_text};
 use crate::trials::limits::between_nodes;
 
 /// Trips of an exchange, each one-way: a digest, a request for the missing updates, and the updates.
 const TRIPS: u32 = 3;
 
-static LINK_KEYS: [&Key; 6] = [&DELAY, &JITTER, &LOSS, &REORDER, &BANDWIDTH, &ROUND_TRIPS];
-
 impl Point {
     /// Returns whether gossip goes over the links of `[network]`: emulated ones, or virtual ones of which a key is set.
     pub(crate) fn gossips_over_links(&self) -> bool {
-        let is_set = |key: &Key| self.coordinate(key).is_some_and(|value| Some(value) != key.default_value().as_ref());
-        self.network.emulation != Emulation::None || LINK_KEYS.into_iter().any(is_set)
+        self.network.emulation != Emulation::None || self.changed_link_key().is_some()
     }
 
     /// Estimates how many times more cycles gossip needs than over links without loss and delay; 1 without links.

@@ -1,0 +1,79 @@
+//! Command `quorumbench list`: what there is to measure, and the references of keys and figures.
+
+use std::path::PathBuf;
+
+use clap::Args;
+
+use crate::bundled::{self, BundledConfig};
+use crate::figures;
+use crate::spec::reference;
+use crate::text::console::{Failure, print};
+use crate::text::program;
+use crate::text::terminal::{width, wrap};
+
+/// Lists protocols, transports, state machines, and the bundled configs with what each answers.
+#[derive(Debug, Args)]
+#[command(after_help = EXAMPLES)]
+pub(super) struct ListArgs {
+    /// Prints this bundled config instead; `figures` and `keys` list those, and TABLE.KEY explains a key
+    #[arg(value_name = "CONFIG")]
+    config: Option<PathBuf>,
+    /// Prints `figures` or `keys` as a page, with all details
+    #[arg(long, requires = "config")]
+    markdown: bool,
+}
+
+const EXAMPLES: &str = "\
+Examples:
+  quorumbench list                          what there is to measure
+  quorumbench list figures                  what --metric and --slo can name
+  quorumbench list keys                     what a config can set
+  quorumbench list load.rate                one key, with its default and unit
+  quorumbench list quickstart > mine.toml   a config to begin with
+
+Change it, and `quorumbench run mine.toml`.";
+
+impl ListArgs {
+    pub(super) fn execute(&self) -> Result<u8, Failure> {
+        let Some(path) = &self.config else { return Ok(print_list(&bundled::list())) };
+        let is_file =
+            path.extension().is_some_and(|extension| extension == "toml") || BundledConfig::named(path).is_some();
+        match (&*path.to_string_lossy(), self.markdown) {
+            ("figures", true) => Ok(print(&figures::page())),
+            ("keys", true) => Ok(print(&reference::page())),
+            (_, true) => Err(Failure::usage("--markdown is for `figures` and `keys`")),
+            ("figures", _) => Ok(print_list(&figures::list())),
+            ("keys", _) => Ok(print_list(&reference::list())),
+            (name, _) if name.contains('.') && !is_file => {
+                reference::explanation(name).map(|text| print_list(&text)).map_err(Failure::usage)
+            }
+            _ => bundled::text(path).map(print).map_err(Failure::usage),
+        }
+    }
+}
+
+/// Prints a list of two columns, wrapped to the terminal. Returns the exit code.
+fn print_list(list: &str) -> u8 {
+    let wrapped = |line: &str| wrap(line, width(), &" ".repeat(second_column(line))) + "\n";
+    print(&program::renamed(list).lines().map(wrapped).collect::<String>())
+}
+
+/// Returns the column at which the description in a list's line begins; 0 for a title.
+fn second_column(line: &str) -> usize {
+    if !line.starts_with(' ') {
+        return 0;
+    }
+    let name = line.trim_start().split("  ").next().unwrap_or_default();
+    let after = line.find(name).map_or(0, |at| at + name.len());
+    after + line[after..].chars().take_while(|&c| c == ' ').count()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_description_is_wrapped_to_its_own_column() {
+        assert_eq!([second_column("  raft    a protocol"), second_column("Protocols (protocol)")], [10, 0]);
+    }
+}

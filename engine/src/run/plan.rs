@@ -1,0 +1,133 @@
+//! The text of `run --dry-run`: what would be measured, for how long, and where.
+
+use std::fmt::Write as _;
+use std::time::Duration;
+
+use serde_json::{Map, Value as Json};
+
+use crate::host::core_ids;
+use crate::spec::{Placement, Point, Spec};
+use crate::text::joined;
+use crate::text::terminal::{fill, visible, wrap};
+
+/// Returns a summary for one screen: the settings that are not the defaults, and where the nodes go. `on_hosts` has the places
+/// of each point, and is empty without `--hosts`.
+pub(super) fn summary(spec: &Spec, on_hosts: &[String], width: usize) -> String {
+    let mut places: Vec<String> = Vec::new();
+    for place in places_of(spec, on_hosts) {
+        places.extend((!places.contains(&place)).then_some(place));
+    }
+    let mut lines = spec.changes();
+    shorten(&mut lines, MAX_TABLES, "tables");
+    shorten(&mut places, MAX_PLACES, "ways to place them");
+    let indented = |lines: Vec<String>| -> String {
+        lines.iter().map(|line| wrap(&format!("  {}", visible(line)), width, "    ") + "\n").collect()
+    };
+    format!(
+        "{}Settings other than the defaults:\n{}Nodes:\n{}--verbose numbers the points for --point, and prints every key.\n",
+        heading(spec),
+        indented(if lines.is_empty() { vec!["none".into()] } else { lines }),
+        indented(places)
+    )
+}
+
+/// Returns the list of points with the axes that tell them apart and their places, and the whole config.
+pub(super) fn details(spec: &Spec, on_hosts: &[String], width: usize) -> String {
+    let mut text = heading(spec);
+    let varied = spec.varied();
+    for ((number, point), place) in (1..).zip(spec.points()).zip(places_of(spec, on_hosts)) {
+        let mut axes = point.axes();
+        axes.retain(|axis, _| varied.contains(&axis.as_str()) || ["protocol", "transport"].contains(&axis.as_str()));
+        let _ = writeln!(text, "{number:3}  {}", object_text(&axes, width));
+        let _ = writeln!(text, "{}", wrap(&format!("     {place}"), width, "     "));
+    }
+    let _ = writeln!(text, "\n{}", spec.to_toml());
+    text
+}
+
+fn heading(spec: &Spec) -> String {
+    let (points, run) = (spec.points(), spec.run());
+    let seconds = |is_simulated: bool| {
+        let alike = points.iter().filter(|point| (point.is_virtual() && point.estimate().is_none()) == is_simulated);
+        alike.map(|point| super::lasts(point, run)).sum::<Duration>().as_secs_f64() * run.repetitions as f64
+    };
+    let times = [(seconds(false), ""), (seconds(true), " of virtual time")].into_iter();
+    let times: Vec<_> =
+        times.filter(|(seconds, _)| *seconds > 0.0).map(|(seconds, of)| format!("{seconds:.0} s{of}")).collect();
+    let about = if points.iter().any(|point| point.until_answered.is_some()) { "up to" } else { "about" };
+    format!(
+        "{}: {} points x {} repetitions, {about} {}\n",
+        spec.name(),
+        points.len(),
+        run.repetitions,
+        times.join(" and ")
+    )
+}
+
+fn shorten(lines: &mut Vec<String>, most: usize, things: &str) {
+    if lines.len() > most {
+        let rest = lines.split_off(most - 1);
+        lines.push(format!("and {} more {things}", rest.len()));
+    }
+}
+
+/// Says for each point on which hosts or cores its nodes run, and in which regions they are.
+fn places_of(spec: &Spec, on_hosts: &[String]) -> Vec<String> {
+    let cores = core_ids();
+    let place = |(index, point): (usize, &Point)| {
+        let machine = on_hosts.get(index).cloned().unwrap_or_else(|| on_this_machine(point, &cores));
+        regions(point).map_or_else(|| machine.clone(), |regions| format!("{machine}; {regions}"))
+    };
+    spec.points().iter().enumerate().map(place).collect()
+}
+
+fn on_this_machine(point: &Point, cores: &[usize]) -> String {
+    let cluster = &point.cluster;
+    let tasks = if cluster.placement == Placement::Threads { "threads" } else { "processes" };
+    match () {
+        () if point.is_attached() => "the members are at their endpoints; clients on this machine".into(),
+        () if cluster.protocol.orders() && point.is_virtual() => {
+            format!("{} replicas in virtual time", cluster.replicas)
+        }
+        () if point.is_computed() => "computed on this machine".into(),
+        () if !cluster.protocol.orders() => {
+            format!("nodes in turn in {} {tasks} on this machine", point.on_cores(1, cores.len()).cluster.replicas)
+        }
+        () => {
+            let pinned = |node| point.pinned(cores, point.nodes(), node).map(|core| core.to_string());
+            let pinned: Option<Vec<_>> = (0..point.nodes()).map(pinned).collect();
+            let places = pinned.filter(|_| !cluster.protocol.is_system()).map_or_else(
+                || format!("{} replicas and their clients, on any core", cluster.replicas),
+                |cores| {
+                    let (replicas, clients) = cores.split_at(cluster.replicas);
+                    format!("replicas on cores {}; clients on {}", replicas.join(", "), clients.join(", "))
+                },
+            );
+            format!("{tasks} on this machine: {places}")
+        }
+    }
+}
+
+fn regions(point: &Point) -> Option<String> {
+    let names = point.network.round_trips.as_ref()?.names();
+    if !point.cluster.protocol.orders() {
+        return Some(format!("regions {} in turn", joined(names, "and")));
+    }
+    let of_replicas: Vec<_> = names.iter().cycle().take(point.cluster.replicas).map(String::as_str).collect();
+    Some(format!("replicas in {}; clients in {}", of_replicas.join(", "), names[0]))
+}
+
+/// Formats an object as JSON, wrapped to follow a number of three digits.
+fn object_text(object: &Map<String, Json>, width: usize) -> String {
+    const BEGIN: &str = "  1  {";
+    let end = |index: usize| if index < object.len() { "," } else { "" };
+    let members = (1..).zip(object).map(|(index, (key, value))| format!("\"{key}\":{value}{}", end(index)));
+    let members: Vec<String> = members.collect();
+    let indent = " ".repeat(BEGIN.len() - 1);
+    // The last line needs room for the closing brace.
+    format!("{{{}}}", fill(members.iter().map(String::as_str), "", BEGIN.len(), width - 1, &indent))
+}
+
+/// Most lines of settings and of places in a summary, before they are wrapped.
+const MAX_TABLES: usize = 10;
+const MAX_PLACES: usize = 4;

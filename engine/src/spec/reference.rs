@@ -1,0 +1,149 @@
+//! The reference of keys, for `quorumbench list` and `docs/keys.md`, generated from the table of keys.
+
+use std::fmt::Write as _;
+
+use super::condition::Rule;
+use super::document::unknown_key;
+use super::key::Key;
+use super::names::ProtocolName;
+use super::value::{Kind, Value};
+use super::{fault, keys, links};
+use crate::text::{joined, table_cell};
+
+/// Explains the key with this full name, in two columns. The error suggests a similar name.
+pub(crate) fn explanation(name: &str) -> Result<String, String> {
+    let folded = name.trim().to_lowercase();
+    let key = all().find(|key| key.full() == folded).ok_or_else(|| unknown(&folded))?;
+    let mut text = format!("{}: {}\n", key.full(), key.doc);
+    let choices = choices(key).into_iter().map(|(name, purpose)| (format!("\"{name}\""), purpose.to_owned()));
+    let facts = [("default", Some(default(key))), ("values", Some(values(key))), ("needs", needs(key))];
+    let facts = facts.into_iter().filter_map(|(name, text)| Some((name.to_owned(), text?)));
+    let rows: Vec<_> = facts.chain(choices).collect();
+    let width = rows.iter().map(|(name, _)| name.len()).max().unwrap_or_default();
+    for (name, fact) in rows {
+        let _ = writeln!(text, "  {name:width$}  {fact}");
+    }
+    Ok(text)
+}
+
+/// Lists all keys with their meanings, table by table.
+pub(crate) fn list() -> String {
+    let mut text = String::new();
+    for (section, keys) in tables() {
+        let width = keys.iter().map(|key| key.name.len()).max().unwrap_or_default();
+        let _ = writeln!(text, "{}", head(section));
+        keys.iter().for_each(|key| _ = writeln!(text, "  {:width$}  {}", key.name, key.doc));
+        text.push('\n');
+    }
+    text + "`quorumbench list TABLE.KEY` has the default and the values of one."
+}
+
+/// Returns the reference as a page in Markdown.
+pub(crate) fn page() -> String {
+    let mut text = INTRODUCTION.to_owned();
+    for (section, keys) in tables() {
+        let _ = writeln!(text, "\n## {}\n\n| key | default | values | meaning |\n|---|---|---|---|", head(section));
+        for key in keys {
+            let choices = choices(key).into_iter().map(|(name, purpose)| format!("<br>`{name}`: {purpose}"));
+            let needs = needs(key).map(|needs| format!("<br>Needs {needs}."));
+            let meaning: String = std::iter::once(table_cell(key.doc)).chain(choices).chain(needs).collect();
+            let _ = writeln!(text, "| `{}` | {} | {} | {meaning} |", key.name, default(key), values(key));
+        }
+    }
+    text
+}
+
+fn all() -> impl Iterator<Item = &'static Key> {
+    keys::all().chain(links::LIST.keys.iter().copied()).chain(fault::LIST.keys.iter().copied())
+}
+
+/// Returns the keys of each table, in the order of a written-out config.
+fn tables() -> Vec<(&'static str, Vec<&'static Key>)> {
+    let mut tables: Vec<(&str, Vec<&Key>)> = Vec::new();
+    for key in all() {
+        match tables.iter_mut().find(|(section, _)| *section == key.section) {
+            Some((_, keys)) => keys.push(key),
+            None => tables.push((key.section, vec![key])),
+        }
+    }
+    tables
+}
+
+fn head(section: &str) -> String {
+    match section {
+        "" => "Before the first table".into(),
+        _ if [links::LIST.name, fault::LIST.name].contains(&section) => format!("[[{section}]]"),
+        _ => format!("[{section}]"),
+    }
+}
+
+fn unknown(name: &str) -> String {
+    let (section, last) = name.rsplit_once('.').unwrap_or(("", name));
+    let list = [&links::LIST, &fault::LIST].into_iter().find(|list| list.name == section);
+    let complaint = list.map_or_else(|| unknown_key(section, last), |list| list.unknown(last));
+    format!("{}; {}", complaint.message, complaint.help.unwrap_or_default())
+}
+
+fn default(key: &Key) -> String {
+    let list = [&links::LIST, &fault::LIST].into_iter().find(|list| list.name == key.section);
+    let is_among = |keys: &[&Key]| keys.iter().any(|each| each.name == key.name);
+    match (key.default, list) {
+        (None, _) => "required".into(),
+        (_, Some(list)) if is_among(list.required) => "required".into(),
+        (Some(example), Some(list)) if !is_among(list.assumed) => format!("not set; for example `{example}`"),
+        (Some(""), _) => "not set".into(),
+        (Some(default), _) => format!("`{default}`"),
+    }
+}
+
+/// Describes a key's values, with their unit and range.
+fn values(key: &Key) -> String {
+    match key.values() {
+        _ if key.default == Some("") => "a list of names".into(),
+        Kind::Choice(_) if key.axis => "one of the names, or a list".into(),
+        Kind::Choice(_) => "one of the names".into(),
+        _ if key.axis => format!("{}, or a list", key.expects()),
+        _ => key.expects(),
+    }
+}
+
+fn choices(key: &Key) -> Vec<(&'static str, &'static str)> {
+    let Kind::Choice(choices) = key.values() else { return Vec::new() };
+    choices.iter().map(|choice| (choice.name, choice.purpose)).collect()
+}
+
+/// Describes the settings without which a key of a point has no effect.
+fn needs(key: &Key) -> Option<String> {
+    keys::point_keys().iter().find(|each| std::ptr::eq(**each, key))?;
+    let mut clauses: Vec<_> = key.clauses().collect();
+    // A later rule on the protocol is narrower than an earlier one.
+    let is_on_protocol = |rules: &Vec<Rule>| rules.iter().all(|rule| std::ptr::eq(rule.key, &raw const keys::PROTOCOL));
+    if clauses.iter().filter(|rules| is_on_protocol(rules)).count() > 1 && is_on_protocol(&clauses[0]) {
+        clauses.remove(0);
+    }
+    let any = |rules: &Vec<Rule>| rules.iter().map(|&rule| setting(rule)).collect::<Vec<_>>().join(", or ");
+    (!clauses.is_empty()).then(|| clauses.iter().map(any).collect::<Vec<_>>().join("; and "))
+}
+
+/// Describes the values that satisfy a rule. If it allows most protocols, it names the others.
+fn setting(rule: Rule) -> String {
+    if !std::ptr::eq(rule.key, &raw const keys::PROTOCOL) {
+        return format!("{} {}", rule.key, rule.allowed());
+    }
+    let names = ProtocolName::all().iter().map(|protocol| protocol.name());
+    let (allowed, others): (Vec<_>, Vec<_>) = names.partition(|name| rule.allows(&Value::Choice(name)));
+    if allowed.len() > others.len() {
+        format!("any protocol but {}", joined(&others, "and"))
+    } else {
+        format!("the protocol {}", joined(&allowed, "or"))
+    }
+}
+
+const INTRODUCTION: &str = "\
+# Keys
+
+`quorumbench list keys --markdown` prints this page, and `quorumbench list TABLE.KEY` explains one key.
+
+A list of values makes a key an axis, and [`run`](running.md) measures every combination. A key that is set and has no effect is an
+error. Durations and sizes need a unit, as in `\"300ms\"` and `\"64KiB\"`. A share is `0.02` or `\"2%\"`.
+";

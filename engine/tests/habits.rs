@@ -1,0 +1,119 @@
+//! The habits of a command-line tool: completions, a man page, defaults for the latest runs, and help on keys.
+
+use std::fs;
+use std::process::Command;
+
+use quorumbench::bundled::CONFIGS;
+use quorumbench::spec::Spec;
+
+use crate::support::desk::{Desk, PROGRAM, Said, fails};
+use crate::support::repository::root;
+
+const CONFIG: &str =
+    "name = 'x'\ncluster = { protocol = 'gossip', transport = 'population', nodes = 50 }\ngossip.trials = 5";
+
+#[test]
+fn bash_completes_subcommands_options_and_bundled_configs() {
+    let script = Desk::new("").run(&["completions", "bash"]).out;
+    for (line, expected) in [
+        ("quorumbench h", "history help"),
+        ("quorumbench run --dry", "--dry-run"),
+        ("quorumbench run quicks", "quickstart"),
+    ] {
+        let complete = format!(
+            "{script}\nCOMP_WORDS=({line}); COMP_CWORD=$((${{#COMP_WORDS[@]}} - 1))
+            _quorumbench quorumbench \"${{COMP_WORDS[-1]}}\" \"${{COMP_WORDS[-2]}}\"; echo \"${{COMPREPLY[*]}}\""
+        );
+        let said = Said::from(Command::new("bash").args(["-c", &complete]).output().expect("bash runs"));
+        assert_eq!(said.out.trim(), expected, "{line}: {}", said.err);
+    }
+}
+
+#[test]
+fn zsh_and_fish_have_the_bundled_configs_beside_files() {
+    for (shell, before) in [("zsh", "{_files; compadd "), ("fish", "tune list' -a '")] {
+        let script = Desk::new("").run(&["completions", shell]).out;
+        assert!(script.contains(&format!("{before}{} ", CONFIGS[0].name())) && !script.contains("sweeper"), "{shell}");
+    }
+}
+
+#[test]
+fn the_man_page_has_each_subcommand_with_its_options() {
+    let page = Desk::new("").run(&["man"]).out;
+    for part in
+        [".TH quorumbench 1", ".SH \"QUORUMBENCH RUN\"", ".SH \"QUORUMBENCH TUNE\"", "\\-\\-dry\\-run", "Exit codes"]
+    {
+        assert!(page.contains(part), "{part}");
+    }
+    assert!(!page.contains("SWEEPER"));
+}
+
+#[test]
+fn report_and_compare_take_the_latest_runs() {
+    let desk = Desk::new(CONFIG);
+    fails(&desk.run(&["report"]), 2, &["there is no run in `results`"]);
+    let run = |name: &str| {
+        let said = desk.run(&["run", "x.toml", "--quiet", "--set", &format!("name={name}")]);
+        said.out.lines().find_map(|line| line.strip_prefix("Results: ")).expect("a folder").to_owned()
+    };
+    run("one");
+    fails(&desk.run(&["compare"]), 2, &["only one run of one"]);
+    let [base, _, new] = ["one", "other", "one"].map(run);
+    let said = desk.run(&["compare"]);
+    assert!(said.code == Some(0) && said.err == format!("comparing {base} and {new}\n"), "{said:?}");
+    assert_eq!(desk.run(&["report"]).out, format!("Report: {new}/report.html\n"));
+}
+
+#[test]
+fn list_explains_a_key_and_a_bare_name_is_a_config() {
+    let desk = Desk::new("");
+    let said = desk.run(&["list", "swim.confirmations"]).out;
+    assert!(said.contains("  default  `2`\n") && said.contains("`swim.lifeguard` true"), "{said}");
+    assert!(desk.run(&["list", "faults.kind"]).out.contains("\"kill\""));
+    assert!(desk.run(&["list", "durability"]).out.contains("name = \"durability\""));
+    assert!(desk.run(&["list", "durability.toml"]).out.contains("name = \"durability\""));
+    fails(&desk.run(&["list", "load.rat"]), 2, &["did you mean `load.rate`?"]);
+    let page = desk.run(&["list", "keys", "--markdown"]).out;
+    for key in Spec::keys() {
+        assert!(
+            page.contains(&format!(
+                "| `{}` | {}",
+                key.name,
+                key.default.map_or("required".into(), |default| format!("`{default}`"))
+            )),
+            "{key}"
+        );
+    }
+}
+
+#[test]
+fn a_dry_run_of_any_bundled_config_fits_a_screen() {
+    let desk = Desk::new("");
+    for config in CONFIGS {
+        let said = desk.run(&["run", config.name(), "--dry-run"]);
+        assert!(said.code == Some(0) && said.out.lines().count() <= 24, "{}", said.out);
+    }
+    let said = desk.run(&["run", "wan-three-regions", "--dry-run"]);
+    assert!(said.out.contains("s of virtual time") && said.out.contains("; replicas in "), "{}", said.out);
+}
+
+#[test]
+#[ignore = "long"]
+fn the_action_fails_a_commit_that_is_slower_and_writes_the_summary() {
+    let desk = Desk::new("");
+    let script = format!(
+        r##"set -e
+        commit() {{
+            echo "echo '{{\"window_ns\": 1000000000, \"response_ns\": [$1, $1, $1]}}'" >bench.in
+            git add bench.in; git -c user.name=a -c user.email=a@localhost commit --quiet -m "$1"
+        }}
+        git init --quiet project; cd project; commit 1000000; commit 2000000
+        export BUILD='(echo "#!/bin/sh"; cat bench.in) >bench; chmod +x bench' PROGRAM=bench OPTIONS='--repetitions 8'
+        QUORUMBENCH={PROGRAM} GITHUB_STEP_SUMMARY=../summary RUNNER_TEMP=$PWD/.. {}"##,
+        root().join("scripts/action.sh").display()
+    );
+    let said =
+        Said::from(Command::new("bash").args(["-c", &script]).current_dir(desk.path("")).output().expect("bash runs"));
+    assert_eq!(said.code, Some(3), "{said:?}");
+    assert!(fs::read_to_string(desk.path("summary")).expect("a summary").contains("worse"));
+}
