@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Measures what ten times the work costs, and prints the table of docs/running.md.
+"""Measures what ten times the work costs, and prints the table of docs/speed.md.
 
     scripts/growth.py [PROGRAM]
 
 Each row runs the program with some work and with ten times as much. CPU time and memory should grow by ten or less, except in
-the rows that docs/running.md explains. Ends with exit code 1 if one grows by more than twice what is expected.
+the rows that docs/speed.md explains. Ends with exit code 1 if one grows by more than twice what is expected.
 """
 
 import json

@@ -206,7 +206,7 @@ mod tests {
         for (typed, expected) in [
             ("quikstart", format!("did you mean quickstart? {all}")),
             ("bench-configs/peek.toml", format!("did you mean peak? {all}")),
-            ("tune-", format!("did you mean tune-raft or tune-gossip or tune-swim? {all}")),
+            ("gossip-l", format!("did you mean gossip-loss-churn or gossip-latency? {all}")),
             ("regions", format!("did you mean wan-three-regions or wan-five-regions? {all}")),
             ("my-experiment.toml", all.to_owned()),
             ("transport=tcp", "did you mean `--set transport=tcp`?".to_owned()),

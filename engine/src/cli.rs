@@ -78,7 +78,8 @@ enum Command {
         /// The shell
         shell: CompletedShell,
     },
-    /// Prints the man page, which `man -l -` shows.
+    /// Prints the man page.
+    #[command(after_help = "Examples:\n  quorumbench man | man -l -")]
     Man,
     /// Serves as one node of a run whose replicas and clients are processes. The run starts it
     #[command(hide = true)]

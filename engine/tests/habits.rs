@@ -65,6 +65,30 @@ fn report_and_compare_take_the_latest_runs() {
 }
 
 #[test]
+fn the_folder_of_out_stands_for_its_only_run() {
+    let desk = Desk::new(CONFIG);
+    for (out, seed) in [("a", "seed=1"), ("b", "seed=2")] {
+        assert_eq!(desk.run(&["run", "x.toml", "--quiet", "--out", out, "--set", seed]).code, Some(0));
+    }
+    let said = desk.run(&["compare", "a", "b"]);
+    assert!(said.code == Some(0) && said.out.contains("rounds"), "{said:?}");
+}
+
+#[test]
+fn the_readme_has_the_times_of_its_configs_and_each_is_within_a_minute() {
+    let readme = fs::read_to_string(root().join("README.md")).expect("a README");
+    assert!(readme.split_whitespace().count() <= 750);
+    let rows: Vec<_> =
+        readme.lines().filter_map(|line| line.split_once("| `quorumbench run ")?.1.split_once("` | ")).collect();
+    assert!(rows.len() >= 5, "{rows:?}");
+    for (name, rest) in rows {
+        let seconds: u32 = rest.trim_end_matches(" s |").parse().expect(name);
+        let config = CONFIGS.iter().find(|config| config.name() == name).expect(name);
+        assert!(seconds <= 60 && config.text.contains(&format!("# Takes about {seconds} s on")), "{name}");
+    }
+}
+
+#[test]
 fn list_explains_a_key_and_a_bare_name_is_a_config() {
     let desk = Desk::new("");
     let said = desk.run(&["list", "swim.confirmations"]).out;

@@ -203,11 +203,19 @@ fn commit_of(manifest: &Json) -> String {
     commit.map(json_text).unwrap_or_default()
 }
 
-/// Replaces the folder of two interleaved builds by the folders of its two runs.
+/// Replaces the folder of two interleaved builds by the folders of its two runs, and one of `--out` by its only run.
 pub(crate) fn runs_in(paths: &[PathBuf]) -> Vec<PathBuf> {
     let runs = |path: &PathBuf| {
         let sides = SIDES.map(|side| path.join(side));
-        if !may_be_run(path) && sides.iter().all(|side| may_be_run(side)) { sides.to_vec() } else { vec![path.clone()] }
+        if may_be_run(path) {
+            return vec![path.clone()];
+        }
+        if sides.iter().all(|side| may_be_run(side)) {
+            return sides.to_vec();
+        }
+        let inside = path.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
+        let runs: Vec<_> = inside.filter(|folder| folder.join("manifest.json").is_file()).take(2).collect();
+        if runs.len() == 1 { runs } else { vec![path.clone()] }
     };
     paths.iter().flat_map(runs).collect()
 }

@@ -194,6 +194,9 @@ impl SimArgs {
         if let Some(seconds) = self.seconds.filter(|_| totals.seeds < count) {
             say(&format!("stopped         by --seconds {seconds}: {} of {count} seeds were run\n", totals.seeds));
         }
+        say_held(
+            "state machine safety, at most once, no acknowledged loss, linearizability, liveness, and any rules of the paper",
+        );
         let rate = totals.stats.events as f64 / elapsed;
         eprintln!("no violation in {elapsed:.1} s: {} events/s on {jobs} threads", thousands(rate));
         ExitCode::SUCCESS
@@ -378,6 +381,12 @@ fn write_history(file: File, history: &History) -> io::Result<()> {
     let mut file = BufWriter::new(file);
     history.write(&mut file)?;
     file.flush()
+}
+
+/// Prints the verdict, with the properties that were checked.
+pub(crate) fn say_held(properties: &str) {
+    let width = line_width(io::stdout().is_terminal());
+    say(&format!("{}\n", wrap(&format!("no violation of {properties}"), width, &" ".repeat(16))));
 }
 
 /// Writes to standard output. Errors are ignored, since the reader may close it at any time.

@@ -415,11 +415,21 @@ pub(super) fn shared(settings: &[Vec<Value>], drafts: &[Draft]) -> Option<Confli
 }
 
 /// Refuses links that gossip would have in virtual time only, beside transports whose rows would seem to have them too.
-pub(super) fn uneven_links(settings: &[Vec<Value>], drafts: &[Draft]) -> Option<Conflict> {
+/// An override of the protocol or transport may pass over links that the file sets.
+pub(super) fn uneven_links(
+    settings: &[Vec<Value>],
+    drafts: &[Draft],
+    is_overridden: impl Fn(&Key) -> bool,
+) -> Option<Conflict> {
     let is_emulated = settings[keys::position(&EMULATION)] != [Value::Choice(Emulation::None.name())];
-    let gossiping = || drafts.iter().map(|draft| &draft.point).filter(|point| point.cluster.protocol.is_gossip());
-    let key = gossiping().find_map(Point::changed_link_key).filter(|_| !is_emulated)?;
-    let transport = gossiping().find(|point| !point.is_virtual())?.cluster.transport;
+    let points = || drafts.iter().map(|draft| &draft.point);
+    if !points().all(|point| point.cluster.protocol.is_gossip()) {
+        return None;
+    }
+    let is_passed_over =
+        |key: &Key| !is_overridden(key) && [&PROTOCOL, &TRANSPORT, &EMULATION].into_iter().any(&is_overridden);
+    let key = points().find_map(Point::changed_link_key).filter(|key| !is_emulated && !is_passed_over(key))?;
+    let transport = points().find(|point| !point.is_virtual())?.cluster.transport;
     let remedy = if transport.is_real() {
         format!("set {EMULATION} to \"{}\"", Emulation::Shape)
     } else {

@@ -172,8 +172,9 @@ fn validate(
         is_resolved || given.is_some_and(|given| !std::ptr::eq(given.source, document))
     };
     let unfit = systems::conflict(settings).or_else(|| expand::idle(settings, is_overridden));
-    if let Some(conflict) =
-        unfit.or_else(|| expand::shared(settings, &drafts)).or_else(|| expand::uneven_links(settings, &drafts))
+    if let Some(conflict) = unfit
+        .or_else(|| expand::shared(settings, &drafts))
+        .or_else(|| expand::uneven_links(settings, &drafts, is_overridden).filter(|_| !is_resolved))
     {
         return Err(conflicting(conflict, None, given, document));
     }

@@ -48,9 +48,9 @@ pub(super) const SIZES: &[Unit] = &[
 /// Bandwidths, in bytes a second: all sizes, and units of bits.
 pub(super) const BANDWIDTHS: &[Unit] = &{
     let bits = [
-        unwritten("Gbit", 125_000_000, &["gbit/s"]),
-        unwritten("Mbit", 125_000, &["mbit/s"]),
-        unwritten("Kbit", 125, &["kbit/s"]),
+        unwritten("Gbit", 125_000_000, &["gbit/s", "gbps"]),
+        unwritten("Mbit", 125_000, &["mbit/s", "mbps"]),
+        unwritten("Kbit", 125, &["kbit/s", "kbps"]),
     ];
     let mut units = [bits[0]; SIZES.len() + 3];
     let mut index = 0;
@@ -65,7 +65,8 @@ impl Unit {
     /// Returns whether `name` is this unit. Letter case matters only where it distinguishes bits from bytes.
     fn is_called(&self, name: &str, units: &[Self]) -> bool {
         let has_bits = units.iter().any(|unit| unit.name.ends_with("bit"));
-        let per_second = if has_bits { name.strip_suffix("/s").unwrap_or(name) } else { name };
+        let of_bytes = name.strip_suffix("ps").filter(|amount| amount.ends_with('B'));
+        let per_second = if has_bits { name.strip_suffix("/s").or(of_bytes).unwrap_or(name) } else { name };
         let may_be_bits = has_bits && per_second.len() == 2 && per_second.ends_with('b');
         per_second == self.name
             || !may_be_bits && per_second.eq_ignore_ascii_case(self.name)
@@ -237,6 +238,8 @@ mod tests {
             ("10MB/s", 10_000_000),
             ("10mib", 10 << 20),
             ("1Gbit", 125_000_000),
+            ("1Gbps", 125_000_000),
+            ("1GBps", 1_000_000_000),
             ("100 mbit/s", 12_500_000),
             ("100b", 100),
         ] {
@@ -268,7 +271,7 @@ mod tests {
         for (text, unit) in [("64k", "k"), ("64K", "K"), ("1M", "M")] {
             assert_eq!(parse(text, SIZES), Err(BadAmount::UnknownUnit(unit)), "a thousand, or 1024?");
         }
-        for (text, unit) in [("10mb", "mb"), ("10Mb", "Mb"), ("1Gb/s", "Gb/s"), ("1Gbps", "Gbps")] {
+        for (text, unit) in [("10mb", "mb"), ("10Mb", "Mb"), ("1Gb/s", "Gb/s")] {
             assert_eq!(parse(text, BANDWIDTHS), Err(BadAmount::UnknownUnit(unit)), "bits, or bytes?");
         }
     }

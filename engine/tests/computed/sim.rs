@@ -461,6 +461,7 @@ fn the_command_prints_the_same_with_any_number_of_threads() {
     assert!(one.status.success() && two.status.success());
     assert_eq!(stdout(&one), stdout(&two));
     assert!(stdout(&one).starts_with("seeds           20\nevents  "), "{}", stdout(&one));
+    assert!(stdout(&one).contains("\nno violation of state machine safety, "), "{}", stdout(&one));
 }
 
 #[test]

@@ -8,7 +8,7 @@ use quorumbench_protocols::mutant::Switch;
 
 use super::properties;
 use crate::sim::Violation;
-use crate::sim::cli::{SimArgs, say};
+use crate::sim::cli::{SimArgs, say, say_held};
 use crate::text::console::{exit, fail};
 use crate::text::terminal::{line_width, wrap};
 use crate::text::{program, thousands};
@@ -42,6 +42,7 @@ pub(super) fn execute(args: &SimArgs, first: u64, count: u64) -> ExitCode {
     if let Some(seconds) = args.seconds.filter(|_| seeds < count) {
         say(&format!("stopped         by --seconds {seconds}: {seeds} of {count} seeds were run\n"));
     }
+    say_held("strong completeness, and that the dead stay dead, suspects refute, and all agree again after a split");
     eprintln!("no violation in {:.1} s", begun.elapsed().as_secs_f64());
     ExitCode::SUCCESS
 }
