@@ -13,7 +13,7 @@ use quorumbench::analysis::report::document::Chart;
 use serde_json::{Value as Json, json};
 use support::Ran;
 use support::browser::Tab;
-use support::reported::{failover, gossip, hostile_name, lines, make_hostile, reconciliation, report, sweep};
+use support::reported::{failover, fanouts, gossip, hostile_name, lines, make_hostile, reconciliation, report, sweep};
 
 /// A page in its own browser.
 struct Page {
@@ -80,6 +80,24 @@ impl Page {
         assert_eq!(requests, [self.url.split('#').next()]);
     }
 
+    /// Sets the size of the window, and waits until the page has it.
+    fn resize(&self, [width, height]: [u32; 2]) {
+        let metrics = json!({"width": width, "height": height, "deviceScaleFactor": 1, "mobile": false});
+        self.call("Emulation.setDeviceMetricsOverride", &metrics);
+        self.wait("innerWidth", &json!(width));
+    }
+
+    /// Picks a value in a section's filter.
+    fn choose(&self, section: &str, axis: &str, value: &str) {
+        self.run(&format!(
+            "{{
+                const list = document.querySelector('#{section} select[name={axis}]');
+                list.value = '{value}';
+                list.dispatchEvent(new Event('change'));
+            }}"
+        ));
+    }
+
     fn colour_scheme(&self, scheme: &str) {
         let feature = json!({"name": "prefers-color-scheme", "value": scheme});
         self.call("Emulation.setEmulatedMedia", &json!({"features": [feature]}));
@@ -123,6 +141,12 @@ impl Page {
     }
 }
 
+/// Sizes of windows, in pixels.
+const LAPTOP: [u32; 2] = [1400, 900];
+const PHONE: [u32; 2] = [390, 844];
+
+const FITS_THE_WIDTH: &str = "document.documentElement.scrollWidth <= document.documentElement.clientWidth";
+
 /// The first colour of the palette, for the light and the dark scheme.
 const FIRST: [[u8; 3]; 2] = [[0x00, 0x72, 0xb2], [0x56, 0xb4, 0xe9]];
 
@@ -151,6 +175,84 @@ fn every_kind_of_run_is_drawn_as_it_was_described() {
         assert_eq!(page.ask("document.querySelectorAll('tbody tr').length"), json!(rows));
         page.is_quiet();
     }
+}
+
+#[test]
+fn the_question_the_answer_its_chart_and_the_results_fit_two_screens() {
+    for ran in [sweep(), failover(), fanouts(), reconciliation()] {
+        let page = Page::of(&[&ran.finished.dir]);
+        page.resize(LAPTOP);
+        assert_eq!(page.ask("document.querySelector('h1').textContent"), report(&[&ran.finished.dir]).document().title);
+        let bottoms = page.ask(
+            "['h1', '.answer', '.bars', '.results .table']
+                .map((part) => document.querySelector(part).getBoundingClientRect().bottom)",
+        );
+        let bottoms: Vec<f64> = serde_json::from_value(bottoms).expect("numbers");
+        assert!(bottoms.is_sorted() && bottoms[3] < f64::from(2 * LAPTOP[1]), "{bottoms:?}");
+        let height = page.ask("document.documentElement.scrollHeight");
+        assert!(height.as_u64().is_some_and(|height| height < u64::from(4 * LAPTOP[1])), "{height}");
+        page.is_quiet();
+    }
+}
+
+#[test]
+fn a_phone_never_scrolls_sideways() {
+    for ran in [sweep(), failover(), fanouts(), reconciliation()] {
+        let page = Page::of(&[&ran.finished.dir]);
+        page.resize(PHONE);
+        page.wait(FITS_THE_WIDTH, &json!(true));
+        page.run("document.querySelectorAll('details').forEach((details) => (details.open = true))");
+        page.wait("[...document.querySelectorAll('details')].every((each) => each.children.length > 1)", &json!(true));
+        assert_eq!(page.ask(FITS_THE_WIDTH), true, "unfolded");
+        page.is_quiet();
+    }
+}
+
+const COVERAGE: &str =
+    "[...document.querySelectorAll('#coverage figure:not([hidden]) figcaption')].map((title) => title.textContent)";
+
+#[test]
+fn filters_on_the_axes_choose_the_charts() {
+    let ran = fanouts();
+    let page = Page::of(&[&ran.finished.dir]);
+    assert_eq!(page.ask(COVERAGE), json!(["fanout=3, k=2"]));
+    page.choose("coverage", "fanout", "1");
+    page.wait(COVERAGE, &json!(["fanout=1, k=2"]));
+    page.choose("coverage", "k", "*");
+    page.wait(COVERAGE, &json!(["fanout=1, k=1", "fanout=1, k=2"]));
+    page.wait("quorumbench.charts().every((chart) => chart.series.every((series) => series.drawn > 0))", &json!(true));
+    let linked = Page::open(page.ask("location.href").as_str().expect("an address"));
+    assert_eq!(linked.ask(COVERAGE), page.ask(COVERAGE));
+    // Values that no chart has are ignored.
+    page.run("location.hash = 'charts.fanout=99&charts.k=1&charts.nothing=1'");
+    page.wait(COVERAGE, &json!(["fanout=3, k=1"]));
+    page.is_quiet();
+}
+
+#[test]
+fn filters_on_the_axes_choose_the_rows_of_a_long_table() {
+    let ran = fanouts();
+    let page = Page::of(&[&ran.finished.dir]);
+    let rows = "document.querySelectorAll('.results > .table tbody tr:not([hidden])').length";
+    assert_eq!(page.ask(rows), 30);
+    for (axis, value, left) in [("nodes", "40", 6), ("k", "1", 3), ("nodes", "*", 15)] {
+        page.choose("epidemics", axis, value);
+        page.wait(rows, &json!(left));
+    }
+    assert_eq!(page.ask("location.hash"), "#rows.k=1");
+    page.is_quiet();
+}
+
+#[test]
+fn the_navigation_stays_in_view_and_unfolds_its_target() {
+    let ran = fanouts();
+    let page = Page::of(&[&ran.finished.dir]);
+    let open = "['config', 'host', 'doctor'].map((id) => document.querySelector(`#${id} table`).checkVisibility())";
+    assert_eq!(page.ask(open), json!([false, false, false]));
+    page.run("document.querySelector('nav a[href$=config]').click()");
+    page.wait(open, &json!([true, false, false]));
+    assert_eq!(page.ask("[scrollY > 0, document.querySelector('nav').getBoundingClientRect().top]"), json!([true, 0]));
+    page.is_quiet();
 }
 
 /// Opens the report of a sweep in the light scheme, and waits for its first section.
@@ -198,7 +300,7 @@ fn the_address_restores_the_selection() {
     let file = ran.finished.dir.join("report.html");
     report(&[&ran.finished.dir]).write(&file).expect("it can be written");
     let file = file.canonicalize().expect("it is there");
-    let page = Page::open(&format!("file://{}#at=costs&off=latency-1.0,latency-1.2", file.display()));
+    let page = Page::open(&format!("file://{}#at=matrix&off=latency-1.0,latency-1.2", file.display()));
     page.wait(FIRST_TWO, &json!([[0, 2, 0], [0, 2, 0]]));
     assert_eq!(page.ask(PRESSED), json!(["false", "true", "false"]));
     page.wait("scrollY > 0", &json!(true));
@@ -242,7 +344,7 @@ fn values_are_those_of_the_lines() {
     let shown = shown.as_str().expect("text");
     assert!(shown.contains("echo (floor)") && shown.contains("rate=100"), "{shown}");
     let document = report(&[&ran.finished.dir]).document().clone();
-    let dot = &document.sections[1].figures[0].charts[0].series[0].dots[0];
+    let dot = &document.sections[2].figures[0].charts[0].series[0].dots[0];
     assert!(shown.contains(&dot.x.to_string()), "{shown}: {}", dot.x);
     page.press("Escape");
     page.wait("document.getElementById('hover').hidden", &json!(true));
@@ -281,13 +383,15 @@ fn hostile_names_are_shown_as_text() {
     let name = json!(hostile_name());
     assert_eq!(page.ask("document.querySelectorAll('#latency-1 .name')[2].textContent"), name);
     assert_eq!(page.ask("quorumbench.charts()[0].series[2].name"), name);
-    let asked = page.ask("document.querySelector('.asked').textContent");
-    assert!(asked.as_str().is_some_and(|text| text.contains(&hostile_name())), "{asked}");
+    let title = page.ask("document.querySelector('h1').textContent");
+    assert!(title.as_str().is_some_and(|text| text.contains(&hostile_name())), "{title}");
     assert_eq!(page.ask("[...document.querySelectorAll('#config td')].some((cell) => cell.textContent === document.querySelectorAll('#latency-1 .name')[2].textContent)"), json!(true));
     assert_eq!(page.ask("window.hacked === undefined"), json!(true));
     assert_eq!(page.ask("document.querySelectorAll('img, script').length"), json!(3), "its own scripts");
     // Even the longest name does not make the page wider than the window.
     assert_eq!(page.ask("document.documentElement.scrollWidth <= innerWidth"), json!(true));
+    page.resize(PHONE);
+    page.wait(FITS_THE_WIDTH, &json!(true));
     page.is_quiet();
 }
 

@@ -233,7 +233,7 @@ fn bundled_configs_answer_and_their_results_are_reported_exported_compared_and_r
         let run = desk.only_run("results");
         let page = inside(&fs::read_to_string(run.join("report.html")).expect("a report"));
         assert!(page["answer"].to_string().contains(answer), "{}", page["answer"]);
-        assert_eq!(page["sections"][1]["id"], "crash");
+        assert_eq!([&page["sections"][1]["id"], &page["sections"][2]["id"]], ["detection", "crash"]);
         if config != "swim" {
             continue;
         }

@@ -44,8 +44,6 @@ pub(crate) struct Curve {
     pub(crate) pointer: &'static str,
     pub(crate) step: &'static str,
     pub(crate) text: &'static str,
-    /// True if the tables follow this chart, instead of those of commands.
-    pub(crate) has_tables: bool,
 }
 
 /// A chart of a figure by the number of nodes, beside its theory.

@@ -366,6 +366,12 @@ impl Spec {
         if self.is_list(key) { format!("{}=[{text}]", key.full()) } else { format!("{}={text}", key.full()) }
     }
 
+    /// Returns whether the key has an effect at some point.
+    pub(crate) fn uses(&self, key: &Key) -> bool {
+        let is_open = |point: &&Point| !systems::is_decided(key, point.cluster.protocol, &self.settings);
+        self.points.iter().filter(is_open).any(|point| key.applies_to(point))
+    }
+
     /// Every key's value or list, defaults included, nested by section.
     pub fn resolved(&self) -> Json {
         let json = |values: &[Value]| match values {

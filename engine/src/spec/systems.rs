@@ -130,7 +130,7 @@ pub(super) fn notes(settings: &[Vec<Value>]) -> Vec<String> {
     protocols(settings).filter_map(note).collect()
 }
 
-fn is_decided(key: &Key, protocol: ProtocolName, settings: &[Vec<Value>]) -> bool {
+pub(super) fn is_decided(key: &Key, protocol: ProtocolName, settings: &[Vec<Value>]) -> bool {
     let is_among = |keys: &[&Key]| keys.iter().any(|each| each.coordinate == key.coordinate);
     protocol.is_system()
         && (key.section == "transport"

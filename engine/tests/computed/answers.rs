@@ -320,7 +320,7 @@ fn a_median_is_marked_as_send_lag_only_if_half_of_its_repetitions_are() {
 #[test]
 fn steps_around_a_fault_are_short_enough_to_show_the_outage() {
     let ran = Answered::of_cluster(LEADER_DIES, &[OPEN, "duration=6s"]);
-    let charts = ran.page["sections"][1]["figures"][0]["charts"].as_array().expect("charts");
+    let charts = ran.page["sections"][2]["figures"][0]["charts"].as_array().expect("charts");
     let dots = charts[0]["series"][0]["dots"].as_array().expect("dots");
     let silent = dots.iter().filter(|dot| dot["y"] == 0.0).count() as f64;
     assert!((ran.values("no-service")[0] / 50e6 - silent).abs() <= 2.0, "{silent} steps without an answer");

@@ -8,12 +8,12 @@ use std::process::Output;
 
 use crate::support::desk::{all_text, program};
 use quorumbench::analysis::report::Report;
-use quorumbench::analysis::report::document::{Chart, ChartGroup, Section};
+use quorumbench::analysis::report::document::{Chart, ChartGroup, LegendEntry, Section};
 use serde_json::{Value as Json, json};
-use support::edit_manifest;
 use support::reported::{
-    failover, gossip, hostile_name, inside, lines, loops, make_hostile, reconciliation, report, sweep,
+    failover, fanouts, gossip, hostile_name, inside, lines, loops, make_hostile, reconciliation, report, sweep,
 };
+use support::{edit_manifest, edit_points};
 
 fn section<'a>(report: &'a Report, id: &str) -> &'a Section {
     let section = report.document().sections.iter().find(|section| section.id == id);
@@ -56,13 +56,15 @@ fn a_sweep_is_drawn_as_it_was_stored() {
     let dir = &ran.finished.dir;
     let report = report(&[dir]);
     let expected =
-        ["answer", "latency", "percentiles", "timeline", "matrix", "costs", "warnings", "config", "host", "doctor"];
+        ["answer", "costs", "latency", "percentiles", "timeline", "matrix", "warnings", "config", "host", "doctor"];
     assert_eq!(sections(&report), expected, "what there is, and nothing else");
 
     let lines = lines(dir);
     let [figure] = &section(&report, "latency").figures[..] else { panic!("one figure") };
     assert_eq!(names(figure), ["echo (floor)", "raft", "zab"]);
     assert_eq!(figure.legend.iter().map(|key| key.dash).collect::<Vec<_>>(), [1, 0, 0], "the floor is dashed");
+    let colours = |legend: &[LegendEntry]| legend.iter().map(|key| key.colour).collect::<Vec<_>>();
+    assert_eq!(colours(&section(&report, "answer").bars[0].legend), colours(&figure.legend), "bars and lines alike");
     for (chart, percentile) in figure.charts.iter().zip(["p50", "p99"]) {
         assert_eq!(drawn(chart), stored(&lines, "/completed_per_s", &format!("/response_ns/{percentile}")));
         for series in &chart.series {
@@ -120,7 +122,7 @@ fn events_are_marked_at_their_time() {
     assert_eq!(throughput.series.iter().map(|series| series.dots.len()).collect::<Vec<_>>(), [5 * 20, 5 * 20]);
     assert_eq!(p99.series.len(), 4, "the outage breaks each line");
     // A table has the outcome of each fault.
-    let [table] = &section(&report, "timeline").tables[..] else { panic!("one table") };
+    let [table] = &section(&report, "faults").tables[..] else { panic!("one table") };
     let gaps: Vec<Option<f64>> = table.rows.iter().map(|row| row.cells[0].value).collect();
     let stored: Vec<Option<f64>> = ["raft", "zab"]
         .iter()
@@ -162,7 +164,7 @@ fn loops_of_both_kinds_never_share_a_chart() {
 fn gossip_stands_beside_its_theory() {
     let ran = gossip();
     let report = report(&[&ran.finished.dir]);
-    assert_eq!(sections(&report), ["answer", "coverage", "rounds", "epidemics", "config", "host", "doctor"]);
+    assert_eq!(sections(&report), ["answer", "epidemics", "coverage", "rounds", "config", "host", "doctor"]);
     let lines = lines(&ran.finished.dir);
     let [figure] = &section(&report, "rounds").figures[..] else { panic!("one figure") };
     assert_eq!(names(figure), ["push", "pull", "push: theory", "pull: theory"]);
@@ -192,6 +194,84 @@ fn replicas_that_reconcile_have_a_table_of_bytes() {
     for line in &stored {
         assert!(bytes.contains(&line["convergence"]["bytes"]["all"]["mean"].as_f64()));
     }
+}
+
+#[test]
+fn without_a_question_the_title_asks_about_the_axes() {
+    let ran = reconciliation();
+    edit_manifest(&ran.finished.dir, |manifest| {
+        manifest["name"] = "merging".into();
+        manifest["question"] = Json::Null;
+    });
+    assert_eq!(report(&[&ran.finished.dir]).document().title, "How do the results of merging depend on crdt_sync?");
+}
+
+#[test]
+#[ignore = "long"]
+fn the_table_with_the_answers_first_figure_follows_the_answer() {
+    let ran = failover();
+    let report = report(&[&ran.finished.dir]);
+    assert_eq!(sections(&report)[..5], ["answer", "faults", "timeline", "percentiles", "costs"]);
+    assert_eq!(section(&report, "faults").tables[0].columns[0].title, "no service");
+}
+
+#[test]
+fn asked_figures_are_the_first_columns_and_have_intervals() {
+    let ran = fanouts();
+    let report = report(&[&ran.finished.dir]);
+    let table = &section(&report, "epidemics").tables[0];
+    assert_eq!(table.columns[0].title, "traffic");
+    let cell = &table.rows[1].cells[0];
+    let (low, high) = cell.text.split_once(" to ").expect("an interval");
+    assert!(low.parse().ok() <= cell.value && cell.value <= high.parse().ok(), "{cell:?}");
+}
+
+/// Returns the names of all rows in a section, each after the title of its table.
+fn keys(report: &Report, id: &str) -> Vec<String> {
+    let tables = section(report, id).tables.iter();
+    tables.flat_map(|table| table.rows.iter().map(|row| format!("{} {}", table.title, row.names[0]))).collect()
+}
+
+#[test]
+fn the_config_has_only_keys_that_apply() {
+    let ran = fanouts();
+    let shown = keys(&report(&[&ran.finished.dir]), "config");
+    for key in ["[gossip] fanout", "[gossip] k", "[cluster] nodes", "[run] seed"] {
+        assert!(shown.iter().any(|each| each == key), "{key}: {shown:?}");
+    }
+    for key in ["[swim]", "[crdt]", "[load]", "[batch]", "[cluster] election_timeout", "[gossip] graft_timeout"] {
+        assert!(!shown.iter().any(|each| each.starts_with(key)), "{key}: {shown:?}");
+    }
+}
+
+#[test]
+fn a_config_that_cannot_be_read_is_shown_whole() {
+    let ran = fanouts();
+    edit_manifest(&ran.finished.dir, |manifest| manifest["spec"]["cluster"]["protocol"] = "unknown".into());
+    let shown = keys(&report(&[&ran.finished.dir]), "config");
+    assert!(shown.iter().any(|key| key == "[cluster] election_timeout"), "{shown:?}");
+}
+
+#[test]
+fn findings_about_sockets_and_disks_need_a_point_that_uses_them() {
+    let ran = fanouts();
+    let findings = ["cpu.smt", "nic.queues", "disk.scheduler"].map(|check| json!({"check": check, "level": "note"}));
+    let doctor = json!({"findings": findings, "deltas": {"seconds": 1, "tcp_errors": 0}});
+    edit_manifest(&ran.finished.dir, |manifest| manifest["doctor"] = doctor.clone());
+    let shown = || {
+        let report = report(&[&ran.finished.dir]);
+        let rows = section(&report, "doctor").tables.iter().flat_map(|table| &table.rows);
+        rows.map(|row| row.names[0].clone()).collect::<Vec<_>>()
+    };
+    assert_eq!(shown(), ["cpu.smt", "seconds"]);
+    edit_points(&ran.finished.dir, |_, line| {
+        line["world"] = "real".into();
+        line["axes"]["transport"] = "tokio-tcp".into();
+        line["axes"]["durability"] = "none".into();
+    });
+    assert_eq!(shown(), ["cpu.smt", "nic.queues", "seconds", "tcp_errors"]);
+    edit_points(&ran.finished.dir, |_, line| line["axes"]["durability"] = "fsync".into());
+    assert_eq!(shown(), ["cpu.smt", "nic.queues", "disk.scheduler", "seconds", "tcp_errors"]);
 }
 
 #[test]
@@ -312,7 +392,7 @@ fn hostile_names_are_only_names() {
     assert!(!html.contains("<img"), "no name is markup");
     assert_eq!(html.matches("<script").count(), 3 + library_mentions(), "nor a script");
     let page = inside(&html);
-    assert_eq!(page["sections"][1]["figures"][0]["legend"][2]["name"], name.as_str(), "it is there, whole");
+    assert_eq!(page["sections"][2]["figures"][0]["legend"][2]["name"], name.as_str(), "it is there, whole");
     for (_, svg) in report.charts() {
         let read = roxmltree::Document::parse(&svg).expect("XML");
         assert!(read.descendants().all(|node| !node.has_tag_name("script") && !node.has_tag_name("img")));
@@ -323,6 +403,10 @@ fn hostile_names_are_only_names() {
 fn library_mentions() -> usize {
     [
         include_str!("../../src/analysis/report/vendor/uPlot.iife.min.js"),
+        include_str!("../../src/analysis/report/numbers.js"),
+        include_str!("../../src/analysis/report/address.js"),
+        include_str!("../../src/analysis/report/chart.js"),
+        include_str!("../../src/analysis/report/parts.js"),
         include_str!("../../src/analysis/report/app.js"),
     ]
     .iter()
@@ -429,5 +513,6 @@ fn a_run_leaves_its_report_beside_its_results() {
         fs::read_dir(at.path().join("results")).expect("results").next().expect("a run").expect("readable").path();
     let page = inside(&fs::read_to_string(run.join("report.html")).expect("a report"));
     assert_eq!(page["asked"][0], "drawn: Is it drawn?");
-    assert_eq!(page["sections"][1]["id"], "percentiles");
+    assert_eq!(page["title"], "Is it drawn?");
+    assert_eq!(page["sections"][2]["id"], "percentiles");
 }

@@ -51,6 +51,15 @@ pub fn gossip() -> Ran {
     ))
 }
 
+/// Rumors at 30 points, whose coverage has a chart for each fan-out and each `k`.
+pub fn fanouts() -> Ran {
+    run_spec(&spec(
+        "question = { figures = ['traffic', 'residue'], by = ['fanout'] }
+        cluster = { protocol = 'gossip', transport = 'population', nodes = [20, 40, 60, 80, 100] }
+        gossip = { fanout = [1, 2, 3], k = [1, 2], trials = 10 }",
+    ))
+}
+
 /// Replicas that reconcile in two ways.
 pub fn reconciliation() -> Ran {
     run_spec(&spec(

@@ -9,6 +9,7 @@ use crate::analysis::answer::Answer;
 use crate::analysis::points::{BadLine, Group, run_names};
 use crate::analysis::summary::doubts::checked;
 use crate::results::{PointResult, StoredRun, WORLD, voiding_codes};
+use crate::text::joined;
 
 /// Creates the document of these runs from its sections.
 pub(super) fn document(
@@ -18,7 +19,7 @@ pub(super) fn document(
 ) -> Result<ReportDocument, BadLine> {
     Ok(ReportDocument {
         schema: REPORT_SCHEMA,
-        title: run_names(runs).join(" and "),
+        title: runs.first().map(title).unwrap_or_default(),
         asked: runs.iter().map(asked).collect(),
         answer: answers(runs)?,
         badges: badges(runs, groups),
@@ -26,15 +27,37 @@ pub(super) fn document(
     })
 }
 
-/// Returns the question in the run's config, or else the axes that it varies.
+/// Returns the question in the run's config, or else one about the axes that it varies.
+fn title(run: &StoredRun) -> String {
+    if let Some(question) = manifest_text(run, "question") {
+        return question.to_owned();
+    }
+    match &varied(run)[..] {
+        [] => format!("What are the results of {}?", name(run)),
+        axes => format!("How do the results of {} depend on {}?", name(run), joined(axes, "and")),
+    }
+}
+
+/// Returns the run's name with the question in its config, or else with the axes that it varies.
 fn asked(run: &StoredRun) -> String {
-    let text = |key: &str| run.manifest.get(key).and_then(Json::as_str).filter(|text| !text.is_empty());
-    let name = text("name").unwrap_or("a run");
-    if let Some(question) = text("question") {
+    let name = name(run);
+    if let Some(question) = manifest_text(run, "question") {
         return format!("{name}: {question}");
     }
-    let varied: Vec<String> = run.axes().into_iter().filter(|axis| run.varies(axis)).map(str::to_owned).collect();
+    let varied = varied(run);
     if varied.is_empty() { format!("{name}: one point") } else { format!("{name}: over {}", varied.join(", ")) }
+}
+
+fn name(run: &StoredRun) -> &str {
+    manifest_text(run, "name").unwrap_or("a run")
+}
+
+fn manifest_text<'a>(run: &'a StoredRun, key: &str) -> Option<&'a str> {
+    run.manifest.get(key).and_then(Json::as_str).filter(|text| !text.is_empty())
+}
+
+fn varied(run: &StoredRun) -> Vec<&str> {
+    run.axes().into_iter().filter(|axis| run.varies(axis)).collect()
 }
 
 /// Returns the same sentences as the terminal: first the answer of each run, then the rest. With several runs, each
@@ -154,7 +177,7 @@ fn doubtful(commands: &Group) -> Option<Badge> {
     let all = commands.results().count();
     let doubted = commands.results().filter(|result| result.is_doubtful()).count();
     let codes: BTreeSet<&str> = commands.points.iter().flat_map(|point| &point.lines).flat_map(voiding_codes).collect();
-    let why = format!("{}: they are drawn hollow, and listed below", Vec::from_iter(codes).join(", "));
+    let why = format!("{}: their rows are in italics, and Warnings lists them", Vec::from_iter(codes).join(", "));
     let level = if doubted < all { BadgeLevel::Doubtful } else { BadgeLevel::Bad };
     (doubted > 0).then(|| badge(level, format!("{doubted} of {all} runs doubtful"), &why))
 }

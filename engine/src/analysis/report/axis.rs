@@ -7,6 +7,10 @@ use crate::text::{digits, short_time_text, thousands, time_text, trimmed};
 
 /// Ratio of the largest to the smallest value from which an axis is logarithmic.
 const WIDE: f64 = 30.0;
+/// Ratio of its ends below which a logarithmic axis has ten ticks for each power of ten.
+const NARROW: f64 = 5.0;
+/// Fewest ticks whose distances show that an axis is logarithmic. An axis with fewer grows to the next ticks.
+const MIN_LOG_TICKS: usize = 3;
 
 impl Axis {
     /// Creates an axis from zero to beyond all `values`, with round steps.
@@ -30,15 +34,19 @@ impl Axis {
         let (least, most) = if most > 0.0 { (least, most) } else { (1.0, 10.0) };
         let (min, max) = (least / 1.15, most * 1.15);
         let (first, last) = (min.log10().floor() as i32, max.log10().ceil() as i32);
-        let times: &[f64] = if last - first <= 4 { &[1.0, 2.0, 5.0] } else { &[1.0] };
+        let times: &[f64] = match last - first {
+            _ if max < NARROW * min => &[1.0, 1.2, 1.5, 2.0, 2.5, 3.0, 4.0, 5.0, 6.0, 8.0],
+            ..=4 => &[1.0, 2.0, 5.0],
+            _ => &[1.0],
+        };
         let round = |exponent: i32| times.iter().map(move |times| times * 10_f64.powi(exponent));
-        // A scale needs at least two labels.
         let all: Vec<f64> = (first..=last).flat_map(round).collect();
         let below = all.iter().copied().filter(|&tick| tick <= min).fold(min, |_, tick| tick);
         let above = all.iter().copied().find(|&tick| tick >= max).unwrap_or(max);
         let inside = |from: f64, to: f64| all.iter().copied().filter(|tick| (from..=to).contains(tick)).collect();
         let ticks: Vec<f64> = inside(min, max);
-        let (min, max, ticks) = if ticks.len() < 2 { (below, above, inside(below, above)) } else { (min, max, ticks) };
+        let (min, max, ticks) =
+            if ticks.len() < MIN_LOG_TICKS { (below, above, inside(below, above)) } else { (min, max, ticks) };
         let every = ticks.len().div_ceil(12);
         Self { label: label.into(), unit, log: true, min, max, ticks: ticks.into_iter().step_by(every).collect() }
     }
@@ -48,6 +56,11 @@ impl Axis {
         let positive = || values.iter().copied().filter(|&value| value > 0.0);
         let [least, most] = bounds(positive());
         if most > WIDE * least { Self::log(label, unit, positive()) } else { Self::linear(label, unit, positive()) }
+    }
+
+    /// Returns the label, with a note if the axis is logarithmic.
+    pub(super) fn caption(&self) -> String {
+        if self.log { format!("{} (log scale)", self.label) } else { self.label.clone() }
     }
 
     /// Returns the ends of the drawn axis, as logarithms if it is logarithmic.
@@ -93,12 +106,14 @@ impl ReportUnit {
     /// Formats a value as briefly as possible, for a tick.
     pub(super) fn tick(self, value: f64) -> String {
         match self {
-            Self::PerSecond | Self::Number | Self::Bytes if value >= 10_000.0 => thousands_short(value),
-            Self::PerSecond | Self::Seconds => trimmed(&format!("{value:.3}")),
+            Self::PerSecond | Self::Number if value >= 10_000.0 => thousands_short(value),
+            Self::PerSecond => trimmed(&format!("{value:.3}")),
+            Self::Seconds => format!("{} s", Self::Number.tick(value)),
+            Self::Bytes => format!("{} B", Self::Number.tick(value)),
             Self::Nanoseconds => short_time_text(value),
             Self::Share => format!("{} %", trimmed(&format!("{:.6}", value * 100.0))),
-            Self::Number | Self::Bytes if value == 0.0 || value >= 0.001 => trimmed(&format!("{value:.4}")),
-            Self::Nines | Self::Times | Self::Number | Self::Bytes => self.text(value),
+            Self::Number if value == 0.0 || value >= 0.001 => trimmed(&format!("{value:.4}")),
+            Self::Nines | Self::Times | Self::Number => self.text(value),
         }
     }
 }
@@ -136,6 +151,15 @@ mod tests {
     }
 
     #[test]
+    fn a_logarithmic_axis_says_so_and_has_three_ticks() {
+        for values in [[1.13e6, 2.26e6], [120.0, 130.0], [1.3, 8.0], [3.0, 3.0], [1.0, 1e9]] {
+            let axis = Axis::log("p50", ReportUnit::Nanoseconds, values);
+            assert!(axis.ticks.len() >= MIN_LOG_TICKS, "{axis:?}");
+            assert_eq!(axis.caption(), "p50 (log scale)");
+        }
+    }
+
+    #[test]
     fn labels_are_short() {
         let ticks = [
             (ReportUnit::PerSecond, 20_000.0, "20k"),
@@ -146,6 +170,8 @@ mod tests {
             (ReportUnit::Nines, 1000.0, "p99.9"),
             (ReportUnit::Share, 0.2, "20 %"),
             (ReportUnit::Number, 0.5, "0.5"),
+            (ReportUnit::Seconds, 1.5, "1.5 s"),
+            (ReportUnit::Bytes, 20_000.0, "20k B"),
         ];
         for (unit, value, text) in ticks {
             assert_eq!(unit.tick(value), text);

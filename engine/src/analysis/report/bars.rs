@@ -9,18 +9,22 @@ use crate::figures::Figure;
 use crate::results::StoredRun;
 use crate::spec::Question;
 
-/// Returns a chart for each figure of the answer. Several runs are compared with each other, under the first one's question.
-pub(super) fn section(runs: &[StoredRun], groups: &[Group]) -> Option<Section> {
-    let mut question = Question::in_resolved(&runs.first()?.manifest["spec"]);
+/// Returns the cells of the answer. Several runs are compared with each other, under the first one's question.
+pub(super) fn cells<'a>(runs: &[StoredRun], groups: &'a [Group]) -> Vec<Cells<'a>> {
+    let Some(first) = runs.first() else { return Vec::new() };
+    let mut question = Question::in_resolved(&first.manifest["spec"]);
     if !question.by.is_empty() {
         question.by.insert(0, vec![RUN.to_owned()]);
     }
-    let parts = parts(groups, &question);
-    let bars =
-        parts.iter().flatten().zip(1..).map(|(cells, number)| drawn(cells, format!("answer-{number}"))).collect();
-    let text = "The figures of the answer. Thin lines are the range of up to five repetitions, or else a 95 % interval. \
+    parts(groups, &question).into_iter().flatten().collect()
+}
+
+/// Returns a chart for each figure of the answer.
+pub(super) fn section(cells: &[Cells<'_>]) -> Option<Section> {
+    let bars = cells.iter().zip(1..).map(|(cells, number)| drawn(cells, format!("answer-{number}"))).collect();
+    let text = "Thin lines are the range of up to five repetitions, or else a 95 % interval. \
          Grey: the floors, which do less than the others. A hollow bar is doubtful.";
-    Section { bars, ..Section::new("answer", "At a glance", &[text]) }.unless_empty()
+    Section { bars, ..Section::new("answer", "Answer", &[text]) }.unless_empty()
 }
 
 fn drawn(cells: &Cells<'_>, id: String) -> Bars {
@@ -28,11 +32,8 @@ fn drawn(cells: &Cells<'_>, id: String) -> Bars {
     let all = || cells.shown().flat_map(|row| &row.cells);
     let names = distinct(all().map(|cell| &cell.name));
     let keys: std::collections::BTreeMap<&str, usize> = names.iter().map(String::as_str).zip(0..).collect();
-    let mut legend: Vec<LegendEntry> = names
-        .iter()
-        .zip(0..)
-        .map(|(name, at)| LegendEntry { name: name.clone(), colour: at % COLOURS, dash: 0 })
-        .collect();
+    let mut legend: Vec<LegendEntry> =
+        names.iter().map(|name| LegendEntry { name: name.clone(), colour: 0, dash: 0 }).collect();
     for cell in all() {
         let key = &mut legend[keys[cell.name.as_str()]];
         if cell.name.is_empty() {
@@ -40,6 +41,10 @@ fn drawn(cells: &Cells<'_>, id: String) -> Bars {
         } else if cell.point.floor_axis().is_some() {
             key.colour = COLOURS;
         }
+    }
+    // Floors use up no colour, as in line charts, so a protocol has the same colour in both.
+    for (index, key) in legend.iter_mut().filter(|key| key.colour != COLOURS).enumerate() {
+        key.colour = index % COLOURS;
     }
     let groups = cells.shown().map(|row| {
         let bars = row.cells.iter().filter_map(|cell| {

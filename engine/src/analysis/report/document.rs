@@ -23,7 +23,7 @@ pub const REPORT_SCHEMA: &str = "quorumbench.report/1";
 pub struct ReportDocument {
     /// [`REPORT_SCHEMA`].
     pub schema: &'static str,
-    /// Names of the runs.
+    /// Question of the first run.
     pub title: String,
     /// Question of each run.
     pub asked: Vec<String>,
@@ -262,7 +262,7 @@ pub struct Cell {
     /// Figure, if the cell has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub value: Option<f64>,
-    /// Text, if the cell has no figure.
+    /// Text of a cell without a figure, or else the interval of the figure, if it is shown.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub text: String,
     /// Strength of the background shade, from 0 (as good as the best) to 1.

@@ -1,6 +1,7 @@
 //! Tables with shaded cells: protocols side by side, and sweeps over two axes.
 
 use super::document::{Cell, Column, ReportUnit, Section, Table, TableRow};
+use super::material::Facet;
 use crate::analysis::lists::bounds;
 use crate::analysis::points::{Group, Point, Varied};
 use crate::figures::{COMMANDS, Figure};
@@ -17,8 +18,8 @@ pub(super) fn matrix(group: &Group) -> Option<Section> {
     let mut tables = Vec::new();
     for (closed, figures) in [(false, &OPEN), (true, &CLOSED)] {
         let mut rows = group.apart(&workloads);
-        rows.iter_mut().for_each(|(_, points)| points.retain(|point| point.is_closed() == closed));
-        rows.retain(|(_, points)| points.len() > 1);
+        rows.iter_mut().for_each(|row| row.points.retain(|point| point.is_closed() == closed));
+        rows.retain(|row| row.points.len() > 1);
         if !rows.is_empty() {
             tables.extend(figures.iter().map(|figure| ratios(Figure::known(figure), closed, protocols, &rows)));
         }
@@ -28,8 +29,8 @@ pub(super) fn matrix(group: &Group) -> Option<Section> {
     Section { tables, ..Section::new("matrix", "Protocols by workload", &[text]) }.unless_empty()
 }
 
-fn ratios(figure: Figure, closed: bool, protocols: &Varied, rows: &[(String, Vec<&Point>)]) -> Table {
-    let of_row = |(name, points): &(String, Vec<&Point>)| {
+fn ratios(figure: Figure, closed: bool, protocols: &Varied, rows: &[Facet<'_>]) -> Table {
+    let of_row = |Facet { title: name, points, .. }: &Facet<'_>| {
         let value = |protocol: &str| {
             let point = points.iter().find(|point| point.axis("protocol") == protocol)?;
             point.value(figure).filter(|&value| value > 0.0)
@@ -52,7 +53,7 @@ fn ratios(figure: Figure, closed: bool, protocols: &Varied, rows: &[(String, Vec
     let over = if protocols.values.iter().any(|protocol| protocol == "echo") { "echo's" } else { "the best" };
     Table {
         title: format!("{} over {over}, {} loop", figure.title(), if closed { "closed" } else { "open" }),
-        note: "Medians over the repetitions. Grey rows contain a doubtful point.".into(),
+        note: "Medians over the repetitions. Rows in italics contain a doubtful point.".into(),
         names: vec!["workload".into()],
         columns: protocols.values.iter().map(|protocol| column(protocol, ReportUnit::Times)).collect(),
         rows,
@@ -80,7 +81,7 @@ fn of_group(group: &Group, figures: &[&str], is: &dyn Fn(&Point) -> bool) -> Vec
     quantities.sort_by_key(|axis| std::cmp::Reverse(axis.values.len()));
     let [down, across, ..] = quantities[..] else { return Vec::new() };
     let mut tables = Vec::new();
-    for (name, points) in group.apart(&group.axes_but(&[&down.name, &across.name])) {
+    for Facet { title: name, points, .. } in group.apart(&group.axes_but(&[&down.name, &across.name])) {
         let points: Vec<&Point> = points.into_iter().filter(|point| is(point)).collect();
         if down.varies(&points) && across.varies(&points) {
             let figures = figures.iter().map(|name| Figure::known(name));

@@ -1,7 +1,8 @@
 //! Charts of latency over throughput: response times under each load, and the load that is too much.
 
 use super::document::{Axis, Chart, ChartGroup, ChartSeries, Dot, ReportUnit, Section, range};
-use super::material::lines;
+use super::layout::PageLayout;
+use super::material::{Facet, lines};
 use crate::analysis::lists::median;
 use crate::analysis::points::{Group, LOAD, Point, Varied};
 use crate::figures;
@@ -12,11 +13,11 @@ const RESPONSE: [&str; 2] = ["p50", "p99"];
 const MERGING: [&str; 2] = ["staleness-p99", "wire-bytes"];
 
 /// Returns the section, if any point answered commands under several loads.
-pub(super) fn section(group: &Group) -> Option<Section> {
+pub(super) fn section(group: &Group, layout: &mut PageLayout) -> Option<Section> {
     let (together, facets) = group.facets(&LOAD);
-    let figure = |(index, (title, points)): (usize, (String, Vec<&Point>))| figure(index, title, &points, &together);
+    let figure = |(index, facet): (usize, Facet<'_>)| figure(layout.add("latency", index, &facet), facet, &together);
     // A single load makes no line; tables compare protocols and settings there.
-    let has_lines = |(_, points): &(String, Vec<&Point>)| lines(points, &together).1.iter().any(|line| has_loads(line));
+    let has_lines = |facet: &Facet<'_>| lines(&facet.points, &together).1.iter().any(|line| has_loads(line));
     let figures = facets.into_iter().filter(has_lines).enumerate().map(figure).collect();
     let text = [
         "Each line follows the offered load; where it bends back, more load lowered the throughput. Dots are medians \
@@ -28,8 +29,8 @@ pub(super) fn section(group: &Group) -> Option<Section> {
     Section { figures, ..Section::new("latency", "Latency and throughput", &text) }.unless_empty()
 }
 
-fn figure(index: usize, title: String, points: &[&Point], together: &[&Varied]) -> ChartGroup {
-    let (legend, lines) = lines(points, together);
+fn figure(id: String, Facet { title, points, .. }: Facet<'_>, together: &[&Varied]) -> ChartGroup {
+    let (legend, lines) = lines(&points, together);
     let has_staleness = points.iter().any(|point| point.value(figures::Figure::known(MERGING[0])).is_some());
     let charts = RESPONSE.iter().chain(MERGING.iter().filter(|_| has_staleness)).map(|name| {
         let measure = figures::Figure::known(name);
@@ -42,7 +43,7 @@ fn figure(index: usize, title: String, points: &[&Point], together: &[&Varied]) 
         let y = Axis::log(&measure.title(), ReportUnit::of(measure), all(|dot| (dot.y, dot.y_range)));
         Chart { title: format!("{} by throughput", measure.title()), x, y, series, marks: Vec::new() }
     });
-    ChartGroup { id: format!("latency-{}", index + 1), title, legend, charts: charts.collect() }
+    ChartGroup { id, title, legend, charts: charts.collect() }
 }
 
 /// Returns a line through the points, sorted by load.

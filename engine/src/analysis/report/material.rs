@@ -1,29 +1,57 @@
 //! Points divided into charts and lines.
 
+use serde::Serialize;
+
 use super::document::LegendEntry;
 use crate::analysis::lists::grouped;
 use crate::analysis::points::{Group, LED_BY, Point, RUN, Varied};
 use crate::figures::Figure;
 use crate::results::WORLD;
 
+/// Points that share a chart.
+pub(super) struct Facet<'a> {
+    pub(super) title: String,
+    /// Coordinates that distinguish the chart from the others of its section.
+    pub(super) coordinates: Vec<ChartCoordinate>,
+    pub(super) points: Vec<&'a Point>,
+}
+
+/// Value that all points of a chart have on an axis.
+#[derive(Clone, Debug, Serialize)]
+pub(super) struct ChartCoordinate {
+    axis: String,
+    /// Empty if the axis does not apply to the points.
+    value: String,
+}
+
 impl Group {
-    /// Splits the points into groups by their values on `axes`, each with a label of these values.
-    pub(super) fn apart(&self, axes: &[&Varied]) -> Vec<(String, Vec<&Point>)> {
+    /// Splits the points by their values on `axes`. Each title is a label of these values.
+    pub(super) fn apart(&self, axes: &[&Varied]) -> Vec<Facet<'_>> {
         let parts = grouped(&self.points, |point| axes.iter().map(|axis| axis.rank(point)).collect::<Vec<_>>());
-        parts.into_iter().map(|(_, points)| (label(points[0], axes), points)).collect()
+        let facets = parts.into_iter().map(|(_, points)| {
+            let coordinates = axes
+                .iter()
+                .map(|axis| ChartCoordinate { axis: axis.name.clone(), value: points[0].axis(&axis.name).into() });
+            Facet { title: label(points[0], axes), coordinates: coordinates.collect(), points }
+        });
+        facets.collect()
     }
 
-    /// Splits commands into charts. Returns the axes that distinguish lines within a chart, and each chart's title
-    /// with its points. The axes `but` are ignored. Open and closed loops have separate charts.
-    pub(super) fn facets(&self, but: &[&str]) -> (Vec<&Varied>, Vec<(String, Vec<&Point>)>) {
+    /// Splits commands into charts, and returns them after the axes that distinguish lines within a chart. The axes `but`
+    /// are ignored. Open and closed loops have separate charts.
+    pub(super) fn facets(&self, but: &[&str]) -> (Vec<&Varied>, Vec<Facet<'_>>) {
         let (together, apart) = divide(&self.axes_but(but), &[WORLD]);
         let mut facets = Vec::new();
-        for (label, points) in self.apart(&apart) {
-            for (closed, kind) in [(false, "Open loop"), (true, "Closed loop")] {
+        for Facet { title, coordinates, points } in self.apart(&apart) {
+            for (closed, kind) in [(false, "Open"), (true, "Closed")] {
                 let points: Vec<&Point> = points.iter().copied().filter(|point| point.is_closed() == closed).collect();
-                if !points.is_empty() {
-                    facets.push((if label.is_empty() { kind.into() } else { format!("{kind}, {label}") }, points));
+                if points.is_empty() {
+                    continue;
                 }
+                let title = if title.is_empty() { format!("{kind} loop") } else { format!("{kind} loop, {title}") };
+                let mut coordinates = coordinates.clone();
+                coordinates.push(ChartCoordinate { axis: "loop".into(), value: kind.to_lowercase() });
+                facets.push(Facet { title, coordinates, points });
             }
         }
         (together, facets)

@@ -19,6 +19,7 @@ pub mod cli;
 pub mod document;
 mod grids;
 mod latency;
+mod layout;
 mod material;
 mod page;
 mod percentiles;
@@ -29,8 +30,10 @@ mod timeline;
 mod trials;
 
 pub use super::points::BadLine;
-use super::points::{Group, groups};
+use super::points::{groups, run_names};
 use document::ReportDocument;
+use layout::PageLayout;
+use tables::Precedence;
 
 /// First parts of the ids of figures: the ids of sections that have figures, except those of trials.
 const FIGURES: [&str; 4] = ["answer", "latency", "percentiles", "timeline"];
@@ -39,6 +42,7 @@ const FIGURES: [&str; 4] = ["answer", "latency", "percentiles", "timeline"];
 #[derive(Clone, Debug)]
 pub struct Report {
     document: ReportDocument,
+    layout: PageLayout,
     /// Notes on parts that the report lacks, with their causes.
     notes: Vec<String>,
 }
@@ -51,29 +55,35 @@ impl Report {
     pub fn of(runs: &[StoredRun]) -> Result<Self, BadLine> {
         let groups = groups(runs)?;
         let (commands, of_trials) = groups.split_first().expect("commands have a group");
-        let asked: Vec<_> = runs.iter().flat_map(|run| Question::in_resolved(&run.manifest["spec"]).figures).collect();
+        let cells = bars::cells(runs, &groups);
+        let precedence = Precedence {
+            asked: runs.iter().flat_map(|run| Question::in_resolved(&run.manifest["spec"]).figures).collect(),
+            answered: cells.iter().map(|cells| cells.figure).collect(),
+        };
+        let mut tables = tables::sections(&groups, &precedence).into_iter();
+        let results = tables.next();
+        let mut layout = PageLayout::new(run_names(runs), results.as_ref().map(|section| section.id));
         let has_faults = commands.results().any(|result| !result.faults.is_empty());
         let mut notes = Vec::new();
-        let course = timeline::section(runs, commands, &asked, &mut notes);
+        let course = timeline::section(runs, commands, &mut layout, &mut notes);
         let (course_of_fault, course) = if has_faults { (course, None) } else { (None, course) };
         let mut sections = vec![
-            bars::section(runs, &groups),
+            bars::section(&cells),
+            results,
             course_of_fault,
-            latency::section(commands),
-            percentiles::section(commands),
+            latency::section(commands, &mut layout),
+            percentiles::section(commands, &mut layout),
             course,
-            grids::matrix(commands),
         ];
-        let is_early = |group: &&Group| group.family.curve.as_ref().is_some_and(|curve| curve.has_tables);
-        sections.extend(of_trials.iter().map(trials::coverage));
-        sections.extend(of_trials.iter().filter(is_early).map(|group| tables::first_section(group, &asked)));
-        sections.extend(of_trials.iter().map(trials::growth));
-        sections.push(grids::heatmaps(&groups));
-        sections.extend(tables::of_families(commands, &asked));
-        let others = groups.iter().filter(|group| !is_early(group));
-        sections.extend(others.map(|group| tables::first_section(group, &asked)));
-        sections.extend([setup::warnings(&groups), setup::config(runs), setup::host(runs), setup::doctor(runs)]);
-        Ok(Self { document: answer::document(runs, &groups, sections.into_iter().flatten().collect())?, notes })
+        sections.extend(of_trials.iter().map(|group| trials::coverage(group, &mut layout)));
+        sections.extend(of_trials.iter().map(|group| trials::growth(group, &mut layout)));
+        sections.extend(tables.map(Some));
+        sections.extend([grids::matrix(commands), grids::heatmaps(&groups)]);
+        let unused = setup::unused_hardware(&groups);
+        sections.extend([setup::warnings(&groups), setup::config(runs)]);
+        sections.extend([setup::host(runs, &unused), setup::doctor(runs, &unused)]);
+        let document = answer::document(runs, &groups, sections.into_iter().flatten().collect())?;
+        Ok(Self { document, layout, notes })
     }
 
     /// Returns the content of the report.
@@ -83,7 +93,7 @@ impl Report {
 
     /// Renders the page.
     pub fn html(&self) -> String {
-        page::html(&self.document)
+        page::html(&self.document, &self.layout)
     }
 
     /// Renders the charts as SVG, each with a name for its file.

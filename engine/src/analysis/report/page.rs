@@ -6,11 +6,21 @@ use base64::engine::general_purpose::STANDARD;
 use sha2::{Digest, Sha256};
 
 use super::document::ReportDocument;
+use super::layout::PageLayout;
 
 /// uPlot 1.6.32, by Leon Sorokin, under the MIT licence. `vendor/` has the licence and the files' checksums.
 const LIBRARY: &str = include_str!("vendor/uPlot.iife.min.js");
 const LIBRARY_STYLE: &str = include_str!("vendor/uPlot.min.css");
-const SCRIPT: &str = include_str!("app.js");
+/// The page's own scripts, which share one scope.
+const SCRIPT: &str = concat!(
+    "(() => {\n\"use strict\";\n",
+    include_str!("numbers.js"),
+    include_str!("address.js"),
+    include_str!("chart.js"),
+    include_str!("parts.js"),
+    include_str!("app.js"),
+    "})();"
+);
 const STYLE: &str = include_str!("style.css");
 
 #[derive(Template)]
@@ -22,12 +32,13 @@ struct Page<'a> {
     library_style: &'a str,
     style: &'a str,
     document: String,
+    layout: String,
     library: &'a str,
     script: &'a str,
 }
 
 /// Renders a document as an HTML page.
-pub(super) fn html(document: &ReportDocument) -> String {
+pub(super) fn html(document: &ReportDocument, layout: &PageLayout) -> String {
     let page = Page {
         policy: policy(),
         version: env!("CARGO_PKG_VERSION"),
@@ -35,6 +46,7 @@ pub(super) fn html(document: &ReportDocument) -> String {
         library_style: LIBRARY_STYLE,
         style: STYLE,
         document: inline(&serde_json::to_string(document).expect("all keys of a report are strings")),
+        layout: serde_json::to_string(layout).expect("all keys of a layout are strings"),
         library: LIBRARY,
         script: SCRIPT,
     };

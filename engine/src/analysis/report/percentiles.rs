@@ -3,16 +3,17 @@
 use hdrhistogram::Histogram;
 
 use super::document::{Axis, Chart, ChartGroup, ChartSeries, Dot, ReportUnit, Section};
-use super::material::lines;
+use super::layout::PageLayout;
+use super::material::{Facet, lines};
 use crate::analysis::points::{Group, Point};
 use crate::results::decode_histogram;
 use crate::results::warnings::{PERCENTILES, samples_needed};
 
 /// Returns the section, if any point answered commands.
-pub(super) fn section(group: &Group) -> Option<Section> {
+pub(super) fn section(group: &Group, layout: &mut PageLayout) -> Option<Section> {
     let (together, facets) = group.facets(&[]);
-    let figure = |(index, (title, points)): (usize, (String, Vec<&Point>))| {
-        let (legend, lines) = lines(&points, &together);
+    let figure = |(index, facet): (usize, Facet<'_>)| {
+        let (legend, lines) = lines(&facet.points, &together);
         let series: Vec<ChartSeries> = lines.iter().enumerate().filter_map(|(key, line)| curve(key, line[0])).collect();
         let dots = || series.iter().flat_map(|series| &series.dots);
         let mut x = Axis::log("percentile", ReportUnit::Nines, dots().map(|dot| dot.x));
@@ -25,7 +26,7 @@ pub(super) fn section(group: &Group) -> Option<Section> {
             dots().flat_map(|dot| dot.y_range.unwrap_or([dot.y; 2])),
         );
         let chart = Chart { title: "Response time by percentile".into(), x, y, series, marks: Vec::new() };
-        ChartGroup { id: format!("percentiles-{}", index + 1), title, legend, charts: vec![chart] }
+        ChartGroup { id: layout.add("percentiles", index, &facet), title: facet.title, legend, charts: vec![chart] }
     };
     let figures = facets.into_iter().enumerate().map(figure).filter(|figure| !figure.charts[0].series.is_empty());
     let text = "From the full histograms; each repetition's percentile is one observation, the line is their median, and the \

@@ -7,6 +7,12 @@ use super::tables;
 use crate::analysis::lists::{distinct, grouped};
 use crate::analysis::points::{Group, Point, run_names};
 use crate::results::{StoredRun, code_of};
+use crate::spec::Spec;
+
+/// Prefixes of the host's keys, the doctor's checks and the kernel's counters that concern sockets.
+const OF_SOCKETS: [&str; 6] = ["network.", "nic.", "io_uring.", "tcp_", "udp_", "softnet_"];
+/// Prefixes of those that concern disks.
+const OF_DISKS: [&str; 2] = ["disk.", "io_pressure"];
 
 /// Returns the kinds of warnings, and the doubtful points.
 pub(super) fn warnings(groups: &[Group]) -> Option<Section> {
@@ -24,24 +30,56 @@ pub(super) fn warnings(groups: &[Group]) -> Option<Section> {
 fn doubtful(group: &Group) -> Option<Table> {
     let doubted = group.points.iter().filter(|point| !point.doubts().is_empty());
     let rows = doubted.map(|point| row(tables::names(group, point), [Cell::text(point.doubts().join("; "))]));
-    table("Doubtful points", "They are drawn hollow or grey.", tables::heads(group), &["why"], rows.collect())
+    table(
+        "Doubtful points",
+        "Their dots are hollow, and their rows in italics.",
+        tables::heads(group),
+        &["why"],
+        rows.collect(),
+    )
 }
 
-/// Returns the configs with all defaults.
+/// Returns the keys of the configs that apply, with their defaults.
 pub(super) fn config(runs: &[StoredRun]) -> Option<Section> {
-    let specs = runs.iter().map(|run| &run.manifest["spec"]);
+    let specs: Vec<Json> = runs.iter().map(|run| applying(&run.manifest["spec"])).collect();
     // Keys outside of any section come first.
-    let mut tables = Vec::from_iter(side_by_side("", runs, &|manifest| values_only(&manifest["spec"])));
-    let sections = specs.filter_map(Json::as_object).flatten().filter(|(_, value)| !is_value(value));
+    let mut tables = Vec::from_iter(side_by_side("", runs, specs.iter().map(values_only)));
+    let sections = specs.iter().filter_map(Json::as_object).flatten().filter(|(_, value)| !is_value(value));
     for name in distinct(sections.map(|(name, _)| name)) {
-        tables.extend(side_by_side(&format!("[{name}]"), runs, &|manifest| manifest["spec"][&name].clone()));
+        tables.extend(side_by_side(&format!("[{name}]"), runs, specs.iter().map(|spec| spec[&name].clone())));
     }
-    let text = "The config as it was run, with every default. Each list was an axis.";
+    let text =
+        "The keys that apply to some point, defaults included. Each list was an axis. `manifest.json` has all keys.";
     Section { tables, ..Section::new("config", "Config", &[text]) }.unless_empty()
 }
 
-/// Describes the machine, the build and the command line.
-pub(super) fn host(runs: &[StoredRun]) -> Option<Section> {
+/// Removes the keys without an effect from a stored config. A config that this version cannot read stays whole.
+fn applying(resolved: &Json) -> Json {
+    let mut kept = resolved.clone();
+    let Ok(spec) = Spec::from_resolved(resolved, "manifest.json") else { return kept };
+    for key in Spec::keys().iter().filter(|key| !spec.uses(key)) {
+        if let Some(section) = kept.get_mut(key.section).and_then(Json::as_object_mut) {
+            section.remove(key.name);
+        }
+    }
+    kept
+}
+
+/// Returns the prefixes of keys about sockets and disks, if no point uses them.
+pub(super) fn unused_hardware(groups: &[Group]) -> Vec<&'static str> {
+    let measured = || groups.iter().flat_map(|group| &group.points).filter(|point| !point.is_virtual());
+    let mut prefixes = Vec::new();
+    if measured().all(|point| point.axis("transport") == "mem") {
+        prefixes.extend(OF_SOCKETS);
+    }
+    if measured().all(|point| point.is_floor() || point.axis("durability") == "none") {
+        prefixes.extend(OF_DISKS);
+    }
+    prefixes
+}
+
+/// Describes the machine, the build and the command line, without keys that have an `unused` prefix.
+pub(super) fn host(runs: &[StoredRun], unused: &[&str]) -> Option<Section> {
     let typed = |manifest: &Json| {
         let words = manifest["command_line"].as_array().into_iter().flatten();
         let line = words.filter_map(Json::as_str).collect::<Vec<_>>().join(" ");
@@ -50,31 +88,45 @@ pub(super) fn host(runs: &[StoredRun]) -> Option<Section> {
             "state": manifest["state"], "notes": manifest["notes"],
         })
     };
-    let hosts = side_by_side("Host and build", runs, &|manifest| manifest["host"].clone());
-    let guests = side_by_side("Protocols from elsewhere", runs, &|manifest| manifest["protocols"].clone());
-    let tables = side_by_side("Run", runs, &typed).into_iter().chain(guests).chain(hosts).collect();
+    let hosts = side_by_side("Host and build", runs, runs.iter().map(|run| without(&run.manifest["host"], unused)));
+    let guests =
+        side_by_side("Protocols from elsewhere", runs, runs.iter().map(|run| run.manifest["protocols"].clone()));
+    let commands = side_by_side("Run", runs, runs.iter().map(|run| typed(&run.manifest)));
+    let tables = commands.into_iter().chain(guests).chain(hosts).collect();
     Section { tables, ..Section::new("host", "Host and build", &[]) }.unless_empty()
 }
 
-/// Returns the doctor's findings, and changes of the kernel's counters during the runs.
-pub(super) fn doctor(runs: &[StoredRun]) -> Option<Section> {
-    let findings = runs.iter().zip(run_names(runs)).filter_map(|(run, name)| findings(run, &name));
-    let deltas = side_by_side("During the run", runs, &|manifest| manifest["doctor"]["deltas"].clone());
+/// Returns the doctor's findings, and changes of the kernel's counters during the runs, except those with an `unused` prefix.
+pub(super) fn doctor(runs: &[StoredRun], unused: &[&str]) -> Option<Section> {
+    let findings = runs.iter().zip(run_names(runs)).filter_map(|(run, name)| findings(run, &name, unused));
+    let deltas =
+        side_by_side("During the run", runs, runs.iter().map(|run| without(&run.manifest["doctor"]["deltas"], unused)));
     Section { tables: findings.chain(deltas).collect(), ..Section::new("doctor", "Doctor", &[]) }.unless_empty()
 }
 
 /// Lists the findings of a run, with their severity, cost and remedy.
-fn findings(run: &StoredRun, name: &str) -> Option<Table> {
+fn findings(run: &StoredRun, name: &str, unused: &[&str]) -> Option<Table> {
     const WHAT: [&str; 4] = ["level", "what", "cost", "todo"];
     let findings = run.manifest.pointer("/doctor/findings")?.as_array()?;
+    let findings = findings.iter().filter(|finding| !has_prefix(&plain(&finding["check"]), unused));
     let row = |finding: &Json| row(vec![plain(&finding["check"])], WHAT.map(|key| Cell::text(plain(&finding[key]))));
     let heads = ["level", "finding", "effect", "remedy"];
-    table(name, "", vec!["check".into()], &heads, findings.iter().map(row).collect())
+    table(name, "", vec!["check".into()], &heads, findings.map(row).collect())
 }
 
-/// Returns a table with a row for each key in a part of the manifest, and a column for each run.
-fn side_by_side(title: &str, runs: &[StoredRun], part: &dyn Fn(&Json) -> Json) -> Option<Table> {
-    let flat: Vec<Vec<(String, String)>> = runs.iter().map(|run| flatten("", &part(&run.manifest))).collect();
+/// Returns an object without the keys that have one of these prefixes.
+fn without(object: &Json, prefixes: &[&str]) -> Json {
+    let kept = object.as_object().into_iter().flatten().filter(|(key, _)| !has_prefix(key, prefixes));
+    Json::Object(kept.map(|(key, value)| (key.clone(), value.clone())).collect())
+}
+
+fn has_prefix(key: &str, prefixes: &[&str]) -> bool {
+    prefixes.iter().any(|prefix| key.starts_with(prefix))
+}
+
+/// Returns a table with a row for each key, and a column for each run. `parts` has a part of each run's manifest.
+fn side_by_side(title: &str, runs: &[StoredRun], parts: impl Iterator<Item = Json>) -> Option<Table> {
+    let flat: Vec<Vec<(String, String)>> = parts.map(|part| flatten("", &part)).collect();
     let keys = distinct(flat.iter().flatten().map(|(key, _)| key));
     let value = |part: &Vec<(String, String)>, key: &str| {
         part.iter().find(|(each, _)| each == key).map(|(_, value)| value.clone()).unwrap_or_default()

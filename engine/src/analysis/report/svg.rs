@@ -82,8 +82,8 @@ fn draw(root: &Drawing<'_>, figure: &ChartGroup, chart: &Chart) -> Drawn {
         .axis_style(GREY)
         .label_style(font(12))
         .axis_desc_style(font(13))
-        .x_desc(chart.x.label.clone())
-        .y_desc(chart.y.label.clone())
+        .x_desc(chart.x.caption())
+        .y_desc(chart.y.caption())
         .draw()?;
     for series in &chart.series {
         draw_series(&mut plane, series, &figure.legend[series.key])?;

@@ -6,36 +6,64 @@ use crate::analysis::rows::{self, columns, rows};
 use crate::figures::{self, Figure, IN_REPORTS};
 use crate::registry;
 
-/// Returns the section of a group's first table.
-pub(super) fn first_section(group: &Group, asked: &[Figure]) -> Option<Section> {
-    section(group, asked, group.family.tables[0].section, group.family.title)
+/// Section that the tables of faults name. The charts over time have this id, so the tables get one of their own.
+const OF_FAULTS: &str = "timeline";
+
+/// Figures that the tables of a report give precedence to.
+pub(super) struct Precedence {
+    /// Figures that the configs name. They are the first columns.
+    pub(super) asked: Vec<Figure>,
+    /// Figures of the answer. They have intervals, and decide the order of tables.
+    pub(super) answered: Vec<Figure>,
 }
 
-/// Returns a section for each family that adds tables to those of commands.
-pub(super) fn of_families(commands: &Group, asked: &[Figure]) -> impl Iterator<Item = Option<Section>> {
-    registry::families().map(move |family| section(commands, asked, family.tables.first()?.section, family.title))
+impl Precedence {
+    /// Returns the index of the answer's first figure that a table has; tables without any come last.
+    fn rank(&self, table: &figures::Table) -> usize {
+        self.answered.iter().position(|figure| table.figures.contains(figure)).unwrap_or(usize::MAX)
+    }
 }
 
-/// Returns a section with the tables that name it.
-fn section(group: &Group, asked: &[Figure], id: &'static str, title: &'static str) -> Option<Section> {
-    let text = "Medians over the repetitions; counts of harm are sums. `~` marks a percentile that has too few samples behind \
-                it. `quorumbench list figures` defines each column.";
-    Section { tables: of_section(group, asked, id), ..Section::new(id, title, &[text]) }.unless_empty()
+/// Returns the sections of all tables. The first table of the first section has the answer's first figure.
+pub(super) fn sections(groups: &[Group], precedence: &Precedence) -> Vec<Section> {
+    let mut tables: Vec<(&Group, &figures::Table)> =
+        groups.iter().flat_map(|group| group.family.tables.iter().map(move |table| (group, table))).collect();
+    tables.sort_by_key(|(_, table)| precedence.rank(table));
+    let filled = tables
+        .into_iter()
+        .filter_map(|(group, table)| Some((heading(group, table), filled(group, precedence, table)?)));
+    let text = "Medians over the repetitions; counts of harm are sums. Small: the range or 95 % interval of a figure of the answer. \
+                `~` marks a percentile that has too few samples behind it, and italics a doubtful row. \
+                `quorumbench list figures` defines each column.";
+    let mut sections: Vec<Section> = Vec::new();
+    for ((id, title), table) in filled {
+        match sections.iter_mut().find(|section| section.id == id) {
+            Some(section) => section.tables.push(table),
+            None => sections.push(Section { tables: vec![table], ..Section::new(id, title, &[text]) }),
+        }
+    }
+    sections
 }
 
-/// Returns the tables that name a section, and have figures.
-pub(super) fn of_section(group: &Group, asked: &[Figure], id: &str) -> Vec<Table> {
-    let tables = group.family.tables.iter().filter(|table| table.section == id);
-    tables.filter_map(|table| filled(group, asked, table)).collect()
+/// Returns the id and the title of a table's section.
+fn heading(group: &Group, table: &figures::Table) -> (&'static str, &'static str) {
+    if table.section == OF_FAULTS {
+        return ("faults", "Faults");
+    }
+    let family = registry::families().find(|family| family.tables.iter().any(|own| own.section == table.section));
+    (table.section, family.map_or(group.family.title, |family| family.title))
 }
 
-fn filled(group: &Group, asked: &[Figure], table: &figures::Table) -> Option<Table> {
+fn filled(group: &Group, precedence: &Precedence, table: &figures::Table) -> Option<Table> {
+    let Precedence { asked, answered } = precedence;
     let rows = rows(table, &group.points.iter().collect::<Vec<_>>());
     let has_faults = !rows.first()?.fault.is_empty();
     // A figure that some point has a theory of comes twice: as measured, and in theory.
     let has_theory = |figure: Figure| rows.iter().any(|row| row.point.theory(figure).is_some());
-    let figures = columns(table, &rows, asked, IN_REPORTS).into_iter();
+    let mut figures = columns(table, &rows, asked, IN_REPORTS);
+    figures.sort_by_key(|figure| asked.iter().position(|each| each == figure).unwrap_or(usize::MAX));
     let figures: Vec<(Figure, bool)> = figures
+        .into_iter()
         .flat_map(|figure| [(figure, false), (figure, true)])
         .filter(|&(figure, is_theory)| !is_theory || has_theory(figure))
         .collect();
@@ -46,8 +74,14 @@ fn filled(group: &Group, asked: &[Figure], table: &figures::Table) -> Option<Tab
             if is_theory {
                 return Cell::of(row.point.theory(figure));
             }
-            let value = row.estimate(figure).map(|estimate| estimate.value).filter(|value| value.is_finite());
-            Cell { grey: row.point.too_few(figure).is_some(), ..Cell::of(value) }
+            let estimate = row.estimate(figure).filter(|estimate| estimate.value.is_finite());
+            let interval =
+                estimate.as_ref().and_then(|estimate| estimate.interval).filter(|_| answered.contains(&figure));
+            Cell {
+                text: interval.map(|ends| interval_text(figure, ends)).unwrap_or_default(),
+                grey: row.point.too_few(figure).is_some(),
+                ..Cell::of(estimate.map(|estimate| estimate.value))
+            }
         };
         TableRow {
             names: names(group, row.point)
@@ -71,6 +105,12 @@ fn filled(group: &Group, asked: &[Figure], table: &figures::Table) -> Option<Tab
         columns: figures.iter().map(column).collect(),
         rows: rows.iter().map(row).collect(),
     })
+}
+
+/// Formats an interval; empty if its ends read the same.
+fn interval_text(figure: Figure, ends: [f64; 2]) -> String {
+    let [low, high] = ends.map(|end| if end.is_finite() { figure.short_text(end) } else { "never".into() });
+    if low == high { String::new() } else { format!("{low} to {high}") }
 }
 
 /// Returns the heads of the columns that name a row: the axes that vary.

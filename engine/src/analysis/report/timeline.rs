@@ -9,11 +9,10 @@ use serde::Deserialize;
 use serde_json::Value as Json;
 
 use super::document::{Axis, Chart, ChartGroup, ChartSeries, Dot, Mark, ReportUnit, Section};
+use super::layout::PageLayout;
 use super::material::lines;
-use super::tables;
 use crate::analysis::lists::median;
 use crate::analysis::points::{Group, Point};
-use crate::figures;
 use crate::measure::INTERVAL_NS;
 use crate::results::{EventLine, PointResult, Steps, StoredRun};
 use crate::text::files::{MAX_RECORD, is_absent};
@@ -27,7 +26,7 @@ const MAX_PEAK: f64 = 2.0;
 pub(super) fn section(
     runs: &[StoredRun],
     group: &Group,
-    asked: &[figures::Figure],
+    layout: &mut PageLayout,
     notes: &mut Vec<String>,
 ) -> Option<Section> {
     let of_run = |run: &StoredRun| {
@@ -40,8 +39,8 @@ pub(super) fn section(
     let intervals: Vec<Intervals> = runs.iter().map(of_run).collect();
     let (together, facets) = group.facets(&[]);
     let mut figures = Vec::new();
-    for (title, points) in facets {
-        let (legend, lines) = lines(&points, &together);
+    for facet in facets {
+        let (legend, lines) = lines(&facet.points, &together);
         let of_line = |(key, line): (usize, &Vec<&Point>)| {
             let Point { lines, results, run, .. } = line[0];
             let steps = |(line, result)| stored(line).unwrap_or_else(|| seconds(&intervals[*run], &runs[*run], result));
@@ -58,17 +57,13 @@ pub(super) fn section(
             }),
             chart("p99 over time", "p99 response time", ReportUnit::Nanoseconds, &steps, &marks, |step| step.p99_ns),
         ];
-        figures.push(ChartGroup { id: format!("timeline-{}", figures.len() + 1), title, legend, charts });
+        let id = layout.add("timeline", figures.len(), &facet);
+        figures.push(ChartGroup { id, title: facet.title, legend, charts });
     }
     let text = "Each repetition is a line, in steps of a second, and of 50 ms around faults. The peak in which a backlog is \
-                answered may leave the chart. Dashed from top to bottom: elections and faults, with the replica's id; those of \
-                the first repetition are labelled.";
-    Section {
-        figures,
-        tables: tables::of_section(group, asked, "timeline"),
-        ..Section::new("timeline", "Over time", &[text])
-    }
-    .unless_empty()
+                answered may leave the chart. Dashed from top to bottom: elections and faults of the first repetition, with \
+                the replica's id. Those of later repetitions are short strokes at the bottom.";
+    Section { figures, ..Section::new("timeline", "Over time", &[text]) }.unless_empty()
 }
 
 fn chart(
@@ -88,7 +83,7 @@ fn chart(
         }
     }
     let ends = lines.iter().flat_map(|(_, steps)| steps).map(|step| step.end);
-    let x = Axis::linear("since the measured window began", ReportUnit::Seconds, ends);
+    let x = Axis::linear("time since the measured window began", ReportUnit::Seconds, ends);
     let values: Vec<f64> = series.iter().flat_map(|series| &series.dots).map(|dot| dot.y).collect();
     let mut y = if unit == ReportUnit::Nanoseconds {
         Axis::log(label, unit, values)

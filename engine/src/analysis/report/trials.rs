@@ -3,7 +3,8 @@
 use serde_json::Value as Json;
 
 use super::document::{Axis, Chart, ChartGroup, ChartSeries, Dot, LegendEntry, ReportUnit, Section};
-use super::material::{divide, lines};
+use super::layout::PageLayout;
+use super::material::{Facet, divide, lines};
 use crate::analysis::points::{Group, Point, Varied};
 use crate::figures::{self, Growth, RESULT_KINDS};
 use crate::results::WORLD;
@@ -19,18 +20,18 @@ pub(super) fn is_chart(id: &str) -> bool {
 }
 
 /// Charts the share of nodes that know of an update or a crash, over time.
-pub(super) fn coverage(group: &Group) -> Option<Section> {
+pub(super) fn coverage(group: &Group, layout: &mut PageLayout) -> Option<Section> {
     let of = group.family.curve.as_ref()?;
     let (together, apart) = divide(&group.axes_but(&[]), &[WORLD]);
-    let figure = |(index, (title, points)): (usize, (String, Vec<&Point>))| {
-        let (legend, lines) = lines(&points, &together);
+    let figure = |(index, facet): (usize, Facet<'_>)| {
+        let (legend, lines) = lines(&facet.points, &together);
         let series: Vec<ChartSeries> =
             lines.iter().enumerate().map(|(key, line)| curve(key, line[0], of.pointer)).collect();
         let last = series.iter().flat_map(|series| &series.dots).map(|dot| dot.x);
         let x = Axis::linear(of.step, ReportUnit::Number, last);
         let y = Axis::linear("nodes reached", ReportUnit::Share, [1.0]);
         let chart = Chart { title: of.title.into(), x, y, series, marks: Vec::new() };
-        ChartGroup { id: format!("{}-{}", of.id, index + 1), title: titled(title), legend, charts: vec![chart] }
+        ChartGroup { id: layout.add(of.id, index, &facet), title: titled(facet.title), legend, charts: vec![chart] }
     };
     let figures = group.apart(&apart).into_iter().enumerate().map(figure).collect();
     let text = format!(
@@ -60,12 +61,12 @@ fn curve(key: usize, point: &Point, pointer: &str) -> ChartSeries {
 }
 
 /// Charts a figure by number of nodes, with the values that theory predicts.
-pub(super) fn growth(group: &Group) -> Option<Section> {
+pub(super) fn growth(group: &Group, layout: &mut PageLayout) -> Option<Section> {
     let of = group.family.growth.as_ref()?;
     group.axis(NODES)?;
     let (together, apart) = divide(&group.axes_but(&[NODES]), &[WORLD]);
     let figure =
-        |(index, (title, points)): (usize, (String, Vec<&Point>))| growth_figure(of, index, title, &points, &together);
+        |(index, facet): (usize, Facet<'_>)| growth_figure(of, layout.add(of.figure, index, &facet), facet, &together);
     let figures = group.apart(&apart).into_iter().enumerate().map(figure).collect();
     let text = format!(
         "{}: the mean over the trials with its interval, and the median over several repetitions. Dashed: what the \
@@ -75,9 +76,9 @@ pub(super) fn growth(group: &Group) -> Option<Section> {
     Section { figures, ..Section::new(of.figure, of.title, &[&text]) }.unless_empty()
 }
 
-fn growth_figure(growth: &Growth, index: usize, title: String, points: &[&Point], together: &[&Varied]) -> ChartGroup {
+fn growth_figure(growth: &Growth, id: String, facet: Facet<'_>, together: &[&Varied]) -> ChartGroup {
     let figure = figures::Figure::known(growth.figure);
-    let (mut legend, lines) = lines(points, together);
+    let (mut legend, lines) = lines(&facet.points, together);
     let mut series: Vec<ChartSeries> = Vec::new();
     for (key, line) in lines.iter().enumerate() {
         series.push(ChartSeries {
@@ -100,7 +101,7 @@ fn growth_figure(growth: &Growth, index: usize, title: String, points: &[&Point]
     let tops = dots().map(|dot| dot.y_range.map_or(dot.y, |range| range[1]));
     let y = Axis::fitting(growth.label, ReportUnit::Number, &tops.collect::<Vec<_>>());
     let chart = Chart { title: growth.title.into(), x, y, series, marks: Vec::new() };
-    ChartGroup { id: format!("{}-{}", growth.figure, index + 1), title: titled(title), legend, charts: vec![chart] }
+    ChartGroup { id, title: titled(facet.title), legend, charts: vec![chart] }
 }
 
 fn nodes(point: &Point) -> Option<f64> {

@@ -40,7 +40,6 @@ pub(super) const EPIDEMICS: ResultKind = ResultKind {
         pointer: "/epidemic/curve",
         step: "round",
         text: "The share of nodes that have the update after each round",
-        has_tables: false,
     }),
     growth: Some(Growth {
         figure: "rounds",

@@ -63,7 +63,6 @@ pub(super) const DETECTIONS: ResultKind = ResultKind {
         pointer: "/detection/curve",
         step: "periods since the crash",
         text: "The share of the remaining members that hold a crashed node to be dead after each period",
-        has_tables: true,
     }),
     growth: None,
 };
