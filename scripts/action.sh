@@ -3,13 +3,20 @@
 # It runs in the project's checkout, and ends with the exit code of `quorumbench measure`.
 set -euo pipefail
 
-git rev-parse --quiet --verify 'HEAD^1' >/dev/null || git fetch --no-tags --depth=2 origin "$(git rev-parse HEAD)"
-base_commit=$(git rev-parse --verify "${BASE:-HEAD^1}^{commit}")
+fail() {
+    echo "error: $1" >&2
+    exit 1
+}
+
+git rev-parse --quiet --verify 'HEAD^1' >/dev/null || git fetch --no-tags --depth=2 origin "$(git rev-parse HEAD)" || true
+: "${BASE:=HEAD^1}"
+base_commit=$(git rev-parse --quiet --verify "$BASE^{commit}") ||
+    fail "the checkout has no commit $BASE, which is the input 'base'; actions/checkout fetches all with fetch-depth: 0"
 base=$(mktemp --directory "$RUNNER_TEMP/base.XXXXXX")
 git worktree add --quiet --detach "$base" "$base_commit"
 trap 'git worktree remove --force "$base"' EXIT
-(cd "$base" && bash -e -c "$BUILD")
-bash -e -c "$BUILD"
+(cd "$base" && bash -e -c "$BUILD") || fail "the input 'build' failed in the base, $base_commit"
+bash -e -c "$BUILD" || fail "the input 'build' failed in this commit"
 
 read -r -a options <<<"${OPTIONS-}"
 code=0

@@ -11,8 +11,10 @@ cd "$(dirname "$0")/.."
 
 target=${CARGO_TARGET_DIR:-$PWD/target}
 triple=$(rustc -vV | sed -n 's/^host: //p')
-# With a target named, the flag does not reach macros and build scripts, which cannot be static.
-RUSTFLAGS="${RUSTFLAGS-} -C target-feature=+crt-static" CARGO_PROFILE_RELEASE_STRIP=debuginfo \
+# With a target named, the flags do not reach macros and build scripts, which cannot be static.
+# A static program cannot look `getrandom` up as it runs, and would need /dev/urandom without the second flag.
+RUSTFLAGS="${RUSTFLAGS-} -C target-feature=+crt-static --cfg getrandom_backend=\"linux_getrandom\"" \
+    CARGO_PROFILE_RELEASE_STRIP=debuginfo \
     cargo build --release --locked --package quorumbench --bin quorumbench --target "$triple"
 program=$target/$triple/release/quorumbench
 

@@ -245,7 +245,7 @@ mutants! {
     T17: "a read-only branch leaves with its vote, before the others have worked", seen in "our own",
         found as "strict serializability", in "2pc";
     SW1: "a suspected member cannot refute: it answers in the same incarnation", seen in "SWIM paper, section 4.2",
-        found as "a suspected member refutes", in "swim";
+        found as "a suspected member refutes" | "all members agree again", in "swim";
     SW2: "an old message that a member is alive brings it back from the dead", seen in "SWIM paper, section 4.2",
         found as "dead members stay dead", in "swim";
     T7: "the cancel of a branch that was never tried fails", seen in "seata-go #685",

@@ -37,8 +37,10 @@ pub(super) fn completions(shell: CompletedShell, command: &Command) -> String {
     match shell {
         // Files are offered where no name fits.
         CompletedShell::Bash => generate(clap_complete::Shell::Bash),
+        // With two colons, a list of arguments would take the options that follow it too.
         CompletedShell::Zsh => generate(clap_complete::Shell::Zsh)
-            .replace(&format!("({configs})"), &format!("{{_files; compadd {configs}}}")),
+            .replace(&format!("({configs})"), &format!("{{_files; compadd {configs}}}"))
+            .replace("'*::", "'*:"),
         // The generator leaves out all arguments that are no options.
         CompletedShell::Fish => {
             let takers = visible(command).filter(|subcommand| subcommand.get_arguments().any(takes_config));

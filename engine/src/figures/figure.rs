@@ -35,7 +35,7 @@ pub struct Figure {
     /// Tells whether a fault of a line should have come to a value. Without one, it then has the worst of all.
     is_awaited: fn(&Json, usize) -> bool,
     /// A setting or flag without which the figure is not measured; empty if its table's needs suffice.
-    option: &'static str,
+    pub(super) option: &'static str,
 }
 
 /// Unit of a figure.

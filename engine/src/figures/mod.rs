@@ -127,7 +127,9 @@ pub(crate) fn page() -> String {
             let better = if figure.more_is_better { "more" } else { "less" };
             let (definition, unit, combine) =
                 (table_cell(figure.definition), figure.scale.name(), figure.combine.name());
-            let _ = writeln!(text, "| `{name}`{mark} | {definition} | {unit} | {better} | {combine} | `{place}` |");
+            let needs = if figure.option.is_empty() { String::new() } else { format!("; needs {}", figure.option) };
+            let _ =
+                writeln!(text, "| `{name}`{mark} | {definition}{needs} | {unit} | {better} | {combine} | `{place}` |");
         }
     }
     text

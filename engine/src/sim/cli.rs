@@ -191,12 +191,12 @@ impl SimArgs {
         for line in totals.text().lines() {
             say(&format!("{}\n", wrap(line, width, &" ".repeat(16))));
         }
-        if let Some(seconds) = self.seconds.filter(|_| totals.seeds < count) {
-            say(&format!("stopped         by --seconds {seconds}: {} of {count} seeds were run\n", totals.seeds));
-        }
         say_held(
             "state machine safety, at most once, no acknowledged loss, linearizability, liveness, and any rules of the paper",
         );
+        if let Some(seconds) = self.seconds.filter(|_| totals.seeds < count) {
+            say(&format!("stopped         by --seconds {seconds}: {} of {count} seeds were run\n", totals.seeds));
+        }
         let rate = totals.stats.events as f64 / elapsed;
         eprintln!("no violation in {elapsed:.1} s: {} events/s on {jobs} threads", thousands(rate));
         ExitCode::SUCCESS

@@ -115,27 +115,26 @@ fn choices(key: &Key) -> Vec<(&'static str, &'static str)> {
 /// Describes the settings without which a key of a point has no effect.
 fn needs(key: &Key) -> Option<String> {
     keys::point_keys().iter().find(|each| std::ptr::eq(**each, key))?;
-    let mut clauses: Vec<_> = key.clauses().collect();
-    // A later rule on the protocol is narrower than an earlier one.
     let is_on_protocol = |rules: &Vec<Rule>| rules.iter().all(|rule| std::ptr::eq(rule.key, &raw const keys::PROTOCOL));
-    if clauses.iter().filter(|rules| is_on_protocol(rules)).count() > 1 && is_on_protocol(&clauses[0]) {
-        clauses.remove(0);
-    }
-    let any = |rules: &Vec<Rule>| rules.iter().map(|&rule| setting(rule)).collect::<Vec<_>>().join(", or ");
-    (!clauses.is_empty()).then(|| clauses.iter().map(any).collect::<Vec<_>>().join("; and "))
+    let (on_protocol, others): (Vec<_>, Vec<_>) = key.clauses().partition(is_on_protocol);
+    let any = |rules: &Vec<Rule>| {
+        rules.iter().map(|rule| format!("{} {}", rule.key, rule.allowed())).collect::<Vec<_>>().join(", or ")
+    };
+    let needs: Vec<_> = protocols(key, &on_protocol).into_iter().chain(others.iter().map(any)).collect();
+    (!needs.is_empty()).then(|| needs.join("; and "))
 }
 
-/// Describes the values that satisfy a rule. If it allows most protocols, it names the others.
-fn setting(rule: Rule) -> String {
-    if !std::ptr::eq(rule.key, &raw const keys::PROTOCOL) {
-        return format!("{} {}", rule.key, rule.allowed());
-    }
-    let names = ProtocolName::all().iter().map(|protocol| protocol.name());
-    let (allowed, others): (Vec<_>, Vec<_>) = names.partition(|name| rule.allows(&Value::Choice(name)));
-    if allowed.len() > others.len() {
-        format!("any protocol but {}", joined(&others, "and"))
-    } else {
-        format!("the protocol {}", joined(&allowed, "or"))
+/// Names the protocols that satisfy all clauses, or the others if those are fewer. Protocols from elsewhere differ between
+/// builds, and are named only for their own keys.
+fn protocols(key: &Key, clauses: &[Vec<Rule>]) -> Option<String> {
+    let protocols = ProtocolName::all().iter().filter(|protocol| key.is_own || !protocol.is_guest());
+    let fits =
+        |name: &&'static str| clauses.iter().all(|rules| rules.iter().any(|rule| rule.allows(&Value::Choice(name))));
+    let (allowed, others): (Vec<_>, Vec<_>) = protocols.map(|protocol| protocol.name()).partition(fits);
+    match others.len() {
+        0 => None,
+        fewer if fewer < allowed.len() => Some(format!("any protocol but {}", joined(&others, "and"))),
+        _ => Some(format!("the protocol {}", joined(&allowed, "or"))),
     }
 }
 
@@ -146,4 +145,7 @@ const INTRODUCTION: &str = "\
 
 A list of values makes a key an axis, and [`run`](running.md) measures every combination. A key that is set and has no effect is an
 error. Durations and sizes need a unit, as in `\"300ms\"` and `\"64KiB\"`. A share is `0.02` or `\"2%\"`.
+
+*Needs* names the settings without which a key has no effect. It leaves out [libraries](libraries.md) and [systems](systems.md), whose pages
+say which keys they take. Some values exclude each other besides; the error then names both keys.
 ";

@@ -374,11 +374,12 @@ fn judge_exact(base: f64, new: f64, threshold: f64) -> Judged {
 }
 
 /// Returns true if the difference is known to be within the threshold. With fewer than five observations, the
-/// interval is too narrow to prove it. Values that are all equal were computed, and need no repetition.
+/// interval is too narrow to prove it. Values that are equal, all or repetition by repetition, were computed.
 fn says_the_same(base: &[f64], new: &[f64], interval: [f64; 2], threshold: f64) -> bool {
     let alike = base.iter().chain(new).all(|value| value.total_cmp(&base[0]).is_eq());
+    let is_replay = base.iter().map(|value| value.to_bits()).eq(new.iter().map(|value| value.to_bits()));
     let within = interval[0] >= 1.0 - threshold && interval[1] <= 1.0 + threshold;
-    alike || within && base.len().min(new.len()) >= FEWEST_FOR_AN_INTERVAL
+    alike || is_replay || within && base.len().min(new.len()) >= FEWEST_FOR_AN_INTERVAL
 }
 
 /// Fewest observations for a reliable interval. With three, a bootstrap's 95 % interval contains the true value only

@@ -22,9 +22,13 @@ pub(super) fn cells<'a>(runs: &[StoredRun], groups: &'a [Group]) -> Vec<Cells<'a
 /// Returns a chart for each figure of the answer.
 pub(super) fn section(cells: &[Cells<'_>]) -> Option<Section> {
     let bars = cells.iter().zip(1..).map(|(cells, number)| drawn(cells, format!("answer-{number}"))).collect();
-    let text = "Thin lines are the range of up to five repetitions, or else a 95 % interval. \
-         Grey: the floors, which do less than the others. A hollow bar is doubtful.";
-    Section { bars, ..Section::new("answer", "Answer", &[text]) }.unless_empty()
+    let mut shown = cells.iter().flat_map(Cells::shown).flat_map(|row| &row.cells);
+    let has_floors = shown.any(|cell| cell.point.floor_axis().is_some());
+    let floors = if has_floors { " Grey: the floors, which do less than the others." } else { "" };
+    let text = format!(
+        "Thin lines are the range of up to five repetitions, or else a 95 % interval.{floors} A hollow bar is doubtful."
+    );
+    Section { bars, ..Section::new("answer", "Answer", &[&text]) }.unless_empty()
 }
 
 fn drawn(cells: &Cells<'_>, id: String) -> Bars {

@@ -5,6 +5,7 @@ use crate::analysis::points::{Group, Point};
 use crate::analysis::rows::{self, columns, rows};
 use crate::figures::{self, Figure, IN_REPORTS};
 use crate::registry;
+use crate::text::joined;
 
 /// Section that the tables of faults name. The charts over time have this id, so the tables get one of their own.
 const OF_FAULTS: &str = "timeline";
@@ -90,7 +91,7 @@ fn filled(group: &Group, precedence: &Precedence, table: &figures::Table) -> Opt
                 .chain(has_faults.then(|| row.fault.clone()))
                 .collect(),
             cells: figures.iter().map(cell).collect(),
-            doubts: row.point.doubts(),
+            doubts: row.point.doubts().into_iter().chain(unfinished(row.point, table.figures, answered)).collect(),
         }
     };
     let column = |&(figure, is_theory): &(Figure, bool)| Column {
@@ -105,6 +106,15 @@ fn filled(group: &Group, precedence: &Precedence, table: &figures::Table) -> Opt
         columns: figures.iter().map(column).collect(),
         rows: rows.iter().map(row).collect(),
     })
+}
+
+/// Names the figures of the answer that leave out cases which had not ended with their trial.
+fn unfinished(point: &Point, figures: &[Figure], answered: &[Figure]) -> Option<String> {
+    let is_unfinished =
+        |figure: &&Figure| answered.contains(figure) && point.lines.iter().any(|line| figure.is_unfinished(line));
+    let names: Vec<_> = figures.iter().filter(is_unfinished).map(|figure| figure.name).collect();
+    (!names.is_empty())
+        .then(|| format!("unfinished: cases that outlasted their trial are missing from {}", joined(&names, "and")))
 }
 
 /// Formats an interval; empty if its ends read the same.

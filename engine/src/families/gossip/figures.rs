@@ -73,11 +73,15 @@ const SPREAD: &[Figure] = &[
     less("redundancy", "/epidemic/redundancy/mean", Number, "updates sent in vain for each node reached").rank(9),
     less("control", "/epidemic/control/mean", Number, "messages that a node sent to keep up a tree").rank(6),
     less("bytes-per-node", "/epidemic/bytes_per_node/mean", Bytes, "bytes of updates that a node sent").rank(5),
-    less("wire-bytes-per-node", "/real/wire_bytes_per_node/mean", Bytes, "bytes that a node handed to the transport").rank(10),
-    more("over-the-wire", "/real/travelled", Share, "frames that went over the transport").rank(11),
+    less("wire-bytes-per-node", "/real/wire_bytes_per_node/mean", Bytes, "bytes that a node handed to the transport").rank(10)
+        .only_with(REAL),
+    more("over-the-wire", "/real/travelled", Share, "frames that went over the transport").rank(11)
+        .only_with(REAL),
     less("rounds-time", "/epidemic/last_ns", Time, "rounds until the last node heard, times the length of a cycle").rank(2),
-    less("time", "/real/last_ns/mean", Time, "measured time until the last node heard").rank(2).compared(),
-    less("time-p99", "/real/last_ns/p99", Time, "p99 of the measured time until the last node heard").rank(12),
+    less("time", "/real/last_ns/mean", Time, "measured time until the last node heard").rank(2).compared()
+        .only_with(TIMED),
+    less("time-p99", "/real/last_ns/p99", Time, "p99 of the measured time until the last node heard").rank(12)
+        .only_with(TIMED),
 ];
 
 #[rustfmt::skip]
@@ -88,3 +92,6 @@ const NEWCOMERS: &[Figure] = &[
     less("others-rounds-mean", "/epidemic/newcomers/others_rounds_mean/mean", Number, "mean round in which another node heard")
         .rank(1),
 ];
+
+const REAL: &str = "a real transport";
+const TIMED: &str = "a real transport; computed runs have rounds-time";
