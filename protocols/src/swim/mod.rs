@@ -183,7 +183,7 @@ impl Swim {
         if !has_joined {
             members.set(Update { member: id, status: Status::Alive, incarnation: 0 });
         }
-        // Neither the suspect nor its first accuser can confirm a suspicion.
+        // Confirmations come from members other than the suspect and its first accuser.
         let is_confirmed = extensions.lifeguard && extensions.confirmations <= nodes as usize - 2;
         let suspicion_ns = extensions.suspicion_ns.unwrap_or(config.suspicion.saturating_mul(config.period));
         let mut prng = Prng::new(seed);
@@ -315,7 +315,7 @@ impl Swim {
     }
 
     fn on_timeout(&mut self, now: Nanos, out: &mut Outbox) {
-        // As in memberlist, gossip is in step with the periods, and the findings of a period's end wait for its next tick.
+        // Gossip keeps step with the periods, as in memberlist. The findings of a period's end wait for the next tick.
         if self.has_joined {
             self.disseminate(now, out);
         }

@@ -385,3 +385,16 @@ fn says_the_same(base: &[f64], new: &[f64], interval: [f64; 2], threshold: f64) 
 /// Fewest observations for a reliable interval. With three, a bootstrap's 95 % interval contains the true value only
 /// about nine times in ten.
 const FEWEST_FOR_AN_INTERVAL: usize = 5;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_replay_is_the_same_however_wide_its_interval() {
+        let (base, wide) = ([10.0, 20.0, 40.0], [0.25, 4.0]);
+        assert!(says_the_same(&base, &base, wide, 0.05));
+        assert!(!says_the_same(&base, &[40.0, 20.0, 10.0], wide, 0.05), "the same values in another order");
+        assert!(!says_the_same(&base, &base[..2], wide, 0.05), "a repetition is missing");
+    }
+}

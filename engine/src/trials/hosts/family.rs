@@ -64,7 +64,7 @@ pub(crate) struct Checkpoint<F: Hosted> {
     pub(crate) status: F::Status,
     /// The figures so far. The event loop adds the counters of the transport, and the stalls.
     pub(crate) record: Record<F::Observed>,
-    /// How much later than due frames left the emulated links, since the last checkpoint; `None` without emulation.
+    /// Lateness of the frames that left the emulated links since the last checkpoint; `None` without emulation.
     pub(crate) lateness: Option<Histogram<u64>>,
 }
 

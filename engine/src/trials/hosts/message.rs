@@ -71,7 +71,7 @@ pub(crate) struct Record<T> {
 /// A host's measurements over all trials.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct HostSummary {
-    /// How much later than due frames left the emulated links: each time, with its count.
+    /// Lateness of the frames that left the emulated links: each value, with its count.
     pub(super) lateness: Vec<(u64, u64)>,
     /// The most that the host's clock can be ahead of another host's.
     pub(super) clock_error_ns: u64,

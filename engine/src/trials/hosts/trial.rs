@@ -1,4 +1,4 @@
-//! One trial, as the conductor sees it: the hosts' statuses, the decision that it is over, and their records.
+//! The conductor's side of a trial: the hosts' statuses, the decision that it is over, and their records.
 //!
 //! The statuses of a checkpoint form a consistent snapshot (Chandy and Lamport, *Distributed Snapshots*, TOCS 1985): a frame
 //! that is sent after the checkpoint advances the receiver's clock beyond it, so no status counts only its arrival. The
