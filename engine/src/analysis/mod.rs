@@ -2,6 +2,7 @@
 
 pub(crate) mod answer;
 pub mod compare;
+mod curves;
 pub(crate) mod estimate;
 pub mod export;
 pub mod history;

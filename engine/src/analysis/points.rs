@@ -9,6 +9,7 @@ use super::lists::{distinct, grouped};
 use crate::figures::{COMMANDS, RESULT_KINDS, ResultKind};
 use crate::measure::Effect;
 use crate::results::{Coordinates, PointResult, StoredRun, WORLD, code_of, voids, warnings_of};
+use crate::spec::value::AUTO;
 use crate::spec::{ProtocolName, Spec, duration_ns, fault_values, size_bytes};
 use crate::text::{json_text, shortened, thousands};
 
@@ -16,8 +17,10 @@ use crate::text::{json_text, shortened, thousands};
 pub(super) const RUN: &str = "run";
 /// Axis for the leader, where figures depend on it.
 pub(super) const LED_BY: &str = "led by";
+/// Axis along a curve.
+pub(super) const RATE: &str = "rate";
 /// Axes that set the load.
-pub(super) const LOAD: [&str; 2] = ["rate", "outstanding"];
+pub(super) const LOAD: [&str; 2] = [RATE, "outstanding"];
 
 /// The points of one family.
 #[derive(Debug)]
@@ -86,6 +89,7 @@ impl Group {
                 }
             }
         }
+        name_choices(&mut points, runs);
         let axes = varied(&points, runs);
         points.sort_by_cached_key(|point| axes.iter().map(|axis| axis.rank(point)).collect::<Vec<_>>());
         Ok(Self { family, axes, points })
@@ -198,6 +202,24 @@ impl Point {
             point.results.push(result);
         }
         Ok(points.into_values().collect())
+    }
+}
+
+/// Gives a coordinate to the points that leave a listed key to the program: its choice, or [`AUTO`] if that is not one value
+/// of its own.
+fn name_choices(points: &mut [Point], runs: &[StoredRun]) {
+    for name in distinct(points.iter().flat_map(|point| &point.results).flat_map(|result| result.chosen.keys())) {
+        let listed = distinct(configured(&name, runs));
+        let is_open =
+            |point: &Point| listed.len() > 1 && !point.at.contains_key(&name) && point.chosen(&name).is_some();
+        let choices = distinct(points.iter().filter(|point| is_open(point)).filter_map(|point| point.chosen(&name)));
+        let value = match &choices[..] {
+            [only] if !listed.contains(only) => only,
+            _ => AUTO,
+        };
+        for point in points.iter_mut().filter(|point| is_open(point)) {
+            point.at.insert(name.clone(), value.to_owned());
+        }
     }
 }
 

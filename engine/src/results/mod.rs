@@ -9,6 +9,7 @@ mod line;
 mod machines;
 mod percentiles;
 mod point;
+mod shortfall;
 pub(crate) mod store;
 mod stored;
 mod trials;
@@ -28,6 +29,7 @@ pub use point::{
 };
 #[doc(hidden)]
 pub use point::{CommandCost as Cost, LinkStats as Link, StorageStats as Storage};
+pub(crate) use shortfall::Shortfall;
 pub use store::{Ending, RunDir, StoreError};
 pub(crate) use store::{replace, replace_record, stamped_folder, write_manifest};
 pub use stored::{Coordinates, ReadError, SIDES, StoredRun};

@@ -271,7 +271,7 @@ pub(super) const MAJORITY: &str = "majority";
 pub(super) const UNLIMITED: &str = "unlimited";
 
 /// The value that leaves a [`Kind::Folder`] or [`Kind::Leader`] to the program.
-pub(super) const AUTO: &str = "auto";
+pub(crate) const AUTO: &str = "auto";
 
 /// Longest path, in bytes.
 pub(super) const MAX_PATH: usize = 1024;

@@ -108,24 +108,8 @@ fn observed(line: &Json, point: Option<&PointResult>) -> Observation {
     Observation {
         throughput: point.completed_per_s,
         figures,
-        overloaded: warned("overloaded:").is_some() || falls_behind(point),
+        overloaded: point.is_overloaded(),
         lost: point.errors + point.shed,
         generator: generator.map(str::to_owned),
     }
 }
-
-/// Returns whether the system fell behind the load: less than 99 % of the commands sent in the window were answered in it,
-/// and more were in flight at its end than chance explains. Like batches that arrive at random, the commands in flight vary
-/// by the root of the mean number of batches, times their size. Near its capacity a queue is longer at times and gets short
-/// again; a queue that only grows is longest at the end.
-fn falls_behind(point: &PointResult) -> bool {
-    let (sent, answered) = (point.commands as f64, point.completed_per_s * point.window_ns as f64 / 1e9);
-    // Little's law.
-    let in_flight = point.completed_per_s * point.response_ns.mean / 1e9;
-    let chance = 3.0 * (2.0 * in_flight * point.cost.commands_per_slot.max(1.0)).sqrt();
-    let longest = point.completed_per_s * point.response_ns.p99 as f64 / 1e9;
-    answered == 0.0 || sent - answered > (0.01 * sent).max(chance).max(GROWN * longest)
-}
-
-/// Share of its greatest length that an ever-growing queue gains in the window; the rest is older.
-const GROWN: f64 = 0.7;

@@ -176,11 +176,32 @@ fn a_store_counts_the_writes_that_died_with_a_replica() {
 }
 
 #[test]
+fn a_window_that_is_left_to_the_program_is_named_on_its_axis() {
+    let ran = Answered::of_cluster("", &["window=[4,0]", "rate=[100,200]", "duration=200ms"]);
+    let mut points = ran.document["points"].as_array().expect("points").iter();
+    let chosen = points.find_map(|point| point["chosen"]["window"].as_f64()).expect("a choice");
+    assert!(ran.cells().iter().all(|cell| cell["axes"]["window"].is_u64()), "{:?}", ran.cells());
+    ran.says(" with 4, ");
+    ran.says(&format!(" with {}.", quorumbench::summary::thousands(chosen)));
+}
+
+#[test]
+fn overload_at_the_end_of_a_sweep_is_its_finding() {
+    let ran = Answered::of_cluster("", &["rate=[100,1000]", "commands=1", "window=1", "delay=1ms", "duration=1s"]);
+    ran.begins("raft holds 100 commands/s (p99 ");
+    ran.says(", and not 1,000.");
+    ran.never_says("Overloaded");
+    let capped = Answered::of_cluster("", &["rate=[100,1000]", "delay=10ms", "in_flight_limit=10", "duration=1s"]);
+    capped.begins("raft holds at least 100 commands/s (p99 ");
+    capped.says("load.in_flight_limit was the limit");
+}
+
+#[test]
 fn overload_is_said_only_of_the_points_that_have_it() {
     let ran =
-        Answered::of_cluster("", &["rate=[100,1000]", "commands=1", "cost.turn=1ms", "cost.frame=1ms", "duration=1s"]);
+        Answered::of_cluster("", &["rate=1000", "commands=1", "cost.turn=1ms", "cost.frame=1us,1ms", "duration=1s"]);
     ran.begins("Overloaded: ");
-    ran.says(" of 1,000 commands/s were answered at rate=1,000; not at rate=100.");
+    ran.says(" of 1,000 commands/s were answered at frame=1ms; not at frame=1us.");
     Answered::of_cluster("", &["rate=[100,200]"]).says("Every point kept up, so the limit is above rate=200.");
 }
 

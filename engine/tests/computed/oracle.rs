@@ -130,10 +130,33 @@ impl Oracle {
     }
 
     fn check(&mut self) -> Result<(), Lie> {
+        self.tops_are_true()?;
         self.troubles_are_named()?;
         self.cells.iter().try_for_each(|cell| self.is_stored(cell))?;
         self.answer.iter().try_for_each(|sentence| self.quotes_what_is_stored(sentence))?;
         self.winners_are_shown()
+    }
+
+    /// Returns whether the answer gives the rate below that of a line as the highest of its curve.
+    fn is_past_top(&self, line: &Json) -> bool {
+        let axes = line["axes"].as_object().expect("axes");
+        let is_named = |word: &str| match word.trim_end_matches(',').split_once('=') {
+            Some((axis, value)) => axes[axis] == value,
+            None => word == "At" || axes["protocol"] == word,
+        };
+        let curves = self.answer.iter().filter_map(|said| said.split_once(" holds "));
+        let mut ended = curves.filter(|(_, rest)| amount(rest.trim_start_matches("at least ")) == Some(200.0));
+        line["axes"]["rate"] == 400 && ended.any(|(name, _)| name.split(' ').all(is_named))
+    }
+
+    fn tops_are_true(&self) -> Result<(), Lie> {
+        let lacks_answers = |line: &&Json| {
+            let answered = number(&line["completed_per_s"]) * number(&line["window_ns"]) / 1e9;
+            faults(line).count() == 0 && (answered < 0.99 * number(&line["commands"]) || number(&line["errors"]) > 0.0)
+        };
+        let mut ended = self.points.iter().filter(|(_, lines)| self.is_past_top(&lines[0]));
+        let held = ended.find(|(_, lines)| 2 * lines.iter().filter(lacks_answers).count() < lines.len());
+        held.map_or(Ok(()), |(point, _)| Err(format!("{point} is not past a top")))
     }
 
     fn troubles_are_named(&mut self) -> Result<(), Lie> {
@@ -152,8 +175,16 @@ impl Oracle {
             ("majority", any_fault(&is_minority), &["No majority"][..]),
             ("outage", has(&|line| !is_served(line) && !is_overloaded(line) && has_silence(line)), &["No service"]),
             ("partial outage", has(&|line| is_lost_for_good(line) && is_served(line)), &["No service"]),
-            ("errors", has(&|line| number(&line["errors"]) > 0.0), &["Commands that were never answered"]),
-            ("overload", has(&|line| is_overloaded(line) && !is_void(line)), &["Overloaded", "No service"]),
+            (
+                "errors",
+                has(&|line| number(&line["errors"]) > 0.0 && !self.is_past_top(line)),
+                &["Commands that were never answered"],
+            ),
+            (
+                "overload",
+                has(&|line| is_overloaded(line) && !is_void(line) && !self.is_past_top(line)),
+                &["Overloaded", "No service"],
+            ),
             ("lost", any_fault(&|fault| number(&fault["lost"]) > 0.0), &["Acknowledged writes that were lost"]),
             ("unsettled", has(&|line| number(&line["transactions"]["unsettled"]) > 0.0), &["Transactions that never"]),
         ];
@@ -218,7 +249,8 @@ impl Oracle {
             };
             (sentence.split(" for ").skip(1).filter_map(amount).collect(), all().flat_map(lengths).collect())
         } else if let Some(count) = sentence.strip_prefix("Commands that were never answered: ") {
-            let sums = self.points.values().map(|lines| lines.iter().map(|line| number(&line["errors"])).sum());
+            let points = self.points.values().filter(|lines| !self.is_past_top(&lines[0]));
+            let sums = points.map(|lines| lines.iter().map(|line| number(&line["errors"])).sum());
             (Vec::from_iter(amount(count)), vec![sums.fold(0.0, f64::max)])
         } else if let Some(rate) = sentence.strip_prefix("Overloaded: ") {
             (Vec::from_iter(amount(rate)), all().map(|line| number(&line["completed_per_s"])).collect())

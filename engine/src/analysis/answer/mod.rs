@@ -17,6 +17,7 @@ use crate::spec::Question;
 use crate::text::joined;
 
 mod cells;
+mod curves;
 mod faults;
 mod remarks;
 mod sentences;
@@ -47,7 +48,11 @@ impl Answer {
         let all = || parts.iter().flatten();
         let figures: Vec<Figure> = all().map(|cells| cells.figure).collect();
         let mut first = Vec::from_iter(unfinished(run));
-        first.extend(groups.iter().flat_map(troubles::sentences));
+        for group in &groups {
+            let curves = curves::told(group);
+            first.extend(troubles::sentences(group, &curves));
+            first.extend(curves.iter().map(|curve| curves::sentence(group, curve)));
+        }
         let absent = question.figures.iter().filter(|figure| !figures.contains(figure) && !parts.is_empty());
         let absent: Vec<String> = absent.map(|figure| figure.as_absent()).collect();
         first.extend((!absent.is_empty()).then(|| format!("Not measured at any point: {}.", joined(&absent, "and"))));
@@ -96,7 +101,8 @@ fn documents(cells: &Cells<'_>) -> Vec<Json> {
     let document = |(_, alike): (_, Vec<&cells::Cell<'_>>)| {
         let cells::Cell { point, estimate, doubts, .. } = alike[0];
         let axes = cells.axes.iter().filter(|axis| ![LED_BY, WORLD].contains(&axis.name.as_str()));
-        let stored = axes.filter_map(|axis| Some((axis.name.clone(), point.lines[0]["axes"].get(&axis.name)?.clone())));
+        let value = |name: &str| ["axes", "chosen"].iter().find_map(|part| point.lines[0][part].get(name));
+        let stored = axes.filter_map(|axis| Some((axis.name.clone(), value(&axis.name)?.clone())));
         json!({
             "figure": cells.figure.name,
             "axes": stored.collect::<Map<String, Json>>(),

@@ -4,7 +4,7 @@ use super::cells::Cells;
 use super::troubles::{is_served, warning};
 use super::words::capitalized;
 use crate::analysis::lists::bounds;
-use crate::analysis::points::{Group, Point, value_text};
+use crate::analysis::points::{Group, Point, RATE, value_text};
 use crate::figures::Figure;
 
 /// Codes of warnings about a setting, which all points share.
@@ -17,7 +17,8 @@ pub(super) fn sentences(group: &Group, parts: &[Vec<Cells<'_>>]) -> Vec<String> 
         let has_gaps = parts.iter().flatten().any(|cells| cells.figure.name == "no-service");
         let gaps = if has_gaps { ": such gaps between answers are usual at this load" } else { "" };
         said.extend(has_faults.then(|| format!("No fault interrupted service{gaps}.")));
-        let highest = group.axis("rate").and_then(|rates| rates.values.last());
+        let all_held = group.curves().iter().all(|curve| curve.limit().is_none());
+        let highest = group.axis(RATE).filter(|_| all_held).and_then(|rates| rates.values.last());
         said.extend(
             highest.map(|rate| format!("Every point kept up, so the limit is above rate={}.", value_text(rate))),
         );

@@ -1,17 +1,20 @@
 //! The troubles of a run, such as an outage. Each kind is sought in every point, whatever the question, and gets one sentence.
 
+use std::collections::BTreeSet;
+
 use serde::Deserialize;
 use serde_json::Value as Json;
 
 use super::faults;
 use super::words::{self, at, capitalized, described, label};
+use crate::analysis::curves::Curve;
 use crate::analysis::points::{Group, Point};
 use crate::cluster::{Stall, StallCause};
 use crate::figures::{Combine, Figure, void};
 use crate::measure::Effect;
 use crate::registry;
 use crate::results::warnings::NOT_LINEARIZABLE;
-use crate::results::{PointResult, WORLD, code_of, warnings_of};
+use crate::results::{PointResult, WORLD, warnings_of};
 use crate::text::thousands;
 
 /// A kind of trouble.
@@ -22,6 +25,8 @@ pub(crate) struct Trouble {
     spoils: Spoils,
     /// The figure that measures the trouble, and so is not spoilt by it.
     spares: &'static str,
+    /// True if overload brings it about, so that it is no news past the top of a curve.
+    is_of_overload: bool,
 }
 
 /// The place where a trouble shows.
@@ -57,11 +62,11 @@ pub(super) const DISTURBED: &str = "disturbed";
 const GENERATOR: &str = "limited by the generator";
 
 pub(crate) const fn told(source: Source) -> Trouble {
-    Trouble { source, mark: "", spoils: Spoils::Nothing, spares: "" }
+    Trouble { source, mark: "", spoils: Spoils::Nothing, spares: "", is_of_overload: false }
 }
 
 pub(crate) const fn harm(figure: &'static str, whole: Option<&'static str>, mark: &'static str) -> Trouble {
-    Trouble { source: Source::Figure(figure, whole), mark, spoils: Spoils::UnlessShared, spares: figure }
+    Trouble { spares: figure, ..spoiler(Source::Figure(figure, whole), mark, Spoils::UnlessShared) }
 }
 
 /// Describes a harm of which any amount keeps a point from winning.
@@ -84,23 +89,23 @@ const TROUBLES: &[Trouble] = &[
     told(Source::Commands(faults::outage)),
     told(Source::Commands(faults::cut_off)),
     told(Source::Warning("resend_limited", "")),
-    spoiler(Source::Line(no_result), "without a valid result", Spoils::All),
+    spoiler(Source::Line(no_result), "without a valid result", Spoils::All).of_overload(),
     told(Source::Warning(NOT_LINEARIZABLE, "Not linearizable: ")),
     harm("lost", None, "lost writes"),
     harm("split", None, "broke transactions"),
     harm("anomalies", Some("/transactions/counts/audits"), "failed audits"),
-    Trouble { spares: "throughput", ..spoiler(Source::Commands(overloaded), "overloaded", Spoils::All) },
-    harm("errors", Some("/commands"), "left commands unanswered"),
-    harm("unsettled", None, "left transactions unsettled"),
+    Trouble { spares: "throughput", ..spoiler(Source::Commands(overloaded), "overloaded", Spoils::All) }.of_overload(),
+    harm("errors", Some("/commands"), "left commands unanswered").of_overload(),
+    harm("unsettled", None, "left transactions unsettled").of_overload(),
     told(Source::Commands(faults::fell)),
     told(Source::Commands(faults::unfinished)),
-    told(Source::Commands(lost_leader)),
+    told(Source::Commands(lost_leader)).of_overload(),
     told(Source::Warning("lag_grows", "")),
-    told(Source::Stall(StallCause::Machine)),
-    told(Source::Stall(StallCause::Snapshot)),
-    told(Source::Stall(StallCause::SnapshotWrite)),
-    told(Source::Stall(StallCause::Log)),
-    spoiler(Source::Warning("replica_behind", ""), "ran without a replica", Spoils::All),
+    told(Source::Stall(StallCause::Machine)).of_overload(),
+    told(Source::Stall(StallCause::Snapshot)).of_overload(),
+    told(Source::Stall(StallCause::SnapshotWrite)).of_overload(),
+    told(Source::Stall(StallCause::Log)).of_overload(),
+    spoiler(Source::Warning("replica_behind", ""), "ran without a replica", Spoils::All).of_overload(),
     spoiler(Source::Warning("shared_hosts", ""), "with replicas that share a host", Spoils::UnlessShared),
     spoiler(Source::Warning("local_client", ""), "with a client beside its replica", Spoils::UnlessShared),
 ];
@@ -110,17 +115,22 @@ const DOUBTS: &[Trouble] = &[
     spoiler(Source::Warning("busy_machine", "The machine was disturbed: "), DISTURBED, Spoils::All),
     spoiler(Source::Warning("late_rounds", "The machine was too slow: "), DISTURBED, Spoils::All),
     spoiler(Source::Warning("stalled_hosts", "The machine was disturbed: "), DISTURBED, Spoils::All),
-    spoiler(Source::Warning("link_limited", "The emulated links were the limit: "), DISTURBED, Spoils::All),
-    spoiler(Source::Commands(generator), GENERATOR, Spoils::Nothing),
+    spoiler(Source::Warning("link_limited", "The emulated links were the limit: "), DISTURBED, Spoils::All)
+        .of_overload(),
+    spoiler(Source::Commands(generator), GENERATOR, Spoils::Nothing).of_overload(),
     told(Source::Warning("limit_reached", "The limit was reached: ")),
 ];
 
 /// Returns a sentence for each kind of trouble in a group: the worst case, and the points that have it.
-pub(super) fn sentences(group: &Group) -> Vec<String> {
+/// Overload past the top of one of the `curves` is a finding, and no trouble.
+pub(super) fn sentences(group: &Group, curves: &[Curve<'_>]) -> Vec<String> {
     let axes = group.axes_but(&[WORLD]);
     let all: Vec<_> = group.points.iter().map(|point| &point.at).collect();
+    let past_tops = curves.iter().filter(|curve| curve.top().is_some()).flat_map(Curve::past_top);
+    let past_tops: BTreeSet<_> = past_tops.flat_map(|step| &step.points).map(|point| &point.at).collect();
     let sentence = |trouble: &Trouble| {
-        let found: Vec<_> = group.points.iter().map(|point| (&point.at, trouble.in_point(point))).collect();
+        let mut found: Vec<_> = group.points.iter().map(|point| (&point.at, trouble.in_point(point))).collect();
+        found.retain(|(place, found)| !(found.is_some() && trouble.is_of_overload && past_tops.contains(place)));
         let cases = found.iter().filter_map(|(place, found)| Some((*place, found.as_ref()?)));
         let (place, (worst, repetitions)) =
             cases.clone().rev().max_by(|a, b| a.1.0.weight().total_cmp(&b.1.0.weight()))?;
@@ -129,7 +139,7 @@ pub(super) fn sentences(group: &Group) -> Vec<String> {
         let spared: Vec<_> = found.iter().filter(|(_, found)| found.is_none()).map(|(place, _)| *place).collect();
         let their_place = described(&some, &all, &axes).filter(|_| some.len() > 1);
         let whose = match (some.len(), &their_place) {
-            (count, _) if spared.is_empty() => format!("{} points", words::all(count)),
+            (count, _) if count == all.len() => format!("{} points", words::all(count)),
             (count, Some(place)) => format!("the {count} points at {place}"),
             (count, None) => format!("{count} of {} points", all.len()),
         };
@@ -176,6 +186,10 @@ pub(super) fn is_served(point: &Point) -> bool {
 }
 
 impl Trouble {
+    const fn of_overload(self) -> Self {
+        Self { is_of_overload: true, ..self }
+    }
+
     fn is_measured(&self, point: &Point) -> bool {
         match self.source {
             Source::Figure(name, _) => point.estimate(Figure::known(name)).is_some(),
@@ -251,22 +265,18 @@ fn no_result(line: &Json) -> Option<Found> {
     void(line).map(|why| Found { size: None, text: why.to_owned() })
 }
 
-fn is_warned(result: &PointResult, code: &str) -> bool {
-    result.warnings.iter().any(|warning| code_of(warning) == code)
-}
-
 /// Finds a load that was too high. An outage that lasted explains the missing answers better.
 fn overloaded(result: &PointResult, effects: &[Effect]) -> Option<Found> {
     let mut outages = effects.iter().flat_map(|effect| effect.outage.iter().chain(&effect.cut_off));
     let offered =
-        result.offered_per_s.filter(|_| is_warned(result, "overloaded") && !outages.any(|outage| outage.lasted))?;
+        result.offered_per_s.filter(|_| result.is_warned("overloaded") && !outages.any(|outage| outage.lasted))?;
     let text =
         format!("overloaded: {} of {} commands/s were answered", thousands(result.completed_per_s), thousands(offered));
     Some(Found { size: Some(1.0 - result.completed_per_s / offered), text })
 }
 
 fn lost_leader(result: &PointResult, _: &[Effect]) -> Option<Found> {
-    let is_lost = result.faults.is_empty() && (is_warned(result, "leader_changed") || is_warned(result, "no_leader"));
+    let is_lost = result.faults.is_empty() && (result.is_warned("leader_changed") || result.is_warned("no_leader"));
     is_lost.then(|| Found { size: None, text: "a leader was deposed without any fault".into() })
 }
 

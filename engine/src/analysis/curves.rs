@@ -1,0 +1,119 @@
+//! Curves: the points of an open loop that differ only in their rate, and the highest rate that each holds.
+
+use super::lists::{grouped, median};
+use super::points::{Group, LED_BY, Point, RATE};
+use crate::results::{Coordinates, PointResult, Shortfall};
+
+/// Points that differ only in their rate.
+#[derive(Debug)]
+pub(super) struct Curve<'a> {
+    /// Coordinates without the rate, and without the leader, whom overload may depose.
+    pub(super) at: Coordinates,
+    /// At least one step, by rising rate.
+    pub(super) steps: Vec<Step<'a>>,
+}
+
+/// One rate of a curve.
+#[derive(Debug)]
+pub(super) struct Step<'a> {
+    /// Commands a second that were offered.
+    pub(super) rate: f64,
+    /// A point for each leader, first that with the most repetitions.
+    pub(super) points: Vec<&'a Point>,
+    /// `None` if the rate held in more than half of the repetitions.
+    pub(super) shortfall: Option<Shortfall>,
+}
+
+impl Group {
+    /// Returns the curves in the order of the axes; none unless the rate varies.
+    pub(super) fn curves(&self) -> Vec<Curve<'_>> {
+        let open = self.points.iter().filter(|point| self.axis(RATE).is_some() && !point.results.is_empty());
+        let rated = open.filter_map(|point| Some((point.axis(RATE).parse::<f64>().ok()?, point)));
+        let places = grouped(rated, |(_, point)| curve_of(&point.at));
+        let mut curves: Vec<_> = places.into_iter().map(|(at, points)| Curve::of(at, points)).collect();
+        let axes = self.axes_but(&[RATE, LED_BY]);
+        curves.sort_by_cached_key(|curve| axes.iter().map(|axis| axis.rank(curve.lightest())).collect::<Vec<_>>());
+        curves
+    }
+}
+
+/// Returns the coordinates that a point shares with the others of its curve.
+pub(super) fn curve_of(point: &Coordinates) -> Coordinates {
+    let mut at = point.clone();
+    at.retain(|axis, _| ![RATE, LED_BY].contains(&axis.as_str()));
+    at
+}
+
+impl<'a> Curve<'a> {
+    fn of(at: Coordinates, mut points: Vec<(f64, &'a Point)>) -> Self {
+        points.sort_by(|a, b| a.0.total_cmp(&b.0).then(b.1.lines.len().cmp(&a.1.lines.len())));
+        let mut steps: Vec<Step<'a>> = Vec::new();
+        for alike in points.chunk_by(|a, b| a.0.total_cmp(&b.0).is_eq()) {
+            let points = alike.iter().map(|&(_, point)| point).collect();
+            let mut step = Step { rate: alike[0].0, points, shortfall: None };
+            step.shortfall = step.judge(steps.iter().rfind(|lower| lower.holds()));
+            steps.push(step);
+        }
+        Self { at, steps }
+    }
+
+    /// Returns the point with the lowest rate.
+    pub(super) fn lightest(&self) -> &'a Point {
+        self.steps[0].point()
+    }
+
+    /// Returns the highest step that held.
+    pub(super) fn top(&self) -> Option<&Step<'a>> {
+        self.steps.iter().rfind(|step| step.holds())
+    }
+
+    /// Returns the steps above the top: all, if none held.
+    pub(super) fn past_top(&self) -> &[Step<'a>] {
+        &self.steps[self.steps.iter().rposition(Step::holds).map_or(0, |top| top + 1)..]
+    }
+
+    /// Returns what ended the curve; `None` if its highest rate held. Unless that is the cluster, the top is a lower bound.
+    pub(super) fn limit(&self) -> Option<Shortfall> {
+        self.past_top().first()?.shortfall
+    }
+}
+
+impl<'a> Step<'a> {
+    /// Returns the point with the most repetitions.
+    pub(super) fn point(&self) -> &'a Point {
+        self.points[0]
+    }
+
+    pub(super) fn holds(&self) -> bool {
+        self.shortfall.is_none()
+    }
+
+    fn results(&self) -> impl Iterator<Item = &'a PointResult> {
+        self.points.iter().flat_map(|point| &point.results)
+    }
+
+    /// Returns the commonest shortfall, unless most repetitions have none. `held` is the nearest lower step that held.
+    fn judge(&self, held: Option<&Self>) -> Option<Shortfall> {
+        let shortfalls: Vec<Shortfall> = self.results().filter_map(PointResult::shortfall).collect();
+        if 2 * shortfalls.len() < self.results().count() {
+            return None;
+        }
+        let kinds = grouped(shortfalls, |&shortfall| shortfall);
+        let (commonest, _) = kinds.into_iter().max_by_key(|(shortfall, alike)| (alike.len(), *shortfall))?;
+        let is_capped = commonest == Shortfall::Cluster && held.is_some_and(|held| self.is_capped(held));
+        Some(if is_capped { Shortfall::InFlightLimit } else { commonest })
+    }
+
+    /// Returns whether `load.in_flight_limit` left no room for a queue in the cluster: by Little's law, this throughput
+    /// needs much of it at the service times of a rate that `held`.
+    fn is_capped(&self, held: &Self) -> bool {
+        let times: Vec<f64> = held.results().map(|result| result.service_ns.p90 as f64 / 1e9).collect();
+        let service_s = median(&times).unwrap_or_default();
+        let limit = self.point().axis("in_flight_limit").parse().unwrap_or(f64::INFINITY);
+        let mut waiting = self.results().filter(|result| result.late + result.errors > 0);
+        waiting.any(|result| MIN_HEADROOM * result.completed_per_s * service_s > limit)
+    }
+}
+
+/// Factor by which service times must be free to grow before the cluster counts as the limit. Group commit alone doubles them.
+const MIN_HEADROOM: f64 = 3.0;

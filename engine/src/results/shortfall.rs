@@ -1,0 +1,74 @@
+//! Decides whether an open loop held its rate, and what fell behind if it did not.
+
+use serde::{Deserialize, Serialize};
+
+use super::percentiles::Percentiles;
+use super::point::{PointResult, code_of};
+use super::warnings::is_mostly_lag;
+
+/// The cause for which a rate did not hold. Only the first says anything about the protocol.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Shortfall {
+    Cluster,
+    Generator,
+    /// `load.in_flight_limit`. An overloaded cluster reaches it too, so it takes a second result to tell them apart.
+    InFlightLimit,
+    /// The mover of emulated packets.
+    Emulation,
+}
+
+impl PointResult {
+    /// Returns why an open loop did not hold its rate; `None` if it did.
+    pub(crate) fn shortfall(&self) -> Option<Shortfall> {
+        let is_behind = self.completed_per_s == 0.0 || self.is_overloaded() && self.has_growing_queue();
+        match () {
+            () if !is_behind && self.errors == 0 => None,
+            () if self.is_warned("link_limited") => Some(Shortfall::Emulation),
+            () if is_behind && self.queues_in_generator() => Some(Shortfall::Generator),
+            () => Some(Shortfall::Cluster),
+        }
+    }
+
+    /// Returns whether fewer commands were answered in the window than were due in it, beyond chance.
+    pub(crate) fn is_overloaded(&self) -> bool {
+        self.is_warned("overloaded") || falls_behind(self)
+    }
+
+    pub(crate) fn is_warned(&self, code: &str) -> bool {
+        self.warnings.iter().any(|warning| code_of(warning) == code)
+    }
+
+    /// Returns whether response times grew as the missing answers imply. Answers are also missing after a short stall at the
+    /// window's end, which delays few commands, and after a warm-up shorter than a round trip, which delays none.
+    fn has_growing_queue(&self) -> bool {
+        let window_ns = self.window_ns as f64;
+        let backlog_ns = window_ns * (1.0 - self.completed_per_s * window_ns / 1e9 / self.commands.max(1) as f64);
+        let Percentiles { p50, p90, max, .. } = self.response_ns;
+        // A queue that grows evenly has twice this between its median and its end.
+        self.errors > 0 || p90.min(max.saturating_sub(p50)) as f64 >= backlog_ns / 4.0
+    }
+
+    /// Returns whether commands queued before they were sent, although there was room for them in flight.
+    fn queues_in_generator(&self) -> bool {
+        let growth = |times: Percentiles| times.p90.saturating_sub(times.p50);
+        let has_room = 10 * self.late < self.commands.saturating_sub(self.errors);
+        has_room && is_mostly_lag(growth(self.response_ns), growth(self.send_lag_ns))
+    }
+}
+
+/// Returns whether the system fell behind the load: less than 99 % of the commands sent in the window were answered in it,
+/// and more were in flight at its end than chance explains. Like batches that arrive at random, the commands in flight vary
+/// by the root of the mean number of batches, times their size. Near its capacity a queue is longer at times and gets short
+/// again; a queue that only grows is longest at the end.
+fn falls_behind(point: &PointResult) -> bool {
+    let (sent, answered) = (point.commands as f64, point.completed_per_s * point.window_ns as f64 / 1e9);
+    // Little's law.
+    let in_flight = point.completed_per_s * point.response_ns.mean / 1e9;
+    let chance = 3.0 * (2.0 * in_flight * point.cost.commands_per_slot.max(1.0)).sqrt();
+    let longest = point.completed_per_s * point.response_ns.p99 as f64 / 1e9;
+    answered == 0.0 || sent - answered > (0.01 * sent).max(chance).max(GROWN * longest)
+}
+
+/// Share of its greatest length that an ever-growing queue gains in the window; the rest is older.
+const GROWN: f64 = 0.7;
