@@ -15,6 +15,8 @@ use support::Ran;
 use support::browser::Tab;
 use support::reported::{failover, fanouts, gossip, hostile_name, lines, make_hostile, reconciliation, report, sweep};
 
+mod tools;
+
 /// A page in its own browser.
 struct Page {
     tab: RefCell<Tab>,
@@ -159,10 +161,13 @@ const DRAWN: &str = "quorumbench.charts().map((chart) => chart.series.map((serie
 
 #[test]
 fn every_kind_of_run_is_drawn_as_it_was_described() {
-    for ran in [sweep(), failover(), gossip(), reconciliation()] {
+    let runs: [(Ran, &[&str]); 4] =
+        [(sweep(), &["latency"]), (failover(), &[]), (gossip(), &["sweep", "rounds"]), (reconciliation(), &[])];
+    for (ran, leading) in runs {
         let described = report(&[&ran.finished.dir]);
         let page = Page::of(&[&ran.finished.dir]);
-        let sections = &described.document().sections;
+        let mut sections = described.document().sections.clone();
+        sections.sort_by_key(|section| !leading.contains(&section.id));
         let charts: Vec<&Chart> =
             sections.iter().flat_map(|section| &section.figures).flat_map(|figure| &figure.charts).collect();
         page.wait(DRAWN, &planned(&charts));
@@ -184,7 +189,7 @@ fn the_question_the_answer_its_chart_and_the_results_fit_two_screens() {
         page.resize(LAPTOP);
         assert_eq!(page.ask("document.querySelector('h1').textContent"), report(&[&ran.finished.dir]).document().title);
         let bottoms = page.ask(
-            "['h1', '.answer', '.bars', '.results .table']
+            "['h1', '.answer', 'figure:not([hidden])', '.results .table']
                 .map((part) => document.querySelector(part).getBoundingClientRect().bottom)",
         );
         let bottoms: Vec<f64> = serde_json::from_value(bottoms).expect("numbers");

@@ -15,6 +15,8 @@ use support::reported::{
 };
 use support::{edit_manifest, edit_points};
 
+mod charts;
+
 fn section<'a>(report: &'a Report, id: &str) -> &'a Section {
     let section = report.document().sections.iter().find(|section| section.id == id);
     section.unwrap_or_else(|| panic!("no section {id}"))
@@ -62,7 +64,7 @@ fn a_sweep_is_drawn_as_it_was_stored() {
     let lines = lines(dir);
     let [figure] = &section(&report, "latency").figures[..] else { panic!("one figure") };
     assert_eq!(names(figure), ["echo (floor)", "raft", "zab"]);
-    assert_eq!(figure.legend.iter().map(|key| key.dash).collect::<Vec<_>>(), [1, 0, 0], "the floor is dashed");
+    assert_eq!(figure.legend.iter().map(|key| key.dash).collect::<Vec<_>>(), [1, 0, 3], "each has its own dashes");
     let colours = |legend: &[LegendEntry]| legend.iter().map(|key| key.colour).collect::<Vec<_>>();
     assert_eq!(colours(&section(&report, "answer").bars[0].legend), colours(&figure.legend), "bars and lines alike");
     for (chart, percentile) in figure.charts.iter().zip(["p50", "p99"]) {
@@ -107,7 +109,7 @@ fn events_are_marked_at_their_time() {
     let report = report(&[&ran.finished.dir]);
     let [figure] = &section(&report, "timeline").figures[..] else { panic!("one figure") };
     assert_eq!(names(figure), ["raft", "zab"]);
-    let [throughput, p99] = &figure.charts[..] else { panic!("two charts") };
+    let ([throughput, p99], []) = figure.charts.as_chunks::<2>() else { panic!("two plots of two rows") };
     let expected: Vec<(f64, String)> = lines(&ran.finished.dir)
         .iter()
         .flat_map(|line| line["events"].as_array().cloned().unwrap_or_default())
@@ -115,12 +117,14 @@ fn events_are_marked_at_their_time() {
         .map(|event| (event["at_ns"].as_f64().expect("a time") / 1e9, event["kind"].to_string()))
         .collect();
     assert!(expected.iter().any(|(_, kind)| kind == "\"killed\"") && expected.len() >= 6, "{expected:?}");
-    for chart in [throughput, p99] {
-        assert_eq!(chart.marks.len(), expected.len());
-        assert!(expected.iter().all(|(at, _)| chart.marks.iter().any(|mark| exactly(mark.x, *at))));
+    for rows in [throughput, p99] {
+        let marks: Vec<_> = rows.iter().flat_map(|row| &row.marks).collect();
+        assert_eq!(marks.len(), expected.len());
+        assert!(expected.iter().all(|(at, _)| marks.iter().any(|mark| exactly(mark.x, *at))));
     }
-    assert_eq!(throughput.series.iter().map(|series| series.dots.len()).collect::<Vec<_>>(), [5 * 20, 5 * 20]);
-    assert_eq!(p99.series.len(), 4, "the outage breaks each line");
+    let throughput: Vec<_> = throughput.iter().flat_map(|row| &row.series).collect();
+    assert_eq!(throughput.iter().map(|series| series.dots.len()).collect::<Vec<_>>(), [5 * 20, 5 * 20]);
+    assert!(p99.iter().all(|row| row.series.len() == 2), "the outage breaks each line");
     // A table has the outcome of each fault.
     let [table] = &section(&report, "faults").tables[..] else { panic!("one table") };
     let gaps: Vec<Option<f64>> = table.rows.iter().map(|row| row.cells[0].value).collect();
@@ -133,7 +137,7 @@ fn events_are_marked_at_their_time() {
         .collect();
     assert!(gaps == stored && gaps.iter().all(Option::is_some), "{gaps:?} {stored:?}");
     // The chart over time includes every answered command.
-    let answered: f64 = throughput.series.iter().flat_map(|series| &series.dots).map(|dot| dot.y / 20.0).sum();
+    let answered: f64 = throughput.iter().flat_map(|series| &series.dots).map(|dot| dot.y / 20.0).sum();
     let stored: f64 =
         lines(&ran.finished.dir).iter().map(|line| line["completed_per_s"].as_f64().expect("a rate") * 5.0).sum();
     assert!((answered - stored).abs() < 1e-6, "{answered} {stored}");
@@ -164,7 +168,7 @@ fn loops_of_both_kinds_never_share_a_chart() {
 fn gossip_stands_beside_its_theory() {
     let ran = gossip();
     let report = report(&[&ran.finished.dir]);
-    assert_eq!(sections(&report), ["answer", "epidemics", "coverage", "rounds", "config", "host", "doctor"]);
+    assert_eq!(sections(&report), ["answer", "epidemics", "coverage", "sweep", "rounds", "config", "host", "doctor"]);
     let lines = lines(&ran.finished.dir);
     let [figure] = &section(&report, "rounds").figures[..] else { panic!("one figure") };
     assert_eq!(names(figure), ["push", "pull", "push: theory", "pull: theory"]);
@@ -399,19 +403,9 @@ fn hostile_names_are_only_names() {
     }
 }
 
-/// Returns how often the scripts themselves contain a script tag.
+/// Returns how often the plotting library contains a script tag.
 fn library_mentions() -> usize {
-    [
-        include_str!("../../src/analysis/report/vendor/uPlot.iife.min.js"),
-        include_str!("../../src/analysis/report/numbers.js"),
-        include_str!("../../src/analysis/report/address.js"),
-        include_str!("../../src/analysis/report/chart.js"),
-        include_str!("../../src/analysis/report/parts.js"),
-        include_str!("../../src/analysis/report/app.js"),
-    ]
-    .iter()
-    .map(|script| script.matches("<script").count())
-    .sum()
+    include_str!("../../src/analysis/report/vendor/uPlot.iife.min.js").matches("<script").count()
 }
 
 #[test]
@@ -432,22 +426,35 @@ fn every_chart_is_an_svg_with_its_lines() {
                 assert!(texts.contains(&value.as_str()), "{name}: no {value} in {texts:?}");
             }
         }
-        assert_eq!(charts.len(), figures.iter().map(|figure| figure.charts.len()).sum::<usize>());
-        let all = figures.iter().flat_map(|figure| figure.charts.iter().map(move |chart| (figure, chart)));
-        for ((name, svg), (figure, chart)) in charts.iter().zip(all) {
-            assert!(name.starts_with(&figure.id), "{name}");
-            let read = roxmltree::Document::parse(svg).expect("XML");
-            let texts: Vec<&str> = read.descendants().filter_map(|node| node.text()).map(str::trim).collect();
-            for key in &figure.legend {
-                assert!(texts.contains(&key.name.as_str()), "{name}: {}", key.name);
+        let mut images = charts.iter().peekable();
+        for figure in figures {
+            let own: Vec<_> = std::iter::from_fn(|| images.next_if(|(name, _)| name.starts_with(&figure.id))).collect();
+            let plots: Vec<&[Chart]> = figure.charts.chunk_by(|a, b| a.y.label == b.y.label).collect();
+            assert_eq!(own.len(), plots.len(), "{}", figure.id);
+            for ((name, svg), panels) in own.into_iter().zip(plots) {
+                has_lines(name, svg, figure, panels);
             }
-            let count = |tag: &str| read.descendants().filter(|node| node.has_tag_name(tag)).count();
-            let dots: usize = chart.series.iter().filter(|series| !series.dense).map(|series| series.dots.len()).sum();
-            assert_eq!(count("circle"), 2 * dots, "{name}: each dot and its rim");
-            let pieces: usize = chart.series.iter().map(|series| series.dots.len().saturating_sub(1)).sum();
-            assert!(count("polyline") >= pieces, "{name}: {} of {pieces}", count("polyline"));
         }
+        assert!(images.next().is_none());
     }
+}
+
+fn has_lines(name: &str, svg: &str, figure: &ChartGroup, panels: &[Chart]) {
+    let read = roxmltree::Document::parse(svg).expect("XML");
+    let texts: Vec<&str> = read.descendants().filter_map(|node| node.text()).collect();
+    let series: Vec<_> = panels.iter().flat_map(|chart| &chart.series).collect();
+    for key in series.iter().map(|series| &figure.legend[series.key]) {
+        assert!(texts.contains(&key.name.as_str()), "{name}: {}", key.name);
+    }
+    if series.iter().all(|series| !series.dense) {
+        let measured = series.iter().filter(|series| !figure.legend[series.key].name.ends_with("theory"));
+        let markers = read.descendants().filter(|node| node.attribute("class") == Some("marker")).count();
+        assert_eq!(markers, measured.map(|series| series.dots.len() + 1).sum::<usize>(), "{name}: dots and legend");
+    }
+    let lines = read.descendants().filter(|node| node.has_tag_name("polyline"));
+    let drawn: usize = lines.filter_map(|line| Some(line.attribute("points")?.matches(' ').count())).sum();
+    let pieces: usize = series.iter().map(|series| series.dots.len().saturating_sub(1)).sum();
+    assert!(drawn >= pieces, "{name}: {drawn} of {pieces}");
 }
 
 fn quorumbench(arguments: &[&str], folder: &Path) -> Output {

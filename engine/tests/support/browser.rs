@@ -51,6 +51,16 @@ impl Tab {
         tab
     }
 
+    /// Waits until the browser has written a download.
+    pub fn wait_for_download(&mut self) {
+        let is_completed =
+            |event: &Json| event["method"] == "Page.downloadProgress" && event["params"]["state"] == "completed";
+        while !self.events.iter().any(is_completed) {
+            self.events.push(self.messages.recv_timeout(PATIENCE).expect("the download ends"));
+        }
+        self.events.retain(|event| !is_completed(event));
+    }
+
     /// Calls a method, and returns its result.
     pub fn call(&mut self, method: &str, params: &Json) -> Json {
         self.calls += 1;

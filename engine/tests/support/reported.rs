@@ -18,7 +18,18 @@ pub fn sweep() -> Ran {
     ))
 }
 
-/// A leader that is killed.
+/// Two protocols at two sizes. Frames are so costly that 3 replicas hold 500 commands/s, 9 hold 100, and none 2,000.
+pub fn sizes() -> Ran {
+    run_spec(&spec(
+        "cluster = { protocol = ['raft', 'zab'], replicas = [3, 9], transport = 'sim', election_timeout = '1m' }
+        cost = { frame = '400us' }
+        batch = { commands = 1 }
+        load = { arrival = 'constant', rate = [20, 50, 100, 500, 2000], resend = '1m' }
+        run = { warmup = '100ms', duration = '500ms' }",
+    ))
+}
+
+/// A leader that loses its power.
 pub fn failover() -> Ran {
     run_spec(&spec(
         "cluster = { protocol = ['raft', 'zab'], transport = 'sim', election_timeout = '150ms', heartbeat = '30ms' }

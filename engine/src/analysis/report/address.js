@@ -1,9 +1,9 @@
 // The reader's choices. The address holds all of them, so a link restores the view.
 
-/** Value of a filter that lets every value of its axis pass. */
+/** Value of a filter that lets every value of its axis pass, and of a range that holds all values. */
 const ALL = "*";
 
-/** Returns the section in view, the hidden lines, and the filters of charts and of rows by axis. */
+/** Returns the section in view, the hidden lines, the filters of charts and of rows by axis, and the plots' scales and ranges. */
 function selection() {
   const parts = new URLSearchParams(location.hash.slice(1));
   const filters = (prefix) =>
@@ -13,14 +13,15 @@ function selection() {
     off: new Set((parts.get("off") || "").split(",").filter(Boolean)),
     charts: filters("charts."),
     rows: filters("rows."),
+    views: filters("views."),
   };
 }
 
-function select({ at, off, charts, rows }) {
+function select({ at, off, charts, rows, views }) {
   const parts = [];
   if (at) parts.push(`at=${encodeURIComponent(at)}`);
   if (off.size) parts.push(`off=${[...off].sort().map(encodeURIComponent).join(",")}`);
-  for (const [name, filters] of Object.entries({ charts, rows })) {
+  for (const [name, filters] of Object.entries({ charts, rows, views })) {
     for (const [axis, value] of filters) parts.push(`${name}.${encodeURIComponent(axis)}=${encodeURIComponent(value)}`);
   }
   // An empty fragment scrolls to the top.

@@ -4,7 +4,11 @@
 const report = JSON.parse(document.getElementById("document").textContent);
 const main = document.getElementById("sections");
 const layout = JSON.parse(main.dataset.layout);
+const leading = layout.leading.map((id) => report.sections.find((section) => section.id === id));
+const sections = [...leading, ...report.sections.filter((section) => !leading.includes(section))];
 
+/** Filter that chooses the horizontal axis. It opens at its first value, which the question names. */
+const X_AXIS = "x-axis";
 /** Most rows of a table of results without filters. */
 const MAX_UNFILTERED_ROWS = 12;
 
@@ -15,54 +19,60 @@ class Gallery {
   constructor(figures) {
     this.items = figures.map((figure) => {
       const [made, start] = drawFigure(figure);
-      const at = new Map(layout.coordinates[figure.id].map(({ axis, value }) => [axis, value]));
-      return { figure, made, start, at, charts: null };
+      const { coordinates, priority } = layout.groups[figure.id];
+      return { made, start, priority, at: new Map(coordinates.map(({ axis, value }) => [axis, value])), plots: null };
     });
-    this.axes = [...this.items[0].at.keys()].filter((axis) => this.values(axis).length > 1);
+    this.axes = distinct(this.items.flatMap(({ at }) => [...at.keys()])).filter((axis) => this.values(axis).length > 1);
     const filters = this.axes.map((axis) => filter(axis, this.values(axis), (value) => this.choose(axis, value)));
     this.filters = element("div", { class: "filters" }, ...filters);
     this.grid = element("div", { class: "figures" }, ...this.items.map((item) => item.made));
   }
 
   /** Shows the charts that the filters choose, and creates them on first use. */
-  update({ charts: wanted, off }) {
-    const nearest = this.nearest(this.items, wanted);
-    const valueOf = (axis) => (wanted.get(axis) === ALL ? ALL : nearest.at.get(axis));
-    for (const list of this.filters.querySelectorAll("select")) list.value = valueOf(list.name);
-    for (const { made, at } of this.items) made.hidden = !this.axes.every((axis) => [ALL, at.get(axis)].includes(valueOf(axis)));
-    for (const item of this.items.filter(({ made }) => !made.hidden)) item.charts ??= item.start();
-    for (const chart of this.visible()) {
-      chart.resize();
-      chart.update(off);
+  update(now) {
+    const nearest = this.nearest(this.items, now.charts);
+    const valueOf = (axis) => (now.charts.get(axis) === ALL ? ALL : nearest.at.get(axis));
+    const passes = (at, axis) => !at.has(axis) || [ALL, undefined, at.get(axis)].includes(valueOf(axis));
+    for (const { made, at } of this.items) made.hidden = !this.axes.every((axis) => passes(at, axis));
+    const shown = this.items.filter(({ made }) => !made.hidden);
+    for (const list of this.filters.querySelectorAll("select")) {
+      list.value = valueOf(list.name) ?? ALL;
+      list.parentElement.hidden = !shown.some(({ at }) => at.has(list.name));
     }
+    for (const item of shown) item.plots ??= item.start();
+    for (const plot of this.visible()) plot.update(now);
   }
 
   visible() {
-    return this.items.flatMap(({ made, charts }) => (made.hidden ? [] : charts));
+    return this.items.flatMap(({ made, plots }) => (made.hidden ? [] : plots));
   }
 
   /** Sets a filter. The other filters keep their values if a chart has that combination. */
   choose(axis, value) {
     const now = selection();
-    for (const list of this.filters.querySelectorAll("select")) now.charts.set(list.name, list.value);
+    for (const list of this.filters.querySelectorAll("label:not([hidden]) select")) now.charts.set(list.name, list.value);
     if (value !== ALL) {
       const nearest = this.nearest(this.items.filter(({ at }) => at.get(axis) === value), now.charts);
-      for (const other of this.axes) {
+      for (const other of this.axes.filter((each) => nearest.at.has(each))) {
         if (now.charts.get(other) !== ALL) now.charts.set(other, nearest.at.get(other));
       }
     }
     select(now);
   }
 
-  /** Returns the item with most `wanted` coordinates; of equals, the last of those with most lines. */
+  /** Returns the item with most `wanted` coordinates; of equals, the last of those with the highest priority. */
   nearest(items, wanted) {
-    const matches = ({ at }) => this.axes.filter((axis) => wanted.get(axis) === at.get(axis)).length;
-    const lines = ({ figure }) => figure.legend.length;
-    return items.reduce((best, item) => ((matches(item) - matches(best) || lines(item) - lines(best)) >= 0 ? item : best));
+    const along = (items.find(({ at }) => at.get(X_AXIS) === wanted.get(X_AXIS)) ?? items[0]).at.get(X_AXIS);
+    const matches = ({ at }) => this.axes.filter((axis) => at.has(axis) && wanted.get(axis) === at.get(axis)).length;
+    return items
+      .filter(({ at }) => at.get(X_AXIS) === along)
+      .reduce((best, item) => ((matches(item) - matches(best) || item.priority - best.priority) >= 0 ? item : best));
   }
 
+  /** Returns the values of an axis. Numbers are sorted, since each curve may have rates of its own. */
   values(axis) {
-    return distinct(this.items.map(({ at }) => at.get(axis)));
+    const values = distinct(this.items.filter(({ at }) => at.has(axis)).map(({ at }) => at.get(axis)));
+    return values.some(isNaN) ? values : values.sort((one, other) => one - other);
   }
 }
 
@@ -108,7 +118,8 @@ class ResultsTable {
 
 const galleries = [];
 const resultsTables = [];
-const visibleCharts = () => galleries.flatMap((gallery) => gallery.visible());
+const visiblePlots = () => galleries.flatMap((gallery) => gallery.visible());
+const redraw = () => visiblePlots().forEach((plot) => plot.draw());
 
 function drawHead() {
   const [sentence, ...more] = report.answer;
@@ -130,7 +141,7 @@ function drawHead() {
 }
 
 function drawNavigation() {
-  const links = report.sections.map(({ id, title }) => {
+  const links = distinct([report.sections[0], ...sections]).map(({ id, title }) => {
     const link = element("a", { href: `#at=${id}` }, title);
     link.addEventListener("click", (event) => {
       event.preventDefault();
@@ -151,12 +162,14 @@ function reveal(id) {
   else section.scrollIntoView();
 }
 
-/** Draws a section. One with only tables is folded, unless it has the results. */
+/** Draws a section. One with only tables is folded, unless it has the results. So are bars that follow lines. */
 function drawSection({ id, title, text: lines, bars, figures, tables }) {
   const heading = element("h2", null, title);
   const notes = lines.map(drawNote);
   const section = element("section", { id });
-  if (bars.length) section.append(heading, ...answerCharts(bars), ...notes);
+  if (bars.length && leading.length) {
+    section.append(heading, fold({ class: "further" }, "The answer as bars", ...answerCharts(bars), ...notes));
+  } else if (bars.length) section.append(heading, ...answerCharts(bars), ...notes);
   else if (figures.length) {
     const gallery = new Gallery(figures);
     galleries.push(gallery);
@@ -189,12 +202,17 @@ function update() {
 
 drawNavigation();
 drawHead();
-main.append(...report.sections.map(drawSection));
+main.append(...sections.map(drawSection));
+let drawnWidth = main.clientWidth;
 update();
 reveal(selection().at);
 
 addEventListener("hashchange", update);
-addEventListener("resize", () => visibleCharts().forEach((chart) => chart.resize()));
+// The width also changes when a scroll bar appears.
+new ResizeObserver(() => {
+  if (drawnWidth !== main.clientWidth) requestAnimationFrame(redraw);
+  drawnWidth = main.clientWidth;
+}).observe(main);
 matchMedia("(prefers-color-scheme: dark)").addEventListener("change", update);
 
 // Paper is white, has a fixed width, and cannot be unfolded.
@@ -203,21 +221,23 @@ addEventListener("beforeprint", () => {
   root.dataset.print = "yes";
   openedForPrint = [...document.querySelectorAll(":is(.folded, .further, .badge):not([open])")];
   for (const details of openedForPrint) details.open = true;
-  for (const chart of visibleCharts()) chart.resize(300, 220);
+  redraw();
 });
 addEventListener("afterprint", () => {
   delete root.dataset.print;
   for (const details of openedForPrint) details.open = false;
-  for (const chart of visibleCharts()) chart.resize();
+  redraw();
 });
 
 // The charts that are drawn right now, for programs that inspect the page.
 window.quorumbench = {
   charts: () =>
-    visibleCharts().map(({ figure, index, description, drawn }) => ({
-      figure: figure.id,
-      index,
-      title: description.title,
-      series: description.series.map((series, at) => ({ name: figure.legend[series.key].name, drawn: drawn[at] })),
+    visiblePlots().flatMap((plot) => plot.charts).map((chart) => ({
+      figure: chart.plot.figure.id,
+      index: chart.index,
+      title: chart.description.title,
+      x: chart.painted?.x,
+      y: chart.painted?.y,
+      series: chart.visible().map((dots, at) => ({ name: chart.plot.keys[chart.description.series[at].key].name, drawn: dots.length })),
     })),
 };

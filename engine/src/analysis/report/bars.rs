@@ -1,37 +1,29 @@
-//! The first charts: the cells of the answer, as bars.
+//! The cells of the answer, as bars.
 
 use super::document::{Bar, BarGroup, Bars, LegendEntry, ReportUnit, Section};
-use super::material::COLOURS;
-use crate::analysis::answer::{Cells, parts};
+use super::doubts::Overloads;
+use super::extent::{self, Spread};
+use super::style::COLOURS;
+use crate::analysis::answer::Cells;
 use crate::analysis::lists::distinct;
-use crate::analysis::points::{Group, Point, RUN};
+use crate::analysis::points::Point;
 use crate::figures::Figure;
-use crate::results::StoredRun;
-use crate::spec::Question;
-
-/// Returns the cells of the answer. Several runs are compared with each other, under the first one's question.
-pub(super) fn cells<'a>(runs: &[StoredRun], groups: &'a [Group]) -> Vec<Cells<'a>> {
-    let Some(first) = runs.first() else { return Vec::new() };
-    let mut question = Question::in_resolved(&first.manifest["spec"]);
-    if !question.by.is_empty() {
-        question.by.insert(0, vec![RUN.to_owned()]);
-    }
-    parts(groups, &question).into_iter().flatten().collect()
-}
 
 /// Returns a chart for each figure of the answer.
-pub(super) fn section(cells: &[Cells<'_>]) -> Option<Section> {
-    let bars = cells.iter().zip(1..).map(|(cells, number)| drawn(cells, format!("answer-{number}"))).collect();
+pub(super) fn section(cells: &[Cells<'_>], overloads: &Overloads<'_>) -> Option<Section> {
+    let bars =
+        cells.iter().zip(1..).map(|(cells, number)| drawn(cells, overloads, format!("answer-{number}"))).collect();
     let mut shown = cells.iter().flat_map(Cells::shown).flat_map(|row| &row.cells);
     let has_floors = shown.any(|cell| cell.point.floor_axis().is_some());
     let floors = if has_floors { " Grey: the floors, which do less than the others." } else { "" };
     let text = format!(
-        "Thin lines are the range of up to five repetitions, or else a 95 % interval.{floors} A hollow bar is doubtful."
+        "Thin lines are the range of up to five repetitions, or else a 95 % interval.{floors} A hollow bar is doubtful, \
+         and one with an arrow goes beyond the scale."
     );
     Section { bars, ..Section::new("answer", "Answer", &[&text]) }.unless_empty()
 }
 
-fn drawn(cells: &Cells<'_>, id: String) -> Bars {
+fn drawn(cells: &Cells<'_>, overloads: &Overloads<'_>, id: String) -> Bars {
     let figure = cells.figure;
     let all = || cells.shown().flat_map(|row| &row.cells);
     let names = distinct(all().map(|cell| &cell.name));
@@ -65,7 +57,11 @@ fn drawn(cells: &Cells<'_>, id: String) -> Bars {
     });
     let groups: Vec<BarGroup> = groups.filter(|group| !group.bars.is_empty()).collect();
     let bars = || groups.iter().flat_map(|group| &group.bars);
-    let max = bars().map(|bar| bar.range.map_or(bar.value, |[_, high]| high.max(bar.value))).fold(0.0, f64::max);
+    let spreads = all().filter_map(|cell| {
+        let estimate = cell.estimate.as_ref().filter(|estimate| estimate.value.is_finite())?;
+        Some(Spread { value: estimate.value, range: estimate.interval, is_overloaded: overloads.contains(cell.point) })
+    });
+    let max = extent::of(ReportUnit::of(figure), spreads).into_iter().fold(0.0, f64::max);
     let fixed = cells.shown().map(|row| &row.fixed).max_by_key(|fixed| fixed.len()).filter(|fixed| !fixed.is_empty());
     Bars {
         id,

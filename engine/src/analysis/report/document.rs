@@ -18,7 +18,7 @@ pub use self::{
 /// Version of the document.
 pub const REPORT_SCHEMA: &str = "quorumbench.report/1";
 
-/// Whole report, in reading order.
+/// Whole report, in reading order. The page moves the sections with lines over a numeric axis to the front.
 #[derive(Clone, Debug, Serialize)]
 pub struct ReportDocument {
     /// [`REPORT_SCHEMA`].
@@ -80,7 +80,7 @@ pub struct Bars {
     /// Name of the figure, and where it was measured.
     pub title: String,
     pub unit: ReportUnit,
-    /// Right end of the scale, which begins at zero.
+    /// Right end of the scale, which begins at zero. Overloaded points and wild repetitions may lie beyond it.
     pub max: f64,
     /// Name of the figure shown as the solid part of each bar; empty without parts.
     pub part: String,
@@ -121,7 +121,7 @@ pub struct Bar {
 pub struct ChartGroup {
     /// Id, unique in the document; with a number, part of a file's name.
     pub id: String,
-    /// Common title of the charts.
+    /// Conditions that the charts share; may be empty.
     pub title: String,
     /// Names and styles of the series.
     pub legend: Vec<LegendEntry>,
@@ -157,7 +157,7 @@ pub struct Axis {
     pub log: bool,
     pub min: f64,
     pub max: f64,
-    /// Values with a label.
+    /// Values with a label. On a logarithmic axis, 0 stands at the lower end.
     pub ticks: Vec<f64>,
 }
 
@@ -186,7 +186,7 @@ pub enum ReportUnit {
 pub struct ChartSeries {
     /// Index of the legend's entry.
     pub key: usize,
-    /// True for curves of many dots: the dots are hidden, and ranges become a band.
+    /// True for curves of many dots: few dots have a marker, and ranges become a band.
     pub dense: bool,
     /// Dots, in the order in which the line joins them.
     pub dots: Vec<Dot>,

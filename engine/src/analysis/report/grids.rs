@@ -30,7 +30,7 @@ pub(super) fn matrix(group: &Group) -> Option<Section> {
 }
 
 fn ratios(figure: Figure, closed: bool, protocols: &Varied, rows: &[Facet<'_>]) -> Table {
-    let of_row = |Facet { title: name, points, .. }: &Facet<'_>| {
+    let of_row = |Facet { title: name, points }: &Facet<'_>| {
         let value = |protocol: &str| {
             let point = points.iter().find(|point| point.axis("protocol") == protocol)?;
             point.value(figure).filter(|&value| value > 0.0)
@@ -81,7 +81,7 @@ fn of_group(group: &Group, figures: &[&str], is: &dyn Fn(&Point) -> bool) -> Vec
     quantities.sort_by_key(|axis| std::cmp::Reverse(axis.values.len()));
     let [down, across, ..] = quantities[..] else { return Vec::new() };
     let mut tables = Vec::new();
-    for Facet { title: name, points, .. } in group.apart(&group.axes_but(&[&down.name, &across.name])) {
+    for Facet { title: name, points } in group.apart(&group.axes_but(&[&down.name, &across.name])) {
         let points: Vec<&Point> = points.into_iter().filter(|point| is(point)).collect();
         if down.varies(&points) && across.varies(&points) {
             let figures = figures.iter().map(|name| Figure::known(name));

@@ -1,57 +1,69 @@
 //! Charts of latency over throughput: response times under each load, and the load that is too much.
 
-use super::document::{Axis, Chart, ChartGroup, ChartSeries, Dot, ReportUnit, Section, range};
+use super::document::{Axis, ChartSeries, Dot, LegendEntry, ReportUnit, Section, range};
+use super::doubts::Overloads;
+use super::extent::{self, Spread};
 use super::layout::PageLayout;
-use super::material::{Facet, lines};
-use crate::analysis::lists::median;
-use crate::analysis::points::{Group, LOAD, Point, Varied};
-use crate::figures;
+use super::material::{Arrangement, Direction, Panel};
+use super::plot::{Content, Plot, dots};
+use crate::analysis::curves::curve_of;
+use crate::analysis::lists::{grouped, median};
+use crate::analysis::points::{Group, LED_BY, LOAD, Point};
+use crate::figures::Figure;
 
 /// Figures on the vertical axes.
-const RESPONSE: [&str; 2] = ["p50", "p99"];
+pub(super) const RESPONSE: [&str; 2] = ["p50", "p99"];
 /// Further figures where some replicas merge.
 const MERGING: [&str; 2] = ["staleness-p99", "wire-bytes"];
 
 /// Returns the section, if any point answered commands under several loads.
 pub(super) fn section(group: &Group, layout: &mut PageLayout) -> Option<Section> {
-    let (together, facets) = group.facets(&LOAD);
-    let figure = |(index, facet): (usize, Facet<'_>)| figure(layout.add("latency", index, &facet), facet, &together);
+    let overloads = Overloads::of(group);
+    // A leader that only overload deposes does not split its line.
+    let held = grouped(group.points.iter().filter(|point| !overloads.contains(point)), |point| curve_of(&point.at));
+    let leaders_differ = group.axis(LED_BY).is_some_and(|leader| held.iter().any(|(_, points)| leader.varies(points)));
+    let along: Vec<&str> = LOAD.into_iter().chain((!leaders_differ).then_some(LED_BY)).collect();
+    let mut arrangements = group.arrange(&along, Direction::Columns);
     // A single load makes no line; tables compare protocols and settings there.
-    let has_lines = |facet: &Facet<'_>| lines(&facet.points, &together).1.iter().any(|line| has_loads(line));
-    let figures = facets.into_iter().filter(has_lines).enumerate().map(figure).collect();
-    let text = [
-        "Each line follows the offered load; where it bends back, more load lowered the throughput. Dots are medians \
-         over the repetitions, bars their minimum and maximum. Dashed: the floors, which are not consensus protocols.",
-        "An open loop sends on schedule; a closed one keeps a fixed number of commands in flight, and the two never \
-         share a chart. A hollow dot is doubtful: the point was late, overloaded or limited by its generator, or a \
-         percentile has too few samples.",
-    ];
-    Section { figures, ..Section::new("latency", "Latency and throughput", &text) }.unless_empty()
+    arrangements.retain(|arrangement| arrangement.lines().any(|line| has_loads(&line.points)));
+    let figures = layout.add("latency", arrangements.into_iter().map(|each| (plots(&each, &overloads), each)));
+    let text = "Each line follows the offered load; where it bends back, more load lowered the throughput. Markers are \
+                medians over the repetitions, and whiskers their range.";
+    Section { figures, ..Section::new("latency", "Latency and throughput", &[text]) }.unless_empty()
 }
 
-fn figure(id: String, Facet { title, points, .. }: Facet<'_>, together: &[&Varied]) -> ChartGroup {
-    let (legend, lines) = lines(&points, together);
-    let has_staleness = points.iter().any(|point| point.value(figures::Figure::known(MERGING[0])).is_some());
-    let charts = RESPONSE.iter().chain(MERGING.iter().filter(|_| has_staleness)).map(|name| {
-        let measure = figures::Figure::known(name);
-        let series: Vec<ChartSeries> = (0..).zip(&lines).map(|(key, line)| series(key, line, measure)).collect();
-        let all = |of: fn(&Dot) -> (f64, Option<[f64; 2]>)| {
-            let dots = series.iter().flat_map(|series| &series.dots).map(of);
-            dots.flat_map(|(value, range)| [value].into_iter().chain(range.into_iter().flatten())).collect::<Vec<_>>()
-        };
-        let x = Axis::fitting("commands/s answered", ReportUnit::PerSecond, &all(|dot| (dot.x, dot.x_range)));
-        let y = Axis::log(&measure.title(), ReportUnit::of(measure), all(|dot| (dot.y, dot.y_range)));
-        Chart { title: format!("{} by throughput", measure.title()), x, y, series, marks: Vec::new() }
-    });
-    ChartGroup { id, title, legend, charts: charts.collect() }
+fn plots(arrangement: &Arrangement<'_>, overloads: &Overloads<'_>) -> Vec<Plot> {
+    let has_staleness = arrangement.points().any(|point| point.value(Figure::known(MERGING[0])).is_some());
+    let names = RESPONSE.iter().chain(MERGING.iter().filter(|_| has_staleness));
+    names.map(|name| plot(arrangement, Figure::known(name), overloads)).collect()
 }
 
-/// Returns a line through the points, sorted by load.
-fn series(key: usize, line: &[&Point], measure: figures::Figure) -> ChartSeries {
-    let mut line = line.to_vec();
-    // The sort is stable, so points with equal load keep their order.
-    line.sort_by(|a, b| load(a).total_cmp(&load(b)));
-    ChartSeries { key, dense: false, dots: line.iter().filter_map(|point| dot(point, measure)).collect() }
+fn plot(Arrangement { legend, panels, .. }: &Arrangement<'_>, measure: Figure, overloads: &Overloads<'_>) -> Plot {
+    let contents: Vec<Content> = panels.iter().map(|panel| content(panel, legend, measure, overloads)).collect();
+    let rates = dots(&contents).map(|dot| Spread { value: dot.x, range: dot.x_range, is_overloaded: false });
+    let x = Axis::fitting("commands/s answered", ReportUnit::PerSecond, &extent::of(ReportUnit::PerSecond, rates));
+    let unit = ReportUnit::of(measure);
+    let y = Axis::log(&measure.label(), unit, extent::of_heights(unit, dots(&contents)));
+    Plot::new(measure.heading("throughput"), &x, &y, contents)
+}
+
+/// Returns lines through the points, sorted by load.
+fn content(panel: &Panel<'_>, legend: &[LegendEntry], measure: Figure, overloads: &Overloads<'_>) -> Content {
+    let mut content = Content::default();
+    for line in &panel.lines {
+        let mut points = line.points.clone();
+        points.sort_by(|a, b| load(a).total_cmp(&load(b)));
+        let dots = points.iter().filter_map(|point| dot(point, measure, overloads)).collect();
+        content.series.push(ChartSeries { key: line.key, dense: false, dots });
+        for point in points.iter().filter(|point| point.each(Figure::known(RESPONSE[0])).is_empty()) {
+            content.mark_missing(0.0, line.key, &format!("{}, {}", legend[line.key].name, load_text(point)));
+        }
+    }
+    content
+}
+
+fn load_text(point: &Point) -> String {
+    LOAD.iter().find_map(|&axis| Some(format!("{axis}={}", point.at.get(axis)?))).unwrap_or_default()
 }
 
 fn load(point: &Point) -> f64 {
@@ -62,24 +74,18 @@ fn has_loads(line: &[&Point]) -> bool {
     line.iter().any(|point| load(point).to_bits() != load(line[0]).to_bits())
 }
 
-fn dot(point: &Point, measure: figures::Figure) -> Option<Dot> {
-    let throughput = figures::Figure::known("throughput");
+fn dot(point: &Point, measure: Figure, overloads: &Overloads<'_>) -> Option<Dot> {
+    let throughput = Figure::known("throughput");
     let runs: Vec<[f64; 2]> =
         point.lines.iter().filter_map(|line| Some([throughput.of(line)?, measure.of(line)?])).collect();
     let [xs, ys] = [0, 1].map(|axis| runs.iter().map(|run| run[axis]).collect::<Vec<_>>());
-    let mut doubts = point.doubts();
-    let too_few = |[count, needed]: [u64; 2]| {
-        format!("too_few_samples: {} from {count} commands; it needs {needed}", measure.name)
-    };
-    doubts.extend(point.too_few(measure).map(too_few));
-    let load = LOAD.iter().find(|axis| !point.axis(axis).is_empty());
     Some(Dot {
         x: median(&xs)?,
         y: median(&ys)?,
         x_range: range(&xs),
         y_range: range(&ys),
-        label: load.map(|axis| format!("{axis}={}", point.axis(axis))).unwrap_or_default(),
-        doubts,
+        label: load_text(point),
+        doubts: overloads.all_doubts(point, measure),
         runs,
     })
 }

@@ -1,31 +1,104 @@
-//! Layout of the page: the section with the results, and the coordinates by which filters choose charts.
+//! Layout of a report: the sections that come first, the panels of each plot, and the coordinates by which filters choose.
 
 use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use super::material::{ChartCoordinate, Facet};
+use super::document::{Chart, ChartGroup, LegendEntry};
+use super::material::{Arrangement, ChartCoordinate, Direction, with_detail};
+use super::plot::Plot;
+use super::signs;
+use super::style::Style;
 
-/// Facts that the page needs to arrange a document.
+const MAX_COLUMNS: usize = 4;
+
+/// Facts that the page and the SVGs need to arrange a document.
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct PageLayout {
     /// Names of the runs.
     runs: Vec<String>,
+    /// Ids of the sections that the page shows before all others.
+    pub(super) leading: Vec<&'static str>,
     /// Id of the section whose first table is shown below the answer.
     results: Option<&'static str>,
-    /// Coordinates of each group of charts, by its id.
-    coordinates: BTreeMap<String, Vec<ChartCoordinate>>,
+    /// Layout of each group of charts, by its id.
+    pub(super) groups: BTreeMap<String, GroupLayout>,
+}
+
+/// Layout of a group, whose charts are the panels of its first plot, then those of the second, and so on.
+#[derive(Clone, Debug, Serialize)]
+pub(super) struct GroupLayout {
+    coordinates: Vec<ChartCoordinate>,
+    /// Number of points, or 0 if some line has only overloaded ones. A section opens at the group with the highest.
+    priority: usize,
+    pub(super) direction: Direction,
+    /// Panels side by side.
+    pub(super) columns: usize,
+    /// Width and height of a panel in an image, in pixels.
+    pub(super) panel_size: [f64; 2],
+    /// Names of the panels.
+    pub(super) panels: Vec<String>,
+    pub(super) plots: Vec<PlotLayout>,
+    /// Style of each entry of the legend.
+    pub(super) styles: Vec<Style>,
+}
+
+/// Texts that the panels of a plot share.
+#[derive(Clone, Debug, Serialize)]
+pub(super) struct PlotLayout {
+    /// Name of the plot's file.
+    pub(super) id: String,
+    pub(super) title: String,
+    /// Explanation of the signs that occur in the plot; may be empty.
+    pub(super) signs: String,
 }
 
 impl PageLayout {
     pub(super) fn new(runs: Vec<String>, results: Option<&'static str>) -> Self {
-        Self { runs, results, coordinates: BTreeMap::new() }
+        Self { runs, leading: Vec::new(), results, groups: BTreeMap::new() }
     }
 
-    /// Records the coordinates of a section's group of charts, and returns the group's id. `index` counts from 0.
-    pub(super) fn add(&mut self, section: &str, index: usize, facet: &Facet<'_>) -> String {
-        let id = format!("{section}-{}", index + 1);
-        self.coordinates.insert(id.clone(), facet.coordinates.clone());
-        id
+    /// Records the layout of a section's plots, and returns a group of charts for each arrangement that has any.
+    pub(super) fn add<'a>(
+        &mut self,
+        section: &str,
+        drawn: impl IntoIterator<Item = (Vec<Plot>, Arrangement<'a>)>,
+    ) -> Vec<ChartGroup> {
+        let drawn = drawn.into_iter().filter(|(plots, _)| !plots.is_empty());
+        let mut groups = Vec::new();
+        for (plots, arrangement) in drawn {
+            let id = format!("{section}-{}", groups.len() + 1);
+            self.groups.insert(id.clone(), GroupLayout::new(&id, &plots, &arrangement));
+            let charts = plots.into_iter().flat_map(|plot| plot.charts.into_iter().zip(&arrangement.panels));
+            let charts = charts.map(|(chart, panel)| Chart { title: with_detail(&chart.title, &panel.name), ..chart });
+            let charts = charts.collect();
+            groups.push(ChartGroup { id, title: arrangement.title, legend: arrangement.legend, charts });
+        }
+        groups
+    }
+}
+
+impl GroupLayout {
+    fn new(id: &str, plots: &[Plot], arrangement: &Arrangement<'_>) -> Self {
+        let of_plot = |(plot, number): (&Plot, usize)| PlotLayout {
+            id: if plots.len() > 1 { format!("{id}-{number}") } else { id.to_owned() },
+            title: plot.title.clone(),
+            signs: signs::of(plot, &arrangement.legend),
+        };
+        let (columns, panel_size) = match (arrangement.direction, arrangement.panels.len()) {
+            (_, 1) => (1, [460.0, 260.0]),
+            (Direction::Rows, _) => (1, [560.0, 72.0]),
+            (Direction::Columns, count) => (count.div_ceil(count.div_ceil(MAX_COLUMNS)), [260.0, 220.0]),
+        };
+        Self {
+            columns,
+            panel_size,
+            coordinates: arrangement.coordinates.clone(),
+            priority: if arrangement.lines().any(|line| line.is_overloaded) { 0 } else { arrangement.points().count() },
+            direction: arrangement.direction,
+            panels: arrangement.panels.iter().map(|panel| panel.name.clone()).collect(),
+            plots: plots.iter().zip(1..).map(of_plot).collect(),
+            styles: arrangement.legend.iter().map(LegendEntry::style).collect(),
+        }
     }
 }

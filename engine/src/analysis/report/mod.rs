@@ -15,28 +15,40 @@ use crate::spec::Question;
 mod answer;
 mod axis;
 mod bars;
+mod capacity;
 pub mod cli;
 pub mod document;
+mod doubts;
+mod events;
+mod extent;
 mod grids;
 mod latency;
 mod layout;
 mod material;
 mod page;
 mod percentiles;
+mod plot;
+mod quantity;
 mod setup;
+mod signs;
+mod style;
 mod svg;
+mod sweep;
 mod tables;
 mod timeline;
 mod trials;
 
+use super::answer::{Cells, parts};
 pub use super::points::BadLine;
-use super::points::{groups, run_names};
-use document::ReportDocument;
+use super::points::{RUN, groups, run_names};
+use document::{ReportDocument, Section};
+use doubts::Overloads;
 use layout::PageLayout;
+use sweep::Sweep;
 use tables::Precedence;
 
 /// First parts of the ids of figures: the ids of sections that have figures, except those of trials.
-const FIGURES: [&str; 4] = ["answer", "latency", "percentiles", "timeline"];
+const FIGURES: [&str; 6] = ["answer", "latency", "capacity", "sweep", "percentiles", "timeline"];
 
 /// Report of one or several runs, as a page and as SVGs.
 #[derive(Clone, Debug)]
@@ -55,7 +67,8 @@ impl Report {
     pub fn of(runs: &[StoredRun]) -> Result<Self, BadLine> {
         let groups = groups(runs)?;
         let (commands, of_trials) = groups.split_first().expect("commands have a group");
-        let cells = bars::cells(runs, &groups);
+        let question = question(runs);
+        let cells: Vec<Cells<'_>> = parts(&groups, &question).into_iter().flatten().collect();
         let precedence = Precedence {
             asked: runs.iter().flat_map(|run| Question::in_resolved(&run.manifest["spec"]).figures).collect(),
             answered: cells.iter().map(|cells| cells.figure).collect(),
@@ -67,16 +80,25 @@ impl Report {
         let mut notes = Vec::new();
         let course = timeline::section(runs, commands, &mut layout, &mut notes);
         let (course_of_fault, course) = if has_faults { (course, None) } else { (None, course) };
+        let latency = latency::section(commands, &mut layout);
+        let sweeps: Vec<Sweep<'_>> = groups.iter().map(|group| Sweep::new(group, &question)).collect();
+        let capacity = capacity::section(commands, &mut layout);
+        let sweep = sweep::section(&sweeps, &mut layout);
+        let growths: Vec<Section> = sweeps.iter().filter_map(|sweep| sweep.growth(&mut layout)).collect();
+        let answering = growths.iter().filter(|growth| cells.iter().any(|cells| cells.figure.name == growth.id));
+        // A sweep shows one rate at a time, and so says less than the highest rates.
+        let leading = latency.iter().chain(capacity.as_ref().or(sweep.as_ref())).chain(answering);
+        layout.leading = leading.map(|section| section.id).collect();
         let mut sections = vec![
-            bars::section(&cells),
+            bars::section(&cells, &Overloads::of(commands)),
             results,
             course_of_fault,
-            latency::section(commands, &mut layout),
+            latency,
             percentiles::section(commands, &mut layout),
             course,
         ];
         sections.extend(of_trials.iter().map(|group| trials::coverage(group, &mut layout)));
-        sections.extend(of_trials.iter().map(|group| trials::growth(group, &mut layout)));
+        sections.extend([capacity, sweep].into_iter().chain(growths.into_iter().map(Some)));
         sections.extend(tables.map(Some));
         sections.extend([grids::matrix(commands), grids::heatmaps(&groups)]);
         let unused = setup::unused_hardware(&groups);
@@ -96,19 +118,13 @@ impl Report {
         page::html(&self.document, &self.layout)
     }
 
-    /// Renders the charts as SVG, each with a name for its file.
+    /// Renders the charts as SVG, each with a name for its file. Charts that differ only in their points, such as cluster sizes,
+    /// are the panels of one image.
     pub fn charts(&self) -> Vec<(String, String)> {
         let bars = self.document.sections.iter().flat_map(|section| &section.bars);
         let bars = bars.map(|bars| (bars.id.clone(), svg::bars(bars)));
         let figures = self.document.sections.iter().flat_map(|section| &section.figures);
-        let of_figure = |figure: &document::ChartGroup| {
-            let name = |at: usize| {
-                if figure.charts.len() > 1 { format!("{}-{}", figure.id, at + 1) } else { figure.id.clone() }
-            };
-            let chart = |(at, chart)| (name(at), svg::svg(figure, chart));
-            figure.charts.iter().enumerate().map(chart).collect::<Vec<_>>()
-        };
-        bars.chain(figures.flat_map(of_figure)).collect()
+        bars.chain(figures.flat_map(|figure| svg::plots(figure, &self.layout.groups[&figure.id]))).collect()
     }
 
     /// Returns true if some report could use `name` for a chart.
@@ -127,4 +143,13 @@ impl Report {
     pub fn write(&self, path: &Path) -> io::Result<()> {
         results::replace(path, self.html().as_bytes())
     }
+}
+
+/// Returns the first run's question, under which several runs are compared with each other.
+fn question(runs: &[StoredRun]) -> Question {
+    let mut question = runs.first().map(|run| Question::in_resolved(&run.manifest["spec"])).unwrap_or_default();
+    if !question.by.is_empty() {
+        question.by.insert(0, vec![RUN.to_owned()]);
+    }
+    question
 }

@@ -47,11 +47,14 @@ const texts = {
 const text = (unit, value) => texts[unit](value);
 
 function tick(unit, value) {
-  if (["per-second", "number"].includes(unit) && value >= 10000) return short(value);
+  if (value === 0) return "0";
+  if (["per-second", "number"].includes(unit) && value % (value >= 10000 ? 100 : 1000) === 0) return short(value);
+  if (unit === "bytes" && value % 2 ** 20 === 0) return `${value / 2 ** 20} MiB`;
+  if (unit === "bytes" && value % 1024 === 0 && value % 1000) return `${value / 1024} KiB`;
   if (unit === "nanoseconds") return `${trimmed(time(value)[0])} ${time(value)[1]}`;
   if (unit === "share") return `${trimmed((value * 100).toFixed(6))} %`;
   if (unit === "per-second") return trimmed(value.toFixed(3));
-  if (unit === "number" && (value === 0 || value >= 0.001)) return trimmed(value.toFixed(4));
+  if (unit === "number" && value >= 0.001) return trimmed(value.toFixed(4));
   return text(unit, value);
 }
 

@@ -16,7 +16,13 @@ const SCRIPT: &str = concat!(
     "(() => {\n\"use strict\";\n",
     include_str!("numbers.js"),
     include_str!("address.js"),
+    include_str!("sheet.js"),
+    include_str!("axis.js"),
+    include_str!("plane.js"),
+    include_str!("image.js"),
+    include_str!("save.js"),
     include_str!("chart.js"),
+    include_str!("plot.js"),
     include_str!("parts.js"),
     include_str!("app.js"),
     "})();"

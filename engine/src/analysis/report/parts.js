@@ -7,25 +7,34 @@ function element(tag, attributes, ...children) {
   return made;
 }
 
+function tool(name, title, action) {
+  const button = element("button", { type: "button", name, title }, name);
+  button.addEventListener("click", action);
+  return button;
+}
+
 function swatch(key) {
-  const sign = element("span", { class: `swatch dash${key.dash}`, "aria-hidden": "true" });
-  sign.style.color = `var(--c${key.colour})`;
+  const sheet = new Sheet(SWATCH_WIDTH);
+  drawSwatch(sheet, [0, 6], key);
+  const attributes = { class: "swatch", width: SWATCH_WIDTH, height: 12, "aria-hidden": "true" };
+  const sign = svgElement("svg", attributes, ...sheet.elements(() => "currentColor"));
+  sign.style.color = `var(--${key.stroke})`;
   return sign;
 }
 
 function legend(figure) {
+  const keys = keysOf(figure).filter((key) => key.isListed);
   // A single line has nothing to be told from.
-  if (figure.legend.length < 2) return null;
-  const group = element("div", { class: "legend", role: "group", "aria-label": `Lines of ${figure.title}` });
-  figure.legend.forEach((key, at) => {
-    const button = element("button", { type: "button", "aria-pressed": "true", title: key.name }, swatch(key));
+  if (figure.legend.length < 2 || !keys.length) return null;
+  const group = element("div", { class: "legend", role: "group", "aria-label": "Lines" });
+  for (const key of keys) {
+    const button = element("button", { type: "button", "aria-pressed": "true", title: key.name, "data-key": key.id }, swatch(key));
     button.append(element("span", { class: "name" }, key.name));
-    button.dataset.key = `${figure.id}.${at}`;
-    button.addEventListener("click", () => toggle([button.dataset.key], button.getAttribute("aria-pressed") === "false"));
+    button.addEventListener("click", () => toggle([key.id], button.getAttribute("aria-pressed") === "false"));
     group.append(button);
-  });
-  if (figure.legend.length > 2) {
-    const names = figure.legend.map((_, at) => `${figure.id}.${at}`);
+  }
+  if (keys.length > 2) {
+    const names = keys.map((key) => key.id);
     for (const [name, on] of [["all", true], ["none", false]]) {
       const button = element("button", { type: "button", class: "every" }, name);
       button.addEventListener("click", () => toggle(names, on));
@@ -56,24 +65,22 @@ function values(figure) {
   return details;
 }
 
-/** Returns the element of a group of charts, and a function that creates its charts once the element has a width. */
+/** Returns the element of a group of charts, and a function that adds its plots. */
 function drawFigure(figure) {
-  const plots = element("div", { class: "charts" });
+  const grid = element("div", { class: "plots" });
   const made = element("figure", { id: figure.id, class: figure.charts.length > 1 ? "wide" : "" });
-  made.append(...[element("figcaption", null, figure.title), legend(figure), plots, values(figure)].filter(Boolean));
-  const hosts = figure.charts.map((chart) => {
-    const host = element("div", {
-      class: "chart", tabindex: "0", role: "application", "aria-roledescription": "chart",
-      "aria-label": `${chart.title}. Arrow keys go from value to value`,
-    });
-    plots.append(element("div", { class: "panel" }, element("h4", null, chart.title), host));
-    return host;
-  });
-  return [made, () => figure.charts.map((chart, at) => new Chart(figure, chart, at, hosts[at]))];
+  made.append(...[figure.title && element("figcaption", null, figure.title), legend(figure), grid, values(figure)].filter(Boolean));
+  const start = () => {
+    const plots = layout.groups[figure.id].plots.map((_, index) => new Plot(figure, index));
+    grid.append(...plots.map((plot) => plot.made));
+    return plots;
+  };
+  return [made, start];
 }
 
 /** Bars below each other, each with its name and its figure beside it. */
-function drawBars({ id, title, unit, max, part, legend: keys, groups }) {
+function drawBars(bars) {
+  const { id, title, unit, max, part, legend: keys, groups } = bars;
   const made = element("figure", { id, class: "bars" }, element("figcaption", null, title));
   if (part) made.append(element("p", { class: "part" }, `Solid: the time ${part}.`));
   // The column of names is as wide as the longest.
@@ -86,17 +93,17 @@ function drawBars({ id, title, unit, max, part, legend: keys, groups }) {
       const bar = element("div", { class: doubts ? "bar hollow" : "bar" });
       bar.style.width = place(value);
       bar.style.setProperty("--colour", `var(--c${keys[key].colour})`);
-      const track = element("div", { class: "track" }, bar);
+      const track = element("div", { class: Math.max(value, ...(range ?? [])) > max ? "track cut" : "track" }, bar);
       if (inner !== undefined) {
         const dark = element("div", { class: doubts ? "bar inner hollow" : "bar inner" });
         dark.style.width = place(Math.min(inner, value));
         dark.style.setProperty("--colour", `var(--c${keys[key].colour})`);
         track.append(dark);
       }
-      if (range) {
+      if (range && range[0] < max) {
         const whisker = element("div", { class: "whisker" });
         whisker.style.left = place(range[0]);
-        whisker.style.width = place(range[1] - range[0]);
+        whisker.style.width = place(Math.min(range[1], max) - range[0]);
         track.append(whisker);
       }
       const spread = range ? `, ${range.map((end) => text(unit, end)).join(" to ")}` : "";
@@ -106,6 +113,7 @@ function drawBars({ id, title, unit, max, part, legend: keys, groups }) {
     }
     made.append(list);
   }
+  made.append(element("div", { class: "tools" }, ...saveButtons(id, () => barsImage(bars), () => barsRows(bars))));
   return made;
 }
 

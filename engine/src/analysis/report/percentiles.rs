@@ -2,36 +2,41 @@
 
 use hdrhistogram::Histogram;
 
-use super::document::{Axis, Chart, ChartGroup, ChartSeries, Dot, ReportUnit, Section};
+use super::document::{Axis, ChartSeries, Dot, ReportUnit, Section};
+use super::doubts::OVERLOADED;
+use super::extent;
 use super::layout::PageLayout;
-use super::material::{Facet, lines};
-use crate::analysis::points::{Group, Point};
+use super::material::{Arrangement, Direction, Line, Panel};
+use super::plot::{Content, Plot, dots};
+use crate::analysis::points::Group;
 use crate::results::decode_histogram;
 use crate::results::warnings::{PERCENTILES, samples_needed};
 
 /// Returns the section, if any point answered commands.
 pub(super) fn section(group: &Group, layout: &mut PageLayout) -> Option<Section> {
-    let (together, facets) = group.facets(&[]);
-    let figure = |(index, facet): (usize, Facet<'_>)| {
-        let (legend, lines) = lines(&facet.points, &together);
-        let series: Vec<ChartSeries> = lines.iter().enumerate().filter_map(|(key, line)| curve(key, line[0])).collect();
-        let dots = || series.iter().flat_map(|series| &series.dots);
-        let mut x = Axis::log("percentile", ReportUnit::Nines, dots().map(|dot| dot.x));
-        x.min = 1.0;
-        x.ticks = (1..=7).map(|nines| 10_f64.powi(nines)).filter(|&tick| tick <= x.max).collect();
-        x.ticks.insert(0, 2.0);
-        let y = Axis::log(
-            "response time",
-            ReportUnit::Nanoseconds,
-            dots().flat_map(|dot| dot.y_range.unwrap_or([dot.y; 2])),
-        );
-        let chart = Chart { title: "Response time by percentile".into(), x, y, series, marks: Vec::new() };
-        ChartGroup { id: layout.add("percentiles", index, &facet), title: facet.title, legend, charts: vec![chart] }
-    };
-    let figures = facets.into_iter().enumerate().map(figure).filter(|figure| !figure.charts[0].series.is_empty());
+    let arrangements = group.arrange(&[], Direction::Columns).into_iter();
+    let figures = layout.add("percentiles", arrangements.map(|each| (Vec::from_iter(plot(&each)), each)));
     let text = "From the full histograms; each repetition's percentile is one observation, the line is their median, and the \
-         band their minimum and maximum. Thin and pale: too few samples for that percentile.";
-    Section { figures: figures.collect(), ..Section::new("percentiles", "Percentiles", &[text]) }.unless_empty()
+         band their minimum and maximum.";
+    Section { figures, ..Section::new("percentiles", "Percentiles", &[text]) }.unless_empty()
+}
+
+fn plot(arrangement: &Arrangement<'_>) -> Option<Plot> {
+    let content = |panel: &Panel<'_>| panel.lines.iter().filter_map(curve).collect();
+    let contents: Vec<Content> = arrangement.panels.iter().map(content).collect();
+    dots(&contents).next()?;
+    let mut x = Axis::log("percentile", ReportUnit::Nines, dots(&contents).map(|dot| dot.x).chain([2.0]));
+    x.min = 1.0;
+    x.ticks = (1..=7).map(|nines| 10_f64.powi(nines)).filter(|&tick| tick <= x.max).collect();
+    x.ticks.insert(0, 2.0);
+    let unit = ReportUnit::Nanoseconds;
+    let mut heights = extent::of_heights(unit, dots(&contents));
+    // Where most lines are overloaded, they are the subject of the chart.
+    if 2 * arrangement.lines().filter(|line| line.is_overloaded).count() > arrangement.lines().count() {
+        heights.extend(dots(&contents).map(|dot| dot.y));
+    }
+    let y = Axis::log("response time", unit, heights);
+    Some(Plot::new("Response time by percentile".into(), &x, &y, contents))
 }
 
 /// Returns ten quantiles for each nine, and those with names.
@@ -47,18 +52,20 @@ fn quantiles(count: u64) -> Vec<f64> {
     quantiles
 }
 
-fn curve(key: usize, point: &Point) -> Option<ChartSeries> {
-    let answered = point.results.iter().filter(|result| result.response_ns.if_any().is_some());
+fn curve(line: &Line<'_>) -> Option<ChartSeries> {
+    let answered = line.points[0].results.iter().filter(|result| result.response_ns.if_any().is_some());
     let histograms: Vec<Histogram<u64>> =
         answered.filter_map(|result| decode_histogram(&result.histograms.response)).collect();
     let count = histograms.iter().map(Histogram::len).min().filter(|&count| count > 0)?;
+    let overload = line.is_overloaded.then(|| OVERLOADED.to_owned());
     let dot = |quantile: f64| {
         let each: Vec<f64> = histograms.iter().map(|each| each.value_at_quantile(quantile) as f64).collect();
         let needed = samples_needed(quantile);
-        let doubts = if count < needed { vec![format!("{count} commands; it needs {needed}")] } else { Vec::new() };
+        let too_few = (count < needed).then(|| format!("too_few_samples: {count} commands; it needs {needed}"));
+        let doubts = overload.iter().cloned().chain(too_few).collect();
         Some(Dot { doubts, ..Dot::of(1.0 / (1.0 - quantile), &each)? })
     };
-    Some(ChartSeries { key, dense: true, dots: quantiles(count).into_iter().filter_map(dot).collect() })
+    Some(ChartSeries { key: line.key, dense: true, dots: quantiles(count).into_iter().filter_map(dot).collect() })
 }
 
 #[cfg(test)]

@@ -8,19 +8,24 @@ use std::path::Path;
 use serde::Deserialize;
 use serde_json::Value as Json;
 
-use super::document::{Axis, Chart, ChartGroup, ChartSeries, Dot, Mark, ReportUnit, Section};
+use super::document::{Axis, ChartSeries, Dot, LegendEntry, Mark, ReportUnit, Section};
+use super::doubts::OVERLOADED;
+use super::events;
 use super::layout::PageLayout;
-use super::material::lines;
-use crate::analysis::lists::median;
-use crate::analysis::points::{Group, Point};
+use super::material::{Arrangement, Direction};
+use super::plot::{Content, Plot};
+use crate::analysis::lists::{grouped, median};
+use crate::analysis::points::{Group, LOAD, Point};
 use crate::measure::INTERVAL_NS;
-use crate::results::{EventLine, PointResult, Steps, StoredRun};
+use crate::results::{PointResult, Steps, StoredRun};
 use crate::text::files::{MAX_RECORD, is_absent};
 
 /// Fewest intervals that make a chart.
 const FEWEST: usize = 3;
 /// Highest throughput that the axis makes room for, as a multiple of the usual one.
 const MAX_PEAK: f64 = 2.0;
+/// Most steps of a line without faults. More would be narrower than the line, and are merged.
+const MAX_STEPS: usize = 180;
 
 /// Returns the section, if any point lasted long enough. `notes` gets a line for each run whose intervals cannot be read.
 pub(super) fn section(
@@ -37,80 +42,118 @@ pub(super) fn section(
         })
     };
     let intervals: Vec<Intervals> = runs.iter().map(of_run).collect();
-    let (together, facets) = group.facets(&[]);
-    let mut figures = Vec::new();
-    for facet in facets {
-        let (legend, lines) = lines(&facet.points, &together);
-        let of_line = |(key, line): (usize, &Vec<&Point>)| {
-            let Point { lines, results, run, .. } = line[0];
-            let steps = |(line, result)| stored(line).unwrap_or_else(|| seconds(&intervals[*run], &runs[*run], result));
-            lines.iter().zip(results).map(|repetition| (key, steps(repetition))).collect::<Vec<_>>()
-        };
-        let steps: Vec<(usize, Vec<Step>)> = lines.iter().enumerate().flat_map(of_line).collect();
-        if steps.iter().all(|(_, steps)| steps.len() < FEWEST) {
-            continue;
-        }
-        let marks: Vec<Mark> = lines.iter().enumerate().flat_map(|(key, line)| marks(key, line[0])).collect();
-        let charts = vec![
-            chart("Throughput over time", "commands/s answered", ReportUnit::PerSecond, &steps, &marks, |step| {
-                Some(step.rate)
-            }),
-            chart("p99 over time", "p99 response time", ReportUnit::Nanoseconds, &steps, &marks, |step| step.p99_ns),
-        ];
-        let id = layout.add("timeline", figures.len(), &facet);
-        figures.push(ChartGroup { id, title: facet.title, legend, charts });
-    }
-    let text = "Each repetition is a line, in steps of a second, and of 50 ms around faults. The peak in which a backlog is \
-                answered may leave the chart. Dashed from top to bottom: elections and faults of the first repetition, with \
-                the replica's id. Those of later repetitions are short strokes at the bottom.";
+    let arrangements = group.arrange(&[], Direction::Rows).into_iter();
+    let figures = layout.add("timeline", arrangements.map(|mut each| (plots(&mut each, runs, &intervals), each)));
+    let text = "A row for each point, in steps of a second, and of 50 ms around faults. The coloured line and the labels are the \
+                first repetition, with the ids of replicas. Events of later repetitions are short strokes at the bottom.";
     Section { figures, ..Section::new("timeline", "Over time", &[text]) }.unless_empty()
 }
 
-fn chart(
-    title: &str,
-    label: &str,
-    unit: ReportUnit,
-    lines: &[(usize, Vec<Step>)],
-    marks: &[Mark],
-    of: fn(&Step) -> Option<f64>,
-) -> Chart {
-    let mut series: Vec<ChartSeries> = Vec::new();
-    for &(key, ref steps) in lines {
+fn plots(arrangement: &mut Arrangement<'_>, runs: &[StoredRun], intervals: &[Intervals]) -> Vec<Plot> {
+    let later = arrangement.legend.len();
+    let results = arrangement.points().flat_map(|point| &point.results).filter(|result| result.faults.is_empty());
+    let longest = results.map(|result| result.window_ns.div_ceil(INTERVAL_NS) as usize).max();
+    let merged = longest.unwrap_or_default().div_ceil(MAX_STEPS).max(1);
+    let mut rows = Vec::new();
+    for line in arrangement.lines() {
+        let point = line.points[0];
+        let mut row = Row { point, is_overloaded: line.is_overloaded, lines: Vec::new(), marks: Vec::new() };
+        for (repetition, (json, result)) in point.lines.iter().zip(&point.results).enumerate() {
+            let key = if repetition == 0 { line.key } else { later };
+            let steps = stored(json).unwrap_or_else(|| {
+                seconds(&intervals[point.run], &runs[point.run], result).chunks(merged).map(Step::merged).collect()
+            });
+            row.lines.push((key, steps));
+            row.marks.extend(events::marks(key, repetition, result));
+        }
+        rows.push(row);
+    }
+    if rows.iter().flat_map(|row| &row.lines).all(|(_, steps)| steps.len() < FEWEST) {
+        return Vec::new();
+    }
+    // Each row has its name, so all look alike.
+    arrangement.legend = arrangement.legend.drain(..).map(|entry| LegendEntry::rival(entry.name, 0)).collect();
+    if rows.iter().any(|row| row.lines.len() > 1) {
+        arrangement.legend.push(LegendEntry::background("later repetitions"));
+    }
+    for (panel, _) in arrangement.panels.iter_mut().zip(&rows).filter(|(_, row)| row.is_overloaded) {
+        panel.name = format!("{} ({OVERLOADED})", panel.name);
+    }
+    let [throughput, p99] = match merged {
+        1 => ["Throughput over time".into(), "p99 over time".into()],
+        _ => [
+            format!("Throughput over time, in steps of {merged} s"),
+            format!("p99 over time, of the worst second in each {merged} s"),
+        ],
+    };
+    vec![plot(throughput, &rows, |step| Some(step.rate), rate_axis), plot(p99, &rows, |step| step.p99_ns, p99_axis)]
+}
+
+/// The repetitions of a point.
+struct Row<'a> {
+    point: &'a Point,
+    is_overloaded: bool,
+    /// Index of the legend's entry and steps, of each repetition.
+    lines: Vec<(usize, Vec<Step>)>,
+    marks: Vec<Mark>,
+}
+
+fn plot(title: String, rows: &[Row<'_>], of: fn(&Step) -> Option<f64>, axis: fn(&[&ChartSeries]) -> Axis) -> Plot {
+    let ends = rows.iter().flat_map(|row| &row.lines).flat_map(|(_, steps)| steps).map(|step| step.end);
+    let x = Axis::linear("time since the measured window began", ReportUnit::Seconds, ends);
+    let mut plot = Plot::new(title, &x, &axis(&[]), rows.iter().map(|row| content(row, of)).collect());
+    // Rows share a scale if they have the same load, and hold it alike.
+    let charts = plot.charts.iter_mut().zip(rows);
+    for (_, alike) in grouped(charts, |&(_, row)| (LOAD.map(|load| row.point.axis(load)), row.is_overloaded)) {
+        let y = axis(&alike.iter().flat_map(|(chart, _)| &chart.series).collect::<Vec<_>>());
+        alike.into_iter().for_each(|(chart, _)| chart.y = y.clone());
+    }
+    plot
+}
+
+fn content(row: &Row<'_>, of: fn(&Step) -> Option<f64>) -> Content {
+    let mut series = Vec::new();
+    for &(key, ref steps) in &row.lines {
         // Steps without the figure leave a gap in the line.
         for stretch in steps.split(|step| of(step).is_none()).filter(|stretch| !stretch.is_empty()) {
-            let dot = |step: &Step| Some(Dot { x: step.middle, y: of(step)?, ..Dot::default() });
+            let dot = |step: &Step| Some(Dot { x: step.start.midpoint(step.end), y: of(step)?, ..Dot::default() });
             series.push(ChartSeries { key, dense: true, dots: stretch.iter().filter_map(dot).collect() });
         }
     }
-    let ends = lines.iter().flat_map(|(_, steps)| steps).map(|step| step.end);
-    let x = Axis::linear("time since the measured window began", ReportUnit::Seconds, ends);
-    let values: Vec<f64> = series.iter().flat_map(|series| &series.dots).map(|dot| dot.y).collect();
-    let mut y = if unit == ReportUnit::Nanoseconds {
-        Axis::log(label, unit, values)
-    } else {
-        // The backlog of an outage is answered in one step, whose peak would flatten the rest.
-        let usual = series
-            .iter()
-            .filter_map(|line| median(&line.dots.iter().map(|dot| dot.y).filter(|&y| y > 0.0).collect::<Vec<_>>()));
-        let highest = MAX_PEAK * usual.fold(0.0, f64::max);
-        Axis::linear(label, unit, values.into_iter().map(|value| value.min(highest)))
-    };
-    if !marks.is_empty() {
-        // This leaves room for labels above the lines.
-        y.max *= if y.log { (y.max / y.min).sqrt() } else { 1.5 };
-    }
-    Chart { title: title.into(), x, y, series, marks: marks.to_vec() }
+    Content { series, marks: row.marks.clone() }
+}
+
+/// Returns an axis that cuts off the peak with which a backlog is answered.
+fn rate_axis(lines: &[&ChartSeries]) -> Axis {
+    let rates = |line: &&ChartSeries| line.dots.iter().map(|dot| dot.y).filter(|&y| y > 0.0).collect::<Vec<_>>();
+    let rates: Vec<Vec<f64>> = lines.iter().map(rates).collect();
+    let highest = MAX_PEAK * rates.iter().filter_map(|line| median(line)).fold(0.0, f64::max);
+    Axis::linear("commands/s answered", ReportUnit::PerSecond, rates.iter().flatten().map(|rate| rate.min(highest)))
+}
+
+fn p99_axis(lines: &[&ChartSeries]) -> Axis {
+    Axis::log("p99 response time", ReportUnit::Nanoseconds, lines.iter().flat_map(|line| &line.dots).map(|dot| dot.y))
 }
 
 /// Interval of a repetition.
 #[derive(Clone, Debug)]
 struct Step {
     /// Seconds since the start of the window.
-    middle: f64,
+    start: f64,
     end: f64,
     rate: f64,
     /// Absent if nothing was answered.
     p99_ns: Option<f64>,
+}
+
+impl Step {
+    /// Merges consecutive steps. Percentiles have no mean, so the highest counts.
+    fn merged(steps: &[Self]) -> Self {
+        let start = steps[0].start;
+        let end = steps[steps.len() - 1].end;
+        let rate = steps.iter().map(|step| step.rate * ((step.end - step.start) / (end - start))).sum();
+        Self { start, end, rate, p99_ns: steps.iter().filter_map(|step| step.p99_ns).reduce(f64::max) }
+    }
 }
 
 /// Returns the steps of a line with faults.
@@ -118,7 +161,7 @@ fn stored(line: &Json) -> Option<Vec<Step>> {
     let Steps { until_ns, completed, p99_ns } = Steps::deserialize(line.get("timeline")?).ok()?;
     let starts = [0].iter().chain(&until_ns);
     let step = |((&from, &until), (completed, p99_ns)): ((&u64, &u64), (u64, Option<u64>))| Step {
-        middle: from.midpoint(until) as f64 / 1e9,
+        start: from as f64 / 1e9,
         end: until as f64 / 1e9,
         rate: completed as f64 * 1e9 / until.saturating_sub(from).max(1) as f64,
         p99_ns: p99_ns.map(|ns| ns as f64),
@@ -166,22 +209,7 @@ fn seconds(intervals: &Intervals, run: &StoredRun, result: &PointResult) -> Vec<
         let length = INTERVAL_NS.min(result.window_ns.saturating_sub(from)).max(1) as f64 / 1e9;
         let from = from as f64 / 1e9;
         let p99_ns = p99_ns.filter(|_| has_times);
-        Step { middle: from + length / 2.0, end: from + length, rate: completed / length, p99_ns }
+        Step { start: from, end: from + length, rate: completed / length, p99_ns }
     };
     rows.iter().map(second).collect()
-}
-
-/// Returns the events inside the window.
-fn marks(key: usize, point: &Point) -> Vec<Mark> {
-    let of = |result: &PointResult| {
-        let inside = |at_ns: i64| (0..=result.window_ns.cast_signed()).contains(&at_ns);
-        let events = result.events.iter().filter(|event| inside(event.at_ns));
-        let mark = |event: &EventLine| {
-            let what = if event.kind == "leader" { "leads" } else { &event.kind };
-            let text = format!("#{} {what}", event.node);
-            Mark { x: event.at_ns as f64 / 1e9, key, text, repetition: result.repetition }
-        };
-        events.map(mark).collect::<Vec<_>>()
-    };
-    point.results.iter().flat_map(of).collect()
 }

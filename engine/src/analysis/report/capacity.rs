@@ -1,0 +1,61 @@
+//! Charts of the highest rate that each curve holds, over a numeric axis such as the number of replicas.
+
+use std::collections::BTreeMap;
+
+use super::document::{Axis, Dot, ReportUnit, Section};
+use super::doubts::cause;
+use super::layout::PageLayout;
+use super::material::{Arrangement, REPLICAS};
+use super::plot::{Content, Plot, dots};
+use super::quantity::Quantity;
+use crate::analysis::curves::Curve;
+use crate::analysis::points::{Group, LED_BY, LOAD, RATE};
+use crate::results::{Coordinates, Shortfall};
+
+/// Curves by the coordinates of their lightest points.
+type Curves<'a> = BTreeMap<&'a Coordinates, Curve<'a>>;
+
+/// Returns the section, if some curve was measured past its top.
+pub(super) fn section(group: &Group, layout: &mut PageLayout) -> Option<Section> {
+    let curves: Curves<'_> = group.curves().into_iter().map(|curve| (&curve.lightest().at, curve)).collect();
+    curves.values().find_map(Curve::limit)?;
+    let mut quantities: Vec<Quantity<'_>> = group.axes_but(&LOAD).into_iter().filter_map(Quantity::of).collect();
+    quantities.sort_by_key(|quantity| quantity.name != REPLICAS);
+    let mut drawn = Vec::new();
+    for quantity in &quantities {
+        for arrangement in quantity.arrange(group, &[RATE, LED_BY]) {
+            drawn.push((Vec::from_iter(plot(&arrangement, quantity, &curves)), arrangement));
+        }
+    }
+    let text =
+        "The highest of the measured rates that held. The limit lies between it and the next, which hovering shows.";
+    Section { figures: layout.add("capacity", drawn), ..Section::new("capacity", "Highest rate", &[text]) }
+        .unless_empty()
+}
+
+fn plot(arrangement: &Arrangement<'_>, quantity: &Quantity<'_>, curves: &Curves<'_>) -> Option<Plot> {
+    let mut contents = Vec::new();
+    for panel in &arrangement.panels {
+        let mut content = Content::default();
+        for line in &panel.lines {
+            quantity.draw(&mut content, line, |point, x| Some(dot(curves.get(&point.at)?, x)));
+        }
+        contents.push(content);
+    }
+    dots(&contents).next()?;
+    let rates: Vec<f64> = dots(&contents).map(|dot| dot.y).collect();
+    let y = Axis::fitting("commands/s held", ReportUnit::PerSecond, &rates);
+    Some(Plot::new(format!("Highest rate held by {}", quantity.axis.label), &quantity.axis, &y, contents))
+}
+
+fn dot(curve: &Curve<'_>, x: f64) -> Dot {
+    let doubt = match (curve.top(), curve.limit()) {
+        (None, _) => Some("lower_bound: no rate held".into()),
+        (_, None) => Some("lower_bound: no higher rate was offered".into()),
+        (_, Some(Shortfall::Cluster)) => None,
+        (_, Some(shortfall)) => Some(format!("lower_bound: {}", cause(shortfall))),
+    };
+    let next = curve.past_top().first().map(|step| format!("did not hold {}", ReportUnit::PerSecond.text(step.rate)));
+    let y = curve.top().map_or(0.0, |top| top.rate);
+    Dot { x, y, label: next.unwrap_or_default(), doubts: Vec::from_iter(doubt), ..Dot::default() }
+}

@@ -1,0 +1,71 @@
+//! Reasons to doubt a dot, such as overload. Each begins with a code, as a warning does.
+
+use std::collections::BTreeMap;
+
+use super::document::Dot;
+use crate::analysis::points::{Group, Point};
+use crate::figures::Figure;
+use crate::results::{Coordinates, PointResult, Shortfall, code_of};
+
+/// Code of a dot whose point does not hold its rate.
+pub(super) const OVERLOADED: &str = "overloaded";
+
+/// The points of a group that do not hold their rates.
+pub(super) struct Overloads<'a> {
+    shortfalls: BTreeMap<&'a Coordinates, Option<Shortfall>>,
+}
+
+impl<'a> Overloads<'a> {
+    pub(super) fn of(group: &'a Group) -> Self {
+        let mut shortfalls: BTreeMap<_, _> =
+            group.points.iter().map(|point| (&point.at, without_curve(point))).collect();
+        for step in group.curves().into_iter().flat_map(|curve| curve.steps) {
+            shortfalls.extend(step.points.iter().map(|point| (&point.at, step.shortfall)));
+        }
+        Self { shortfalls }
+    }
+
+    pub(super) fn contains(&self, point: &Point) -> bool {
+        self.shortfalls.get(&point.at).is_some_and(Option::is_some)
+    }
+
+    /// Returns the doubt about a point that does not hold its rate.
+    pub(super) fn doubt(&self, point: &Point) -> Option<String> {
+        self.shortfalls.get(&point.at)?.map(|shortfall| format!("{OVERLOADED}: {}", cause(shortfall)))
+    }
+
+    /// Returns all reasons to doubt a figure of a point.
+    pub(super) fn all_doubts(&self, point: &Point, figure: Figure) -> Vec<String> {
+        let mut doubts = Vec::from_iter(self.doubt(point));
+        // One repetition's warning does not make its point overloaded.
+        doubts.extend(point.doubts().into_iter().map(|doubt| match doubt.strip_prefix(OVERLOADED) {
+            Some(text) => format!("fell_behind{text}"),
+            None => doubt,
+        }));
+        if let Some([count, needed]) = point.too_few(figure) {
+            doubts.push(format!("too_few_samples: {} from {count} commands; it needs {needed}", figure.name));
+        }
+        doubts
+    }
+}
+
+impl Dot {
+    pub(super) fn is_overloaded(&self) -> bool {
+        self.doubts.iter().any(|doubt| code_of(doubt) == OVERLOADED)
+    }
+}
+
+pub(super) fn cause(shortfall: Shortfall) -> &'static str {
+    match shortfall {
+        Shortfall::Cluster => "the cluster was the limit",
+        Shortfall::Generator => "the load generator was the limit",
+        Shortfall::InFlightLimit => "load.in_flight_limit was the limit",
+        Shortfall::Emulation => "the emulated links were the limit",
+    }
+}
+
+/// Returns the shortfall of a point at the only rate, if all its repetitions fell behind without a fault.
+fn without_curve(point: &Point) -> Option<Shortfall> {
+    let of = |result: &PointResult| result.shortfall().filter(|_| result.faults.is_empty() && result.is_overloaded());
+    point.results.iter().map(of).min()?
+}

@@ -1,0 +1,55 @@
+//! Elections and faults as the marks of a chart over time.
+
+use std::collections::BTreeSet;
+
+use super::document::Mark;
+use crate::analysis::lists::listed;
+use crate::results::{EventLine, FaultLine, PointResult};
+
+/// Longest time between events of one kind that share a label.
+const MAX_GAP_NS: u64 = 50_000_000;
+/// Most replicas that a label names.
+const MAX_NAMED: usize = 3;
+const POWER_OFF: &str = "power-off";
+
+/// Returns the events inside the window. Those that happen together have one text, such as `#0, #3 powered off`.
+pub(super) fn marks(key: usize, repetition: usize, result: &PointResult) -> Vec<Mark> {
+    let inside = result.events.iter().filter(|event| (0..=result.window_ns.cast_signed()).contains(&event.at_ns));
+    let events: Vec<(&EventLine, String)> = inside.map(|event| (event, verb(event, &result.faults))).collect();
+    let together = events.chunk_by(|(earlier, one), (later, other)| {
+        one == other && later.kind != "leader" && earlier.at_ns.abs_diff(later.at_ns) <= MAX_GAP_NS
+    });
+    let mut marks = Vec::new();
+    for events in together {
+        let ids: BTreeSet<u32> = events.iter().map(|(event, _)| event.node).collect();
+        let subject = if ids.len() > MAX_NAMED {
+            format!("{} replicas", ids.len())
+        } else {
+            listed(ids, |id| format!("#{id}"), ", ")
+        };
+        marks.extend(events.iter().map(|(event, verb)| Mark {
+            x: event.at_ns as f64 / 1e9,
+            key,
+            text: format!("{subject} {verb}"),
+            repetition,
+        }));
+    }
+    marks
+}
+
+fn verb(event: &EventLine, faults: &[FaultLine]) -> String {
+    match event.kind.as_str() {
+        "leader" => "leads".into(),
+        "killed" if cause_of_death(event, faults) == Some(POWER_OFF) => "powered off".into(),
+        kind => kind.replace('-', " "),
+    }
+}
+
+/// Returns the kind of the fault that ended a replica, since all such faults store the same event.
+fn cause_of_death<'a>(event: &EventLine, faults: &'a [FaultLine]) -> Option<&'a str> {
+    let deadly = faults.iter().filter(|fault| ["kill", "restart", POWER_OFF].contains(&fault.kind.as_str()));
+    let distance = |fault: &&FaultLine| {
+        (fault.at_ns.map_or(u64::MAX, |at_ns| at_ns.abs_diff(event.at_ns)), fault.target != Some(event.node))
+    };
+    deadly.min_by_key(distance).map(|fault| fault.kind.as_str())
+}

@@ -1,0 +1,62 @@
+//! A plot: one figure in each panel of an arrangement, on shared scales.
+
+use super::document::{Axis, Chart, ChartSeries, Dot, Mark};
+use crate::figures::Figure;
+
+/// Charts that are zoomed and saved together.
+pub(super) struct Plot {
+    pub(super) title: String,
+    /// A chart for each panel.
+    pub(super) charts: Vec<Chart>,
+}
+
+/// Content of a panel.
+#[derive(Default)]
+pub(super) struct Content {
+    pub(super) series: Vec<ChartSeries>,
+    pub(super) marks: Vec<Mark>,
+}
+
+impl Plot {
+    pub(super) fn new(title: String, x: &Axis, y: &Axis, contents: Vec<Content>) -> Self {
+        let chart =
+            |Content { series, marks }| Chart { title: title.clone(), x: x.clone(), y: y.clone(), series, marks };
+        Self { charts: contents.into_iter().map(chart).collect(), title }
+    }
+}
+
+impl Content {
+    /// Marks the place at which a line's point came to no value.
+    pub(super) fn mark_missing(&mut self, x: f64, key: usize, name: &str) {
+        self.marks.push(Mark { x, key, text: format!("{name}: no result"), repetition: 0 });
+    }
+}
+
+impl FromIterator<ChartSeries> for Content {
+    fn from_iter<I: IntoIterator<Item = ChartSeries>>(series: I) -> Self {
+        Self { series: series.into_iter().collect(), marks: Vec::new() }
+    }
+}
+
+impl Figure {
+    /// Returns the title of a plot of this figure `over` an axis.
+    pub(super) fn heading(self, over: &str) -> String {
+        let comma = if self.definition.split(' ').count() > 3 { "," } else { "" };
+        let mut heading = format!("{}{comma} by {over}", self.definition);
+        // A percentile keeps its small letter.
+        if !heading[1..].starts_with(|letter: char| letter.is_ascii_digit()) {
+            heading[..1].make_ascii_uppercase();
+        }
+        heading
+    }
+
+    /// Returns the label of an axis with this figure.
+    pub(super) fn label(self) -> String {
+        if self.percentile().is_some() { format!("response time, {}", self.name) } else { self.title() }
+    }
+}
+
+/// Returns the dots of all panels.
+pub(super) fn dots(contents: &[Content]) -> impl Iterator<Item = &Dot> + Clone {
+    contents.iter().flat_map(|content| &content.series).flat_map(|series| &series.dots)
+}
