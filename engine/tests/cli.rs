@@ -92,11 +92,11 @@ fn points_that_take_no_processes_are_said_to_take_none() {
 }
 
 #[test]
-fn without_a_config_the_quickstart_runs() {
+fn without_a_config_the_curves_run() {
     let desk = Desk::new("");
     let said = desk.run(&["run", "--dry-run"]);
     assert_eq!(said.code, Some(0), "{said:?}");
-    assert!(said.out.starts_with("quickstart: "), "{}", said.out);
+    assert!(said.out.starts_with("curves: about ten rates for each of 4 curves"), "{}", said.out);
 }
 
 #[test]

@@ -106,3 +106,20 @@ fn the_link_test_for_quic_ends_without_a_panic() {
     let said = here(&["run", "x.toml", "--set", "transport=quic"]);
     assert!(said.code == Some(0) && !said.err.contains("panicked"), "{said:?}");
 }
+
+#[test]
+#[ignore = "long"]
+fn rates_that_are_found_on_the_hosts_are_steps_of_the_ladder() {
+    let steps = [
+        "1", "112", "125", "14", "16", "18", "2", "224", "25", "28", "315", "355", "4", "45", "5", "56", "63", "71",
+        "8", "9",
+    ];
+    // The window keeps the top, and so the load on this machine, low.
+    let set = ["rate=auto", "emulation=shape", "delay=500us", "window=1", "warmup=10ms", "until_answered=20"];
+    let said = here(&[&["run", "x.toml", "--json"][..], &support::set_arguments(&set)].concat());
+    assert!(said.code == Some(0) && said.err.contains("scouted hosts: "), "{}", said.err);
+    for point in support::desk::whole(&said.out)["points"].as_array().expect("points") {
+        let rate = point["axes"]["rate"].to_string();
+        assert!(point["hosts"].is_object() && steps.contains(&rate.replace('.', "").trim_matches('0')), "{rate}");
+    }
+}

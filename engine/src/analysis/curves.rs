@@ -1,8 +1,17 @@
 //! Curves: the points of an open loop that differ only in their rate, and the highest rate that each holds.
 
+use std::collections::BTreeMap;
+
+use serde_json::Value as Json;
+
 use super::lists::{grouped, median};
-use super::points::{Group, LED_BY, Point, RATE};
-use crate::results::{Coordinates, PointResult, Shortfall};
+use super::points::{Group, LED_BY, Point, RATE, value_text};
+use crate::figures::Figure;
+use crate::results::scouted::Probe;
+use crate::results::{Coordinates, PointResult, Shortfall, setting_of};
+
+/// A ratio of rates that two steps of the ladder exceed, and one does not.
+pub(super) const TWO_STEPS: f64 = 1.2;
 
 /// Points that differ only in their rate.
 #[derive(Debug)]
@@ -25,9 +34,10 @@ pub(super) struct Step<'a> {
 }
 
 impl Group {
-    /// Returns the curves in the order of the axes; none unless the rate varies.
+    /// Returns the curves in the order of the axes; none unless the rate varies or was scouted.
     pub(super) fn curves(&self) -> Vec<Curve<'_>> {
-        let open = self.points.iter().filter(|point| self.axis(RATE).is_some() && !point.results.is_empty());
+        let varies = self.axis(RATE).is_some();
+        let open = self.points.iter().filter(|point| (varies || point.is_scouted) && !point.results.is_empty());
         let rated = open.filter_map(|point| Some((point.axis(RATE).parse::<f64>().ok()?, point)));
         let places = grouped(rated, |(_, point)| curve_of(&point.at));
         let mut curves: Vec<_> = places.into_iter().map(|(at, points)| Curve::of(at, points)).collect();
@@ -67,6 +77,36 @@ impl<'a> Curve<'a> {
         self.steps.iter().rfind(|step| step.holds())
     }
 
+    pub(super) fn is_scouted(&self) -> bool {
+        self.lightest().is_scouted
+    }
+
+    /// Returns the rate of the top; 0 without one.
+    pub(super) fn highest_rate(&self) -> f64 {
+        self.top().map_or(0.0, |top| top.rate)
+    }
+
+    /// Returns the highest rate that held in each repetition; 0 where none did.
+    pub(super) fn highest_rates(&self) -> Vec<f64> {
+        let mut highest = BTreeMap::new();
+        for step in &self.steps {
+            for result in step.results() {
+                let rate = highest.entry(result.repetition).or_insert(0.0);
+                if step.shortfall_of(result).is_none() {
+                    *rate = step.rate;
+                }
+            }
+        }
+        highest.into_values().collect()
+    }
+
+    /// Returns the step from which a figure stays at twice its value under the lightest load, or more, up to the top.
+    pub(super) fn doubles_from(&self, figure: Figure) -> Option<&Step<'a>> {
+        let twice = 2.0 * self.lightest().value(figure).filter(|&value| value > 0.0)?;
+        let held = self.steps.iter().rev().filter(|step| step.holds());
+        held.take_while(|step| step.point().value(figure) >= Some(twice)).last()
+    }
+
     /// Returns the steps above the top: all, if none held.
     pub(super) fn past_top(&self) -> &[Step<'a>] {
         &self.steps[self.steps.iter().rposition(Step::holds).map_or(0, |top| top + 1)..]
@@ -75,6 +115,17 @@ impl<'a> Curve<'a> {
     /// Returns what ended the curve; `None` if its highest rate held. Unless that is the cluster, the top is a lower bound.
     pub(super) fn limit(&self) -> Option<Shortfall> {
         self.past_top().first()?.shortfall
+    }
+
+    /// Says why the top is only a lower bound, with the remedy; `None` if it is the cluster's.
+    pub(super) fn why_at_least(&self) -> Option<&'static str> {
+        match self.limit() {
+            Some(Shortfall::Cluster) => None,
+            Some(Shortfall::Generator) => Some("the load generator was the limit; add load.clients or hosts"),
+            Some(Shortfall::InFlightLimit) => Some("load.in_flight_limit was the limit; raise it"),
+            Some(Shortfall::Emulation) => Some("the emulated links were the limit; try network.mover \"netem\""),
+            None => Some("no higher rate was measured"),
+        }
     }
 }
 
@@ -88,20 +139,42 @@ impl<'a> Step<'a> {
         self.shortfall.is_none()
     }
 
+    /// Formats the rate.
+    pub(super) fn text(&self) -> String {
+        value_text(self.point().axis(RATE))
+    }
+
+    /// Returns the probe that ended the scouting, if its rate is no higher than this one.
+    fn failed_probe(&self) -> Option<Probe> {
+        self.point().scouted_end.filter(|probe| probe.rate <= self.rate)
+    }
+
+    /// Returns the shortfall of a repetition. A longer probe may have seen a queue for which its window was too short. In real
+    /// time, where probes fail by stalls too, it must be twice as long.
+    fn shortfall_of(&self, result: &PointResult) -> Option<Shortfall> {
+        let factor = if result.is_virtual() { 1 } else { 2 };
+        let longer = self.failed_probe().filter(|probe| probe.window_ns / factor >= result.window_ns);
+        longer.map_or_else(|| result.shortfall(), |probe| probe.shortfall)
+    }
+
     fn results(&self) -> impl Iterator<Item = &'a PointResult> {
         self.points.iter().flat_map(|point| &point.results)
     }
 
     /// Returns the commonest shortfall, unless most repetitions have none. `held` is the nearest lower step that held.
     fn judge(&self, held: Option<&Self>) -> Option<Shortfall> {
-        let shortfalls: Vec<Shortfall> = self.results().filter_map(PointResult::shortfall).collect();
+        let shortfalls: Vec<Shortfall> = self.results().filter_map(|result| self.shortfall_of(result)).collect();
         if 2 * shortfalls.len() < self.results().count() {
             return None;
         }
         let kinds = grouped(shortfalls, |&shortfall| shortfall);
         let (commonest, _) = kinds.into_iter().max_by_key(|(shortfall, alike)| (alike.len(), *shortfall))?;
-        let is_capped = commonest == Shortfall::Cluster && held.is_some_and(|held| self.is_capped(held));
-        Some(if is_capped { Shortfall::InFlightLimit } else { commonest })
+        // The scout has tried a higher limit.
+        let is_capped = match self.failed_probe() {
+            Some(probe) => probe.shortfall == Some(Shortfall::InFlightLimit),
+            None => held.is_some_and(|held| self.is_capped(held)),
+        };
+        Some(if is_capped && commonest == Shortfall::Cluster { Shortfall::InFlightLimit } else { commonest })
     }
 
     /// Returns whether `load.in_flight_limit` left no room for a queue in the cluster: by Little's law, this throughput
@@ -109,7 +182,8 @@ impl<'a> Step<'a> {
     fn is_capped(&self, held: &Self) -> bool {
         let times: Vec<f64> = held.results().map(|result| result.service_ns.p90 as f64 / 1e9).collect();
         let service_s = median(&times).unwrap_or_default();
-        let limit = self.point().axis("in_flight_limit").parse().unwrap_or(f64::INFINITY);
+        let limit =
+            setting_of(&self.point().lines[0], "in_flight_limit").and_then(Json::as_f64).unwrap_or(f64::INFINITY);
         let mut waiting = self.results().filter(|result| result.late + result.errors > 0);
         waiting.any(|result| MIN_HEADROOM * result.completed_per_s * service_s > limit)
     }

@@ -1,10 +1,13 @@
 //! Limits on figures, such as `p99<5ms`, of which an SLO consists.
 
-use serde_json::Value as Json;
+use serde::Serialize;
+use serde_json::{Map, Value as Json, json};
 
-use super::answer::label;
-use super::points::{BadLine, Point, groups};
-use crate::figures::{Combine, Figure, Scale};
+use super::answer::{curve_name, label, stored_axes};
+use super::curves::{Curve, Step};
+use super::lists::listed;
+use super::points::{BadLine, Group, LED_BY, Point, RATE, groups};
+use crate::figures::{COMMANDS, Combine, Figure, Scale};
 use crate::results::{StoredRun, WORLD};
 use crate::spec::{Spec, duration_ns, figure_help, size_bytes};
 use crate::text::terminal::visible;
@@ -126,6 +129,18 @@ pub(crate) struct Judgement {
     text: String,
     /// A clause for each limit that was missed.
     pub(crate) missed: Vec<String>,
+    curves: Vec<Within>,
+}
+
+/// The highest rate of a curve that holds and keeps the limits.
+#[derive(Debug, Serialize)]
+struct Within {
+    axes: Map<String, Json>,
+    highest_rate: Option<f64>,
+    /// True if neither a limit nor the cluster kept the rate from being higher.
+    at_least: bool,
+    #[serde(skip)]
+    text: String,
 }
 
 impl Limits {
@@ -144,17 +159,17 @@ impl Limits {
         self.limits.iter().try_for_each(|limit| limit.check(spec)).map_err(|why| format!("--slo: {why}"))
     }
 
-    /// Holds each limit against all points of its family. Floors count only where there is nothing else.
+    /// Holds each limit against all points of its family. Floors count only where there is nothing else. A scouted curve
+    /// is overloaded on purpose, and needs only one rate that keeps all limits.
     pub(crate) fn judge(&self, run: &StoredRun) -> Result<Judgement, BadLine> {
         let groups = groups(std::slice::from_ref(run))?;
         let missed = |limit: &Limit| {
             let group = groups.iter().find(|group| group.family.figures().any(|figure| figure == limit.figure))?;
-            let has_others = group.points.iter().any(|point| point.floor_axis().is_none());
-            let judged: Vec<&Point> =
-                group.points.iter().filter(|point| point.floor_axis().is_none() || !has_others).collect();
+            let mut judged: Vec<&Point> = group.points.iter().filter(|point| is_judged(point, group)).collect();
             if judged.is_empty() {
                 return Some(format!("no point has {}", limit.figure.name));
             }
+            judged.retain(|point| !point.is_scouted);
             let missed: Vec<_> = judged.iter().filter_map(|point| Some((limit.missed_by(point)?, *point))).collect();
             let ((_, how), point) = missed.iter().max_by(|a, b| a.0.0.total_cmp(&b.0.0))?;
             let place = label(&point.at, &group.axes_but(&[WORLD]));
@@ -163,12 +178,60 @@ impl Limits {
                 all => format!("{how} at {place} ({} of {all} points miss it)", missed.len()),
             })
         };
-        Ok(Judgement { text: self.text.clone(), missed: self.limits.iter().filter_map(missed).collect() })
+        let mut missed: Vec<String> = self.limits.iter().filter_map(missed).collect();
+        let mut curves = Vec::new();
+        for group in &groups {
+            for curve in group.curves() {
+                let within = self.within(group, &curve);
+                let must_keep = curve.is_scouted() && is_judged(curve.lightest(), group);
+                missed.extend((must_keep && within.highest_rate.is_none()).then(|| self.missed_by(group, &curve)));
+                curves.push(within);
+            }
+        }
+        Ok(Judgement { text: self.text.clone(), missed, curves })
+    }
+
+    /// Returns the highest step that holds, and keeps the limits in every repetition.
+    pub(super) fn highest_within<'c, 'a>(&self, curve: &'c Curve<'a>) -> Option<&'c Step<'a>> {
+        curve.steps.iter().rfind(|step| step.holds() && self.first_miss(step).is_none())
+    }
+
+    fn first_miss(&self, step: &Step<'_>) -> Option<String> {
+        let mut limits = self.limits.iter().filter(|limit| COMMANDS.figures().any(|figure| figure == limit.figure));
+        limits.find_map(|limit| step.points.iter().find_map(|point| limit.missed_by(point))).map(|(_, how)| how)
+    }
+
+    fn within(&self, group: &Group, curve: &Curve<'_>) -> Within {
+        let axes = group.axes_but(&[WORLD, RATE, LED_BY]);
+        let step = self.highest_within(curve);
+        let at_least = step.is_some_and(|step| step.rate >= curve.highest_rate()) && curve.why_at_least().is_some();
+        let bound = if at_least { "at least " } else { "" };
+        let rate = step.map_or_else(|| "none".into(), |step| format!("{bound}{}/s", step.text()));
+        let text = format!("{rate} with {}", curve_name(curve, &axes));
+        Within { axes: stored_axes(curve.lightest(), &axes), highest_rate: step.map(|step| step.rate), at_least, text }
+    }
+
+    /// Describes a curve without a rate that keeps the limits, by its lightest load.
+    fn missed_by(&self, group: &Group, curve: &Curve<'_>) -> String {
+        let (name, lightest) = (curve_name(curve, &group.axes_but(&[WORLD])), &curve.steps[0]);
+        let how = self.first_miss(lightest).unwrap_or_else(|| "it falls behind".into());
+        format!("{name} keeps it at no rate (at {}/s, {how})", lightest.text())
     }
 }
 
+fn is_judged(point: &Point, group: &Group) -> bool {
+    point.floor_axis().is_none() || group.points.iter().all(|point| point.floor_axis().is_some())
+}
+
 impl Judgement {
-    pub(crate) fn sentence(&self) -> String {
+    /// Returns the highest rate of each curve within the limits, and then the verdict.
+    pub(crate) fn sentences(&self) -> impl Iterator<Item = String> {
+        let rates = listed(&self.curves, |curve| curve.text.clone(), ", ");
+        let has_rates = self.curves.iter().any(|curve| curve.highest_rate.is_some());
+        has_rates.then(|| format!("Highest rate within {}: {rates}.", self.text)).into_iter().chain([self.verdict()])
+    }
+
+    fn verdict(&self) -> String {
         match &self.missed[..] {
             [] => format!("The SLO {} held.", self.text),
             missed => format!("The SLO {} was missed: {}.", self.text, missed.join("; ")),
@@ -176,7 +239,11 @@ impl Judgement {
     }
 
     pub(crate) fn document(&self) -> Json {
-        serde_json::json!({"limits": self.text, "held": self.missed.is_empty(), "missed": self.missed})
+        let mut document = json!({"limits": self.text, "held": self.missed.is_empty(), "missed": self.missed});
+        if !self.curves.is_empty() {
+            document["curves"] = json!(self.curves);
+        }
+        document
     }
 }
 

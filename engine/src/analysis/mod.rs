@@ -3,8 +3,10 @@
 pub(crate) mod answer;
 pub mod compare;
 mod curves;
+mod defaults;
 pub(crate) mod estimate;
 pub mod export;
+pub(crate) mod gaps;
 pub mod history;
 pub(crate) mod limits;
 mod lists;
@@ -12,3 +14,4 @@ mod points;
 pub mod report;
 mod rows;
 pub mod summary;
+mod tops;

@@ -8,9 +8,10 @@ use serde_json::Value as Json;
 use super::lists::{distinct, grouped};
 use crate::figures::{COMMANDS, RESULT_KINDS, ResultKind};
 use crate::measure::Effect;
+use crate::results::scouted::{Probe, ScoutedCurve};
 use crate::results::{Coordinates, PointResult, StoredRun, WORLD, code_of, voids, warnings_of};
 use crate::spec::value::AUTO;
-use crate::spec::{ProtocolName, Spec, duration_ns, fault_values, size_bytes};
+use crate::spec::{ProtocolName, Spec, curve_id, duration_ns, fault_values, size_bytes};
 use crate::text::{json_text, shortened, thousands};
 
 /// Axis that distinguishes several runs.
@@ -57,6 +58,10 @@ pub(super) struct Point {
     pub(super) repetitions: usize,
     /// Index of the run.
     pub(super) run: usize,
+    /// True if the run found the point's rate itself.
+    pub(super) is_scouted: bool,
+    /// The probe that ended the scouting of the point's curve.
+    pub(super) scouted_end: Option<Probe>,
 }
 
 /// Error for a result line that does not match its schema.
@@ -78,6 +83,7 @@ impl Group {
     fn of(runs: &[StoredRun], family: &'static ResultKind) -> Result<Self, BadLine> {
         let mut points = Vec::new();
         for (index, (run, name)) in runs.iter().zip(run_names(runs)).enumerate() {
+            let first = points.len();
             for (at, lines) in run.points.iter().filter(|(_, lines)| ResultKind::of(&lines[0]).key == family.key) {
                 let mut at = at.clone();
                 at.extend((runs.len() > 1).then(|| (RUN.to_owned(), name.clone())));
@@ -88,6 +94,7 @@ impl Group {
                     points.push(Point { lines: lines.clone(), ..point });
                 }
             }
+            mark_scouted(&mut points[first..], run);
         }
         name_choices(&mut points, runs);
         let axes = varied(&points, runs);
@@ -202,6 +209,16 @@ impl Point {
             point.results.push(result);
         }
         Ok(points.into_values().collect())
+    }
+}
+
+fn mark_scouted(points: &mut [Point], run: &StoredRun) {
+    let Some(curves) = ScoutedCurve::all_in(&run.manifest) else { return };
+    let ends: BTreeMap<String, Probe> =
+        curves.iter().filter_map(|curve| Some((curve_id(&curve.axes), curve.end?))).collect();
+    for point in points.iter_mut().filter(|point| point.at.contains_key(RATE)) {
+        point.is_scouted = true;
+        point.scouted_end = point.results.first().and_then(|result| ends.get(&curve_id(&result.axes))).copied();
     }
 }
 

@@ -1,10 +1,13 @@
 //! Results as text for a terminal: tables of figures, and warnings.
 
+use super::answer::Curves;
 use super::points::{BadLine, Point, groups};
 use crate::figures::{COMMANDS, Figure};
 use crate::results::StoredRun;
+use crate::spec::Question;
 use crate::text::terminal::wrap;
 
+mod curves;
 pub(super) mod doubts;
 mod tables;
 mod typed;
@@ -36,15 +39,17 @@ impl Summary {
                 summary.warnings.extend(doubts::by_kind(group));
                 continue;
             }
-            // Measured and computed times have separate tables.
+            // Measured and computed times have separate tables. Those of scouted curves are left to the report.
             let (computed, measured): (Vec<&Point>, Vec<&Point>) =
-                group.points.iter().partition(|point| point.is_virtual());
+                group.points.iter().filter(|point| !point.is_scouted).partition(|point| point.is_virtual());
             summary.tables.extend(Tables::new(group, measured, asked, width).all());
             let mut tables = Tables::new(group, computed, asked, width).all();
             if let Some(first) = tables.first_mut() {
                 first.insert_str(0, "In virtual time; not to be compared with real results:\n");
             }
             summary.tables.extend(tables);
+            let curves = Curves::of(group, &Question::in_resolved(&run.manifest["spec"]));
+            summary.tables.extend(curves::texts(&curves, asked, width));
         }
         if let Some(last) = summary.tables.last_mut() {
             for line in guests(run) {

@@ -13,8 +13,8 @@ use crate::figures::{Figure, ResultKind, Unit};
 use crate::measure::live::{Gauge, Live};
 use crate::results::{ConvergenceResult, DetectionResult, EpidemicResult, PointResult};
 use crate::text::console::{note, shown};
-use crate::text::prefix;
 use crate::text::terminal::{line_width, width, wrap};
+use crate::text::{prefix, thousands};
 
 mod forecast;
 pub mod metrics;
@@ -54,6 +54,14 @@ enum View {
     Quiet,
     #[cfg(feature = "tui")]
     Screen(Box<Screen>),
+}
+
+/// News of the search for a curve's top.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Scouting<'a> {
+    /// A probe runs at this rate, or in a closed loop. Told every few milliseconds.
+    Probing(Option<f64>),
+    Found(&'a str),
 }
 
 /// Shortest time between two updates, to leave the cores to the measurement.
@@ -96,6 +104,19 @@ impl<'a> Progress<'a> {
             View::Lines | View::Quiet => {}
             #[cfg(feature = "tui")]
             View::Screen(screen) => screen.leave(),
+        }
+    }
+
+    /// Shows the search for the top of the curve with this label.
+    pub(crate) fn scouting(&mut self, label: &str, news: Scouting<'_>) {
+        match news {
+            Scouting::Probing(_) if self.shown.elapsed() < PAUSE => {}
+            Scouting::Probing(rate) => {
+                let rate = rate.map(|rate| format!(" at {}/s", thousands(rate))).unwrap_or_default();
+                self.status.label = format!("scouting {label}{rate}");
+                self.show(true);
+            }
+            Scouting::Found(text) => self.say(&format!("  scouted {label}: {text}")),
         }
     }
 

@@ -9,6 +9,7 @@ mod line;
 mod machines;
 mod percentiles;
 mod point;
+pub(crate) mod scouted;
 mod shortfall;
 pub(crate) mod store;
 mod stored;
@@ -22,7 +23,9 @@ pub(crate) use line::{FamilyParts, HostsLine, PointLine, Steps};
 pub(crate) use machines::Machines;
 pub use percentiles::Percentiles;
 pub(crate) use percentiles::number_or_nan;
-pub(crate) use point::{BUSY_MACHINE, REPLICA_BEHIND, axis_text, code_of, voiding_codes, voids, warnings_of};
+pub(crate) use point::{
+    BUSY_MACHINE, REPLICA_BEHIND, axis_text, code_of, setting_of, voiding_codes, voids, warnings_of,
+};
 pub use point::{
     CommandCost, EventLine, FaultLine, Floor, Histograms, Leaders, LinkStats, Packets, PointResult, Polling,
     StorageStats,

@@ -449,6 +449,11 @@ pub(crate) fn code_of(warning: &str) -> &str {
     warning.split(':').next().unwrap_or(warning)
 }
 
+/// Returns the value of a key in a stored line, be it set or chosen by the program.
+pub(crate) fn setting_of<'a>(line: &'a Json, name: &str) -> Option<&'a Json> {
+    ["axes", "chosen"].iter().find_map(|part| line[part].get(name).filter(|value| !value.is_null()))
+}
+
 /// Returns the warnings of a stored line.
 pub(crate) fn warnings_of(line: &Json) -> impl Iterator<Item = &str> {
     line["warnings"].as_array().into_iter().flatten().filter_map(Json::as_str)

@@ -4,7 +4,6 @@ use serde::{Deserialize, Serialize};
 
 use super::percentiles::Percentiles;
 use super::point::{PointResult, code_of};
-use super::warnings::is_mostly_lag;
 
 /// The cause for which a rate did not hold. Only the first says anything about the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -21,7 +20,8 @@ pub(crate) enum Shortfall {
 impl PointResult {
     /// Returns why an open loop did not hold its rate; `None` if it did.
     pub(crate) fn shortfall(&self) -> Option<Shortfall> {
-        let is_behind = self.completed_per_s == 0.0 || self.is_overloaded() && self.has_growing_queue();
+        let lacks_answers = self.is_overloaded() || self.commands >= MANY_COMMANDS && self.missing_share() > 0.01;
+        let is_behind = self.completed_per_s == 0.0 || lacks_answers && self.has_growing_queue();
         match () {
             () if !is_behind && self.errors == 0 => None,
             () if self.is_warned("link_limited") => Some(Shortfall::Emulation),
@@ -39,21 +39,27 @@ impl PointResult {
         self.warnings.iter().any(|warning| code_of(warning) == code)
     }
 
+    /// Returns the share by which the answers in the window fall short of the commands that were due in it.
+    fn missing_share(&self) -> f64 {
+        1.0 - self.completed_per_s * self.window_ns as f64 / 1e9 / self.commands.max(1) as f64
+    }
+
     /// Returns whether response times grew as the missing answers imply. Answers are also missing after a short stall at the
     /// window's end, which delays few commands, and after a warm-up shorter than a round trip, which delays none.
     fn has_growing_queue(&self) -> bool {
-        let window_ns = self.window_ns as f64;
-        let backlog_ns = window_ns * (1.0 - self.completed_per_s * window_ns / 1e9 / self.commands.max(1) as f64);
+        let backlog_ns = self.window_ns as f64 * self.missing_share();
         let Percentiles { p50, p90, max, .. } = self.response_ns;
         // A queue that grows evenly has twice this between its median and its end.
-        self.errors > 0 || p90.min(max.saturating_sub(p50)) as f64 >= backlog_ns / 4.0
+        let is_long = |ns: u64| ns as f64 >= backlog_ns / 4.0;
+        let has_distances = self.is_virtual() || self.link.is_some();
+        self.errors > 0 || is_long(p90) && (!has_distances || is_long(max.saturating_sub(p50)))
     }
 
     /// Returns whether commands queued before they were sent, although there was room for them in flight.
     fn queues_in_generator(&self) -> bool {
         let growth = |times: Percentiles| times.p90.saturating_sub(times.p50);
         let has_room = 10 * self.late < self.commands.saturating_sub(self.errors);
-        has_room && is_mostly_lag(growth(self.response_ns), growth(self.send_lag_ns))
+        has_room && growth(self.send_lag_ns) > growth(self.response_ns) / 2
     }
 }
 
@@ -72,3 +78,5 @@ fn falls_behind(point: &PointResult) -> bool {
 
 /// Share of its greatest length that an ever-growing queue gains in the window; the rest is older.
 const GROWN: f64 = 0.7;
+/// Commands of which a hundredth is a longer queue than chance makes, except at the very limit.
+const MANY_COMMANDS: u64 = 10_000;

@@ -148,6 +148,10 @@ impl RunDir {
         &self.path
     }
 
+    pub(crate) const fn manifest(&self) -> &Json {
+        &self.manifest
+    }
+
     /// Adds a key to the manifest, written with its next update.
     pub fn note(&mut self, key: &str, value: Json) {
         self.manifest[key] = value;

@@ -13,10 +13,12 @@ use clap::Args;
 use super::hosts::{HostsArgs, settle_tcp};
 use super::output::{draw, places_text, show};
 use super::plan::{details, summary};
+use super::rates;
+use super::sweep::{LOGS, Sweep, with_logs};
 use super::{Experiment, Finished, StoppedRun, notes};
 use crate::analysis::compare::cli::{FailOn, gate, metric, percent};
 use crate::analysis::compare::{
-    Design, InterleaveError, Interleaving, Metric, SIDES, end_with_conductor, interleave, least_observations,
+    Design, InterleaveError, Interleaving, Metric, SIDES, end_with_conductor, interleave_rates, least_observations,
 };
 use crate::analysis::limits::Limits;
 use crate::bundled;
@@ -28,6 +30,7 @@ use crate::progress::{self, Progress};
 use crate::remote::pass_to_children;
 use crate::results;
 use crate::sim;
+use crate::spec::keys::RATE;
 use crate::spec::{CounterName, MachineName, Point, Spec};
 use crate::text::console::{Failure, exit, note, print, stop_on_signals, typed};
 use crate::text::terminal;
@@ -37,7 +40,7 @@ use crate::text::terminal;
 #[command(after_help = RUN_EXAMPLES)]
 #[expect(clippy::struct_excessive_bools, reason = "flags are what a command line has")]
 pub(crate) struct RunArgs {
-    /// Experiments: TOML files, or names of bundled ones, as `quorumbench list` shows them [default: quickstart]
+    /// Experiments: TOML files, or names of bundled ones, as `quorumbench list` shows them [default: curves]
     #[arg(value_name = "CONFIG")]
     configs: Vec<PathBuf>,
     /// Creates the run's folder inside this one
@@ -55,7 +58,8 @@ pub(crate) struct RunArgs {
     /// Overrides a key of the config; a list makes it an axis. May be given several times
     #[arg(long = "set", value_name = "KEY=VALUE")]
     overrides: Vec<String>,
-    /// Runs only this one of the points that --dry-run --verbose lists. May be given several times
+    /// Runs only this one of the points that --dry-run --verbose lists; with the rate `auto`, a whole curve.
+    /// May be given several times
     #[arg(long = "point", value_name = "NUMBER")]
     points: Vec<usize>,
     #[command(flatten)]
@@ -76,7 +80,8 @@ pub(crate) struct RunArgs {
     /// linearizable. A violation ends the run: exit code 5
     #[arg(long)]
     check: bool,
-    /// Limits on figures, such as 'p99<5ms,no-service<2s': exit code 4 if any repetition of any point misses one
+    /// Limits on figures, such as 'p99<5ms,no-service<2s': exit code 4 if any repetition of any point misses one.
+    /// With the rate `auto`, finds each curve's highest rate within them, and fails only if it has none
     #[arg(long, value_name = "SLO", value_parser = Limits::parse, conflicts_with = "interleave")]
     slo: Option<Limits>,
     /// Measures this build and another one in turn, and compares: exit code 3 if this one is worse. Taking turns
@@ -106,6 +111,8 @@ pub(crate) struct RunArgs {
 const RUN_EXAMPLES: &str = "\
 Examples:
   quorumbench run
+  quorumbench run curves --slo 'p99<5ms'
+  quorumbench run wan-five-regions --set rate=auto
   quorumbench run peak --set protocol=raft --set transport=mem
   quorumbench run quickstart --set 'rate=[10_000,50_000]' --set duration=10s
   quorumbench run my-experiment.toml --dry-run
@@ -122,12 +129,12 @@ Ctrl-C stops a run and keeps what was finished. A point that cannot be measured 
 others are measured. --resume goes on in either case, and after a crash or a reboot.";
 
 /// Config that runs if none is named.
-const QUICKSTART: &str = "quickstart";
+const DEFAULT_CONFIG: &str = "curves";
 
 impl RunArgs {
     pub(crate) fn execute(mut self) -> Result<u8, Failure> {
         if self.configs.is_empty() && self.resume.is_none() {
-            self.configs.push(QUICKSTART.into());
+            self.configs.push(DEFAULT_CONFIG.into());
         }
         // All configs are read before the first is run: a typo in the last must not cost an hour.
         let mut specs = self.specs().map_err(Failure::usage)?;
@@ -171,8 +178,8 @@ impl RunArgs {
                 (code, ![exit::FAILED, exit::USAGE].contains(&code))
             } else {
                 let experiment = Experiment { spec, config, out: &self.out, command_line: typed(), check: self.check };
-                let run = |progress: &mut Progress<'_>| Ok(super::run(&experiment, &interrupted, progress)?);
-                let finished = self.with_progress(metrics.as_ref(), &interrupted, &run)?;
+                let open = |progress: &mut Progress<'_>| Ok(super::begin(&experiment, progress)?);
+                let finished = self.with_progress(metrics.as_ref(), &interrupted, &open)?;
                 (show(&finished, spec, self.slo.as_ref(), self.json)?, !finished.ended_early())
             };
             if !goes_on {
@@ -271,16 +278,16 @@ impl RunArgs {
         let _hosts = self.hosts.connect(std::slice::from_ref(run.spec()), Some(run.manifest()), self.quiet)?;
         let remedy = "begin a new run, or continue anyway with --across-hosts";
         check_origin(dir, &run.differences(), run.is_computed() || self.across_hosts, remedy)?;
-        let finished = self.with_progress(metrics, interrupted, &|progress| Ok(run.resume(interrupted, progress)?))?;
+        let finished = self.with_progress(metrics, interrupted, &|progress| Ok(run.reopen(progress)?))?;
         show(&finished, run.spec(), self.slo.as_ref(), self.json)
     }
 
-    /// Shows the progress of `run`, and draws its report afterwards.
-    fn with_progress(
+    /// Opens a run, shows its progress, and draws its report afterwards.
+    fn with_progress<'a>(
         &self,
         metrics: Option<&Metrics>,
-        #[cfg_attr(not(feature = "tui"), expect(unused_variables))] interrupted: &Arc<AtomicBool>,
-        run: &dyn Fn(&mut Progress<'_>) -> Result<Finished, Failure>,
+        interrupted: &Arc<AtomicBool>,
+        open: &dyn Fn(&mut Progress<'_>) -> Result<Sweep<'a>, Failure>,
     ) -> Result<Finished, Failure> {
         let mut progress = match self {
             #[cfg(feature = "tui")]
@@ -291,7 +298,10 @@ impl RunArgs {
             }
             _ => Progress::new(self.quiet, metrics),
         };
-        let finished = run(&mut progress);
+        let finished = open(&mut progress).map(|mut sweep| {
+            sweep.scout(interrupted, &mut |label, news| progress.scouting(label, news));
+            sweep.run(self.slo.as_ref(), interrupted, &mut progress)
+        });
         progress.clear();
         let finished = finished?;
         if finished.count() > 0 && finished.dir.exists() {
@@ -304,14 +314,18 @@ impl RunArgs {
     fn run_in_turn(&self, base: &Path, spec: &Spec, config: &Path, interrupted: &AtomicBool) -> Result<u8, Failure> {
         let run = spec.run();
         let programs = [base, Path::new("/proc/self/exe")];
-        let chosen = spec.chosen().map(|places| places.iter().map(|place| place + 1).collect());
-        let points: Vec<usize> = chosen.unwrap_or_else(|| (1..=spec.points().len()).collect());
         self.hosts.list().into_iter().for_each(pass_to_children);
         let mut overrides = self.hosts.and(&self.overrides);
         if spec.has(Needs::Counting) {
             let counter = super::check_counter(&spec.points()).map_err(Failure::failed)?;
             overrides.push(format!("run.instructions={counter}"));
         }
+        let out = results::stamped_folder(&self.out, &format!("{}-interleaved", spec.name()), SystemTime::now())?;
+        let scouted = spec.has_auto_rate().then(|| self.scout_for_both(spec, &out, interrupted)).transpose()?;
+        overrides.extend(scouted.iter().map(|spec| spec.override_of(&RATE)));
+        let spec = scouted.as_ref().unwrap_or(spec);
+        let chosen = spec.chosen().map(|places| places.iter().map(|place| place + 1).collect());
+        let points: Vec<usize> = chosen.unwrap_or_else(|| (1..=spec.points().len()).collect());
         let plan = Interleaving {
             programs,
             config,
@@ -323,7 +337,6 @@ impl RunArgs {
             command_line: &typed(),
             quiet: self.quiet,
         };
-        let out = results::stamped_folder(&self.out, &format!("{}-interleaved", spec.name()), SystemTime::now())?;
         let least = least_observations(Design::Pairs, 1);
         if run.repetitions < least && !spec.has(Needs::Counting) {
             note(&format!(
@@ -342,7 +355,8 @@ impl RunArgs {
             let line = progress::turn_text(turn, turns, &format!(": {}", SIDES[side]), began);
             line.iter().for_each(|line| note(line));
         };
-        let sides = interleave(&plan, &out, interrupted, progress).map_err(|error| Failure {
+        let sides = interleave_rates(&plan, scouted.is_some(), &out, interrupted, progress);
+        let sides = sides.map_err(|error| Failure {
             message: format!("{error}\nthe finished points are in {}", out.display()),
             code: match error {
                 InterleaveError::Failed { status, .. } if status.code() == Some(exit::USAGE.into()) => exit::USAGE,
@@ -357,7 +371,25 @@ impl RunArgs {
         print(&places_text(&out));
         Ok(code)
     }
+
+    /// Scouts with this build, and returns the config with the rates at which both builds are measured.
+    fn scout_for_both(&self, spec: &Spec, out: &Path, interrupted: &AtomicBool) -> Result<Spec, Failure> {
+        let mut specs = [spec.clone()];
+        let _hosts = self.hosts.connect(&specs, None, self.quiet)?;
+        settle_tcp(&mut specs);
+        let (logs, mut progress) = (out.join(LOGS), Progress::new(self.quiet, None));
+        let points = with_logs(specs[0].points(), &logs);
+        let scouted = rates::scouted(&specs[0], &points, STEPS_FOR_BASE, interrupted, &mut |label, news| {
+            progress.scouting(label, news);
+        });
+        progress.clear();
+        let _ = std::fs::remove_dir(logs);
+        Ok(scouted?.0)
+    }
 }
+
+/// Steps above this build's top at which a faster base can show that it holds two more.
+const STEPS_FOR_BASE: i32 = 3;
 
 /// Refuses to resume work that another machine or build began, or only notes the `differences` if that `is_allowed`.
 pub(crate) fn check_origin(dir: &Path, differences: &[String], is_allowed: bool, remedy: &str) -> Result<(), Failure> {

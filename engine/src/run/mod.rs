@@ -1,25 +1,19 @@
 //! Runs an experiment: every point in a fair order, with each result stored at once.
 
-use std::collections::BTreeMap;
-use std::path::Path;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, SystemTime};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicBool;
+use std::time::SystemTime;
 
-use quorumbench_protocols::Prng;
 use serde_json::{Value as Json, json};
 
 use crate::bundled;
 use crate::cluster::{self, DriveError};
-use crate::figures::described_figures;
 use crate::host;
 use crate::host::doctor::Watch;
 use crate::host::fingerprint::{fingerprint_hash, fingerprint_of};
-use crate::progress::Planned;
-use crate::remote::{self, Hosts};
-use crate::results::{Ending, RunDir};
-use crate::spec::{CounterName, Emulation, Mover, Placement, Point, ProtocolName, Run, Spec, question};
-use crate::text::{json_text, shortened};
+use crate::results::RunDir;
+use crate::spec::{CounterName, Emulation, Mover, Point, question};
+use crate::text::shortened;
 
 pub(crate) mod cli;
 mod commands;
@@ -29,15 +23,20 @@ pub(crate) mod finished;
 mod guests;
 pub(crate) mod hosts;
 pub(crate) mod job;
+mod ladder;
 mod notes;
+mod order;
 mod output;
 mod placed;
 mod plan;
+mod rates;
 pub(crate) mod references;
 mod resume;
 pub(crate) mod runner;
+mod scout;
 mod settings;
 mod stalls;
+mod sweep;
 
 #[doc(hidden)]
 pub use crate::progress::NoObserver as Silence;
@@ -45,13 +44,14 @@ pub use crate::progress::{NoObserver, Observer};
 pub use crate::results::store::ResumeError;
 pub use finished::{FailedPoint, Finished, RunError};
 pub use job::Experiment;
-use job::{Job, PointRun};
 pub(crate) use notes::notes;
-use references::{References, without_protocol};
+use order::plan;
+use references::References;
 pub use resume::StoppedRun;
+use sweep::{Sweep, described_points, hosts_of};
 
-/// Runs every point. Points that cannot be measured are skipped and listed in [`Finished::failed`]. Setting
-/// `interrupted` ends the run after cleaning up; finished points stay on disk.
+/// Runs every point, after finding the rates if `load.rate` is `auto`. Points that cannot be measured are skipped and listed in
+/// [`Finished::failed`]. Setting `interrupted` ends the run after cleaning up; finished points stay on disk.
 ///
 /// # Errors
 /// [`RunError`] if the run cannot begin, because its folder cannot be created, or the emulated links or the
@@ -61,6 +61,13 @@ pub fn run(
     interrupted: &AtomicBool,
     observer: &mut dyn Observer,
 ) -> Result<Finished, RunError> {
+    let mut sweep = begin(experiment, observer)?;
+    sweep.scout(interrupted, &mut |_, _| ());
+    Ok(sweep.run(None, interrupted, observer))
+}
+
+/// Creates the folder of a run.
+fn begin<'a>(experiment: &'a Experiment<'a>, observer: &mut dyn Observer) -> Result<Sweep<'a>, RunError> {
     let spec = experiment.spec;
     let points = spec.points();
     for &mover in Mover::ALL {
@@ -75,167 +82,21 @@ pub fn run(
     }
     check_counter(&points).map_err(|source| RunError::Drive { label: String::new(), source })?;
     hosts_of(&points).iter().for_each(|hosts| hosts.assign(&points));
-    let plan = plan(&points, spec);
+    let plan = plan(&points, spec, false);
     let watch = watch(&points, experiment.out);
-    let manifest = manifest(experiment, plan.len(), &points, &watch);
+    let manifest = manifest(experiment, &points, &watch);
     let dir = RunDir::create(experiment.out, spec.name(), SystemTime::now(), manifest).map_err(RunError::Store)?;
     let finished = Finished::new(dir.path(), plan.len());
-    let sweep = Sweep { experiment, points, plan, dir, finished, references: References::default(), watch };
-    Ok(sweep.run(interrupted, observer))
+    observer.found(&watch.lines(&points));
+    let experiment = Experiment { command_line: experiment.command_line.clone(), ..*experiment };
+    let (folder, references) = (PathBuf::new(), References::default());
+    Ok(Sweep { experiment, spec: spec.clone(), folder, plan, dir, finished, references, watch })
 }
 
 /// Returns the counter of instructions that the points ask for, if this machine has it.
 fn check_counter(points: &[Point]) -> Result<CounterName, DriveError> {
     let asked = points.iter().map(|point| point.counter).find(|&counter| counter != CounterName::Off);
     host::instructions::available(asked.unwrap_or(CounterName::Off)).map_err(DriveError::at(cluster::counting::KEY))
-}
-
-/// Open run, with the points that are left to measure.
-struct Sweep<'a> {
-    experiment: &'a Experiment<'a>,
-    points: Vec<Point>,
-    plan: Vec<PointRun>,
-    dir: RunDir,
-    finished: Finished,
-    references: References,
-    watch: Watch,
-}
-
-impl Sweep<'_> {
-    fn run(mut self, interrupted: &AtomicBool, observer: &mut dyn Observer) -> Finished {
-        let spec = self.experiment.spec;
-        observer.found(&self.watch.lines(&self.points));
-        let planned = self.plan.iter().map(|point_run| planned(&self.points[point_run.point], spec.run()));
-        observer.plan(spec.name(), planned.collect());
-        let logs = self.dir.path().join("logs");
-        // Other hosts have folders of their own.
-        let here = self.points.iter_mut().filter(|point| point.cluster.placement != Placement::Hosts);
-        here.for_each(|point| _ = point.storage.path.get_or_insert(logs.clone()));
-        let mut failure = None;
-        let plan = std::mem::take(&mut self.plan);
-        for (index, &point_run) in plan.iter().enumerate() {
-            let label = label(&self.points[point_run.point], spec);
-            if self.finished.gives_up(&label, point_run.repetition) {
-                continue;
-            }
-            observer.begin(index, plan.len(), &label);
-            match self.point(point_run, &label, interrupted, observer) {
-                Err(error) if error.is_of_a_point() => {
-                    observer.failed(&error.cause());
-                    self.finished.add_failed(label, point_run.repetition, error.cause());
-                    failure.get_or_insert(error);
-                }
-                Err(error) => {
-                    failure = Some(error);
-                    break;
-                }
-                Ok(()) => {}
-            }
-            if interrupted.load(Ordering::Relaxed) && index + 1 < plan.len() {
-                failure = Some(RunError::Interrupted);
-                break;
-            }
-        }
-        // The folder belongs to this run, and is empty: each point has removed its logs.
-        let _ = std::fs::remove_dir(logs);
-        self.finished.failure = failure;
-        self.end()
-    }
-
-    /// Measures one repetition of a point and stores the result.
-    fn point(
-        &mut self,
-        point_run: PointRun,
-        label: &str,
-        interrupted: &AtomicBool,
-        observer: &mut dyn Observer,
-    ) -> Result<(), RunError> {
-        let Self { experiment, points, dir, finished, references, .. } = self;
-        let point = &points[point_run.point];
-        let job = Job { experiment, point, point_run, label, interrupted, observer, dir, finished, references };
-        commands::runner_of(point).run(job)?;
-        Ok(dir.progress(finished.count())?)
-    }
-
-    /// Records in the manifest how the run ended.
-    fn end(self) -> Finished {
-        let Self { points, mut dir, mut finished, references, mut watch, .. } = self;
-        let hosts = hosts_of(&points);
-        hosts.iter().for_each(|hosts| watch.add(hosts.watched()));
-        // The round trip between cores is measured on this machine only.
-        let here = finished.points.iter().filter(|point| !point.is_virtual() && hosts.is_none());
-        let round_trips = here.flat_map(|point| point.core_round_trip_ns);
-        let (doctor, doubts) = watch.end(&points, references.disks.values(), round_trips);
-        finished.doubts = doubts;
-        dir.note("doctor", doctor);
-        if !finished.failed.is_empty() {
-            dir.note("failed", json!(finished.failed));
-        }
-        dir.note("figures", described_figures(&finished.lines()));
-        let ending = match &finished.failure {
-            None => Ending::Complete,
-            Some(RunError::Interrupted) => Ending::Interrupted,
-            Some(_) => Ending::Failed,
-        };
-        if let Err(error) = dir.finish(ending, finished.error(), finished.count())
-            && !finished.ended_early()
-        {
-            finished.failure = Some(error.into());
-        }
-        finished
-    }
-}
-
-/// Returns the order of a run: repetition by repetition, so that compared points are interleaved. Within a
-/// repetition, points that differ only in their protocol are neighbours: first `echo`, then `star`, then the others,
-/// because each is compared with those before it. Groups of neighbours, and the other protocols within one, are in a
-/// seeded random order.
-fn plan(points: &[Point], spec: &Spec) -> Vec<PointRun> {
-    let mut groups: BTreeMap<String, Vec<usize>> = BTreeMap::new();
-    for (index, point) in points.iter().enumerate() {
-        groups.entry(without_protocol(point)).or_default().push(index);
-    }
-    let seeds = Prng::new(spec.run().seed);
-    let mut plan = Vec::new();
-    for repetition in 0..spec.run().repetitions {
-        let mut order = seeds.fork(u64::MAX - repetition as u64);
-        let mut groups: Vec<_> = groups.values().cloned().collect();
-        order.shuffle(&mut groups);
-        for mut group in groups {
-            order.shuffle(&mut group);
-            group.sort_by_key(|&index| match points[index].cluster.protocol {
-                ProtocolName::Echo => 0,
-                protocol => 1 + u8::from(!protocol.is_floor()),
-            });
-            plan.extend(group.into_iter().map(|point| {
-                let seed = seeds.fork(point as u64).fork(repetition as u64).next_u64();
-                PointRun { point, repetition, seed }
-            }));
-        }
-    }
-    plan
-}
-
-fn planned(point: &Point, run: Run) -> Planned {
-    let axes = point.axes().iter().map(|(axis, value)| (axis.clone(), json_text(value))).collect();
-    Planned { axes, lasts: lasts(point, run) }
-}
-
-/// Returns the minimum duration of one repetition of a point.
-pub(crate) fn lasts(point: &Point, run: Run) -> Duration {
-    point.estimate().unwrap_or(run.warmup + run.duration)
-}
-
-/// Returns a point's coordinates on the axes that vary.
-fn label(point: &Point, spec: &Spec) -> String {
-    let axes = point.axes();
-    let varied = spec.varied().into_iter();
-    varied.filter_map(|axis| Some(format!("{axis}={}", json_text(axes.get(axis)?)))).collect::<Vec<_>>().join("/")
-}
-
-/// Returns the other hosts that points run on, if they do.
-fn hosts_of(points: &[Point]) -> Option<Arc<Hosts>> {
-    points.iter().find_map(remote::of)
 }
 
 /// Describes the machine that `points` run on, or all of their hosts as one.
@@ -251,7 +112,7 @@ fn watch(points: &[Point], folder: &Path) -> Watch {
     }
 }
 
-fn manifest(experiment: &Experiment<'_>, planned: usize, points: &[Point], watch: &Watch) -> Json {
+fn manifest(experiment: &Experiment<'_>, points: &[Point], watch: &Watch) -> Json {
     let host = described(points);
     let fingerprint = fingerprint_of(&json!({ "host": host }));
     let mut manifest = json!({
@@ -263,16 +124,14 @@ fn manifest(experiment: &Experiment<'_>, planned: usize, points: &[Point], watch
         "command_line": experiment.command_line,
         "started": humantime::format_rfc3339_seconds(SystemTime::now()).to_string(),
         "commit": host::measured_commit(),
-        "planned_points": planned,
-        "points": experiment.spec.chosen().map(|places| places.iter().map(|place| place + 1).collect::<Vec<_>>()),
         "check": experiment.check,
-        "varied": experiment.spec.varied(),
-        "spec": experiment.spec.resolved(),
+        "defaults": experiment.spec.defaults(),
         "host": host,
         "fingerprint": fingerprint_hash(&fingerprint),
         "notes": notes(experiment.spec),
         "doctor": watch.findings(),
     });
+    described_points(experiment.spec).into_iter().for_each(|(key, value)| manifest[key] = value);
     if let Some(hosts) = hosts_of(points) {
         manifest["hosts"] = hosts.descriptions().into();
     }
@@ -282,7 +141,10 @@ fn manifest(experiment: &Experiment<'_>, planned: usize, points: &[Point], watch
 
 #[cfg(test)]
 mod tests {
+    use super::job::PointRun;
+    use super::references::without_protocol;
     use super::*;
+    use crate::spec::{ProtocolName, Spec};
 
     fn spec() -> Spec {
         let text = "name = \"x\"\n[cluster]\nprotocol = [\"raft\", \"echo\", \"star\"]\n[load]\nrate = [10, 20, 30]\n[run]\nrepetitions = 4";
@@ -300,7 +162,7 @@ mod tests {
     #[test]
     fn a_plan_interleaves_and_puts_floors_first() {
         let (spec, points) = (spec(), spec().points());
-        let plan = plan(&points, &spec);
+        let plan = plan(&points, &spec, false);
         assert_eq!(plan.len(), 36);
         for (index, group) in plan.chunks(3).enumerate() {
             let protocols: Vec<_> = group.iter().map(|point_run| points[point_run.point].cluster.protocol).collect();
@@ -335,6 +197,6 @@ mod tests {
 
     #[test]
     fn labels_name_what_varies() {
-        assert_eq!(label(&spec().points()[0], &spec()), "protocol=raft/rate=10");
+        assert_eq!(spec().label(&spec().points()[0]), "protocol=raft/rate=10");
     }
 }

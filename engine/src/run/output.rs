@@ -14,7 +14,8 @@ use crate::analysis::report::cli::{report_in, write};
 use crate::analysis::summary::Summary;
 use crate::figures::Figure;
 use crate::remote;
-use crate::results::{RUN_SCHEMA, StoredRun};
+use crate::results::scouted::SCOUTED;
+use crate::results::{RUN_SCHEMA, StoredRun, read_manifest};
 use crate::spec::Spec;
 use crate::text::console::{Failure, exit, note, print, say};
 use crate::text::program;
@@ -25,6 +26,10 @@ use crate::text::terminal::{self, visible, wrap};
 pub(super) fn show(finished: &Finished, spec: &Spec, limits: Option<&Limits>, as_json: bool) -> Result<u8, Failure> {
     let lines = finished.lines();
     let mut manifest = json!({"spec": spec.resolved(), "planned_points": finished.planned, "error": finished.error()});
+    // Only the stored manifest has the rates that the run found.
+    if let Some(stored) = read_manifest(&finished.dir).ok().filter(|stored| stored.get(SCOUTED).is_some()) {
+        ["spec", SCOUTED].into_iter().for_each(|key| manifest[key] = stored[key].clone());
+    }
     super::guests::add_guests(&mut manifest, &spec.points());
     let run = StoredRun::of_lines(&finished.dir, manifest, lines.clone());
     let answer = Answer::of(&run)?;
@@ -36,10 +41,11 @@ pub(super) fn show(finished: &Finished, spec: &Spec, limits: Option<&Limits>, as
             answer.figures.iter().copied().chain(limits.into_iter().flat_map(Limits::figures)).collect();
         tables_text(&run, &asked, &finished.doubts, terminal::width())?
     });
-    let concluded = conclude(finished);
-    let sentences = answer.sentences.into_iter().chain(judgement.as_ref().map(Judgement::sentence));
+    let concluded = conclude(finished, answer.swamped);
+    let sentences = answer.sentences.into_iter().filter(|sentence| !answer.tabled.contains(sentence));
+    let sentences = sentences.chain(judgement.iter().flat_map(Judgement::sentences));
     let answered = if as_json { 0 } else { print(&(answer_text(sentences) + &places_text(&finished.dir))) };
-    let missed = judgement.is_some_and(|judgement| !judgement.missed.is_empty()).then_some(exit::SLO_MISSED);
+    let missed = judgement.as_ref().is_some_and(|judgement| !judgement.missed.is_empty()).then_some(exit::SLO_MISSED);
     Ok([concluded, printed, answered].into_iter().find(|&code| code != 0).or(missed).unwrap_or_default())
 }
 
@@ -97,6 +103,7 @@ fn json_text(finished: &Finished, lines: &[Json], answer: &Answer, judgement: Op
         "run": finished.dir.display().to_string(),
         "answer": answer.sentences,
         "cells": answer.cells,
+        "curves": answer.curves,
         "slo": judgement.map(Judgement::document),
         "points": lines,
         "failed": finished.failed,
@@ -112,8 +119,9 @@ pub(super) fn draw(dir: &Path) {
     }
 }
 
-/// Reports failed points, an early end, or an invalid run. Returns the exit code.
-fn conclude(finished: &Finished) -> u8 {
+/// Reports failed points, an early end, or an invalid run. Points that were `swamped` on purpose leave it valid. Returns the
+/// exit code.
+fn conclude(finished: &Finished, swamped: usize) -> u8 {
     if let Some(failure) = &finished.failure {
         finished.causes().iter().for_each(|cause| say(cause));
         if finished.ended_early() {
@@ -133,7 +141,7 @@ fn conclude(finished: &Finished) -> u8 {
         return if is_violated { exit::INVALID } else { exit::FAILED };
     }
     let void = finished.points.iter().filter(|point| point.completed_per_s == 0.0).count();
-    if void > 0 {
+    if void > swamped {
         say(&format!("invalid: in {void} of {} points nothing was answered inside the window", finished.planned));
         return exit::INVALID;
     }
@@ -174,7 +182,7 @@ mod tests {
         let said = "invalid: rate=10: at most once is violated: batch 3 of client 4 (64 commands, slot 7) was applied again in slot 9";
         assert_eq!(failure.to_string(), said);
         let finished = nothing(Some(failure));
-        assert_eq!(conclude(&finished), exit::INVALID);
-        assert_eq!(conclude(&Finished { failure: Some(RunError::Interrupted), ..finished }), exit::FAILED);
+        assert_eq!(conclude(&finished, 0), exit::INVALID);
+        assert_eq!(conclude(&Finished { failure: Some(RunError::Interrupted), ..finished }, 0), exit::FAILED);
     }
 }

@@ -5,8 +5,11 @@ use std::time::Duration;
 
 use serde_json::{Map, Value as Json};
 
+use super::order::lasts;
+use super::rates::USUAL_RATES;
+use super::scout;
 use crate::host::core_ids;
-use crate::spec::{Placement, Point, Spec};
+use crate::spec::{Placement, Point, Run, Spec};
 use crate::text::joined;
 use crate::text::terminal::{fill, visible, wrap};
 
@@ -49,19 +52,35 @@ fn heading(spec: &Spec) -> String {
     let (points, run) = (spec.points(), spec.run());
     let seconds = |is_simulated: bool| {
         let alike = points.iter().filter(|point| (point.is_virtual() && point.estimate().is_none()) == is_simulated);
-        alike.map(|point| super::lasts(point, run)).sum::<Duration>().as_secs_f64() * run.repetitions as f64
+        alike.map(|point| whole_time(point, run)).sum::<Duration>().as_secs_f64()
     };
     let times = [(seconds(false), ""), (seconds(true), " of virtual time")].into_iter();
     let times: Vec<_> =
         times.filter(|(seconds, _)| *seconds > 0.0).map(|(seconds, of)| format!("{seconds:.0} s{of}")).collect();
     let about = if points.iter().any(|point| point.until_answered.is_some()) { "up to" } else { "about" };
     format!(
-        "{}: {} points x {} repetitions, {about} {}\n",
+        "{}: {} x {} repetitions, {about} {}\n",
         spec.name(),
-        points.len(),
+        count_text(&points),
         run.repetitions,
         times.join(" and ")
     )
+}
+
+/// Returns the time of all repetitions of a point, or of the curve that it stands for.
+fn whole_time(point: &Point, run: Run) -> Duration {
+    let repeated = lasts(point, run).saturating_mul(run.repetitions as u32);
+    if point.has_auto_rate() { scout::lasts(point, run) + USUAL_RATES * repeated } else { repeated }
+}
+
+fn count_text(points: &[Point]) -> String {
+    let curves = points.iter().filter(|point| point.has_auto_rate()).count();
+    let whose = if curves == 1 { "one curve".into() } else { format!("each of {curves} curves") };
+    match (points.len() - curves, curves) {
+        (others, 0) => format!("{others} points"),
+        (0, _) => format!("about ten rates for {whose}"),
+        (others, _) => format!("{others} points and about ten rates for {whose}"),
+    }
 }
 
 fn shorten(lines: &mut Vec<String>, most: usize, things: &str) {

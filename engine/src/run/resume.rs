@@ -11,10 +11,13 @@ use serde_json::{Value as Json, json};
 
 use super::commands::runner_of;
 use super::guests;
-use super::{Experiment, Finished, Observer, PointRun, References, ResumeError, Sweep, described, plan, watch};
+use super::job::PointRun;
+use super::sweep::{LOGS, Sweep, points_in};
+use super::{Experiment, Finished, Observer, References, ResumeError, described, plan, watch};
 use crate::analysis::compare::INTERLEAVED;
 use crate::host::doctor::{doubts, findings_of};
 use crate::host::fingerprint::differences_to;
+use crate::results::scouted::SCOUTED;
 use crate::results::{ReadError, RunDir, read_lines, read_manifest};
 use crate::spec::{Point, Spec};
 
@@ -91,16 +94,19 @@ impl StoppedRun {
     /// # Errors
     /// [`ResumeError`] if the run cannot be resumed. Later failures are part of [`Finished`].
     pub fn resume(&self, interrupted: &AtomicBool, observer: &mut dyn Observer) -> Result<Finished, ResumeError> {
+        let mut sweep = self.reopen(observer)?;
+        sweep.scout(interrupted, &mut |_, _| ());
+        Ok(sweep.run(None, interrupted, observer))
+    }
+
+    /// Opens the run's folder for more points. Rates that were found before stay.
+    pub(super) fn reopen(&self, observer: &mut dyn Observer) -> Result<Sweep<'_>, ResumeError> {
         let (mut dir, lines) = RunDir::reopen(&self.dir)?;
         let Restored { finished, plan, references } = self.restore(lines)?;
         // Killed replicas may have left logs.
-        let _ = fs::remove_dir_all(self.dir.join("logs"));
-        let mut points = self.spec.points();
-        let folder = self.manifest["folder"].as_str().unwrap_or_default();
-        let paths = points.iter_mut().filter_map(|point| point.storage.path.as_mut());
-        for path in paths.filter(|path| !path.starts_with("~")) {
-            *path = Path::new(folder).join(&path);
-        }
+        let _ = fs::remove_dir_all(self.dir.join(LOGS));
+        let folder = PathBuf::from(self.manifest["folder"].as_str().unwrap_or_default());
+        let points = points_in(&self.spec, &folder);
         let mut watch = watch(&points, &self.dir);
         watch.resume(&self.manifest);
         let command_line = Vec::deserialize(&self.manifest["command_line"]).unwrap_or_default();
@@ -120,14 +126,14 @@ impl StoppedRun {
             check: is_checked(&self.manifest, &command_line),
             command_line,
         };
-        let sweep = Sweep { experiment: &experiment, points, plan, dir, finished, references, watch };
-        Ok(sweep.run(interrupted, observer))
+        observer.found(&watch.lines(&points));
+        Ok(Sweep { experiment, spec: self.spec.clone(), folder, plan, dir, finished, references, watch })
     }
 
     /// Restores the state of the run from the lines of its finished points.
     fn restore(&self, lines: Vec<Json>) -> Result<Restored, ReadError> {
         let (path, points) = (self.dir.join("points.jsonl"), self.spec.points());
-        let mut plan = plan(&points, &self.spec);
+        let mut plan = plan(&points, &self.spec, self.manifest.get(SCOUTED).is_some());
         let mut missing: BTreeMap<u64, PointRun> = plan.iter().map(|&point_run| (point_run.seed, point_run)).collect();
         let (mut finished, mut references) = (Finished::new(&self.dir, plan.len()), References::default());
         for (index, line) in lines.into_iter().enumerate() {

@@ -35,6 +35,8 @@ pub struct Key {
     pub(crate) is_own: bool,
     /// True if a list of words is one value, which has spaces between them.
     pub(crate) takes_words: bool,
+    /// True if `auto` may stand for a list of values that the run finds.
+    pub(crate) takes_auto: bool,
     /// True if a family has declared it, so that [`Point::get`] finds its value.
     pub(crate) is_of_family: bool,
     /// True if only protocols that order commands have it, whatever its condition.
@@ -66,14 +68,17 @@ impl Key {
             return "`auto` or a list of words, without quotes or backslashes".into();
         }
         let several = if self.takes_several_nodes() { "; or a list of ids, or a region" } else { "" };
-        format!("{}{several}", self.values())
+        let auto = if self.takes_auto { "`auto` or " } else { "" };
+        format!("{auto}{}{several}", self.values())
     }
 
     pub(super) fn apply(&self, draft: &mut Draft, value: &Value) {
         if self.is_own && draft.point.cluster.protocol.name() == self.section {
             draft.point.settings = std::mem::take(&mut draft.point.settings).with(self.name, value.to_setting());
         }
-        (self.apply)(draft, value);
+        // Until a run has found the values, the point has the default.
+        let stand_in = (self.takes_auto && *value == Value::Auto).then(|| self.default_value()).flatten();
+        (self.apply)(draft, stand_in.as_ref().unwrap_or(value));
     }
 
     /// Gives the key an effect only where the earlier `key` has one of these values.
@@ -113,6 +118,10 @@ impl Key {
     /// Sets the function that stores a value, where that is not one field of the point.
     pub(crate) const fn applied_by(self, apply: fn(&mut Draft, &Value)) -> Self {
         Self { apply, ..self }
+    }
+
+    pub(super) const fn or_auto(self) -> Self {
+        Self { takes_auto: true, ..self }
     }
 
     pub(super) const fn required(self) -> Self {
@@ -171,6 +180,7 @@ pub(crate) const fn key(name: &'static str, kind: Kind, default: &'static str) -
         doc: "",
         is_own: false,
         takes_words: false,
+        takes_auto: false,
         is_of_family: false,
         needs_commands: true,
         condition: None,

@@ -181,8 +181,8 @@ table! {
         /// the schedule of the clients
         ARRIVAL = axis("arrival", Kind::Choice(ArrivalName::CHOICES), "poisson")
             .applied_by(|to, value| to.point.load.arrival = Arrival::unset(value.get()));
-        /// commands a second that are offered
-        RATE = axis("rate", Kind::Number { min: 0.001, max: 1e9 }, "10_000").only(WITH_OPEN_LOOP)
+        /// commands a second that are offered; auto finds the rates of each curve, up to and past the highest that holds
+        RATE = axis("rate", Kind::Number { min: 0.001, max: 1e9 }, "10_000").or_auto().only(WITH_OPEN_LOOP)
             .applied_by(|to, value| to.point.load.arrival.set_rate(value.get()));
         /// commands in flight, over all clients
         OUTSTANDING = axis("outstanding", count(1, IN_FLIGHT), "1024").only(WITH_CLOSED_LOOP)

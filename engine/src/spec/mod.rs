@@ -12,6 +12,7 @@
 //!   file sets it and an override changed the key that it depends on.
 //! - `transport = "tcp"`, the default, uses `io_uring` where this machine provides rings, and tokio elsewhere. The same
 //!   config may therefore expand to different points on different machines.
+//! - With `rate = "auto"`, a point stands for a whole curve, whose rates [`run`](crate::run::run) finds.
 //! - Each `[[links]]` is a [`Link`]: it overrides `[network]` for one or several directed links.
 //! - Each `[[faults]]` is one or several [`Fault`]s, injected into the cluster while each point is measured. Its lists and cases
 //!   are axes too.
@@ -75,6 +76,7 @@ mod rules;
 mod tcp;
 
 // Properties derived from a point, and checks that name its keys.
+mod auto_rate;
 pub(crate) mod conflict;
 mod copies;
 mod estimate;
@@ -103,10 +105,12 @@ use serde_json::{Map, Value as Json};
 
 use crate::figures::Needs;
 use crate::text::files::MAX_CONFIG;
+use crate::text::json_text;
 use error::{Complaint, Source};
 use keys::point_keys;
 use tables::{List, Row};
 
+pub(crate) use auto_rate::{CurveRates, curve_id, sets_auto_rate, without_auto_rate};
 pub use distribution::Keys;
 pub use error::SpecError;
 pub(crate) use error::nearest;
@@ -218,6 +222,25 @@ impl Spec {
         Self { points, chosen: None, ..self.clone() }
     }
 
+    /// Returns whether the rates of some points are still to be found.
+    pub(crate) fn has_auto_rate(&self) -> bool {
+        self.points.iter().any(Point::has_auto_rate)
+    }
+
+    /// Returns the config with the rates of all curves as its list, and only each curve's own as points. Closed loops stay.
+    pub(crate) fn with_rates(&self, rates: &CurveRates) -> Result<Self, SpecError> {
+        let mut spec = Self { chosen: None, ..self.clone() };
+        spec.settings[keys::position(&keys::RATE)] = auto_rate::union(rates);
+        spec.points = Self::from_resolved(&spec.resolved(), &self.name)?.points;
+        let before: BTreeSet<String> = self.points.iter().map(Point::curve_id).collect();
+        let is_kept = |point: &Point| match point.load.arrival.rate() {
+            Some(rate) => rates.get(&point.curve_id()).is_some_and(|rates| rates.contains(&rate)),
+            None => before.contains(&point.curve_id()),
+        };
+        let places: Vec<usize> = (0..spec.points.len()).filter(|&place| is_kept(&spec.points[place])).collect();
+        Ok(spec.only(&places))
+    }
+
     /// Indices that [`only`](Self::only) kept, among all combinations; `None` if nothing was left out.
     pub fn chosen(&self) -> Option<&[usize]> {
         self.chosen.as_deref()
@@ -253,6 +276,13 @@ impl Spec {
         let lists = point_keys().iter().zip(&self.settings).filter(|(_, values)| values.len() > 1);
         let lists = lists.filter(|(key, _)| self.points.iter().any(|point| point.coordinate(key).is_some()));
         lists.map(|(key, _)| key.coordinate).chain(fault::varied(&self.faults)).collect()
+    }
+
+    /// Returns a point's coordinates on the axes that vary, such as `protocol=raft/rate=1000`.
+    pub(crate) fn label(&self, point: &Point) -> String {
+        let coordinate = |axis| point.coordinates.iter().find(|(name, _)| *name == axis);
+        let coordinates = self.varied().into_iter().filter_map(coordinate);
+        coordinates.map(|(axis, value)| format!("{axis}={}", json_text(&value.to_json()))).collect::<Vec<_>>().join("/")
     }
 
     /// Returns whether any point has what the figures of a table need.
@@ -359,11 +389,15 @@ impl Spec {
         spec.only(&places)
     }
 
-    /// Returns the override that sets the config's transports.
-    pub(crate) fn transport_override(&self) -> String {
-        let (key, values) = (&keys::TRANSPORT, self.values(&keys::TRANSPORT));
+    /// Returns the override that sets a key to the config's values.
+    pub(crate) fn override_of(&self, key: &Key) -> String {
+        let values = self.values(key);
         let text = values.iter().map(Value::to_toml).collect::<Vec<_>>().join(",");
-        if self.is_list(key) { format!("{}=[{text}]", key.full()) } else { format!("{}={text}", key.full()) }
+        if self.is_list(key) || values.len() > 1 {
+            format!("{}=[{text}]", key.full())
+        } else {
+            format!("{}={text}", key.full())
+        }
     }
 
     /// Returns whether the key has an effect at some point.
@@ -392,6 +426,15 @@ impl Spec {
         let lists = self.lists().into_iter().filter(|(_, rows)| !rows.is_empty());
         root.extend(lists.map(|(list, rows)| (list.name.to_owned(), rows.iter().map(Row::table).collect())));
         root.into()
+    }
+
+    /// Returns the defaults of the keys in [`resolved`](Self::resolved), nested alike.
+    pub(crate) fn defaults(&self) -> Json {
+        let mut root = Json::Null;
+        for (key, default) in self.written().filter_map(|(key, _)| Some((key, key.default_value()?))) {
+            root[key.section][key.name] = default.to_json();
+        }
+        root
     }
 
     /// The config as TOML with every default written out; it reads back as this spec.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::Spec;
+use super::auto_rate;
 use super::conflict::Conflict;
 use super::document::{Document, read_document};
 use super::error::{Complaint, Mistakes, Source, SpecError};
@@ -192,7 +193,7 @@ fn validate(
     }
     links::check(links, &drafts, is_overridden)?;
     let is_set = |key: &Key| key.default_value().is_none_or(|default| settings[keys::position(key)] != [default]);
-    if let Some(conflict) = links::idle(&drafts, is_set) {
+    if let Some(conflict) = links::idle(&drafts, is_set).or_else(|| auto_rate::conflict(&drafts)) {
         return Err(conflicting(conflict, None, given, document));
     }
     Ok(drafts)

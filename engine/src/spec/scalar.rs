@@ -41,6 +41,7 @@ impl Value {
         let kind = key.values();
         let refused = || Complaint::new(format!("must be {}, not {}", key.expects(), described(written)));
         let value = match (kind, written) {
+            (_, DeValue::String(text)) if key.takes_auto && is_word(text, AUTO) => Some(Self::Auto),
             (Kind::Label { max }, DeValue::String(text)) => label(text, max),
             (Kind::Choice(choices), DeValue::String(text)) => {
                 return chosen(text, choices).ok_or_else(|| {

@@ -6,7 +6,7 @@ use super::fault;
 use super::key::Key;
 use super::keys::{self, point_keys};
 use super::links;
-use super::value::Kind;
+use super::value::{AUTO, Kind};
 use crate::figures::Figure;
 
 /// Returns a JSON Schema of a config with every key's documentation, default and allowed values. It is draft 7, which TOML
@@ -50,8 +50,9 @@ fn property(key: &Key) -> Json {
     let several = json!({"anyOf": [scalar(key.values()), {"type": "string"}, ids]});
     let scalar = if key.takes_several_nodes() { several } else { scalar(key.values()) };
     let scalar = if key.takes_words { json!({"type": ["string", "array"], "items": scalar}) } else { scalar };
+    let alone = if key.takes_auto { json!({"anyOf": [{"const": AUTO}, scalar]}) } else { scalar.clone() };
     let values =
-        if key.axis { json!({"anyOf": [scalar, {"type": "array", "minItems": 1, "items": scalar}]}) } else { scalar };
+        if key.axis { json!({"anyOf": [alone, {"type": "array", "minItems": 1, "items": scalar}]}) } else { alone };
     let about = if key.axis { format!("{}; a list makes it an axis", key.doc) } else { key.doc.to_owned() };
     let property = with(values, "description", &format!("{about}. It must be {}.", key.expects()));
     let is_example = [links::LIST.name, fault::LIST.name].contains(&key.section);

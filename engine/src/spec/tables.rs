@@ -47,6 +47,10 @@ impl<'a> Written<'a> {
         let mut seen = HashSet::new();
         let read = |(item, at): &(DeValue<'_>, Range<usize>)| {
             let value = Value::read(item, key).map_err(|complaint| error(at, complaint))?;
+            if key.takes_auto && value == Value::Auto && items.len() > 1 {
+                let complaint = Complaint::new("lists \"auto\" beside other values");
+                return Err(error(at, complaint.help("give it either \"auto\" or numbers")));
+            }
             if !seen.insert(value.to_string()) {
                 let complaint = Complaint::new(format!("lists {} twice", value.to_toml()));
                 return Err(error(at, complaint.help("leave one of them out")));

@@ -150,7 +150,7 @@ pub enum Value {
     Switch(bool),
     /// A [`Kind::Folder`].
     Folder(String),
-    /// `auto`, for a [`Kind::Folder`] or [`Kind::Leader`].
+    /// `auto`, for a [`Kind::Folder`], a [`Kind::Leader`] or `load.rate`.
     Auto,
 }
 

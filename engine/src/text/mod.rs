@@ -2,6 +2,7 @@
 
 pub(crate) mod console;
 pub(crate) mod files;
+pub(crate) mod plot;
 pub(crate) mod program;
 pub(crate) mod terminal;
 

@@ -24,6 +24,7 @@ use crate::run::hosts::{HostsArgs, settle_tcp};
 use crate::run::{RunError, described, notes};
 use crate::sim;
 use crate::spec::Point;
+use crate::spec::keys::TRANSPORT;
 use crate::spec::protocols_with_trials;
 use crate::text::console::{Failure, exit, note, print, say, stop_on_signals, typed};
 use crate::text::files::MAX_RECORD;
@@ -148,7 +149,7 @@ impl TuneArgs {
         let _hosts = self.hosts.connect(std::slice::from_ref(spec), None, self.quiet)?;
         let mut settled = [spec.clone()];
         if before.is_none() && settle_tcp(&mut settled) {
-            request.overrides.push(settled[0].transport_override());
+            request.overrides.push(settled[0].override_of(&TRANSPORT));
             space =
                 Space::new(&request.config_text, &file, &request.overrides, request.goal).map_err(Failure::usage)?;
             plan = space.plan(request.goal, slo, request.tolerance);

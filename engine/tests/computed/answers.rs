@@ -197,6 +197,24 @@ fn overload_at_the_end_of_a_sweep_is_its_finding() {
 }
 
 #[test]
+fn a_stall_at_the_end_of_a_window_is_not_the_top_of_a_curve() {
+    let ran = Answered::of_cluster("", &["rate=[100,200]", "duration=1s"]);
+    let run = ran.desk.only_run("results");
+    for (p90_ns, is_top) in [(1_000_000, false), (80_000_000, true)] {
+        edit_points(&run, |_, line| {
+            if line["axes"]["rate"] == 200 {
+                line["completed_per_s"] = json!(line["commands"].as_f64().map(|commands| 0.91 * commands));
+                line["warnings"] = json!(["overloaded: 91 % of what was offered was answered"]);
+                line["response_ns"]["p90"] = p90_ns.into();
+                line["response_ns"]["max"] = 90_000_000.into();
+            }
+        });
+        assert_eq!(ran.desk.run(&["report", &run.to_string_lossy()]).code, Some(0));
+        assert_eq!(answer_of(&run)[0].starts_with("raft holds 100 "), is_top);
+    }
+}
+
+#[test]
 fn overload_is_said_only_of_the_points_that_have_it() {
     let ran =
         Answered::of_cluster("", &["rate=1000", "commands=1", "cost.turn=1ms", "cost.frame=1us,1ms", "duration=1s"]);

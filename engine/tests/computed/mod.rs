@@ -5,6 +5,8 @@ mod chains;
 mod client;
 mod compare;
 mod convergence;
+mod curves;
+mod defaults;
 mod editing;
 mod export;
 mod gate;

@@ -7,12 +7,12 @@
 //!
 //! The sentences, the first chart of a report and `--json` come from the same cells.
 
-use serde_json::{Map, Value as Json, json};
+use serde_json::{Value as Json, json};
 
 use super::lists::grouped;
 use super::points::{BadLine, Group, LED_BY, Point, groups};
 use crate::figures::{COMMANDS, Figure};
-use crate::results::{StoredRun, WORLD};
+use crate::results::StoredRun;
 use crate::spec::Question;
 use crate::text::joined;
 
@@ -27,6 +27,7 @@ mod words;
 
 pub(super) use cells::Cells;
 use cells::Layout;
+pub(super) use curves::{Curves, curve_name, stored_axes};
 pub(super) use words::label;
 
 /// The answer of a run.
@@ -38,27 +39,51 @@ pub(crate) struct Answer {
     pub(crate) cells: Vec<Json>,
     /// The figures that the cells are of.
     pub(crate) figures: Vec<Figure>,
+    /// Curves as `--json` has them.
+    pub(crate) curves: Vec<Json>,
+    /// The sentences for which a terminal has the table of curves.
+    pub(crate) tabled: Vec<String>,
+    /// Repetitions that answered nothing, because the run itself chose a rate past the top.
+    pub(crate) swamped: usize,
 }
 
 impl Answer {
     pub(crate) fn of(run: &StoredRun) -> Result<Self, BadLine> {
         let groups = groups(std::slice::from_ref(run))?;
         let question = Question::in_resolved(&run.manifest["spec"]);
-        let parts = parts(&groups, &question);
+        let mut parts = parts(&groups, &question);
         let all = || parts.iter().flatten();
-        let figures: Vec<Figure> = all().map(|cells| cells.figure).collect();
-        let mut first = Vec::from_iter(unfinished(run));
+        let mut answer = Self {
+            sentences: Vec::from_iter(unfinished(run)),
+            cells: all().flat_map(documents).collect(),
+            figures: all().map(|cells| cells.figure).collect(),
+            ..Self::default()
+        };
         for group in &groups {
-            let curves = curves::told(group);
-            first.extend(troubles::sentences(group, &curves));
-            first.extend(curves.iter().map(|curve| curves::sentence(group, curve)));
+            let curves = Curves::of(group, &question);
+            answer.sentences.extend(troubles::sentences(group, &curves.all));
+            answer.add_curves(&curves);
         }
-        let absent = question.figures.iter().filter(|figure| !figures.contains(figure) && !parts.is_empty());
+        let absent = question.figures.iter().filter(|figure| !answer.figures.contains(figure) && !parts.is_empty());
         let absent: Vec<String> = absent.map(|figure| figure.as_absent()).collect();
-        first.extend((!absent.is_empty()).then(|| format!("Not measured at any point: {}.", joined(&absent, "and"))));
+        answer
+            .sentences
+            .extend((!absent.is_empty()).then(|| format!("Not measured at any point: {}.", joined(&absent, "and"))));
+        // Nobody asked about the single rates of a scouted curve.
+        parts.retain(|part| !part[0].shown().flat_map(|row| &row.cells).any(|cell| cell.point.is_scouted));
         let last: Vec<String> = groups.iter().flat_map(|group| remarks::sentences(group, &parts)).collect();
-        let sentences = sentences::around(&first, &parts, &last);
-        Ok(Self { sentences, cells: all().flat_map(documents).collect(), figures })
+        Ok(Self { sentences: sentences::around(&answer.sentences, &parts, &last), ..answer })
+    }
+
+    fn add_curves(&mut self, curves: &Curves<'_>) {
+        let tops = curves.tops();
+        self.tabled.extend(tops.iter().filter(|_| tops.len() > 1).cloned());
+        self.sentences.extend(tops.into_iter().chain(curves.conclusion()));
+        self.curves.extend(curves.documents());
+        for curve in curves.all.iter().filter(|curve| curve.is_scouted() && curve.top().is_some()) {
+            let results = curve.past_top().iter().flat_map(|step| &step.points).flat_map(|point| &point.results);
+            self.swamped += results.filter(|result| result.completed_per_s == 0.0).count();
+        }
     }
 }
 
@@ -100,12 +125,9 @@ fn documents(cells: &Cells<'_>) -> Vec<Json> {
     let points = grouped(cells.shown().flat_map(|row| &row.cells), |cell| &cell.point.at);
     let document = |(_, alike): (_, Vec<&cells::Cell<'_>>)| {
         let cells::Cell { point, estimate, doubts, .. } = alike[0];
-        let axes = cells.axes.iter().filter(|axis| ![LED_BY, WORLD].contains(&axis.name.as_str()));
-        let value = |name: &str| ["axes", "chosen"].iter().find_map(|part| point.lines[0][part].get(name));
-        let stored = axes.filter_map(|axis| Some((axis.name.clone(), value(&axis.name)?.clone())));
         json!({
             "figure": cells.figure.name,
-            "axes": stored.collect::<Map<String, Json>>(),
+            "axes": stored_axes(point, &cells.axes),
             "led_by": point.at.get(LED_BY),
             "value": estimate.as_ref().map(|estimate| estimate.value),
             "interval": estimate.as_ref().and_then(|estimate| estimate.interval),

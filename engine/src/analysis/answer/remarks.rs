@@ -17,7 +17,7 @@ pub(super) fn sentences(group: &Group, parts: &[Vec<Cells<'_>>]) -> Vec<String> 
         let has_gaps = parts.iter().flatten().any(|cells| cells.figure.name == "no-service");
         let gaps = if has_gaps { ": such gaps between answers are usual at this load" } else { "" };
         said.extend(has_faults.then(|| format!("No fault interrupted service{gaps}.")));
-        let all_held = group.curves().iter().all(|curve| curve.limit().is_none());
+        let all_held = group.curves().iter().all(|curve| curve.limit().is_none() && !curve.is_scouted());
         let highest = group.axis(RATE).filter(|_| all_held).and_then(|rates| rates.values.last());
         said.extend(
             highest.map(|rate| format!("Every point kept up, so the limit is above rate={}.", value_text(rate))),

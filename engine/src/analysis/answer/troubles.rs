@@ -7,14 +7,14 @@ use serde_json::Value as Json;
 
 use super::faults;
 use super::words::{self, at, capitalized, described, label};
-use crate::analysis::curves::Curve;
+use crate::analysis::curves::{Curve, Step};
 use crate::analysis::points::{Group, Point};
 use crate::cluster::{Stall, StallCause};
 use crate::figures::{Combine, Figure, void};
 use crate::measure::Effect;
 use crate::registry;
 use crate::results::warnings::NOT_LINEARIZABLE;
-use crate::results::{PointResult, WORLD, warnings_of};
+use crate::results::{Coordinates, PointResult, WORLD, warnings_of};
 use crate::text::thousands;
 
 /// A kind of trouble.
@@ -59,6 +59,7 @@ pub(crate) struct Found {
 
 /// The mark of a cell whose whole row has no winner.
 pub(super) const DISTURBED: &str = "disturbed";
+const OVERLOADED: &str = "overloaded";
 const GENERATOR: &str = "limited by the generator";
 
 pub(crate) const fn told(source: Source) -> Trouble {
@@ -94,7 +95,7 @@ const TROUBLES: &[Trouble] = &[
     harm("lost", None, "lost writes"),
     harm("split", None, "broke transactions"),
     harm("anomalies", Some("/transactions/counts/audits"), "failed audits"),
-    Trouble { spares: "throughput", ..spoiler(Source::Commands(overloaded), "overloaded", Spoils::All) }.of_overload(),
+    Trouble { spares: "throughput", ..spoiler(Source::Commands(overloaded), OVERLOADED, Spoils::All) }.of_overload(),
     harm("errors", Some("/commands"), "left commands unanswered").of_overload(),
     harm("unsettled", None, "left transactions unsettled").of_overload(),
     told(Source::Commands(faults::fell)),
@@ -126,11 +127,10 @@ const DOUBTS: &[Trouble] = &[
 pub(super) fn sentences(group: &Group, curves: &[Curve<'_>]) -> Vec<String> {
     let axes = group.axes_but(&[WORLD]);
     let all: Vec<_> = group.points.iter().map(|point| &point.at).collect();
-    let past_tops = curves.iter().filter(|curve| curve.top().is_some()).flat_map(Curve::past_top);
-    let past_tops: BTreeSet<_> = past_tops.flat_map(|step| &step.points).map(|point| &point.at).collect();
     let sentence = |trouble: &Trouble| {
         let mut found: Vec<_> = group.points.iter().map(|point| (&point.at, trouble.in_point(point))).collect();
-        found.retain(|(place, found)| !(found.is_some() && trouble.is_of_overload && past_tops.contains(place)));
+        let expected: BTreeSet<_> = curves.iter().flat_map(|curve| trouble.expected_on(curve)).collect();
+        found.retain(|(place, found)| found.is_none() || !expected.contains(place));
         let cases = found.iter().filter_map(|(place, found)| Some((*place, found.as_ref()?)));
         let (place, (worst, repetitions)) =
             cases.clone().rev().max_by(|a, b| a.1.0.weight().total_cmp(&b.1.0.weight()))?;
@@ -188,6 +188,15 @@ pub(super) fn is_served(point: &Point) -> bool {
 impl Trouble {
     const fn of_overload(self) -> Self {
         Self { is_of_overload: true, ..self }
+    }
+
+    /// Returns the points of a curve at which this trouble is no news. Near a top that the run has sought, some repetitions hold
+    /// and others do not; and a rate that holds is not overloaded, whatever a stall at a window's end suggests.
+    fn expected_on<'a>(&self, curve: &Curve<'a>) -> Vec<&'a Coordinates> {
+        let Some(top) = curve.top().filter(|_| self.is_of_overload) else { return Vec::new() };
+        let is_by_chance = |step: &Step<'_>| 2.0 * step.rate > top.rate || step.holds() && self.mark == OVERLOADED;
+        let steps = curve.steps.iter().filter(|step| step.rate > top.rate || curve.is_scouted() && is_by_chance(step));
+        steps.flat_map(|step| &step.points).map(|point| &point.at).collect()
     }
 
     fn is_measured(&self, point: &Point) -> bool {

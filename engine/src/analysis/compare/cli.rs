@@ -7,7 +7,9 @@ use clap::{Args, ValueEnum};
 use serde_json::{Value as Json, json};
 
 use super::markdown::markdown;
-use super::{COUNTED_THRESHOLD, Comparison, ComparisonRow, ComparisonVerdict, Design, Judged, Metric, Terms};
+use super::{
+    CHANGED_DEFAULT, COUNTED_THRESHOLD, Comparison, ComparisonRow, ComparisonVerdict, Design, Judged, Metric, Terms,
+};
 use crate::analysis::lists::{grouped, listed};
 use crate::figures::Combine;
 use crate::results::{Coordinates, RESULTS, StoredRun, latest_runs, runs_in};
@@ -165,7 +167,8 @@ fn usual_metrics(base: &StoredRun, new: &StoredRun) -> Vec<Metric> {
 fn text(comparison: &Comparison, width: usize) -> String {
     let mut lines: Vec<String> = comparison.notes.iter().map(|note| format!("note: {note}")).collect();
     lines.extend(needs(comparison));
-    let warned: BTreeSet<&str> = comparison.rows.iter().flat_map(|row| &row.warned).map(String::as_str).collect();
+    let mut warned: BTreeSet<&str> = comparison.rows.iter().flat_map(|row| &row.warned).map(String::as_str).collect();
+    warned.remove(CHANGED_DEFAULT);
     if !warned.is_empty() {
         lines.push(format!("warned: the runs have the warnings {}", Vec::from_iter(warned).join(", ")));
     }
@@ -218,7 +221,7 @@ pub(super) fn by_importance(comparison: &Comparison) -> Vec<&ComparisonRow> {
 }
 
 pub(super) fn axes(comparison: &Comparison) -> Vec<&String> {
-    comparison.rows.first().map(|row| row.point.keys().collect()).unwrap_or_default()
+    Vec::from_iter(comparison.rows.iter().flat_map(|row| row.point.keys()).collect::<BTreeSet<_>>())
 }
 
 pub(super) const FIGURES: [&str; 6] = ["base", "new", "ratio", "95 % interval", "p", "runs"];
@@ -285,7 +288,7 @@ pub(super) fn caveats(row: &ComparisonRow, warned: &str) -> String {
         [false, true] => ": new has none",
         _ => "",
     };
-    match (row.disturbances.is_empty(), row.warned.is_empty()) {
+    match (row.verdict().is_some(), row.warned.is_empty()) {
         (false, _) => format!("{void} (doubtful)"),
         (true, false) => format!("{void} ({warned})"),
         (true, true) => void.into(),
@@ -344,6 +347,7 @@ fn json_document(comparison: &Comparison, base: &StoredRun, new: &StoredRun) -> 
             "needs_repetitions": needs,
             "detectable_change": row.judged.detectable,
             "doubtful": row.doubtful,
+            "changed_default": row.warned.contains(CHANGED_DEFAULT),
             "disturbances": row.disturbances.iter().map(ToString::to_string).collect::<Vec<_>>(),
         })
     });

@@ -21,7 +21,7 @@ use crate::progress::is_same_cause;
 use crate::remote::passed_to_children;
 pub use crate::results::SIDES;
 use crate::results::{Ending, StoredRun, shared_unasked};
-use crate::spec::{is_of_question, without_question};
+use crate::spec::{is_of_question, sets_auto_rate, without_auto_rate, without_question};
 use crate::text::console::exit::{INVALID, USAGE};
 use crate::text::console::note;
 
@@ -95,8 +95,20 @@ pub fn interleave(
     interrupted: &AtomicBool,
     progress: &mut dyn FnMut(usize, usize),
 ) -> Result<[PathBuf; 2], InterleaveError> {
+    interleave_rates(plan, false, out, interrupted, progress)
+}
+
+/// Measures like [`interleave`]. If the rates `are_scouted`, the last override of `load.rate` lists them, and some are meant
+/// to overload.
+pub(crate) fn interleave_rates(
+    plan: &Interleaving<'_>,
+    are_scouted: bool,
+    out: &Path,
+    interrupted: &AtomicBool,
+    progress: &mut dyn FnMut(usize, usize),
+) -> Result<[PathBuf; 2], InterleaveError> {
     let paths = SIDES.map(|side| out.join(side));
-    let mut sides = paths.clone().map(Side::new);
+    let mut sides = paths.clone().map(|path| Side::new(path, are_scouted));
     let mut heard = StderrLines::default();
     let measured = measure(plan, out, &mut sides, &mut heard, interrupted, progress);
     heard.lines().iter().for_each(|line| note(line));
@@ -126,10 +138,10 @@ fn measure(
     fs::create_dir_all(out).and_then(|()| fs::write(&config, &*text)).map_err(|source| failure(&config, source))?;
     let [base, new] = [0, 1].map(|side| Kept::of(plan.programs[side], &out.join(format!("{}-program", SIDES[side]))));
     let programs = [base?, new?];
-    // The question changes no measurement, and the base may not know it.
+    // The question changes no measurement. The base may not know it, nor a rate of `auto`, which an override replaces.
+    let for_base = without_auto_rate(&without_question(&text));
     let configs = [out.join("single-runs").join(config.file_name().unwrap_or_default()), config];
-    let written =
-        fs::create_dir_all(out.join("single-runs")).and_then(|()| fs::write(&configs[0], without_question(&text)));
+    let written = fs::create_dir_all(out.join("single-runs")).and_then(|()| fs::write(&configs[0], for_base));
     written.map_err(|source| failure(&configs[0], source))?;
     let begun = Instant::now();
     let counts = plan.overrides.iter().any(|set| set.starts_with("run.instructions="));
@@ -143,7 +155,7 @@ fn measure(
         let scratch = out.join("single-runs").join(format!("{repetition}-{point}-{}", SIDES[side]));
         let mut command = Command::new(&programs[side].path);
         command.arg("run").arg(&configs[side]).arg("--out").arg(&scratch).arg("--quiet");
-        for set in plan.overrides.iter().filter(|set| side == 1 || !is_of_question(set)) {
+        for set in plan.overrides.iter().filter(|set| side == 1 || !is_of_question(set) && !sets_auto_rate(set)) {
             command.args(["--set", set]);
         }
         command.args(passed_to_children().into_iter().flat_map(|hosts| ["--hosts", hosts]));
@@ -159,9 +171,12 @@ fn measure(
             // Every repetition would have the same count.
             command.args(["--set", "run.instructions=off"]);
         }
+        let is_scouted = sides[side].is_scouted;
+        let mut once =
+            |command: &mut Command| measure_once(command, plan, side, is_scouted, &scratch, heard, interrupted);
         let mut run = None;
         if side == 1 || !sharing.contains(&point) {
-            run = Some(measure_once(&mut command, plan, side, &scratch, heard, interrupted)?);
+            run = Some(once(&mut command)?);
         }
         if side == 0 && !plan.varied.contains(&"pin") && run.take_if(|run| shared_threads(run)).is_some() {
             fs::remove_dir_all(&scratch).map_err(|source| failure(&scratch, source))?;
@@ -170,9 +185,7 @@ fn measure(
         let is_spread = run.is_none();
         let run = match run {
             Some(run) => run,
-            None => {
-                measure_once(command.args(["--set", "cluster.pin=spread"]), plan, side, &scratch, heard, interrupted)?
-            }
+            None => once(command.args(["--set", "cluster.pin=spread"]))?,
         };
         sides[side].add(&run, repetition, plan, began, is_spread).map_err(|source| failure(&run, source))?;
     }
@@ -184,6 +197,7 @@ fn measure_once(
     command: &mut Command,
     plan: &Interleaving<'_>,
     side: usize,
+    may_answer_nothing: bool,
     scratch: &Path,
     heard: &mut StderrLines,
     interrupted: &AtomicBool,
@@ -193,10 +207,11 @@ fn measure_once(
     if interrupted.load(Ordering::Relaxed) {
         return Err(InterleaveError::Interrupted);
     }
-    if status.code() == Some(INVALID.into()) {
+    let is_invalid = status.code() == Some(INVALID.into());
+    if is_invalid && !may_answer_nothing {
         return Err(InterleaveError::Invalid { side: SIDES[side] });
     }
-    if !status.success() {
+    if !status.success() && !is_invalid {
         return Err(InterleaveError::Failed { program, status });
     }
     run_under(scratch).map_err(|source| failure(scratch, source))?.ok_or(InterleaveError::NoRun { program })

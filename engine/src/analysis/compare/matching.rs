@@ -7,7 +7,8 @@ use serde_json::Value as Json;
 
 use super::interleave::INTERLEAVED;
 use super::{Design, Disturbance, DisturbanceKind, Incomparable, Judged, Metric, Unit};
-use crate::analysis::lists::median;
+use crate::analysis::defaults::ChangedDefault;
+use crate::analysis::lists::{grouped, median};
 use crate::figures::void;
 use crate::results::{
     BUSY_MACHINE, Coordinates, Leaders, StoredRun, THREADS, WORLD, counter_of, default_of, voiding_codes,
@@ -19,7 +20,7 @@ use crate::text::time_text;
 pub(super) struct Pair<'a> {
     pub(super) point: &'a Coordinates,
     pub(super) base: &'a [Json],
-    new: &'a [Json],
+    pub(super) new: &'a [Json],
 }
 
 /// Values of a metric on both sides of a pair.
@@ -155,13 +156,18 @@ pub(super) fn other_leaders(pairs: &[Pair<'_>]) -> Option<String> {
         .then(|| format!("at {points} of {} points repetitions had different leaders, and links differ", pairs.len()))
 }
 
-/// Returns a note with the number of points that the program pinned differently in both runs.
-pub(super) fn other_pinning(pairs: &[Pair<'_>]) -> Option<String> {
-    let pin = |lines: &[Json]| Some(lines.first()?["chosen"]["pin"].as_str()?.to_owned());
-    let differs = |pair: &Pair<'_>| pin(pair.base).zip(pin(pair.new)).filter(|(base, new)| base != new);
-    let differing: Vec<_> = pairs.iter().filter_map(differs).collect();
-    let ((base, new), points, all) = (differing.first()?, differing.len(), pairs.len());
-    Some(format!("at {points} of {all} points the program chose pin {base} in base and {new} in new: set cluster.pin"))
+/// Returns a note for each default that changed, from those of each compared row.
+pub(super) fn other_defaults(changed: &[Vec<ChangedDefault>]) -> Vec<String> {
+    let note = |(_, alike): (_, Vec<&ChangedDefault>)| {
+        let (first, rows, all) = (alike[0], alike.len(), changed.len());
+        let others = if alike.iter().all(|other| *other == first) { "" } else { ", or between other values," };
+        let remedy =
+            if first.values.iter().all(Option::is_some) { "; set it in both runs to compare the code" } else { "" };
+        format!(
+            "{first}{others} in {rows} of {all} rows: their changes are doubtful, and do not fail the comparison{remedy}"
+        )
+    };
+    grouped(changed.iter().flatten(), |default| &default.name).into_iter().map(note).collect()
 }
 
 /// Lists what the new run lacks: points of the base run, or figures of them.
@@ -271,7 +277,7 @@ impl<'a> Axes<'a> {
     }
 
     /// Returns the coordinates by which a point is matched with the other run; `None` if it cannot have a counterpart.
-    fn place(&self, point: &Coordinates) -> Option<Coordinates> {
+    pub(super) fn place(&self, point: &Coordinates) -> Option<Coordinates> {
         let is_default = |(axis, default): (&&str, &String)| point.get(*axis).is_none_or(|value| value == default);
         self.defaults.iter().all(is_default).then(|| only(point, &self.shared))
     }

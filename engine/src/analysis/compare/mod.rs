@@ -26,11 +26,15 @@
 
 use std::collections::BTreeSet;
 
+use crate::analysis::curves::TWO_STEPS;
+use crate::analysis::defaults::Defaults;
 use crate::analysis::lists::{bounds, listed};
 use crate::analysis::points::amount;
+use crate::analysis::tops::Tops;
 use crate::results::{Coordinates, StoredRun, THREADS, WORLD};
 
 pub mod cli;
+mod curves;
 mod disturbance;
 mod failures;
 mod interleave;
@@ -39,12 +43,13 @@ mod matching;
 pub mod statistics;
 
 pub use crate::figures::{Figure as Metric, Unit};
+use curves::{CurvePair, at_shared_rates};
 pub use disturbance::{Disturbance, DisturbanceKind};
 pub(crate) use failures::{CRASHED, failed_share};
-pub(crate) use interleave::{INTERLEAVED, wait};
+pub(crate) use interleave::{INTERLEAVED, interleave_rates, wait};
 pub use interleave::{InterleaveError, Interleaving, SIDES, end_with_conductor, interleave};
 use matching::{
-    Axes, Sample, apart, circumstances, design, disjoint, lost, only, other_leaders, other_pinning, pairs, voids,
+    Axes, Sample, apart, circumstances, design, disjoint, lost, only, other_defaults, other_leaders, pairs, voids,
 };
 use statistics::{ALPHA, benjamini_hochberg, detectable_change, median, observations_needed};
 pub use statistics::{Design, least_observations};
@@ -77,16 +82,17 @@ pub struct ComparisonRow {
     pub judged: Judged,
     /// True if a repetition on either side is unfit as a reference, or the machine was disturbed.
     pub doubtful: bool,
-    /// Codes of the warnings that make repetitions unfit as a reference.
+    /// Codes of the warnings that make repetitions unfit as a reference, and `changed_default` if a default of the program
+    /// can explain the row's change. With that, the row has no verdict.
     pub warned: BTreeSet<String>,
     /// Disturbances of the machine that can explain as large a change. If there are any, the row has no verdict.
     pub disturbances: Vec<Disturbance>,
 }
 
 impl ComparisonRow {
-    /// Returns the verdict, unless the machine was disturbed.
+    /// Returns the verdict, unless the machine was disturbed or a default changed.
     pub fn verdict(&self) -> Option<ComparisonVerdict> {
-        Some(self.judged.verdict).filter(|_| self.disturbances.is_empty())
+        Some(self.judged.verdict).filter(|_| self.disturbances.is_empty() && !self.warned.contains(CHANGED_DEFAULT))
     }
 
     /// Returns true if the row has a verdict other than inconclusive.
@@ -94,6 +100,8 @@ impl ComparisonRow {
         !matches!(self.verdict(), None | Some(ComparisonVerdict::Inconclusive { .. }))
     }
 }
+
+const CHANGED_DEFAULT: &str = "changed_default";
 
 /// Result of comparing two samples.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -107,7 +115,7 @@ pub struct Judged {
     /// 95 % interval of the ratio.
     pub interval: [f64; 2],
     /// Chance that two samples from one distribution are as far apart, corrected for all tests that are judged together.
-    /// Not a number for counts of instructions that need no test.
+    /// Not a number for counts of instructions that need no test, and for the tops of curves.
     pub p: f64,
     /// Verdict from these figures.
     pub verdict: ComparisonVerdict,
@@ -224,23 +232,30 @@ impl Comparison {
         if let Some((name, _)) = [("base", base), ("new", new)].iter().find(|(_, run)| run.points.is_empty()) {
             return Err(Incomparable::Empty(name));
         }
+        let mut runs = [base.clone(), new.clone()];
+        let defaults = Defaults::align(&mut runs);
+        let [base, new] = &runs;
         let axes = Axes::of(base, new, &mut notes)?;
         let shown: BTreeSet<&str> =
             axes.shared.iter().copied().filter(|axis| base.varies(axis) || new.varies(axis)).collect();
         let design = design(base, new, &mut notes);
+        let tops = runs.each_ref().map(Tops::of);
+        let mut curves = CurvePair::all(&tops, &axes);
+        let [base, new] = &at_shared_rates(&runs, &tops, &curves, &axes);
+        curves.retain(|_| !metrics.iter().all(|metric| metric.is_counted()));
         let mut pairs = pairs(base, new, &axes, &mut notes);
         // The bits of a positive number are ordered like the number.
         let order = |(axis, value): (String, String)| (axis, amount(&value).map(f64::to_bits), value);
         pairs.sort_by_cached_key(|pair| only(pair.point, &shown).into_iter().map(order).collect::<Vec<_>>());
         notes.extend(voids(&pairs));
         notes.extend(other_leaders(&pairs));
-        notes.extend(other_pinning(&pairs));
         let lost = lost(base, new, &pairs, metrics);
-        let samples: Vec<Sample<'_>> = pairs.iter().flat_map(|pair| pair.samples(metrics, design)).collect();
+        let mut samples: Vec<Sample<'_>> = curves.iter().map(CurvePair::sample).collect();
+        samples.extend(pairs.iter().flat_map(|pair| pair.samples(metrics, design)));
         if let Some(worlds) = disjoint([base, new], WORLD) {
             return Err(Incomparable::Worlds(worlds.map(|names| names.join(" and "))));
         }
-        if !lost.is_empty() && !pairs.is_empty() {
+        if !lost.is_empty() && pairs.len() + curves.len() > 0 {
             if !terms.partial || samples.is_empty() {
                 return Err(Incomparable::Lost(lost));
             }
@@ -251,9 +266,11 @@ impl Comparison {
             let is_apart = pairs.is_empty() && !apart.is_empty();
             return Err(if is_apart { Incomparable::NoSharedPoint(apart) } else { Incomparable::NothingInCommon });
         }
-        let (counted, measured): (Vec<_>, Vec<_>) = samples.iter().partition(|sample| sample.metric.is_counted());
+        let (counted, measured): (Vec<_>, Vec<_>) =
+            samples[curves.len()..].iter().partition(|sample| sample.metric.is_counted());
         let mut of_counted = judge_samples(design, &counted, counted_threshold).into_iter();
-        let mut of_measured = judge_samples(design, &measured, terms.threshold).into_iter();
+        let of_tops = curves.iter().map(|curve| judge_tops(curve, terms.threshold));
+        let mut of_measured = of_tops.chain(judge_samples(design, &measured, terms.threshold));
         let on_virtual_machine = |run: &StoredRun| run.manifest.pointer("/host/virtual_machine") == Some(&true.into());
         let drifts = design == Design::Samples && [base, new].into_iter().any(on_virtual_machine);
         let mut beyond_doubt = 0;
@@ -277,6 +294,7 @@ impl Comparison {
             }
         };
         let mut rows: Vec<ComparisonRow> = samples.iter().map(row).collect();
+        notes.extend(doubt_by_defaults(&mut rows, &samples, &defaults, [base, new]));
         if beyond_doubt > 0 {
             let all = rows.len();
             notes.push(format!(
@@ -298,6 +316,24 @@ impl Comparison {
     pub fn is_inconclusive(&self) -> bool {
         !self.rows.iter().all(ComparisonRow::is_decided)
     }
+}
+
+/// Takes the verdict from the rows whose change a default can explain. Returns a note for each default.
+fn doubt_by_defaults(
+    rows: &mut [ComparisonRow],
+    samples: &[Sample<'_>],
+    defaults: &Defaults,
+    runs: [&StoredRun; 2],
+) -> Vec<String> {
+    let changed: Vec<_> =
+        samples.iter().map(|Sample { pair, .. }| defaults.changed(runs, [&pair.base[0], &pair.new[0]])).collect();
+    for (row, changed) in rows.iter_mut().zip(&changed) {
+        if !changed.is_empty() && matches!(row.judged.verdict, ComparisonVerdict::Worse | ComparisonVerdict::Better) {
+            row.doubtful = true;
+            row.warned.insert(CHANGED_DEFAULT.into());
+        }
+    }
+    other_defaults(&changed)
 }
 
 /// Returns a note for each kind of disturbance, with the number of rows that it makes doubtful.
@@ -351,6 +387,30 @@ pub fn judge(design: Design, samples: &[(Metric, &[f64], &[f64])], threshold: f6
         Judged { base: median(base), new: median(new), ratio, interval, p, verdict, detectable }
     };
     samples.iter().zip(corrected).map(judge).collect()
+}
+
+/// Judges the tops of a curve. They differ if they are two steps apart, and the ranges of their repetitions do not meet.
+fn judge_tops(curve: &CurvePair<'_>, threshold: f64) -> Judged {
+    let ([base, new], ratio) = (curve.tops, curve.ratio());
+    let [[least, most], [low, high]] = curve.tops.map(|top| bounds(top.rates.iter().copied()));
+    let verdict = match () {
+        () if (TWO_STEPS.recip()..TWO_STEPS).contains(&ratio) || (ratio - 1.0).abs() <= threshold => {
+            ComparisonVerdict::Same
+        }
+        () if curve.is_lower(1) && high < least => ComparisonVerdict::Worse,
+        () if curve.is_lower(0) && most < low => ComparisonVerdict::Better,
+        () => ComparisonVerdict::Inconclusive { needs: 2 * base.rates.len().max(new.rates.len()) },
+    };
+    let interval = [statistics::ratio(most, low), statistics::ratio(least, high)];
+    Judged {
+        base: base.rate,
+        new: new.rate,
+        ratio,
+        interval,
+        p: f64::NAN,
+        verdict,
+        detectable: threshold.max(TWO_STEPS - 1.0),
+    }
 }
 
 /// Returns true if repeated counts agree so well that no test is needed.

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value as Json;
 
 use crate::analysis::compare::Metric;
+use crate::analysis::defaults::open_axes;
 use crate::analysis::estimate::Estimate;
 use crate::analysis::lists::{bounds, listed};
 use crate::figures::Combine;
@@ -33,7 +34,9 @@ pub(super) struct Labels<'a> {
 impl<'a> Labels<'a> {
     /// Finds the axes with several values among the points of `runs`.
     pub(super) fn of(runs: impl IntoIterator<Item = &'a StoredRun>) -> Self {
-        let (mut first, mut varied) = (BTreeMap::new(), BTreeSet::new());
+        let runs = Vec::from_iter(runs);
+        let mut first = BTreeMap::new();
+        let mut varied: BTreeSet<&str> = runs.iter().flat_map(|run| open_axes(run)).collect();
         for (axis, value) in runs.into_iter().flat_map(|run| run.points.keys()).flatten() {
             if *first.entry(axis).or_insert(value) != value {
                 varied.insert(axis.as_str());

@@ -68,7 +68,7 @@ impl HistoryArgs {
             notes.insert(0, format!("there are no runs in {folder}: {remedy}"));
             return Err(Failure::failed(notes.join("\nnote: ")));
         }
-        let history = RunHistory::of(&runs, &metrics, self.significance, self.across_hosts, notes);
+        let history = RunHistory::of(runs, &metrics, self.significance, self.across_hosts, notes);
         Ok(print(&if self.json { format!("{}\n", document(&history)) } else { text(&history) }))
     }
 }

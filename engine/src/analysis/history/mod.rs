@@ -16,8 +16,11 @@ use serde_json::Value as Json;
 
 use crate::analysis::compare::statistics::median;
 use crate::analysis::compare::{COUNTED_THRESHOLD, Metric, failed_share, is_exact};
+use crate::analysis::defaults::Defaults;
 use crate::analysis::estimate::Estimate;
 use crate::analysis::lists::grouped;
+use crate::analysis::points::RATE;
+use crate::analysis::tops::{HIGHEST_RATE, Tops};
 use crate::figures::void;
 use crate::results::{BUSY_MACHINE, Coordinates, StoredRun, counter_of, may_be_run, voiding_codes};
 use crate::text::files::is_absent;
@@ -117,83 +120,121 @@ impl RunHistory {
     pub fn read(folder: &Path, metrics: &[Metric], significance: f64, across_hosts: bool) -> io::Result<Self> {
         let mut notes = Vec::new();
         let runs = runs(folder, &mut notes)?;
-        Ok(Self::of(&runs, metrics, significance, across_hosts, notes))
+        Ok(Self::of(runs, metrics, significance, across_hosts, notes))
     }
 
     /// Finds changes over `runs`, which are sorted from the oldest to the newest.
     fn of(
-        runs: &[StoredRun],
+        mut runs: Vec<StoredRun>,
         metrics: &[Metric],
         significance: f64,
         across_hosts: bool,
         mut notes: Vec<String>,
     ) -> Self {
+        let defaults = Defaults::align(&mut runs);
+        let tops: Vec<Tops> = runs.iter().map(Tops::of).collect();
+        runs.iter_mut().zip(&tops).for_each(|(run, tops)| run.points.retain(|point, _| !tops.is_past(point)));
         notes.extend(runs.iter().filter_map(came_to_nothing));
-        notes.extend(doubts(runs));
-        let mut series: BTreeMap<_, Vec<Figure<'_>>> = BTreeMap::new();
-        let places = Places::of(runs, across_hosts);
-        for (run, place) in runs.iter().zip(&places.of_runs) {
-            for (point, lines) in &run.points {
-                let shown = places.shown(run, place, point);
-                for (index, metric) in metrics.iter().enumerate().filter(|(_, metric)| metric.is_counted()) {
-                    for (counter, lines) in grouped(lines, |line| counter_of(line)) {
-                        let values: Vec<f64> = lines.iter().filter_map(|line| metric.of(line)).collect();
-                        let Some(counter) = counter.filter(|_| !values.is_empty()) else { continue };
-                        let figure = Figure {
-                            run,
-                            value: median(&values),
-                            is_disturbed: false,
-                            is_exact: is_exact(&values),
-                            failed: failed(run, &lines),
-                        };
-                        let key = (run.name().to_owned(), of_counts(shown.clone(), counter), index);
-                        series.entry(key).or_default().push(figure);
-                    }
-                }
-                let quiet: Vec<&Json> = lines.iter().filter(|line| !is_disturbed(line)).collect();
-                let is_disturbed = quiet.is_empty();
-                let lines = if is_disturbed { lines.iter().collect() } else { quiet };
-                let failed = failed(run, &lines);
-                for (place, metric) in metrics.iter().enumerate().filter(|(_, metric)| !metric.is_counted()) {
-                    let values: Vec<f64> = lines.iter().filter_map(|line| metric.rank_value(line)).collect();
-                    let value = Estimate::of(*metric, values).map_or(f64::INFINITY, |estimate| estimate.value);
-                    if value.is_finite() {
-                        let figure = Figure { run, value, is_disturbed, is_exact: false, failed };
-                        series.entry((run.name().to_owned(), shown.clone(), place)).or_default().push(figure);
-                    }
+        notes.extend(doubts(&runs));
+        let mut all: BTreeMap<_, Vec<Figure<'_>>> = BTreeMap::new();
+        let places = Places::of(&runs, across_hosts);
+        for ((run, place), tops) in runs.iter().zip(&places.of_runs).zip(&tops) {
+            for (index, &metric) in metrics.iter().enumerate() {
+                for (point, figure) in figures(run, tops, metric) {
+                    let shown = places.shown(run, place, point);
+                    let counter = counter_of(figure.line).filter(|_| metric.is_counted());
+                    let shown = counter.into_iter().fold(shown, of_counts);
+                    all.entry((run.name(), shown, index, figure.metric.name)).or_default().push(figure);
                 }
             }
         }
-        let alone = series.values().filter(|figures| figures.len() == 1).count();
+        let alone = all.values().filter(|figures| figures.len() == 1).count();
         if alone > 0 {
             notes.push(format!("series with one run so far: {alone}"));
         }
-        series.retain(|_, figures| figures.len() > 1);
         let mut updates = BTreeSet::new();
-        let finish = |((name, point, place), mut figures): ((String, Coordinates, usize), Vec<Figure<'_>>)| {
+        let mut of_defaults = BTreeMap::new();
+        let mut series = Vec::new();
+        for ((name, point, ..), mut figures) in all {
             let quiet = figures.iter().filter(|figure| !figure.is_disturbed).count();
             if quiet > figures.len() / 2 && quiet > 1 {
                 figures.retain(|figure| !figure.is_disturbed);
             }
-            let values: Vec<f64> = figures.iter().map(|figure| figure.value).collect();
-            let is_exact = figures.iter().all(|figure| figure.is_exact);
-            let changes =
-                if is_exact { steps(&values, COUNTED_THRESHOLD) } else { change_points(&values, significance, SEED) };
-            updates.extend(changes.iter().filter_map(|&at| kernel_update(figures[at - 1].run, figures[at].run)));
-            let values = figures.iter().map(Figure::stored).collect();
-            let mut series = Series { name, point, metric: metrics[place], values, changes };
-            updates.extend(drop_gains_by_failing(&mut series, &figures));
-            series
-        };
-        let series = series.into_iter().map(finish).collect();
-        notes.extend(updates);
+            for (figures, changes) in parts(&figures, significance, &defaults, &mut of_defaults) {
+                updates.extend(changes.iter().filter_map(|&at| kernel_update(figures[at - 1].run, figures[at].run)));
+                let values = figures.iter().map(Figure::stored).collect();
+                let mut part =
+                    Series { name: name.into(), point: point.clone(), metric: figures[0].metric, values, changes };
+                updates.extend(drop_gains_by_failing(&mut part, figures));
+                series.extend(Some(part).filter(|_| figures.len() > 1));
+            }
+        }
+        notes.extend(of_defaults.into_values().chain(updates));
         Self { series, notes }
     }
+}
+
+/// Returns the values of a metric in a run, each with its point. The throughput of a scouted curve is its highest rate.
+fn figures<'a>(run: &'a StoredRun, tops: &'a Tops, metric: Metric) -> Vec<(&'a Coordinates, Figure<'a>)> {
+    let mut figures = Vec::new();
+    let is_of_curves = metric.name == "throughput" && !tops.0.is_empty();
+    for (curve, top) in tops.0.iter().filter(|_| is_of_curves) {
+        figures.push((curve, Figure::new(run, HIGHEST_RATE, &Vec::from_iter(&top.lines), top.rate)));
+    }
+    for (point, lines) in run.points.iter().filter(|(point, _)| !is_of_curves || !point.contains_key(RATE)) {
+        if metric.is_counted() {
+            let sources = grouped(lines, |line| counter_of(line));
+            figures.extend(sources.iter().filter_map(|(_, lines)| Some((point, Figure::counted(run, metric, lines)?))));
+        } else {
+            figures.extend(Figure::measured(run, metric, lines).map(|figure| (point, figure)));
+        }
+    }
+    figures
+}
+
+/// Returns a series with its changes. It is cut where a change comes with another default, and is therefore none of the code.
+/// Each default that changed adds a note, once for each run and name.
+fn parts<'f, 'a>(
+    figures: &'f [Figure<'a>],
+    significance: f64,
+    defaults: &Defaults,
+    notes: &mut BTreeMap<(&'a str, String), String>,
+) -> Vec<(&'f [Figure<'a>], Vec<usize>)> {
+    let changes = changes_of(figures, significance);
+    let mut cuts = Vec::new();
+    for (at, pair) in (1..).zip(figures.windows(2)) {
+        let changed = defaults.changed([pair[0].run, pair[1].run], [pair[0].line, pair[1].line]);
+        let started = pair[1].run.started();
+        for default in &changed {
+            let note =
+                format!("{default} with the run of {started}: series that step there begin anew, without a change");
+            notes.entry((started, default.name.clone())).or_insert(note);
+        }
+        let is_near = changes.iter().any(|change| change.abs_diff(at) <= MAX_MISPLACED);
+        cuts.extend((is_near && !changed.is_empty()).then_some(at));
+    }
+    if cuts.is_empty() {
+        return vec![(figures, changes)];
+    }
+    let parts = changes::clusters(&cuts, figures.len()).map(|(from, to)| &figures[from..to]);
+    parts.map(|part| (part, changes_of(part, significance))).collect()
+}
+
+/// Runs by which noise may move a change point.
+const MAX_MISPLACED: usize = 2;
+
+fn changes_of(figures: &[Figure<'_>], significance: f64) -> Vec<usize> {
+    let values: Vec<f64> = figures.iter().map(|figure| figure.value).collect();
+    let is_exact = figures.iter().all(|figure| figure.is_exact);
+    if is_exact { steps(&values, COUNTED_THRESHOLD) } else { change_points(&values, significance, SEED) }
 }
 
 /// Value of a series, with its run.
 struct Figure<'a> {
     run: &'a StoredRun,
+    metric: Metric,
+    /// One of the repetitions.
+    line: &'a Json,
     value: f64,
     /// True if others took much of the cores' time in all repetitions.
     is_disturbed: bool,
@@ -203,7 +244,26 @@ struct Figure<'a> {
     failed: f64,
 }
 
-impl Figure<'_> {
+impl<'a> Figure<'a> {
+    fn new(run: &'a StoredRun, metric: Metric, lines: &[&'a Json], value: f64) -> Self {
+        let is_disturbed = !metric.is_counted() && lines.iter().all(|line| is_disturbed(line));
+        Self { run, metric, line: lines[0], value, is_disturbed, is_exact: false, failed: failed(run, lines) }
+    }
+
+    fn counted(run: &'a StoredRun, metric: Metric, lines: &[&'a Json]) -> Option<Self> {
+        let values: Vec<f64> = lines.iter().filter_map(|line| metric.of(line)).collect();
+        (!values.is_empty())
+            .then(|| Self { is_exact: is_exact(&values), ..Self::new(run, metric, lines, median(&values)) })
+    }
+
+    /// Takes the repetitions that were not disturbed, if there are any.
+    fn measured(run: &'a StoredRun, metric: Metric, lines: &'a [Json]) -> Option<Self> {
+        let quiet: Vec<&Json> = lines.iter().filter(|line| !is_disturbed(line)).collect();
+        let lines = if quiet.is_empty() { lines.iter().collect() } else { quiet };
+        let value = Estimate::of(metric, lines.iter().filter_map(|line| metric.rank_value(line)).collect())?.value;
+        value.is_finite().then(|| Self::new(run, metric, &lines, value))
+    }
+
     fn stored(&self) -> RunValue {
         RunValue { started: self.run.started().into(), commit: self.run.commit.clone(), value: self.value }
     }

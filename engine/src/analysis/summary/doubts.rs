@@ -54,7 +54,7 @@ impl<'a> Doubts<'a> {
             say(" ~ too few commands to be exact: p99 takes 263,000, p99.9 ten times that");
         }
         if table.contains(" ?") {
-            say(" ? mostly the load generator's own delay, or over a floor in doubt");
+            say(DOUBTED);
         }
         let runs: usize = self.rows.iter().map(|row| row.results.len()).sum();
         let (noted, shared): (Vec<_>, Vec<_>) = self.kinds.iter().partition(|kind| kind.letter.is_some());
@@ -92,6 +92,23 @@ impl<'a> Doubts<'a> {
             large.map(|(name, share)| format!("{:.0} % of {name}", share * 100.0)).collect::<Vec<_>>().join(" and ");
         (!text.is_empty()).then(|| format!(" up to {text} is the load generator's own delay"))
     }
+}
+
+const DOUBTED: &str = " ? mostly the load generator's own delay, or over a floor in doubt";
+
+/// Returns the notes under a `table` that sums up many points: its marks, the warnings that hold at any load, and the check.
+pub(super) fn in_brief(points: &[&Point], table: &str) -> Vec<String> {
+    let mut notes = Vec::from_iter(table.contains(" ?").then(|| DOUBTED.to_owned()));
+    let first = |code: &str| points.iter().flat_map(|point| point.warnings()).find(|warning| code_of(warning) == code);
+    notes.extend(first("debug_build").map(|warning| format!(" {warning}")));
+    notes.extend(
+        first("shared_cores")
+            .map(|_| " nodes shared cores, so the rates are this machine's; --hosts spreads them".into()),
+    );
+    if !points.is_empty() {
+        say_checked(points, &mut |line| notes.push(line.to_owned()));
+    }
+    notes
 }
 
 /// Reports whether the runs were verified, if `--check` was given.

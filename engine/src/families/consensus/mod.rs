@@ -15,10 +15,10 @@ use crate::registry::{Card, Family};
 pub(super) static FAMILY: Family = Family {
     protocols: &[&RAFT, &MULTIPAXOS, &ZAB, &PAXOS, &ECHO, &STAR],
     configs: configs! {
-        "quickstart" "peak" "peak-long" "compare-protocols" "compare-protocols-long" "batch-sweep" "window-sweep"
-        "payload-sweep" "cluster-size" "groups" "head-of-line" "reads" "follower-reads" "forwarding" "transports"
-        "placement" "durability" "durability-long" "failover" "failover-long" "slow-follower" "split-brain" "minority"
-        "client-timeout" "lost-majority" "partial-partition" "lose-a-zone" "rolling-restart" "members" "smoke"
+        "curves" "quickstart" "peak" "peak-long" "compare-protocols" "compare-protocols-long" "batch-sweep"
+        "window-sweep" "payload-sweep" "cluster-size" "groups" "head-of-line" "reads" "follower-reads" "forwarding"
+        "transports" "placement" "durability" "durability-long" "failover" "failover-long" "slow-follower" "split-brain"
+        "minority" "client-timeout" "lost-majority" "partial-partition" "lose-a-zone" "rolling-restart" "members" "smoke"
         "virtual-disk" "wan-three-regions" "wan-five-regions" "wan" "shaped-links" "uneven-links" "lossy-link"
         "paxos-duel"
     },

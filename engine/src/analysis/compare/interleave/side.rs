@@ -9,6 +9,7 @@ use std::time::Duration;
 use serde_json::{Value as Json, json};
 
 use super::{INTERLEAVED, Interleaving};
+use crate::results::scouted::SCOUTED;
 use crate::results::{Ending, write_manifest};
 use crate::text::files::MAX_RECORD;
 
@@ -22,12 +23,14 @@ pub(super) struct Side {
     finished: usize,
     /// Start of the first part, since the interleaving began.
     start: Duration,
+    /// True if the rates were found by scouting.
+    pub(super) is_scouted: bool,
 }
 
 impl Side {
     /// Creates an empty run at `path`. Files are written once a part is added.
-    pub(super) fn new(path: PathBuf) -> Self {
-        Self { path, manifest: Json::Null, finished: 0, start: Duration::ZERO }
+    pub(super) fn new(path: PathBuf, is_scouted: bool) -> Self {
+        Self { path, manifest: Json::Null, finished: 0, start: Duration::ZERO, is_scouted }
     }
 
     /// Adds the part that a build has stored at `run`. `began` is its start, since the interleaving began.
@@ -91,6 +94,10 @@ impl Side {
         // The folder that holds both sides identifies them as a pair.
         manifest[INTERLEAVED] =
             json!(self.path.parent().and_then(Path::file_name).unwrap_or_default().to_string_lossy());
+        if self.is_scouted {
+            // Only one build was probed, and both must be judged alike.
+            manifest[SCOUTED] = json!([]);
+        }
         manifest["config"] = json!(plan.config.display().to_string());
         manifest["command_line"] = json!(plan.command_line);
         manifest["varied"] = json!(plan.varied);

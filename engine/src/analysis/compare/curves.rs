@@ -1,0 +1,63 @@
+//! Compares the curves of two runs that found their own rates: by their tops, and at the rates that both hold.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::matching::{Axes, Pair, Sample};
+use super::statistics::ratio;
+use crate::analysis::curves::curve_of;
+use crate::analysis::tops::{HIGHEST_RATE, Top, Tops};
+use crate::results::{Coordinates, StoredRun};
+
+/// The tops of a curve in the base run and in the new one.
+pub(super) struct CurvePair<'a> {
+    pair: Pair<'a>,
+    pub(super) tops: [&'a Top; 2],
+}
+
+impl<'a> CurvePair<'a> {
+    /// Returns the curves that both runs have.
+    pub(super) fn all([base, new]: &'a [Tops; 2], axes: &Axes<'_>) -> Vec<Self> {
+        let theirs: BTreeMap<_, _> = new.0.iter().filter_map(|(at, top)| Some((axes.place(at)?, top))).collect();
+        let pair = |(point, base): (&'a Coordinates, &'a Top)| {
+            let new = *theirs.get(&axes.place(point)?)?;
+            Some(Self { pair: Pair { point, base: &base.lines, new: &new.lines }, tops: [base, new] })
+        };
+        base.0.iter().filter_map(pair).collect()
+    }
+
+    pub(super) fn sample(&self) -> Sample<'_> {
+        let [base, new] = self.tops.map(|top| top.rates.clone());
+        Sample { pair: &self.pair, metric: HIGHEST_RATE, base, new }
+    }
+
+    pub(super) fn ratio(&self) -> f64 {
+        ratio(self.tops[0].rate, self.tops[1].rate)
+    }
+
+    /// Returns whether the cluster on one side, 0 for the base, failed at a rate below the other side's top. That top is then
+    /// at least two steps higher.
+    pub(super) fn is_lower(&self, side: usize) -> bool {
+        let [own, other] = [self.tops[side], self.tops[1 - side]];
+        own.failed.is_some_and(|failed| failed < other.rate) || own.rate == 0.0 && other.rate > 0.0
+    }
+}
+
+/// Returns both runs without those points of the `curves` that only one has, or that either does not hold.
+pub(super) fn at_shared_rates(
+    runs: &[StoredRun; 2],
+    tops: &[Tops; 2],
+    curves: &[CurvePair<'_>],
+    axes: &Axes<'_>,
+) -> [StoredRun; 2] {
+    let curves: BTreeSet<_> = curves.iter().map(|curve| axes.place(curve.pair.point)).collect();
+    let held = [0, 1].map(|side| {
+        let points = runs[side].points.keys().filter(|point| !tops[side].is_past(point));
+        points.map(|point| axes.place(point)).collect::<BTreeSet<_>>()
+    });
+    let is_kept = |point: &Coordinates| {
+        !curves.contains(&axes.place(&curve_of(point))) || held.iter().all(|held| held.contains(&axes.place(point)))
+    };
+    let mut runs = runs.clone();
+    runs.iter_mut().for_each(|run| run.points.retain(|point, _| is_kept(point)));
+    runs
+}

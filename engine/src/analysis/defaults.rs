@@ -1,0 +1,104 @@
+//! Defaults that differ between runs: those of the table of keys, and the program's choices for a point.
+//!
+//! Such runs are of one config, so their points match. A change of their figures need not be one of the code.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::sync::LazyLock;
+
+use serde_json::Value as Json;
+
+use super::lists::distinct;
+use crate::results::{Coordinates, StoredRun, THREADS, setting_of};
+use crate::spec::value::AUTO;
+use crate::spec::{Key, Spec};
+use crate::text::json_text;
+
+/// A default that differs between an older and a newer run.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct ChangedDefault {
+    pub(super) name: String,
+    /// The value in each run; `None` if it did not record one.
+    pub(super) values: [Option<String>; 2],
+}
+
+impl fmt::Display for ChangedDefault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let [from, to] = self.values.each_ref().map(|value| value.as_deref().unwrap_or("an unrecorded value"));
+        write!(f, "the default of {} changed from {from} to {to}", self.name)
+    }
+}
+
+/// The keys whose defaults differ between some runs.
+#[derive(Debug)]
+pub(super) struct Defaults(Vec<&'static Key>);
+
+impl Defaults {
+    /// Finds the keys, and removes their defaults from the runs' coordinates. A value that a list leaves to the program becomes
+    /// the coordinate `auto`.
+    pub(super) fn align(runs: &mut [StoredRun]) -> Self {
+        let differs = |key: &&Key| distinct(runs.iter().filter_map(|run| default_in(run, key))).len() > 1;
+        let keys: Vec<&Key> = Spec::keys().iter().copied().filter(differs).collect();
+        let mut open: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+        runs.iter()
+            .for_each(|run| open.entry(run.name().into()).or_default().extend(open_axes(run).map(str::to_owned)));
+        for run in runs {
+            let defaults: BTreeMap<_, _> =
+                keys.iter().filter_map(|key| Some((key.coordinate, default_in(run, key)?))).collect();
+            let open = &open[run.name()];
+            let aligned = |(mut at, lines): (Coordinates, Vec<Json>)| {
+                at.retain(|axis, value| defaults.get(axis.as_str()) != Some(value));
+                at.extend(
+                    choices(&lines[0]).filter(|&name| open.contains(name)).map(|name| (name.into(), AUTO.into())),
+                );
+                (at, lines)
+            };
+            run.points = std::mem::take(&mut run.points).into_iter().map(aligned).collect();
+        }
+        Self(keys)
+    }
+
+    /// Returns the defaults that differ at a point, given a line of it from each run.
+    pub(super) fn changed(&self, runs: [&StoredRun; 2], lines: [&Json; 2]) -> Vec<ChangedDefault> {
+        let is_axis = |name: &str| lines.iter().any(|line| !line["axes"][name].is_null());
+        let recorded = |side: usize, name: &str| setting_of(lines[side], name).map(json_text);
+        let mut changed = Vec::new();
+        for key in self.0.iter().filter(|key| !key.axis || is_axis(key.coordinate)) {
+            let [Some(from), Some(to)] = runs.map(|run| default_in(run, key)) else { continue };
+            // A default may leave the value to the program.
+            let values = [recorded(0, key.coordinate).or(Some(from)), recorded(1, key.coordinate).or(Some(to))];
+            changed.push(ChangedDefault { name: key.full(), values });
+        }
+        for name in distinct(lines.into_iter().flat_map(choices).filter(|name| !is_axis(name))) {
+            let values = [recorded(0, &name), recorded(1, &name)];
+            let key = Spec::keys().iter().find(|key| key.coordinate == name);
+            changed.push(ChangedDefault { name: key.map_or(name, |key| key.full()), values });
+        }
+        changed.retain(|default| default.values[0] != default.values[1]);
+        changed
+    }
+}
+
+/// Returns the value of a key in a run, if that was the default of the run's program.
+fn default_in(run: &StoredRun, key: &Key) -> Option<String> {
+    /// The defaults of the last release whose manifests lack them. This file never changes.
+    static UNRECORDED: LazyLock<Json> =
+        LazyLock::new(|| serde_json::from_str(include_str!("unrecorded_defaults.json")).expect("the file is JSON"));
+    let default = run.manifest.get("defaults").unwrap_or(&UNRECORDED)[key.section].get(key.name)?;
+    (run.manifest["spec"][key.section][key.name] == *default).then(|| json_text(default))
+}
+
+/// Returns the settings that the program chose for a line.
+fn choices(line: &Json) -> impl Iterator<Item = &str> {
+    let names = line["chosen"].as_object().into_iter().flatten().map(|(name, _)| name.as_str());
+    names.filter(|name| !PLACES.contains(name))
+}
+
+/// Returns the axes that some points of a run leave to the program.
+pub(super) fn open_axes(run: &StoredRun) -> impl Iterator<Item = &str> {
+    let axes = run.axes();
+    run.points.values().flat_map(|lines| choices(&lines[0])).filter(move |name| axes.contains(name))
+}
+
+/// Choices that follow from the machines, and not from the program.
+const PLACES: [&str; 3] = [THREADS, "client_host", "leader_host"];

@@ -1,0 +1,105 @@
+//! Curves for a terminal: plots of latency over throughput, and a row for each curve.
+
+use super::doubts::in_brief;
+use crate::analysis::answer::{Curves, curve_name, label};
+use crate::analysis::curves::{Curve, Step};
+use crate::analysis::lists::{distinct, grouped};
+use crate::analysis::points::{Point, value_text};
+use crate::figures::Figure;
+use crate::text::plot::{Line, MAX_LINES, plot};
+use crate::text::terminal::{self, Column, visible, wrap};
+use crate::text::{NONE, joined};
+
+/// Returns the plots and the table. The first percentile that is `asked` for is drawn, and other figures get a column.
+pub(super) fn texts(curves: &Curves<'_>, asked: &[Figure], width: usize) -> Vec<String> {
+    let drawn = asked.iter().copied().find(|figure| figure.percentile().is_some()).unwrap_or(Figure::known("p99"));
+    let mut plots = plots(curves, drawn, width);
+    if plots.len() > MAX_PLOTS {
+        let count = plots.len();
+        plots.truncate(1);
+        plots.push(format!(" the first of {count} plots; the report has all curves"));
+    }
+    plots.extend((!curves.all.is_empty()).then(|| table(curves, asked, width)));
+    plots
+}
+
+fn plots(curves: &Curves<'_>, figure: Figure, width: usize) -> Vec<String> {
+    let mut plots = Vec::new();
+    for (shared, mut rivals) in curves.rivals() {
+        rivals.retain(|curve| curve.steps.iter().filter(|step| step.holds()).count() > 1);
+        for some in rivals.chunks(MAX_LINES) {
+            let mut title = vec![format!("Latency ({}) over commands/s", figure.name), label(&shared, &curves.axes)];
+            title.extend(some[0].lightest().is_virtual().then(|| "in virtual time".to_owned()));
+            title.retain(|part| !part.is_empty());
+            let lines: Vec<Line> = some.iter().map(|curve| line(curves, curve, figure)).collect();
+            let title = wrap(&visible(&title.join(", ")), width, "");
+            plots.extend(plot(&lines, width).map(|plot| format!("{title}:\n{plot}")));
+        }
+    }
+    plots
+}
+
+fn line(curves: &Curves<'_>, curve: &Curve<'_>, figure: Figure) -> Line {
+    let dot = |step: &Step<'_>| Some((step.rate, step.point().value(figure)?));
+    let overloaded = curve.past_top().first().filter(|_| curve.why_at_least().is_none());
+    let throughput = overloaded.and_then(|step| step.point().value(Figure::known("throughput")));
+    Line {
+        name: visible(&curve_name(curve, &curves.compared)),
+        dots: curve.steps.iter().filter(|step| step.holds()).filter_map(dot).collect(),
+        leaves_at: throughput.map(|throughput| throughput.max(curve.highest_rate())),
+    }
+}
+
+fn table(curves: &Curves<'_>, asked: &[Figure], width: usize) -> String {
+    let rows: Vec<&Curve<'_>> = curves.rivals().into_iter().flat_map(|(_, rivals)| rivals).collect();
+    let axes = distinct(["protocol"].into_iter().chain(curves.axes.iter().map(|axis| axis.name.as_str())));
+    let names = |axis: &String| Column::names(axis, rows.iter().map(|curve| name(curve.lightest(), axis)));
+    let mut columns: Vec<Column> = axes.iter().map(names).collect();
+    let lightest = if rows[0].is_scouted() { "idle p50" } else { "lightest p50" };
+    columns.push(Column::figures(lightest, 0, rows.iter().map(|curve| cell(Some(&curve.steps[0]), "p50"))));
+    columns.push(Column::figures("highest rate", 0, rows.iter().map(|curve| highest(curve))));
+    let further = asked.iter().map(|figure| figure.name).filter(|name| !["p50", "throughput"].contains(name));
+    for figure in distinct(["p99"].into_iter().chain(further)) {
+        columns.push(Column::figures(
+            &format!("{figure} there"),
+            0,
+            rows.iter().map(|curve| cell(curve.top(), &figure)),
+        ));
+    }
+    let table = terminal::table(columns, width);
+    let mut notes = lower_bounds(curves);
+    let scouted = rows.iter().filter(|curve| curve.is_scouted());
+    let points: Vec<&Point> = scouted.flat_map(|curve| &curve.steps).flat_map(|step| step.points.clone()).collect();
+    notes.extend(in_brief(&points, &table));
+    notes.iter().fold(table, |text, note| format!("{text}\n{}", wrap(&visible(note), width, "   ")))
+}
+
+fn name(point: &Point, axis: &str) -> String {
+    value_text(point.axis(axis)) + if point.floor_axis() == Some(axis) { " (floor)" } else { "" }
+}
+
+fn highest(curve: &Curve<'_>) -> String {
+    let bound = if curve.why_at_least().is_some() { "at least " } else { "" };
+    curve.top().map_or_else(|| "none".into(), |top| format!("{bound}{}/s", top.text()))
+}
+
+fn cell(step: Option<&Step<'_>>, figure: &str) -> String {
+    let Some(point) = step.map(Step::point) else { return NONE.to_owned() };
+    let figure = Figure::known(figure);
+    let mark = if point.is_doubted(figure) { "?" } else { "" };
+    format!("{mark}{}", figure.short_text(point.value(figure).unwrap_or(f64::NAN)))
+}
+
+/// Returns a note for each cause for which tops are only lower bounds. A single curve has it in its sentence.
+fn lower_bounds(curves: &Curves<'_>) -> Vec<String> {
+    let topped = curves.all.iter().filter(|curve| curves.all.len() > 1 && curve.top().is_some());
+    let causes = grouped(topped.filter_map(|curve| Some((curve.why_at_least()?, curve))), |&(why, _)| why);
+    let note = |(why, alike): &(&str, Vec<(&str, &Curve<'_>)>)| {
+        let names: Vec<String> = alike.iter().map(|(_, curve)| curve_name(curve, &curves.axes)).collect();
+        let whose = if causes.len() > 1 { format!(", with {}", joined(&names, "and")) } else { String::new() };
+        format!(" at least{whose}: {why}")
+    };
+    causes.iter().map(note).collect()
+}
+
+const MAX_PLOTS: usize = 3;

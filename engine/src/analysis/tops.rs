@@ -1,0 +1,59 @@
+//! The tops of a run's scouted curves, as a figure that compares between runs.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value as Json;
+
+use super::curves::{Curve, curve_of};
+use super::points::{Group, RATE, groups};
+use crate::figures::{Figure, Scale, more};
+use crate::results::scouted::SCOUTED;
+use crate::results::{Coordinates, StoredRun};
+
+/// The figure of a whole curve. No line has it.
+pub(super) const HIGHEST_RATE: Figure =
+    more("highest-rate", "/highest_rate", Scale::PerSecond, "highest rate that holds");
+
+/// The top of each scouted curve of a run, by the curve's coordinates.
+#[derive(Debug, Default)]
+pub(super) struct Tops(pub(super) BTreeMap<Coordinates, Top>);
+
+#[derive(Debug)]
+pub(super) struct Top {
+    /// The highest rate that held; 0 if none did.
+    pub(super) rate: f64,
+    /// The same for each repetition.
+    pub(super) rates: Vec<f64>,
+    /// The next rate, if the cluster was what kept it from holding.
+    pub(super) failed: Option<f64>,
+    /// The lines of the top, or else of the lightest rate.
+    pub(super) lines: Vec<Json>,
+}
+
+impl Tops {
+    /// Returns none for a run with listed rates, and for one that may lack rates because it did not finish.
+    pub(super) fn of(run: &StoredRun) -> Self {
+        if run.manifest.get(SCOUTED).is_none() || run.unfinished().is_some() {
+            return Self::default();
+        }
+        let groups = groups(std::slice::from_ref(run)).unwrap_or_default();
+        Self(groups.iter().flat_map(Group::curves).map(|curve| (curve.at.clone(), Top::of(&curve))).collect())
+    }
+
+    /// Returns whether a point is past the top of its curve. Its figures then tell how long it ran.
+    pub(super) fn is_past(&self, point: &Coordinates) -> bool {
+        let rate = point.get(RATE).and_then(|rate| rate.parse::<f64>().ok());
+        !self.0.is_empty() && self.0.get(&curve_of(point)).is_some_and(|top| rate > Some(top.rate))
+    }
+}
+
+impl Top {
+    fn of(curve: &Curve<'_>) -> Self {
+        Self {
+            rate: curve.highest_rate(),
+            rates: curve.highest_rates(),
+            failed: curve.past_top().first().filter(|_| curve.why_at_least().is_none()).map(|step| step.rate),
+            lines: curve.top().unwrap_or(&curve.steps[0]).point().lines.clone(),
+        }
+    }
+}

@@ -1,0 +1,88 @@
+//! The rates of a run with `load.rate = "auto"`: those around the scouted tops, and those that close gaps afterwards.
+
+use std::sync::atomic::AtomicBool;
+
+use super::finished::RunError;
+use super::ladder;
+use super::scout::{self, scout};
+use crate::analysis::gaps::Gap;
+use crate::cluster::DriveError;
+use crate::progress::Scouting;
+use crate::results::Shortfall;
+use crate::results::scouted::ScoutedCurve;
+use crate::spec::{CurveRates, Point, Run, Spec};
+use crate::text::three_digits;
+
+/// Usual number of rates of a curve.
+pub(super) const USUAL_RATES: u32 = 10;
+
+/// Scouts the curves among `points`, which are those of `spec` with a folder for their logs. Returns the config with the rates
+/// of each curve, up to so many steps `above` its top.
+pub(super) fn scouted(
+    spec: &Spec,
+    points: &[Point],
+    above: i32,
+    interrupted: &AtomicBool,
+    tell: &mut dyn FnMut(&str, Scouting<'_>),
+) -> Result<(Spec, Vec<ScoutedCurve>), RunError> {
+    let mut found = Vec::new();
+    for point in points.iter().filter(|point| point.has_auto_rate()) {
+        let label = Some(spec.label(point)).filter(|label| !label.is_empty()).unwrap_or_else(|| spec.name().into());
+        let scouted = scout(spec, point, interrupted, &mut |rate| tell(&label, Scouting::Probing(rate)));
+        let (text, curve) = match scouted {
+            Ok(curve) => (finding(&curve, spec.run()), curve),
+            Err(DriveError::Interrupted) => return Err(RunError::Interrupted),
+            Err(error) => (format!("failed: {error}"), ScoutedCurve { axes: point.axes(), ..ScoutedCurve::default() }),
+        };
+        tell(&label, Scouting::Found(&text));
+        found.push((point, curve));
+    }
+    // A point that waits for answers would wait long at a light rate.
+    let window_s = if points[0].until_answered.is_some() { 1.0 } else { spec.run().duration.as_secs_f64() };
+    let lightest = ladder::step(MIN_COMMANDS / window_s);
+    let mut rates = CurveRates::new();
+    for (point, curve) in &found {
+        let compared = found.iter().filter(|(other, _)| other.is_virtual() == point.is_virtual());
+        let lowest_top = compared.filter_map(|(_, other)| other.top.map(ladder::step)).min();
+        // A curve without an end has no bend to show.
+        let around = if curve.end.is_some() { -2..=above } else { 0..=0 };
+        let steps = match curve.top.zip(lowest_top) {
+            Some((top, lowest_top)) => ladder::choose(ladder::step(top), lowest_top, lightest, around),
+            // One point shows what is wrong, as it would in any run.
+            None => [lightest].into(),
+        };
+        rates.insert(point.curve_id(), steps.into_iter().map(ladder::rate).collect());
+    }
+    Ok((with_rates(spec, &rates)?, found.into_iter().map(|(_, curve)| curve).collect()))
+}
+
+/// Returns the config with a further rate in each gap; `None` if there is none to add.
+pub(super) fn narrowed(spec: &Spec, gaps: &[Gap]) -> Result<Option<Spec>, RunError> {
+    let mut rates = CurveRates::new();
+    for point in spec.points() {
+        rates.entry(point.curve_id()).or_default().extend(point.load.arrival.rate());
+    }
+    for gap in gaps {
+        rates.entry(gap.curve.clone()).or_default().extend(ladder::between(gap.low, gap.high).map(ladder::rate));
+    }
+    Ok(Some(with_rates(spec, &rates)?).filter(|longer| longer.points().len() > spec.points().len()))
+}
+
+fn with_rates(spec: &Spec, rates: &CurveRates) -> Result<Spec, RunError> {
+    scout::with_rates(spec, rates).map_err(|error| RunError::of_point("", error))
+}
+
+fn finding(curve: &ScoutedCurve, run: Run) -> String {
+    let probes = curve.probes.len();
+    let Some(top) = curve.top else { return format!("no rate held in {probes} probes") };
+    let about = if curve.end.and_then(|end| end.shortfall) == Some(Shortfall::Cluster) { "about" } else { "at least" };
+    let advice = match curve.end {
+        None => "; higher rates take too long to compute, unless run.duration is shorter",
+        Some(_) if top * run.duration.as_secs_f64() < 10.0 * MIN_COMMANDS => "; raise run.duration for so low a rate",
+        Some(_) => "",
+    };
+    format!("{about} {} commands/s, in {probes} probes{advice}", three_digits(top))
+}
+
+/// Fewest commands in the window of a light rate.
+const MIN_COMMANDS: f64 = 20.0;

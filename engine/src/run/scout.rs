@@ -1,0 +1,214 @@
+//! Finds the top of a curve by short probes, each on a fresh cluster and without faults.
+
+use std::io;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+
+use super::figures;
+use super::job::PointRun;
+use super::ladder::{self, DOUBLE, Search};
+use crate::cluster::{self, DriveError, Outcome};
+use crate::results::scouted::{Probe, ScoutedCurve};
+use crate::results::warnings::warnings;
+use crate::results::{PointResult, Shortfall};
+use crate::spec::keys::WINDOW;
+use crate::spec::{Arrival, CurveRates, Point, Run, Spec};
+
+/// Scouts the curve that a point of `spec` stands for. `probing` receives the rate of the current probe, every few milliseconds.
+pub(super) fn scout(
+    spec: &Spec,
+    point: &Point,
+    interrupted: &AtomicBool,
+    probing: &mut dyn FnMut(Option<f64>),
+) -> Result<ScoutedCurve, DriveError> {
+    let mut scout =
+        Scout { spec, point, run: spec.run(), interrupted, probing, round_trip: Duration::ZERO, probed: Vec::new() };
+    scout.round_trip = scout.idle_round_trip()?;
+    let search = Search { guess: scout.guess()?, stride: DOUBLE, failures: if point.is_virtual() { 1 } else { 2 } };
+    let mut top = search.top(|step| scout.holds(step, MIN_COMMANDS))?;
+    let is_rough = |&step: &i32| scout.length(step, MIN_FINAL_COMMANDS) > scout.length(step, MIN_COMMANDS);
+    if let Some(guess) = top.filter(is_rough) {
+        top = Search { guess, stride: 1, ..search }.top(|step| scout.holds(step, MIN_FINAL_COMMANDS))?;
+    }
+    let end = top.map(|top| scout.end_at(top + 1)).transpose()?.flatten();
+    let probes = scout.probed.iter().map(|probed| probed.probe).collect();
+    Ok(ScoutedCurve { axes: point.axes(), probes, top: top.map(ladder::rate), end })
+}
+
+/// Returns the config with these rates.
+pub(super) fn with_rates(spec: &Spec, rates: &CurveRates) -> Result<Spec, DriveError> {
+    spec.with_rates(rates).map_err(|error| DriveError::at("`load.rate` \"auto\"")(io::Error::other(error.message)))
+}
+
+/// Estimates the time that the probes of a curve take.
+pub(super) fn lasts(point: &Point, run: Run) -> Duration {
+    let length = usual_length(point, run).max(MIN_ROUND_TRIPS * 2 * point.longest_way());
+    USUAL_PROBES * (warmup(point, run, length) + length)
+}
+
+struct Scout<'a> {
+    spec: &'a Spec,
+    point: &'a Point,
+    run: Run,
+    interrupted: &'a AtomicBool,
+    probing: &'a mut dyn FnMut(Option<f64>),
+    /// The response time of an idle cluster.
+    round_trip: Duration,
+    probed: Vec<Probed>,
+}
+
+#[derive(Clone, Copy)]
+struct Probed {
+    step: i32,
+    probe: Probe,
+    /// True if commands may have waited for `load.in_flight_limit`.
+    was_full: bool,
+}
+
+impl Scout<'_> {
+    fn idle_round_trip(&mut self) -> Result<Duration, DriveError> {
+        let mut point = self.point.clone();
+        point.load.arrival = Arrival::Constant { rate: IDLE_RATE };
+        point.until_answered = Some(IDLE_COMMANDS);
+        let outcome = self.measure(&point, Duration::ZERO, cluster::PATIENCE)?;
+        Ok(Duration::from_nanos(outcome.recording.service.min()))
+    }
+
+    /// Returns the step of a closed loop's throughput. Its commands move in convoys, so an open loop may hold far more.
+    fn guess(&mut self) -> Result<i32, DriveError> {
+        let mut point = self.point.clone();
+        if self.round_trip < MIN_CLOSED_ROUND_TRIP {
+            return Ok(ladder::step(MIN_FINAL_COMMANDS));
+        }
+        let most = point.load.in_flight_limit.min(MAX_CLOSED_BYTES / point.load.payload.max(1));
+        let outstanding = (CLOSED_BATCHES * point.batch.commands).min(most).max(point.load.clients);
+        point.load.arrival = Arrival::Closed { outstanding };
+        point.until_answered = Some(u64::from(MIN_ROUND_TRIPS) * outstanding as u64);
+        let outcome = self.measure(&point, 2 * self.round_trip, MIN_LENGTH.max(10 * self.round_trip))?;
+        Ok(ladder::step(outcome.recording.tally.completed.max(1) as f64 * 1e9 / outcome.window_ns as f64))
+    }
+
+    /// Probes a step with at least so many commands. Returns whether the curve may go that high.
+    fn holds(&mut self, step: i32, commands: f64) -> Result<bool, DriveError> {
+        let (rate, length) = (ladder::rate(step), self.length(step, commands));
+        let result = match self.open_loop(&self.point_at(rate)?, length) {
+            // A cluster that has served lighter loads may break under this one.
+            Err(error) if !matches!(error, DriveError::Interrupted) && self.has_held_below(step) => {
+                let probe = Probe { rate, window_ns: 0, shortfall: Some(Shortfall::Cluster) };
+                self.probed.push(Probed { step, probe, was_full: false });
+                return Ok(false);
+            }
+            result => result?,
+        };
+        let probe = Probe { rate, window_ns: result.window_ns, shortfall: result.shortfall() };
+        self.probed.push(Probed { step, probe, was_full: result.late + result.errors > 0 });
+        Ok(probe.shortfall.is_none() && self.is_computable(&result))
+    }
+
+    fn has_held_below(&self, step: i32) -> bool {
+        self.probed.iter().any(|probed| probed.step < step && probed.probe.shortfall.is_none())
+    }
+
+    /// Returns the probe that failed at a step. If it reached `load.in_flight_limit`, another with a higher limit shows whether
+    /// that was the cause.
+    fn end_at(&mut self, step: i32) -> Result<Option<Probe>, DriveError> {
+        let last = self.probed.iter().rfind(|probed| probed.step == step);
+        let Some(&Probed { probe, was_full, .. }) = last.filter(|last| last.probe.shortfall.is_some()) else {
+            return Ok(None);
+        };
+        if !was_full || probe.shortfall != Some(Shortfall::Cluster) {
+            return Ok(Some(probe));
+        }
+        let mut point = self.point_at(probe.rate)?;
+        let limit = point.load.in_flight_limit;
+        point.load.in_flight_limit = (2 * limit).max(MIN_RAISED_LIMIT);
+        if !point.axes().contains_key(WINDOW.coordinate) {
+            // A window of the program's choice need only have room for the limit as it was.
+            point.batch.window *= 2;
+        }
+        let result = self.open_loop(&point, Duration::from_nanos(probe.window_ns))?;
+        // In real time, a rate may also hold by luck.
+        let used_room = result.is_virtual() || probe.rate * result.service_ns.mean / 1e9 > limit as f64 / 2.0;
+        let shortfall = result.shortfall().or(used_room.then_some(Shortfall::InFlightLimit)).or(probe.shortfall);
+        Ok(Some(Probe { shortfall, ..probe }))
+    }
+
+    /// Returns the curve's point as a config with this rate has it, since the program's choices may depend on the rate.
+    fn point_at(&self, rate: f64) -> Result<Point, DriveError> {
+        let points = with_rates(self.spec, &[(self.point.curve_id(), vec![rate])].into())?.points();
+        let mut point = points.into_iter().find(|point| point.load.arrival.is_open()).expect("the curve has this rate");
+        point.storage.path.clone_from(&self.point.storage.path);
+        point.until_answered = None;
+        Ok(point)
+    }
+
+    fn open_loop(&mut self, point: &Point, length: Duration) -> Result<PointResult, DriveError> {
+        let outcome = self.measure(point, warmup(point, self.run, length), length)?;
+        let point_run = PointRun { point: 0, repetition: 0, seed: self.run.seed };
+        Ok(figures::result("", point, point_run, &outcome, &warnings(point, &outcome, None, [0.0; 2])))
+    }
+
+    fn measure(&mut self, point: &Point, warmup: Duration, duration: Duration) -> Result<Outcome, DriveError> {
+        let run = Run { warmup, duration, ..self.run };
+        let progress = &mut |_| (self.probing)(point.load.arrival.rate());
+        cluster::measure(point, run, run.seed, &[], self.interrupted, progress)
+    }
+
+    /// Returns the length of a probe, in which a queue must outgrow both chance and the commands that are on their way.
+    fn length(&self, step: i32, commands: f64) -> Duration {
+        let time_for = |commands: f64| Duration::from_secs_f64(commands / ladder::rate(step));
+        let usual = usual_length(self.point, self.run);
+        let length = if self.point.is_virtual() {
+            usual.min(time_for(MANY_COMMANDS)).max(time_for(commands).min(MAX_VIRTUAL_WAIT))
+        } else {
+            usual.max(time_for(commands).min(MAX_REAL_WAIT))
+        };
+        let round_trips =
+            time_for(MANY_COMMANDS).clamp(MIN_BUSY_ROUND_TRIPS * self.round_trip, MIN_ROUND_TRIPS * self.round_trip);
+        length.max(round_trips)
+    }
+
+    /// Returns whether a whole point at a probe's rate can be computed in reasonable time. Without costs, virtual time has no top.
+    fn is_computable(&self, probe: &PointResult) -> bool {
+        let slots_per_s = probe.completed_per_s * (probe.cost.commands_per_slot.max(1.0).recip() + COMMAND_WORK);
+        let seconds = (self.run.warmup + self.run.duration).as_secs_f64();
+        !probe.is_virtual() || slots_per_s <= MAX_SLOTS_PER_S.max(MAX_SLOTS / seconds)
+    }
+}
+
+fn usual_length(point: &Point, run: Run) -> Duration {
+    // A duration that only limits the wait for answers is no measure.
+    if point.until_answered.is_some() { MIN_LENGTH } else { MIN_LENGTH.max(run.duration / 5) }
+}
+
+/// Returns the warm-up of a probe. Caches and compilers need as long as they do for a point.
+fn warmup(point: &Point, run: Run, length: Duration) -> Duration {
+    if point.is_virtual() { length / 5 } else { run.warmup.max(length / 5) }
+}
+
+const USUAL_PROBES: u32 = 8;
+const IDLE_RATE: f64 = 100.0;
+const IDLE_COMMANDS: u64 = 5;
+/// Batches that the closed loop has in flight, and the most bytes in them.
+const CLOSED_BATCHES: usize = 256;
+const MAX_CLOSED_BYTES: usize = 16 << 20;
+/// With a shorter round trip, a closed loop would hardly advance the virtual clock.
+const MIN_CLOSED_ROUND_TRIP: Duration = Duration::from_micros(2);
+const MIN_LENGTH: Duration = Duration::from_millis(300);
+/// Round trips of a probe, and of one with [`MANY_COMMANDS`].
+const MIN_ROUND_TRIPS: u32 = 50;
+const MIN_BUSY_ROUND_TRIPS: u32 = 20;
+/// Commands with which a probe tells an overload of a tenth from chance, and one of a fiftieth.
+const MIN_COMMANDS: f64 = 1_000.0;
+const MIN_FINAL_COMMANDS: f64 = 20_000.0;
+/// Longest time that a probe lasts for the sake of these commands.
+const MAX_REAL_WAIT: Duration = Duration::from_secs(3);
+const MAX_VIRTUAL_WAIT: Duration = Duration::from_secs(600);
+/// Commands that leave nothing to chance, apart from stalls.
+const MANY_COMMANDS: f64 = 1e6;
+const MIN_RAISED_LIMIT: usize = 1 << 16;
+/// The work of computing a command, as a share of that for a slot.
+const COMMAND_WORK: f64 = 1.0 / 32.0;
+/// A point in virtual time may exceed one of these, but not both.
+const MAX_SLOTS: f64 = 2e7;
+const MAX_SLOTS_PER_S: f64 = 2e6;

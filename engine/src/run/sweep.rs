@@ -1,0 +1,220 @@
+//! An open run: it scouts its curves, measures and stores its points, and records how it ended.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use serde_json::{Value as Json, json};
+
+use super::commands;
+use super::finished::{Finished, RunError};
+use super::job::{Experiment, Job, PointRun};
+use super::order::{lasts, plan};
+use super::rates;
+use super::references::References;
+use crate::analysis::gaps::gaps;
+use crate::analysis::limits::Limits;
+use crate::figures::described_figures;
+use crate::host::doctor::Watch;
+use crate::progress::{Observer, Planned, Scouting};
+use crate::remote::{self, Hosts};
+use crate::results::scouted::SCOUTED;
+use crate::results::{Ending, RunDir, StoredRun};
+use crate::spec::{Placement, Point, Run, Spec};
+use crate::text::json_text;
+
+/// Open run, with the points that are left to measure. [`scout`](Self::scout) it, and then [`run`](Self::run) it.
+pub(super) struct Sweep<'a> {
+    pub(super) experiment: Experiment<'a>,
+    /// The experiment's config, with the rates that were found for it.
+    pub(super) spec: Spec,
+    /// The folder that the config's paths are relative to.
+    pub(super) folder: PathBuf,
+    pub(super) plan: Vec<PointRun>,
+    pub(super) dir: RunDir,
+    pub(super) finished: Finished,
+    pub(super) references: References,
+    pub(super) watch: Watch,
+}
+
+impl Sweep<'_> {
+    /// Finds the rates, if the config leaves them to the run.
+    pub(super) fn scout(&mut self, interrupted: &AtomicBool, tell: &mut dyn FnMut(&str, Scouting<'_>)) {
+        if !self.spec.has_auto_rate() {
+            return;
+        }
+        self.plan.clear();
+        let adopted = rates::scouted(&self.spec, &self.points(), 1, interrupted, tell).and_then(|(spec, curves)| {
+            self.dir.note(SCOUTED, json!(curves));
+            self.adopt(spec, &BTreeSet::new())
+        });
+        self.finished.failure = adopted.err();
+    }
+
+    /// Measures the planned points. Scouted curves then get further rates, until their tops and their highest rates within the
+    /// `limits` are known to a step.
+    pub(super) fn run(
+        mut self,
+        limits: Option<&Limits>,
+        interrupted: &AtomicBool,
+        observer: &mut dyn Observer,
+    ) -> Finished {
+        if let Err(error) = self.measure_in_rounds(limits, interrupted, observer) {
+            self.finished.failure = Some(error);
+        }
+        // The folder belongs to this run, and is empty: each point has removed its logs.
+        let _ = std::fs::remove_dir(self.dir.path().join(LOGS));
+        self.end()
+    }
+
+    fn measure_in_rounds(
+        &mut self,
+        limits: Option<&Limits>,
+        interrupted: &AtomicBool,
+        observer: &mut dyn Observer,
+    ) -> Result<(), RunError> {
+        self.measure(interrupted, observer)?;
+        if self.dir.manifest().get(SCOUTED).is_none() || self.finished.ended_early() {
+            return Ok(());
+        }
+        let is_noisy = limits.is_none() && !self.spec.points().iter().all(Point::is_computed);
+        for _ in 0..if is_noisy { MAX_NOISY_ROUNDS } else { MAX_ROUNDS } {
+            let run = StoredRun::of_lines(self.dir.path(), self.dir.manifest().clone(), self.finished.lines());
+            let Some(spec) = rates::narrowed(&self.spec, &gaps(&run, limits).unwrap_or_default())? else { break };
+            let tried = plan(&self.spec.points(), &self.spec, true).iter().map(|point_run| point_run.seed).collect();
+            self.adopt(spec, &tried)?;
+            self.measure(interrupted, observer)?;
+        }
+        Ok(())
+    }
+
+    /// Stores a config with other rates, and plans its points, except those with the seeds that were `tried`.
+    fn adopt(&mut self, spec: Spec, tried: &BTreeSet<u64>) -> Result<(), RunError> {
+        self.plan = plan(&spec.points(), &spec, true);
+        self.finished.planned = self.plan.len();
+        self.plan.retain(|point_run| !tried.contains(&point_run.seed));
+        // The points have other indices now.
+        self.references.instructions.clear();
+        described_points(&spec).into_iter().for_each(|(key, value)| self.dir.note(key, value));
+        self.spec = spec;
+        Ok(self.dir.progress(self.finished.count())?)
+    }
+
+    /// Measures the plan. A point that fails is noted, and an error ends the run.
+    fn measure(&mut self, interrupted: &AtomicBool, observer: &mut dyn Observer) -> Result<(), RunError> {
+        let (points, plan) = (self.points(), std::mem::take(&mut self.plan));
+        let planned = plan.iter().map(|point_run| planned(&points[point_run.point], self.spec.run()));
+        observer.plan(self.spec.name(), planned.collect());
+        for (index, &point_run) in plan.iter().enumerate() {
+            let point = &points[point_run.point];
+            let label = self.spec.label(point);
+            if self.finished.gives_up(&label, point_run.repetition) {
+                continue;
+            }
+            observer.begin(index, plan.len(), &label);
+            match self.point(point, point_run, &label, interrupted, observer) {
+                Err(error) if error.is_of_a_point() => {
+                    observer.failed(&error.cause());
+                    self.finished.add_failed(label, point_run.repetition, error.cause());
+                    self.finished.failure.get_or_insert(error);
+                }
+                measured => measured?,
+            }
+            if interrupted.load(Ordering::Relaxed) && index + 1 < plan.len() {
+                return Err(RunError::Interrupted);
+            }
+        }
+        Ok(())
+    }
+
+    fn points(&self) -> Vec<Point> {
+        with_logs(points_in(&self.spec, &self.folder), &self.dir.path().join(LOGS))
+    }
+
+    /// Measures one repetition of a point and stores the result.
+    fn point(
+        &mut self,
+        point: &Point,
+        point_run: PointRun,
+        label: &str,
+        interrupted: &AtomicBool,
+        observer: &mut dyn Observer,
+    ) -> Result<(), RunError> {
+        let Self { experiment, dir, finished, references, .. } = self;
+        let job = Job { experiment, point, point_run, label, interrupted, observer, dir, finished, references };
+        commands::runner_of(point).run(job)?;
+        Ok(dir.progress(finished.count())?)
+    }
+
+    /// Records in the manifest how the run ended.
+    fn end(self) -> Finished {
+        let points = self.points();
+        let Self { mut dir, mut finished, references, mut watch, .. } = self;
+        let hosts = hosts_of(&points);
+        hosts.iter().for_each(|hosts| watch.add(hosts.watched()));
+        // The round trip between cores is measured on this machine only.
+        let here = finished.points.iter().filter(|point| !point.is_virtual() && hosts.is_none());
+        let round_trips = here.flat_map(|point| point.core_round_trip_ns);
+        let (doctor, doubts) = watch.end(&points, references.disks.values(), round_trips);
+        finished.doubts = doubts;
+        dir.note("doctor", doctor);
+        if !finished.failed.is_empty() {
+            dir.note("failed", json!(finished.failed));
+        }
+        dir.note("figures", described_figures(&finished.lines()));
+        let ending = match &finished.failure {
+            None => Ending::Complete,
+            Some(RunError::Interrupted) => Ending::Interrupted,
+            Some(_) => Ending::Failed,
+        };
+        if let Err(error) = dir.finish(ending, finished.error(), finished.count())
+            && !finished.ended_early()
+        {
+            finished.failure = Some(error.into());
+        }
+        finished
+    }
+}
+
+fn planned(point: &Point, run: Run) -> Planned {
+    let axes = point.axes().iter().map(|(axis, value)| (axis.clone(), json_text(value))).collect();
+    Planned { axes, lasts: lasts(point, run) }
+}
+
+/// Returns the other hosts that points run on, if they do.
+pub(super) fn hosts_of(points: &[Point]) -> Option<Arc<Hosts>> {
+    points.iter().find_map(remote::of)
+}
+
+/// Returns the points of a config whose paths are relative to `folder`.
+pub(super) fn points_in(spec: &Spec, folder: &Path) -> Vec<Point> {
+    let mut points = spec.points();
+    let paths = points.iter_mut().filter_map(|point| point.storage.path.as_mut());
+    paths.filter(|path| !path.starts_with("~")).for_each(|path| *path = folder.join(&path));
+    points
+}
+
+/// Gives a folder for their logs to the points that name none. Other hosts have folders of their own.
+pub(super) fn with_logs(mut points: Vec<Point>, logs: &Path) -> Vec<Point> {
+    let here = points.iter_mut().filter(|point| point.cluster.placement != Placement::Hosts);
+    here.for_each(|point| _ = point.storage.path.get_or_insert_with(|| logs.to_owned()));
+    points
+}
+
+/// Returns the keys of a manifest that say which points the run has.
+pub(super) fn described_points(spec: &Spec) -> [(&'static str, Json); 4] {
+    [
+        ("planned_points", json!(spec.points().len() * spec.run().repetitions)),
+        ("points", json!(spec.chosen().map(|places| places.iter().map(|place| place + 1).collect::<Vec<_>>()))),
+        ("varied", json!(spec.varied())),
+        ("spec", spec.resolved()),
+    ]
+}
+
+/// The folder in that of a run in which replicas keep their logs.
+pub(super) const LOGS: &str = "logs";
+/// Most rounds that add rates. Five narrow a whole decade to a step.
+const MAX_ROUNDS: usize = 8;
+/// The same for tops in real time, which move from one measurement to the next.
+const MAX_NOISY_ROUNDS: usize = 1;

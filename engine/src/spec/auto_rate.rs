@@ -1,0 +1,87 @@
+//! `load.rate = "auto"`: each point stands for a curve, until a run has found its rates.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Map, Value as Json};
+use toml::de::DeTable;
+
+use super::conflict::Conflict;
+use super::key::Draft;
+use super::keys::{PROTOCOL, RATE};
+use super::point::Point;
+use super::value::{AUTO, Value};
+
+/// The rates of each curve, by its [identity](curve_id).
+pub(crate) type CurveRates = BTreeMap<String, Vec<f64>>;
+
+/// Returns a text that the axes of all points of a curve have in common.
+pub(crate) fn curve_id(axes: &Map<String, Json>) -> String {
+    let mut axes = axes.clone();
+    axes.remove(RATE.coordinate);
+    Json::Object(axes).to_string()
+}
+
+impl Point {
+    /// Returns whether the rate is left to the run. The point then has the default rate.
+    pub(crate) fn has_auto_rate(&self) -> bool {
+        self.coordinate(&RATE) == Some(&Value::Auto)
+    }
+
+    pub(crate) fn curve_id(&self) -> String {
+        curve_id(&self.axes())
+    }
+}
+
+/// Returns each rate of any curve once, in rising order.
+pub(super) fn union(rates: &CurveRates) -> Vec<Value> {
+    // The bits of a positive number are ordered like the number.
+    let all: BTreeSet<u64> = rates.values().flatten().map(|rate| rate.to_bits()).collect();
+    all.into_iter().map(|bits| Value::Number(f64::from_bits(bits))).collect()
+}
+
+/// Returns a config with the default rate in place of `auto`, for releases that do not know it.
+pub(crate) fn without_auto_rate(config: &str) -> String {
+    let root = DeTable::parse(config).ok();
+    let rate = root.as_ref().and_then(|root| root.get_ref().get(RATE.section)?.get_ref().get(RATE.name));
+    let mut text = config.to_owned();
+    if let Some(place) = rate.map(toml::Spanned::span).filter(|place| is_auto(&config[place.clone()])) {
+        text.replace_range(place, RATE.default.unwrap_or_default());
+    }
+    text
+}
+
+/// Returns whether an override sets the rate to `auto`.
+pub(crate) fn sets_auto_rate(set: &str) -> bool {
+    let is_rate = |key: &str| [RATE.name, &RATE.full()].iter().any(|name| key.trim().eq_ignore_ascii_case(name));
+    set.split_once('=').is_some_and(|(key, value)| is_rate(key) && is_auto(value))
+}
+
+fn is_auto(written: &str) -> bool {
+    written.trim_matches(|letter: char| !letter.is_alphanumeric()).eq_ignore_ascii_case(AUTO)
+}
+
+/// Refuses curves that cannot be scouted, and too many of them.
+pub(super) fn conflict(drafts: &[Draft]) -> Option<Conflict> {
+    let mut curves = drafts.iter().map(|draft| &draft.point).filter(|point| point.has_auto_rate());
+    let count = curves.clone().count();
+    let too_many = || (count > MAX_CURVES).then(|| format!("{count} curves, of which it takes up to {MAX_CURVES}"));
+    let why = curves.find_map(obstacle).or_else(too_many)?;
+    Some(Conflict {
+        keys: [&RATE, &PROTOCOL],
+        message: format!("{RATE} \"auto\" with {why}"),
+        help: "list the rates, such as `rate = [100, 500, 2_000]`".into(),
+    })
+}
+
+fn obstacle(point: &Point) -> Option<String> {
+    let protocol = point.cluster.protocol;
+    if point.is_attached() {
+        return Some(format!("your own {protocol} cluster, which it would overload on purpose"));
+    }
+    protocol
+        .is_chain()
+        .then(|| format!("{PROTOCOL} \"{protocol}\", whose answers come in bursts that look like overload"))
+}
+
+/// Most curves of a config. With the rates of all, they must not exceed the most points.
+const MAX_CURVES: usize = 100;
