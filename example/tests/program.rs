@@ -58,7 +58,7 @@ fn the_planted_bug_is_found_and_shrunk_to_a_line_that_replays_it() {
 
 #[test]
 fn a_run_finds_the_protocols_highest_rate() {
-    let sets = "--set protocol=tiny --set transport=sim --set payload=16B --set delay=2100us --set window=4";
+    let sets = "--set protocol=tiny --set transport=sim --set commands=64 --set delay=2100us --set window=4";
     let (code, text) = run(&format!("run --quiet --set repetitions=1 {sets}"));
     assert!(code == 0 && text.contains("tiny holds 56,000 commands/s"), "{text}");
 }

@@ -7,7 +7,6 @@ use serde_json::Value as Json;
 use super::lists::{grouped, median};
 use super::points::{Group, LED_BY, Point, RATE, value_text};
 use crate::figures::Figure;
-use crate::results::scouted::Probe;
 use crate::results::{Coordinates, PointResult, Shortfall, setting_of};
 
 /// A ratio of rates that two steps of the ladder exceed, and one does not.
@@ -112,12 +111,12 @@ impl<'a> Curve<'a> {
         &self.steps[self.steps.iter().rposition(Step::holds).map_or(0, |top| top + 1)..]
     }
 
-    /// Returns what ended the curve; `None` if its highest rate held. Unless that is the cluster, the top is a lower bound.
+    /// Returns what ended the curve; `None` if its highest rate held.
     pub(super) fn limit(&self) -> Option<Shortfall> {
         self.past_top().first()?.shortfall
     }
 
-    /// Says why the top is only a lower bound, with the remedy; `None` if it is the cluster's.
+    /// Says why the top is only a lower bound, with the remedy; `None` if it is that of the cluster on its machines.
     pub(super) fn why_at_least(&self) -> Option<&'static str> {
         match self.limit() {
             Some(Shortfall::Cluster) => None,
@@ -144,16 +143,14 @@ impl<'a> Step<'a> {
         value_text(self.point().axis(RATE))
     }
 
-    /// Returns the probe that ended the scouting, if its rate is no higher than this one.
-    fn failed_probe(&self) -> Option<Probe> {
-        self.point().scouted_end.filter(|probe| probe.rate <= self.rate)
-    }
-
     /// Returns the shortfall of a repetition. A longer probe may have seen a queue for which its window was too short. In real
     /// time, where probes fail by stalls too, it must be twice as long.
     fn shortfall_of(&self, result: &PointResult) -> Option<Shortfall> {
         let factor = if result.is_virtual() { 1 } else { 2 };
-        let longer = self.failed_probe().filter(|probe| probe.window_ns / factor >= result.window_ns);
+        let longer = self
+            .point()
+            .scouted_end
+            .filter(|probe| probe.rate <= self.rate && probe.window_ns / factor >= result.window_ns);
         longer.map_or_else(|| result.shortfall(), |probe| probe.shortfall)
     }
 
@@ -170,7 +167,7 @@ impl<'a> Step<'a> {
         let kinds = grouped(shortfalls, |&shortfall| shortfall);
         let (commonest, _) = kinds.into_iter().max_by_key(|(shortfall, alike)| (alike.len(), *shortfall))?;
         // The scout has tried a higher limit.
-        let is_capped = match self.failed_probe() {
+        let is_capped = match self.point().scouted_end {
             Some(probe) => probe.shortfall == Some(Shortfall::InFlightLimit),
             None => held.is_some_and(|held| self.is_capped(held)),
         };

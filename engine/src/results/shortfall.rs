@@ -25,7 +25,7 @@ impl PointResult {
         match () {
             () if !is_behind && self.errors == 0 => None,
             () if self.is_warned("link_limited") => Some(Shortfall::Emulation),
-            () if is_behind && self.queues_in_generator() => Some(Shortfall::Generator),
+            () if is_behind && self.queues_in_generator() && !self.lacks_cores() => Some(Shortfall::Generator),
             () => Some(Shortfall::Cluster),
         }
     }
@@ -55,6 +55,12 @@ impl PointResult {
         self.errors > 0 || is_long(p90) && (!has_distances || is_long(max.saturating_sub(p50)))
     }
 
+    /// Returns whether the generator waited for the cores of a cluster that had a queue of its own. More clients would not help.
+    fn lacks_cores(&self) -> bool {
+        let has_queue = self.link.is_none() && self.service_ns.p90 > self.send_lag_ns.p90 / 10;
+        self.is_warned("shared_cores") && self.client_core_wait > Some(MIN_CORE_WAIT) && has_queue
+    }
+
     /// Returns whether commands queued before they were sent, although there was room for them in flight.
     fn queues_in_generator(&self) -> bool {
         let growth = |times: Percentiles| times.p90.saturating_sub(times.p50);
@@ -80,3 +86,5 @@ fn falls_behind(point: &PointResult) -> bool {
 const GROWN: f64 = 0.7;
 /// Commands of which a hundredth is a longer queue than chance makes, except at the very limit.
 const MANY_COMMANDS: u64 = 10_000;
+/// Share of the time in which a generator that waits for a core could have sent a step more.
+const MIN_CORE_WAIT: f64 = 0.12;

@@ -215,6 +215,21 @@ fn a_stall_at_the_end_of_a_window_is_not_the_top_of_a_curve() {
 }
 
 #[test]
+fn a_generator_that_waits_for_the_replicas_cores_is_limited_by_the_machine() {
+    let ran =
+        Answered::of_cluster("", &["rate=[100,1000]", "commands=1", "cost.turn=1ms", "cost.frame=1ms", "duration=1s"]);
+    ran.says("the load generator was the limit");
+    let run = ran.desk.only_run("results");
+    edit_points(&run, |_, line| {
+        line["client_core_wait"] = 0.4.into();
+        line["service_ns"] = line["send_lag_ns"].clone();
+        line["warnings"].as_array_mut().expect("warnings").push("shared_cores: 4 tasks on 2 cores".into());
+    });
+    assert_eq!(ran.desk.run(&["report", &run.to_string_lossy()]).code, Some(0));
+    assert!(answer_of(&run)[0].ends_with("and not 1,000, on cores that its nodes share."), "{:?}", answer_of(&run));
+}
+
+#[test]
 fn overload_is_said_only_of_the_points_that_have_it() {
     let ran =
         Answered::of_cluster("", &["rate=1000", "commands=1", "cost.turn=1ms", "cost.frame=1us,1ms", "duration=1s"]);

@@ -87,9 +87,11 @@ impl<'a> Curves<'a> {
         let Some(top) = curve.top() else { return format!("{name} holds none of its rates.") };
         let p99 = Figure::known("p99");
         let held = format!("{} commands/s (p99 {})", top.text(), p99.text(top.point().value(p99).unwrap_or(f64::NAN)));
+        let cores =
+            if top.point().results[0].is_warned("shared_cores") { ", on cores that its nodes share" } else { "" };
         match curve.why_at_least() {
             Some(why) => format!("{name} holds at least {held}: {why}."),
-            None => format!("{name} holds {held}, and not {}.", curve.past_top()[0].text()),
+            None => format!("{name} holds {held}, and not {}{cores}.", curve.past_top()[0].text()),
         }
     }
 
