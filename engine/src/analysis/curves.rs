@@ -19,6 +19,8 @@ pub(super) struct Curve<'a> {
     pub(super) at: Coordinates,
     /// At least one step, by rising rate.
     pub(super) steps: Vec<Step<'a>>,
+    /// True if faults cost answers at every rate, so that only the probes tell which rates hold.
+    pub(super) is_judged_without_faults: bool,
 }
 
 /// One rate of a curve.
@@ -63,7 +65,13 @@ impl<'a> Curve<'a> {
             step.shortfall = step.judge(steps.iter().rfind(|lower| lower.holds()));
             steps.push(step);
         }
-        Self { at, steps }
+        let lightest = steps[0].point();
+        let is_spoilt = !lightest.results[0].faults.is_empty() && !steps.iter().any(Step::holds);
+        let end = lightest.scouted_end.filter(|_| is_spoilt);
+        if let Some(end) = end {
+            steps.iter_mut().for_each(|step| step.shortfall = end.shortfall.filter(|_| step.rate >= end.rate));
+        }
+        Self { at, steps, is_judged_without_faults: end.is_some() }
     }
 
     /// Returns the point with the lowest rate.
@@ -91,7 +99,7 @@ impl<'a> Curve<'a> {
         for step in &self.steps {
             for result in step.results() {
                 let rate = highest.entry(result.repetition).or_insert(0.0);
-                if step.shortfall_of(result).is_none() {
+                if step.shortfall_of(result).is_none() || self.is_judged_without_faults && step.holds() {
                     *rate = step.rate;
                 }
             }

@@ -65,7 +65,9 @@ impl PointResult {
     fn queues_in_generator(&self) -> bool {
         let growth = |times: Percentiles| times.p90.saturating_sub(times.p50);
         let has_room = 10 * self.late < self.commands.saturating_sub(self.errors);
-        has_room && growth(self.send_lag_ns) > growth(self.response_ns) / 2
+        // Under `load.timeout`, response times stop growing, and any lag would outgrow them.
+        let is_long = self.errors == 0 || self.send_lag_ns.p90 > self.response_ns.p90 / 4;
+        has_room && is_long && growth(self.send_lag_ns) > growth(self.response_ns) / 2
     }
 }
 

@@ -146,6 +146,19 @@ fn a_dry_run_counts_curves_and_a_point_is_one_of_them() {
 }
 
 #[test]
+#[ignore = "long"]
+fn a_fault_that_costs_answers_at_every_rate_is_told_and_leaves_the_top_to_the_probes() {
+    let desk = Desk::new(&format!("{CONFIG}faults = [{{ at = '100ms', kind = 'pause', for = '100ms' }}]"));
+    let document = document(&desk, &["--slo", "no-service<1s"], &["load.timeout=30ms"]);
+    let (curve, answer) = (&document["curves"][0], document["answer"].to_string());
+    assert!(curve["highest_rate"] == 56_000.0 && curve["limit"] == "cluster", "{curve}");
+    assert!(
+        answer.contains("Commands that were never answered") && answer.contains("is that without them"),
+        "{answer}"
+    );
+}
+
+#[test]
 fn auto_is_refused_where_it_would_harm_or_mislead() {
     let desk = Desk::new("name = 'x'\nload.rate = 'auto'");
     for (set, why) in [

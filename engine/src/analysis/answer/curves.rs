@@ -57,6 +57,12 @@ impl<'a> Curves<'a> {
         said
     }
 
+    /// Says so if the rates that hold are those of the probes.
+    pub(super) fn caveat(&self) -> Option<String> {
+        let text = "Where faults cost answers at every rate, the highest rate is that without them; its figures are with them.";
+        self.all.iter().any(|curve| curve.is_judged_without_faults).then(|| text.to_owned())
+    }
+
     /// Returns the winner among several curves, or else where the only one rises.
     pub(super) fn conclusion(&self) -> Option<String> {
         let [only] = &self.all[..] else { return self.winners() };

@@ -78,7 +78,7 @@ impl Answer {
     fn add_curves(&mut self, curves: &Curves<'_>) {
         let tops = curves.tops();
         self.tabled.extend(tops.iter().filter(|_| tops.len() > 1).cloned());
-        self.sentences.extend(tops.into_iter().chain(curves.conclusion()));
+        self.sentences.extend(tops.into_iter().chain(curves.conclusion()).chain(curves.caveat()));
         self.curves.extend(curves.documents());
         for curve in curves.all.iter().filter(|curve| curve.is_scouted() && curve.top().is_some()) {
             let results = curve.past_top().iter().flat_map(|step| &step.points).flat_map(|point| &point.results);

@@ -194,8 +194,9 @@ impl Trouble {
     /// and others do not; and a rate that holds is not overloaded, whatever a stall at a window's end suggests.
     fn expected_on<'a>(&self, curve: &Curve<'a>) -> Vec<&'a Coordinates> {
         let Some(top) = curve.top().filter(|_| self.is_of_overload) else { return Vec::new() };
+        let is_sought = curve.is_scouted() && top.point().results[0].faults.is_empty();
         let is_by_chance = |step: &Step<'_>| 2.0 * step.rate > top.rate || step.holds() && self.mark == OVERLOADED;
-        let steps = curve.steps.iter().filter(|step| step.rate > top.rate || curve.is_scouted() && is_by_chance(step));
+        let steps = curve.steps.iter().filter(|step| step.rate > top.rate || is_sought && is_by_chance(step));
         steps.flat_map(|step| &step.points).map(|point| &point.at).collect()
     }
 
