@@ -77,7 +77,7 @@ fn finding(curve: &ScoutedCurve, run: Run) -> String {
     let Some(top) = curve.top else { return format!("no rate held in {probes} probes") };
     let about = if curve.end.and_then(|end| end.shortfall) == Some(Shortfall::Cluster) { "about" } else { "at least" };
     let advice = match curve.end {
-        None => "; higher rates take too long to compute, unless run.duration is shorter",
+        None => "; no limit is in reach: add costs, or shorten run.duration",
         Some(_) if top * run.duration.as_secs_f64() < 10.0 * MIN_COMMANDS => "; raise run.duration for so low a rate",
         Some(_) => "",
     };

@@ -170,6 +170,9 @@ impl Scout<'_> {
 
     /// Returns whether a whole point at a probe's rate can be computed in reasonable time. Without costs, virtual time has no top.
     fn is_computable(&self, probe: &PointResult) -> bool {
+        if probe.is_virtual() && probe.response_ns.max == 0 {
+            return probe.offered_per_s <= Some(MAX_TIMELESS_RATE);
+        }
         let slots_per_s = probe.completed_per_s * (probe.cost.commands_per_slot.max(1.0).recip() + COMMAND_WORK);
         let seconds = (self.run.warmup + self.run.duration).as_secs_f64();
         !probe.is_virtual() || slots_per_s <= MAX_SLOTS_PER_S.max(MAX_SLOTS / seconds)
@@ -212,3 +215,5 @@ const COMMAND_WORK: f64 = 1.0 / 32.0;
 /// A point in virtual time may exceed one of these, but not both.
 const MAX_SLOTS: f64 = 2e7;
 const MAX_SLOTS_PER_S: f64 = 2e6;
+/// The end of a curve whose commands take no time, so that higher rates would show nothing new.
+const MAX_TIMELESS_RATE: f64 = 20_000.0;

@@ -159,6 +159,15 @@ fn a_fault_that_costs_answers_at_every_rate_is_told_and_leaves_the_top_to_the_pr
 }
 
 #[test]
+#[ignore = "long"]
+fn a_curve_without_any_limit_ends_and_claims_none() {
+    let free = ["protocol=echo", "delay=0", "client_delay=0", "turn=0", "frame=0", "kib=0"];
+    let document = document(&Desk::new(CONFIG), &[], &free);
+    assert!(document["curves"][0]["limit"].is_null(), "{}", document["curves"]);
+    assert!(document["answer"][0].to_string().contains("echo holds at least "), "{}", document["answer"]);
+}
+
+#[test]
 fn auto_is_refused_where_it_would_harm_or_mislead() {
     let desk = Desk::new("name = 'x'\nload.rate = 'auto'");
     for (set, why) in [
