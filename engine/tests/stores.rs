@@ -207,9 +207,8 @@ fn the_bundled_config_shows_staleness_beside_raft_and_only_raft_is_checked() {
     assert!(said.out.contains("Median response time (p50) by protocol at rate=1,000: "), "{said:?}");
     assert!(said.out.contains(" staleness ") && said.out.contains(" wire bytes"), "{said:?}");
     let run = desk.only_run("results");
-    assert!(
-        std::fs::read_to_string(run.join("report.html")).expect("a report").contains("staleness p99 by throughput")
-    );
+    let report = std::fs::read_to_string(run.join("report.html")).expect("a report");
+    assert!(report.contains("p99 of the time until another replica has a write, by throughput"));
     for point in lines(&run) {
         assert_eq!(point["checked"], point["axes"]["protocol"] == "raft");
         assert_eq!(point["checked"], point["staleness_ns"].is_null());

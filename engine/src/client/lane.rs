@@ -10,7 +10,7 @@ use super::flights::{Flight, Flights};
 use super::liveness::Liveness;
 use super::retries::Retries;
 use super::route::Route;
-use super::spacing::{Spacing, WindowShare};
+use super::spacing::{Limits, Spacing};
 use super::{ClientOptions, PROBE_PAUSE_NS, Shared, Stage};
 use crate::check::witness::{Asked, ClientTrace, Served, digest};
 use crate::load::CommandStream;
@@ -44,6 +44,8 @@ pub(crate) struct Lane {
     retries: Retries,
     /// The last batch answered through the log, and the time of that answer. Such batches are answered in order.
     progress: Option<(u64, Nanos)>,
+    /// The same for the reads that each replica has answered without the log, by its id.
+    read_progress: Vec<Option<(u64, Nanos)>>,
     /// Intended times of an open loop's commands for the next batch.
     due: VecDeque<Nanos>,
     /// The time at which the first of these commands was assigned to this group.
@@ -105,6 +107,7 @@ impl Lane {
             flights: Flights::default(),
             retries: Retries::default(),
             progress: None,
+            read_progress: vec![None; options.replicas],
             due: VecDeque::new(),
             due_since: Nanos::ZERO,
             left_at: Nanos::ZERO,
@@ -169,8 +172,8 @@ impl Lane {
     }
 
     /// Spaces batches from now on. `arrival_ns` is the mean time between two commands.
-    pub(super) fn keep_distance(&mut self, share: WindowShare, arrival_ns: f64) {
-        self.spacing = Some(share.spacing(arrival_ns, self.commands.logged_share()));
+    pub(super) fn keep_distance(&mut self, limits: &Limits, arrival_ns: f64) {
+        self.spacing = Some(limits.spacing(arrival_ns, self.commands.logged_share()));
     }
 
     /// Adds due commands to the next batch.
@@ -325,6 +328,9 @@ impl Lane {
             Some(Request::Served { sequence, slot }) => {
                 let told = self.told(frame);
                 self.on_slot(frame.head.from, slot);
+                if let Some(progress) = self.read_progress.get_mut(frame.head.from.0 as usize) {
+                    *progress = Some((progress.map_or(sequence, |(last, _)| last.max(sequence)), now));
+                }
                 self.on_answers(now, sequence..sequence.saturating_add(1), told, Some(slot), shared);
             }
             Some(Request::Redirect { sequence, leader }) => {

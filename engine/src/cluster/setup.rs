@@ -3,12 +3,13 @@
 use quorumbench_protocols::{Nanos, NodeId, Prng, ReadMode};
 use serde::{Deserialize, Serialize};
 
+use super::resources;
 use crate::client::{Client, ClientOptions, Pace};
 use crate::host;
 use crate::load::footprint::Footprint;
 use crate::load::{Arrivals, CommandStream, Mix, Schedule};
 use crate::registry;
-use crate::spec::{Arrival, MachineName, Point, Transactions};
+use crate::spec::{Arrival, MachineName, PARTIAL_BATCHES, Point, Transactions};
 
 /// Optional records that nodes keep.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -132,7 +133,12 @@ pub(super) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions
         client = client.entering_at(NodeId(entry as u32));
     }
     match home {
-        None => client.with_window(batch.window, load.clients),
+        None => {
+            // Reads beside the log would wait for a share of the writes' time.
+            let bounds_batches = point.has_auto_window && point.reads_apart().is_none();
+            let window = if bounds_batches { batch.window.min(PARTIAL_BATCHES * load.clients) } else { batch.window };
+            client.with_window(window, load.clients).with_resources(resources::of_client(point, id.0 as usize))
+        }
         Some(home) => {
             let window = if point.cluster.protocol.is_chain() { batch.window } else { 1 };
             client.with_window(window, load.clients.div_ceil(point.homes())).at_home_at(home)

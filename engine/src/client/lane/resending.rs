@@ -291,7 +291,7 @@ impl Lane {
     }
 
     /// Removes the batches that are due to be sent again, in order. While answers arrive, batches after the last answered
-    /// one are still queued at the leader, and get more time.
+    /// one are still in a queue, and get more time.
     fn take_timed_out(&mut self, now: Nanos, pause: u64) -> Vec<u64> {
         let mut timed_out = Vec::new();
         while let Some((at, sequence)) = self.retries.take_due(now) {
@@ -299,7 +299,8 @@ impl Lane {
             if flight.answered || flight.retry_at != at {
                 continue;
             }
-            let in_line = self.progress.filter(|&(last, _)| sequence > last && !flight.reads && !flight.refused);
+            let progress = if flight.reads { self.read_progress[flight.to.0 as usize] } else { self.progress };
+            let in_line = progress.filter(|&(last, _)| sequence > last && !flight.refused);
             match in_line.map(|(_, answered_at)| answered_at + pause) {
                 Some(later) if later > now => {
                     flight.retry_at = later;
