@@ -95,7 +95,7 @@ fn the_program_chooses_alike_for_all_transports_machines_and_logs() {
     for point in &points {
         assert_eq!(
             Json::from(point.chosen.clone()),
-            serde_json::json!({"pin": "off", "window": 512}),
+            serde_json::json!({"pin": "off", "window": 512, "commit_notice": "piggyback"}),
             "{:?}",
             point.axes
         );

@@ -43,9 +43,9 @@ fn arithmetic(protocol: ProtocolName) -> Arithmetic {
             round_trips: formula!(|_n, _w| 1.0),
             silence: Some(formula!(|n, _w| 1.0 + 1.0 / n)),
         },
-        // An accept, its answer, and the decision. Election timeouts are drawn as in Raft.
+        // An accept with the last decision, and its answer. Election timeouts are drawn as in Raft.
         ProtocolName::MultiPaxos => Arithmetic {
-            messages: formula!(|n, w| (n - 1.0) * (1.0 + 2.0 / w)),
+            messages: formula!(|n, w| (n - 1.0) * (1.0 + 1.0 / w)),
             bodies: formula!(|n, _w| n - 1.0),
             round_trips: formula!(|_n, _w| 1.0),
             silence: Some(formula!(|n, _w| 1.0 + 1.0 / n)),
@@ -121,10 +121,10 @@ const ROUND_TRIP_NS: f64 = 500_000.0;
 const CLIENT_ROUND_TRIP_NS: f64 = 100_000.0;
 
 /// One command per slot, nodes without processing time, and a negligible number of heartbeats.
-fn steady(outstanding: usize, duration: &str) -> Spec {
+fn steady(outstanding: usize, duration: &str, notice: &str) -> Spec {
     let names: Vec<_> = protocols().map(ProtocolName::name).collect();
     spec(&format!(
-        "cluster = {{ transport = 'sim', protocol = {names:?}, replicas = {REPLICAS:?}, election_timeout = '6s', heartbeat = '2s' }}
+        "cluster = {{ transport = 'sim', protocol = {names:?}, replicas = {REPLICAS:?}, election_timeout = '6s', heartbeat = '2s', commit_notice = '{notice}' }}
         batch = {{ commands = 1, window = {WINDOW} }}
         load = {{ arrival = 'closed', outstanding = {outstanding}, payload = '{PAYLOAD}B' }}
         network = {{ delay = '250us', client_delay = '50us' }}
@@ -135,8 +135,8 @@ fn steady(outstanding: usize, duration: &str) -> Spec {
 
 #[test]
 fn messages_bytes_and_round_trips_are_what_the_papers_say() {
-    let alone = run_spec(&steady(1, "2s")).finished.points;
-    let full = run_spec(&steady(WINDOW, "120ms")).finished.points;
+    let alone = run_spec(&steady(1, "2s", "auto")).finished.points;
+    let full = run_spec(&steady(WINDOW, "120ms", "auto")).finished.points;
     let mut formulas = String::new();
     for protocol in protocols() {
         let Arithmetic { messages, bodies, round_trips, .. } = arithmetic(protocol);
@@ -157,11 +157,22 @@ fn messages_bytes_and_round_trips_are_what_the_papers_say() {
     documented("arithmetic", &formulas);
 }
 
+#[test]
+fn a_notice_of_each_commit_costs_every_protocol_the_same() {
+    let points = run_spec(&steady(1, "500ms", "immediate")).finished.points;
+    for protocol in [ProtocolName::Raft, ProtocolName::MultiPaxos, ProtocolName::Zab, ProtocolName::Star] {
+        for replicas in REPLICAS {
+            let messages = point(&points, protocol, replicas).cost.messages_per_slot.expect("slots");
+            assert_agree(messages, 3.0 * (replicas - 1) as f64);
+        }
+    }
+}
+
 /// With more batches than fit into the window, each waiting batch is sent in the turn that frees its place, and its accepts
 /// carry the decision. ZAB still sends a separate COMMIT.
 #[test]
 fn waiting_batches_piggyback_decisions() {
-    let points = run_spec(&steady(2 * WINDOW, "120ms")).finished.points;
+    let points = run_spec(&steady(2 * WINDOW, "120ms", "immediate")).finished.points;
     for replicas in REPLICAS {
         let messages = |protocol| point(&points, protocol, replicas).cost.messages_per_slot.expect("slots");
         let computed = |protocol| (arithmetic(protocol).messages.of)(replicas as f64, WINDOW as f64);

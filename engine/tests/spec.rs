@@ -36,7 +36,7 @@ fn defaults_are_the_documented_ones() {
     assert_eq!((cluster.wait, cluster.bind.to_string().as_str(), cluster.base_port), (Wait::Block, "127.0.0.1", 0));
     assert_eq!((cluster.election_timeout.as_millis(), cluster.heartbeat.as_millis()), (300, 50));
     let batch = &point.batch;
-    assert_eq!((batch.commands, batch.bytes, batch.linger, batch.window), (64, 65536, Duration::ZERO, 32));
+    assert_eq!((batch.commands, batch.bytes, batch.linger, batch.window), (64, 65536, Duration::ZERO, 2048));
     let load = &point.load;
     assert_eq!(load.arrival, Arrival::Poisson { rate: 10_000.0 });
     assert_eq!((load.clients, load.payload, load.in_flight_limit), (1, 16, 65536));
@@ -233,7 +233,7 @@ fn coordinates_are_full_and_in_their_shortest_form() {
     });
     assert_eq!(serde_json::Value::from(point.axes()), expected);
     let axes = Spec::keys().iter().filter(|key| key.axis && point.coordinate(key).is_some());
-    assert_eq!(axes.count(), point.axes().len() + 2, "window and pinning are left open");
+    assert_eq!(axes.count(), point.axes().len() + 3, "window, pinning and the notice of a commit are left open");
 }
 
 /// Pairs of a typed and a documented form.
@@ -281,10 +281,10 @@ fn a_window_that_nobody_sets_holds_as_many_commands_whatever_the_batch() {
         let points = spec("name = 'x'", set).points();
         points.iter().map(|point| (point.batch.window, point.axes().get("window").cloned())).collect::<Vec<_>>()
     };
-    assert_eq!(windows(&["commands=[1,16,64,256]"]), [(2048, None), (128, None), (32, None), (32, None)]);
-    assert_eq!(windows(&["commands=1", "groups=[16,256]"]), [(128, None), (32, None)], "over all groups");
+    assert_eq!(windows(&["commands=[1,16,64,256]"]), [(65_536, None), (8192, None), (2048, None), (512, None)]);
+    assert_eq!(windows(&["commands=1", "groups=[16,256]"]), [(8192, None), (512, None)], "over all groups");
     assert_eq!(windows(&["commands=1", "window=32"]), [(32, Some(32.into()))], "an axis only if it is set");
-    assert_eq!(windows(&["window=[0,32,64]"]), [(32, None), (64, Some(64.into()))], "no point comes twice");
+    assert_eq!(windows(&["window=[0,64]"]), [(2048, None), (64, Some(64.into()))]);
 }
 
 #[test]

@@ -18,5 +18,6 @@ crate::names! {
         OwnRecords = "own-records": "records have another body than the batch, so no check proves that a quorum stored it",
         NeedsPeers = "needs-peers": "a cluster must have at least two voters",
         OrderedLinks = "ordered-links": "frames between two nodes may be lost, but must not be reordered or repeated",
+        CommitNotice = "commit-notice": "the leader tells of commits at once or with its next message, as its settings say",
     }
 }

@@ -207,7 +207,7 @@ pub struct Config {
     /// election timeouts, the others go on without it. `None` leaves it to chance.
     pub first_leader: Option<NodeId>,
     /// Slots in flight: proposed and not yet committed. A follower that is slower than the majority may have eight times
-    /// as many unacknowledged slots.
+    /// as many unacknowledged slots, up to 131,072.
     pub window: usize,
     /// The shortest election timeout. Each is drawn anew from `[election_timeout, 2 * election_timeout)`.
     pub election_timeout: Nanos,

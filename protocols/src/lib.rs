@@ -67,6 +67,8 @@
 //! ```
 
 mod chains;
+#[doc(hidden)]
+pub mod chunked;
 pub mod commit;
 pub mod crdt;
 pub mod deltas;
@@ -108,5 +110,5 @@ pub use io::{
 };
 pub use log::LogSize;
 pub use prng::Prng;
-pub use settings::{Setting, SettingError, Settings};
+pub use settings::{CommitNotice, Setting, SettingError, Settings};
 pub use wire::{Frame, Head, Lsn, Malformed, Nanos, NodeId, Payload, PeerSet, Recipients, Slot};

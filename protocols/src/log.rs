@@ -1,22 +1,19 @@
 //! The log of a node's slots, in order, from the first one that it still keeps.
 
-use std::collections::VecDeque;
-
-use crate::io::{Deliver, DeliveryKind, Outbox, Transmit};
+use crate::chunked::{ChunkedQueue, HasBytes};
+use crate::io::{Deliver, DeliveryKind, Outbox, Record, Transmit};
 use crate::wire::{Head, Payload, PeerSet, Recipients, Slot};
 
 /// A log without gaps. Everything up to [`trimmed`](Self::trimmed) was discarded because nobody will ask for it again.
 /// The stamp of the last trimmed slot is kept, so that the slot after it can still be matched.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct SlotLog {
-    entries: VecDeque<Entry>,
+    entries: ChunkedQueue<Entry>,
     /// The last trimmed slot; at first slot 0, which every log shares.
     trimmed: Slot,
     trimmed_stamp: u64,
     /// The stamp of the last slot, which every append compares.
     last_stamp: u64,
-    /// Bytes of the payloads kept.
-    bytes: usize,
 }
 
 /// The size of a log.
@@ -40,9 +37,16 @@ pub struct Entry {
     pub body: Payload,
 }
 
-impl Default for SlotLog {
-    fn default() -> Self {
-        Self { entries: VecDeque::new(), trimmed: Slot::ZERO, trimmed_stamp: 0, last_stamp: 0, bytes: 0 }
+impl HasBytes for Entry {
+    #[inline(always)]
+    fn bytes(&self) -> usize {
+        self.body.len()
+    }
+}
+
+impl HasBytes for Record {
+    fn bytes(&self) -> usize {
+        self.body.len()
     }
 }
 
@@ -50,19 +54,15 @@ impl SlotLog {
     /// Appends an entry and returns its slot.
     #[inline(always)]
     pub fn append(&mut self, entry: Entry) -> Slot {
-        self.bytes += entry.body.len();
         self.last_stamp = entry.stamp;
-        self.entries.push_back(entry);
+        self.entries.push(entry);
         self.last()
     }
 
     /// Appends entries in order.
     #[inline]
     pub(crate) fn extend(&mut self, entries: impl Iterator<Item = Entry>) {
-        let kept = self.entries.len();
-        self.entries.extend(entries);
-        self.bytes += self.entries.range(kept..).map(|entry| entry.body.len()).sum::<usize>();
-        self.last_stamp = self.entries.back().map_or(self.trimmed_stamp, |entry| entry.stamp);
+        entries.for_each(|entry| _ = self.append(entry));
     }
 
     /// Removes everything after `slot`, because a newer leader wrote other entries there.
@@ -71,28 +71,23 @@ impl SlotLog {
     /// If `slot` was trimmed.
     pub fn truncate_after(&mut self, slot: Slot) {
         assert!(slot >= self.trimmed, "trimmed slots are committed, and cannot be truncated");
-        let keep = slot.saturating_since(self.trimmed) as usize;
-        while self.entries.len() > keep {
-            self.bytes -= self.entries.pop_back().map_or(0, |entry| entry.body.len());
-        }
-        self.last_stamp = self.entries.back().map_or(self.trimmed_stamp, |entry| entry.stamp);
+        self.entries.truncate(slot.saturating_since(self.trimmed) as usize);
+        self.last_stamp = self.entries.last().map_or(self.trimmed_stamp, |entry| entry.stamp);
     }
 
-    /// Trims everything up to and with `slot`, or the whole log if it ends earlier.
+    /// Trims everything up to and with `slot`, or the whole log if it ends earlier. The memory of a long log is freed over
+    /// the next calls.
     pub fn trim_to(&mut self, slot: Slot) {
-        let count = self.entries.len().min(slot.saturating_since(self.trimmed) as usize);
-        if count == 0 {
-            return;
-        }
-        self.trimmed += count as u64;
-        self.trimmed_stamp = self.entries[count - 1].stamp;
-        self.bytes -= self.entries.range(..count).map(|entry| entry.body.len()).sum::<usize>();
-        self.entries.drain(..count);
+        let slot = slot.clamp(self.trimmed, self.last());
+        self.trimmed_stamp = self.stamp(slot).expect("the slot is in the log");
+        self.entries.remove_front(slot.saturating_since(self.trimmed) as usize);
+        self.trimmed = slot;
     }
 
     /// Empties the log, which now begins after `slot`: a snapshot covers everything up to there.
     pub fn reset(&mut self, slot: Slot, stamp: u64) {
-        *self = Self { entries: VecDeque::new(), trimmed: slot, trimmed_stamp: stamp, last_stamp: stamp, bytes: 0 };
+        self.entries.remove_front(self.entries.len());
+        (self.trimmed, self.trimmed_stamp, self.last_stamp) = (slot, stamp, stamp);
     }
 
     /// Delivers the slots after `delivered`, up to and with `upto` or as far as the log is kept.
@@ -100,9 +95,11 @@ impl SlotLog {
         if *delivered < self.trimmed || *delivered >= upto.min(self.last()) {
             return;
         }
-        for entry in self.run(*delivered + 1, upto.min(self.last())) {
-            *delivered += 1;
-            machine.deliver(*delivered, entry.kind, &entry.body);
+        for run in self.runs(*delivered + 1, upto.min(self.last())) {
+            for entry in run {
+                *delivered += 1;
+                machine.deliver(*delivered, entry.kind, &entry.body);
+            }
         }
     }
 
@@ -121,18 +118,20 @@ impl SlotLog {
     ) {
         let mut slot = first - 1;
         let mut stamp = self.stamp(slot).expect("the slot is in the log");
-        out.transmits.extend(self.run(first, last).map(|entry| {
-            slot += 1;
-            let body = entry.body.clone();
-            let head = head(slot, entry, std::mem::replace(&mut stamp, entry.stamp));
-            Transmit { to: Recipients::Peers(to), head: Head { body_len: entry.body.len() as u32, ..head }, body }
-        }));
+        for run in self.runs(first, last) {
+            out.transmits.extend(run.map(|entry| {
+                slot += 1;
+                let body = entry.body.clone();
+                let head = head(slot, entry, std::mem::replace(&mut stamp, entry.stamp));
+                Transmit { to: Recipients::Peers(to), head: Head { body_len: entry.body.len() as u32, ..head }, body }
+            }));
+        }
     }
 
     /// The entries of the slots `first..=last`, which must be kept.
     #[inline]
-    fn run(&self, first: Slot, last: Slot) -> impl ExactSizeIterator<Item = &Entry> {
-        self.entries.range((first.0 - self.trimmed.0 - 1) as usize..(last.0 - self.trimmed.0) as usize)
+    fn runs(&self, first: Slot, last: Slot) -> impl Iterator<Item = impl ExactSizeIterator<Item = &Entry>> {
+        self.entries.runs((first.0 - self.trimmed.0 - 1) as usize..(last.0 - self.trimmed.0) as usize)
     }
 
     /// The slots after `slot`, in ascending order.
@@ -184,12 +183,12 @@ impl SlotLog {
 
     /// Bytes of the payloads kept.
     pub fn bytes(&self) -> usize {
-        self.bytes
+        self.entries.bytes()
     }
 
     /// The size of the part that is kept.
     pub fn size(&self) -> LogSize {
-        LogSize { slots: self.entries.len() as u64, bytes: self.bytes as u64 }
+        LogSize { slots: self.entries.len() as u64, bytes: self.bytes() as u64 }
     }
 }
 

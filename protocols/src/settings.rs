@@ -36,6 +36,19 @@ pub enum Setting {
     Text(String),
 }
 
+crate::names! {
+    /// The time at which a leader tells its followers of a commit, in a protocol that lists
+    /// [`Feature::CommitNotice`](crate::Feature::CommitNotice).
+    #[non_exhaustive]
+    CommitNotice {
+        Piggyback = "piggyback": "with the next slot or heartbeat",
+        Immediate = "immediate": "at once, in a message of its own if no slot is being sent",
+    }
+}
+
+/// The name of that setting. A protocol's own keys have no dot.
+const COMMIT_NOTICE: &str = "cluster.commit_notice";
+
 impl Settings {
     /// Sets the value of a key.
     #[must_use]
@@ -43,6 +56,17 @@ impl Settings {
         self.values.retain(|(each, _)| each != name);
         self.values.push((name.to_owned(), value));
         self
+    }
+
+    /// Sets the time at which followers hear of a commit.
+    #[must_use]
+    pub fn with_commit_notice(self, notice: CommitNotice) -> Self {
+        self.with(COMMIT_NOTICE, Setting::Text(notice.name().into()))
+    }
+
+    /// Returns the time at which followers hear of a commit; `None` leaves it to the protocol.
+    pub fn commit_notice(&self) -> Option<CommitNotice> {
+        CommitNotice::named(self.text(COMMIT_NOTICE).ok()?)
     }
 
     /// Returns the value of a key whose default is `true` or `false`.

@@ -38,16 +38,21 @@ pub(crate) struct Transfer {
     sent: usize,
     /// Set if the receiver got more since the last heartbeat.
     moved: bool,
-    /// Set if it did not: frames were lost, or the receiver forgot what it had.
+    /// Heartbeats without progress, since the last one with progress or the last stall.
+    quiet: u32,
+    /// The heartbeats without progress that are no stall. It adapts to links on which a part takes long.
+    patience: u32,
+    /// Set after more than these: frames were lost, or the receiver forgot what it had.
     stalled: bool,
 }
 
 impl Transfer {
     /// Chunks that may be in flight.
     const IN_FLIGHT: usize = 4;
+    const MAX_PATIENCE: u32 = 15;
 
     pub(crate) fn new(snapshot: Snapshot) -> Self {
-        Self { snapshot, acknowledged: 0, sent: 0, moved: true, stalled: false }
+        Self { snapshot, acknowledged: 0, sent: 0, moved: true, quiet: 0, patience: 0, stalled: false }
     }
 
     /// The next part to send, of at most `chunk` bytes, if the limit in flight allows one.
@@ -63,11 +68,17 @@ impl Transfer {
         Some((Part { slot, stamp, offset: offset as u64, total: total as u64 }, body.slice(offset, len)))
     }
 
-    /// Handles a heartbeat. Without progress since the last one, sending resumes at the bytes that the receiver is known
-    /// to have, or at the start if it had everything.
+    /// Handles a heartbeat. After too many without progress, sending resumes at the bytes that the receiver is known to
+    /// have, or at the start if it had everything. The next stall then takes twice as long (RFC 6298, section 5.5).
     pub(crate) fn on_heartbeat(&mut self) {
-        self.stalled = !std::mem::take(&mut self.moved);
-        if self.stalled {
+        if std::mem::take(&mut self.moved) {
+            let took = std::mem::take(&mut self.quiet);
+            self.patience = (2 * took).max(self.patience.saturating_sub(1)).min(Self::MAX_PATIENCE);
+        } else if self.quiet < self.patience {
+            self.quiet += 1;
+        } else {
+            (self.quiet, self.stalled) = (0, true);
+            self.patience = (2 * self.patience + 1).min(Self::MAX_PATIENCE);
             self.acknowledged = if self.acknowledged == self.snapshot.body.len() { 0 } else { self.acknowledged };
             self.sent = self.acknowledged;
         }

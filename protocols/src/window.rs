@@ -5,6 +5,24 @@ use crate::wire::Slot;
 /// Limit on the slots in flight to one follower, in windows of the leader. The leader's window moves at the pace of the
 /// nearest majority, so a follower that is this many times farther away still keeps up.
 pub(crate) const MAX_WINDOWS_SENT: usize = 8;
+/// The same limit in slots, which a transport must be able to queue.
+const MAX_SLOTS_SENT: usize = 1 << 17;
+/// Most slots that a node sends in answer to one request for decided ones.
+pub(crate) const MAX_SLOTS_TAUGHT: usize = 4096;
+/// Committed slots that a follower can get in one flush, however light the load is.
+const MIN_CATCH_UP_SLOTS: u64 = 256;
+
+/// Returns the slots in so many windows, as far as they may be in flight to one node.
+pub(crate) fn slots_sent(window: usize, windows: usize) -> usize {
+    (window * windows).min(MAX_SLOTS_SENT).max(window)
+}
+
+/// Returns the last slot to send in this flush to a follower that needs `first` next. One that lacks committed slots gets
+/// twice what the load has in flight, so it catches up, and no turn takes time in proportion to its lag.
+#[inline]
+pub(crate) fn last_of_flush(first: Slot, committed: Slot, last: Slot) -> Slot {
+    last.min(first - 1 + MIN_CATCH_UP_SLOTS + 2 * last.saturating_since(committed))
+}
 
 /// Slots sent and not yet acknowledged, at most `depth` of them.
 #[derive(Clone, Copy, Debug)]
@@ -22,7 +40,7 @@ impl Window {
 
     /// Creates the window of one follower, whose leader has a window of `window` slots.
     pub(crate) fn of_follower(window: usize, acknowledged: Slot) -> Self {
-        Self::new(window * MAX_WINDOWS_SENT, acknowledged)
+        Self::new(slots_sent(window, MAX_WINDOWS_SENT), acknowledged)
     }
 
     /// Creates a window in which the slots between `acknowledged` and `next` are already in flight, even if those are

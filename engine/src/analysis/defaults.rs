@@ -61,7 +61,9 @@ impl Defaults {
     /// Returns the defaults that differ at a point, given a line of it from each run.
     pub(super) fn changed(&self, runs: [&StoredRun; 2], lines: [&Json; 2]) -> Vec<ChangedDefault> {
         let is_axis = |name: &str| lines.iter().any(|line| !line["axes"][name].is_null());
-        let recorded = |side: usize, name: &str| setting_of(lines[side], name).map(json_text);
+        let recorded = |side: usize, name: &str| {
+            setting_of(lines[side], name).or_else(|| unrecorded_choice(lines[side], name)).map(json_text)
+        };
         let mut changed = Vec::new();
         for key in self.0.iter().filter(|key| !key.axis || is_axis(key.coordinate)) {
             let [Some(from), Some(to)] = runs.map(|run| default_in(run, key)) else { continue };
@@ -81,12 +83,18 @@ impl Defaults {
 
 /// Returns the value of a key in a run, if that was the default of the run's program.
 fn default_in(run: &StoredRun, key: &Key) -> Option<String> {
-    /// The defaults of the last release whose manifests lack them. This file never changes.
-    static UNRECORDED: LazyLock<Json> =
-        LazyLock::new(|| serde_json::from_str(include_str!("unrecorded_defaults.json")).expect("the file is JSON"));
     let default = run.manifest.get("defaults").unwrap_or(&UNRECORDED)[key.section].get(key.name)?;
     (run.manifest["spec"][key.section][key.name] == *default).then(|| json_text(default))
 }
+
+/// Returns the way in which a line's protocol worked before that became a setting.
+fn unrecorded_choice(line: &Json, name: &str) -> Option<&'static Json> {
+    UNRECORDED["chosen"][name].get(line["axes"]["protocol"].as_str()?)
+}
+
+/// The defaults of the last release whose manifests lack them, and its choices by protocol. This file never changes.
+static UNRECORDED: LazyLock<Json> =
+    LazyLock::new(|| serde_json::from_str(include_str!("unrecorded_defaults.json")).expect("the file is JSON"));
 
 /// Returns the settings that the program chose for a line.
 fn choices(line: &Json) -> impl Iterator<Item = &str> {

@@ -10,7 +10,7 @@ use super::flights::{Flight, Flights};
 use super::liveness::Liveness;
 use super::retries::Retries;
 use super::route::Route;
-use super::spacing::{Spacing, WindowShare};
+use super::spacing::{Limits, Spacing};
 use super::{ClientOptions, PROBE_PAUSE_NS, Shared, Stage};
 use crate::check::witness::{Asked, ClientTrace, Served, digest};
 use crate::load::CommandStream;
@@ -42,8 +42,12 @@ pub(crate) struct Lane {
     answered: bool,
     pub(super) flights: Flights,
     retries: Retries,
+    /// The wait that the cluster's present delays explain: twice the last one, or twice the last time-out.
+    backoff_ns: u64,
     /// The last batch answered through the log, and the time of that answer. Such batches are answered in order.
     progress: Option<(u64, Nanos)>,
+    /// The same for the reads that each replica has answered without the log, by its id.
+    read_progress: Vec<Option<(u64, Nanos)>>,
     /// Intended times of an open loop's commands for the next batch.
     due: VecDeque<Nanos>,
     /// The time at which the first of these commands was assigned to this group.
@@ -104,7 +108,9 @@ impl Lane {
             answered: false,
             flights: Flights::default(),
             retries: Retries::default(),
+            backoff_ns: 0,
             progress: None,
+            read_progress: vec![None; options.replicas],
             due: VecDeque::new(),
             due_since: Nanos::ZERO,
             left_at: Nanos::ZERO,
@@ -169,8 +175,10 @@ impl Lane {
     }
 
     /// Spaces batches from now on. `arrival_ns` is the mean time between two commands.
-    pub(super) fn keep_distance(&mut self, share: WindowShare, arrival_ns: f64) {
-        self.spacing = Some(share.spacing(arrival_ns, self.commands.logged_share()));
+    pub(super) fn keep_distance(&mut self, limits: &Limits, arrival_ns: f64, is_even: bool) {
+        let logged = self.commands.logged_share();
+        let spacing = limits.spacing(arrival_ns, logged);
+        self.spacing = Some(if is_even && logged == 1.0 { spacing.without_chance(arrival_ns) } else { spacing });
     }
 
     /// Adds due commands to the next batch.
@@ -265,7 +273,7 @@ impl Lane {
         let open = self.due.len().min(commands as usize);
         // Commands that were due already count as in flight.
         shared.in_flight += commands as usize - open;
-        let retry_at = now + shared.patience_ns();
+        let retry_at = now + self.patience_ns(shared);
         self.retries.add(retry_at, self.flights.next_sequence());
         shared.retry_by(retry_at);
         shared.probe_by(now + PROBE_PAUSE_NS);
@@ -325,6 +333,9 @@ impl Lane {
             Some(Request::Served { sequence, slot }) => {
                 let told = self.told(frame);
                 self.on_slot(frame.head.from, slot);
+                if let Some(progress) = self.read_progress.get_mut(frame.head.from.0 as usize) {
+                    *progress = Some((progress.map_or(sequence, |(last, _)| last.max(sequence)), now));
+                }
                 self.on_answers(now, sequence..sequence.saturating_add(1), told, Some(slot), shared);
             }
             Some(Request::Redirect { sequence, leader }) => {
@@ -344,8 +355,9 @@ impl Lane {
         }
     }
 
-    /// Notes the last slot that a replica has delivered.
+    /// Notes that a replica has answered, and the last slot that it has delivered.
     fn on_slot(&mut self, from: NodeId, slot: Slot) {
+        self.liveness.on_answer(from);
         if slot >= self.seen {
             (self.seen, self.seen_at) = (slot, from);
         }
@@ -387,6 +399,7 @@ impl Lane {
                 Stage::Loading { .. } if flight.commands == 0 => {}
                 Stage::Loading { recorder, .. } => {
                     let Flight { sent, held_ns, commands, .. } = *flight;
+                    self.backoff_ns = 2 * now.saturating_since(sent);
                     if shared.keeps_fates {
                         recorder.ended(now, shared.options.id, sent, commands, flight.ending());
                     }

@@ -12,6 +12,8 @@ pub(super) struct Liveness {
     /// Set once any replica has answered this round. Until then, the client itself may be the one that is cut off.
     is_answered: bool,
     ends_at: Nanos,
+    /// Set from any echo until it is taken.
+    has_echo: bool,
 }
 
 impl Liveness {
@@ -37,10 +39,22 @@ impl Liveness {
 
     /// Notes an echo, and returns whether its sender was silent.
     pub(super) fn on_echo(&mut self, from: NodeId) -> bool {
+        self.has_echo = true;
         self.is_answered |= self.awaited.contains(from);
         let was_silent = self.silent.contains(from);
         self.forget(from);
         was_silent
+    }
+
+    /// Returns whether any replica has echoed since the last call.
+    pub(super) fn take_echo(&mut self) -> bool {
+        std::mem::take(&mut self.has_echo)
+    }
+
+    /// Notes an answer to a batch. Its sender lives, though its echo may wait behind a burst.
+    #[inline]
+    pub(super) fn on_answer(&mut self, from: NodeId) {
+        self.awaited = self.awaited.without(from);
     }
 
     /// Stops watching a replica, whose connection says more.

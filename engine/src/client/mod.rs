@@ -33,7 +33,8 @@ mod workload;
 
 pub(crate) use lane::Lane;
 pub(crate) use shared::{Setback, Shared, Stage};
-use spacing::WindowShare;
+use spacing::Limits;
+pub(crate) use spacing::Resource;
 pub(crate) use workload::{Health, Workload};
 
 /// A client. It searches for the leader until it is [`ready`](Self::ready). After [`start`](Self::start) it puts load on the
@@ -51,8 +52,8 @@ pub struct Client {
     chunk: Option<BytesMut>,
     /// The largest possible batch in bytes. A chunk with less space left is not used again.
     reserve: usize,
-    /// The client's share of the leader's window, if batches are spaced.
-    share: Option<WindowShare>,
+    /// `None` unless batches are spaced.
+    limits: Option<Limits>,
     /// Open loop: commands that are due and not assigned to a group yet.
     due: VecDeque<Nanos>,
     /// Closed loop: the time since which commands could be sent and were not.
@@ -146,7 +147,7 @@ impl Client {
             slot: None,
             workload: None,
             reserve,
-            share: None,
+            limits: None,
         }
     }
 
@@ -155,7 +156,13 @@ impl Client {
     /// due, apart from [`ClientOptions::linger`].
     #[must_use]
     pub fn with_window(self, window: usize, clients: usize) -> Self {
-        Self { share: Some(WindowShare::new(window, clients)), ..self }
+        Self { limits: Some(Limits::new(window, clients)), ..self }
+    }
+
+    /// Spaces batches for these resources as well as for the window. Call it after [`with_window`](Self::with_window).
+    pub(crate) fn with_resources(mut self, resources: Vec<Resource>) -> Self {
+        self.limits = self.limits.map(|limits| limits.with(resources));
+        self
     }
 
     /// Sends the load to the replica `home` as long as it answers, for clusters without a leader. Further groups use the
@@ -174,7 +181,9 @@ impl Client {
     }
 
     /// Probes for a new leader when an answer takes longer than these round trips explain, whatever `resend` is.
-    pub(crate) fn probe_after(&mut self, round_trips: Duration) {
+    /// `bandwidth` is that of the client's slowest link.
+    pub(crate) fn probe_after(&mut self, round_trips: Duration, bandwidth: Option<usize>) {
+        self.shared.bandwidth = bandwidth;
         self.shared.usual_wait_ns = Some(PROBE_PAUSE_NS + round_trips.as_nanos() as u64);
     }
 
@@ -400,9 +409,10 @@ impl Client {
 
     /// Spaces the batches of an open loop for its present rate.
     fn keep_distance(&mut self) {
-        if let (Stage::Loading { pace: Pace::Open(arrivals), .. }, Some(share)) = (&self.shared.stage, self.share) {
+        if let (Stage::Loading { pace: Pace::Open(arrivals), .. }, Some(limits)) = (&self.shared.stage, &self.limits) {
             let arrival_ns = arrivals.mean_gap_ns() * self.lanes.len() as f64;
-            self.lanes.iter_mut().for_each(|lane| lane.keep_distance(share, arrival_ns));
+            let is_even = arrivals.is_constant() && self.lanes.len() == 1;
+            self.lanes.iter_mut().for_each(|lane| lane.keep_distance(limits, arrival_ns, is_even));
         }
     }
 

@@ -22,6 +22,8 @@ pub(crate) struct Shared {
     pub(crate) keeps_fates: bool,
     /// The longest wait for an answer that needs no explanation; `None` if the client sends no probes.
     pub(super) usual_wait_ns: Option<u64>,
+    /// Bytes a second on the client's slowest link, if the config states them.
+    pub(super) bandwidth: Option<usize>,
     /// The time at which to look for groups that need a probe.
     pub(super) probe_at: Nanos,
     /// Batches of a workload that met a setback since the last turn.
@@ -52,6 +54,7 @@ impl Shared {
             retry_at: Nanos::NEVER,
             keeps_fates: false,
             usual_wait_ns: None,
+            bandwidth: None,
             probe_at: Nanos::NEVER,
             setbacks: Vec::new(),
         }

@@ -42,6 +42,7 @@ mod orders;
 mod outcome;
 mod processes;
 mod replica;
+mod resources;
 mod roles;
 mod running;
 mod setup;

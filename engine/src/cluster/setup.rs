@@ -3,12 +3,13 @@
 use quorumbench_protocols::{Nanos, NodeId, Prng, ReadMode};
 use serde::{Deserialize, Serialize};
 
+use super::resources::resources_of;
 use crate::client::{Client, ClientOptions, Pace};
 use crate::host;
 use crate::load::footprint::Footprint;
 use crate::load::{Arrivals, CommandStream, Mix, Schedule};
 use crate::registry;
-use crate::spec::{Arrival, MachineName, Point, Transactions};
+use crate::spec::{Arrival, MachineName, PARTIAL_BATCHES, Point, Transactions};
 
 /// Optional records that nodes keep.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -121,7 +122,9 @@ pub(super) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions
         client.keep_timeline();
     }
     if !point.cluster.protocol.is_floor() {
-        client.probe_after(4 * point.longest_way() + registry::wait_for_blocks(point));
+        let bandwidths = (0..point.cluster.replicas).filter_map(|replica| point.way(id.0 as usize, replica).bandwidth);
+        let bandwidth = bandwidths.min().filter(|_| point.has_links());
+        client.probe_after(4 * point.longest_way() + registry::wait_for_blocks(point), bandwidth);
     }
     let index = id.0 as usize - point.cluster.replicas;
     let home = point.home_of(index).map(|home| NodeId(home as u32));
@@ -132,7 +135,12 @@ pub(super) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions
         client = client.entering_at(NodeId(entry as u32));
     }
     match home {
-        None => client.with_window(batch.window, load.clients),
+        None => {
+            // Reads beside the log would wait for a share of the writes' time.
+            let bounds_batches = point.has_auto_window && point.reads_apart().is_none();
+            let window = if bounds_batches { batch.window.min(PARTIAL_BATCHES * load.clients) } else { batch.window };
+            client.with_window(window, load.clients).with_resources(resources_of(point, id.0 as usize))
+        }
         Some(home) => {
             let window = if point.cluster.protocol.is_chain() { batch.window } else { 1 };
             client.with_window(window, load.clients.div_ceil(point.homes())).at_home_at(home)

@@ -1,4 +1,4 @@
-//! Finds the times at which a replica's state machine, a snapshot or its log held it up.
+//! Finds the times at which a replica's state machine, a snapshot, its log or its protocol held it up.
 
 use quorumbench_protocols::{Lsn, Nanos};
 use schemars::JsonSchema;
@@ -36,6 +36,8 @@ pub(crate) enum StallCause {
     SnapshotWrite,
     /// No record became durable, or a turn prepared the writes of the log.
     Log,
+    /// A turn did none of these, and took 20 ms or more.
+    Protocol,
 }
 
 impl StallCause {
@@ -46,6 +48,7 @@ impl StallCause {
             Self::Snapshot => "snapshot_stall",
             Self::SnapshotWrite => "snapshot_write_stall",
             Self::Log => "log_stall",
+            Self::Protocol => "protocol_stall",
         }
     }
 }
@@ -198,13 +201,14 @@ impl DiskWait {
     }
 }
 
-/// Returns the cause of a long turn with its commands; `None` if the protocol alone took the time.
+/// Returns the cause of a long turn with its commands; `None` if it is too short to be blamed on the protocol.
 fn cause_of(turn: Turn, work: TurnWork) -> Option<(StallCause, u64)> {
     let is_log = turn.ended.saturating_since(turn.applied) > turn.applied.saturating_since(turn.began);
     let cause = match (work.has_snapshot, is_log) {
         (true, _) => StallCause::Snapshot,
         (false, true) => StallCause::Log,
         (false, false) if work.commands > 0 => StallCause::Machine,
+        (false, false) if turn.ended >= turn.began + MIN_PROTOCOL_STALL_NS => StallCause::Protocol,
         (false, false) => return None,
     };
     Some((cause, work.commands))
@@ -212,6 +216,8 @@ fn cause_of(turn: Turn, work: TurnWork) -> Option<(StallCause, u64)> {
 
 /// The shortest stall. It exceeds the kernel's tick, so that a deadline for it programs no timer.
 const MIN_STALL_NS: u64 = 5_000_000;
+/// The same for a turn of the protocol alone, which may take a whole window of batches.
+const MIN_PROTOCOL_STALL_NS: u64 = 20_000_000;
 const MAX_READING_AGE_NS: u64 = 1_000_000;
 
 #[cfg(test)]
@@ -249,6 +255,12 @@ mod tests {
         assert_eq!(in_turn(210, 9, 64, true), [(StallCause::Snapshot, 10)]);
         assert_eq!(in_turn(202, 9, 64, false), [(StallCause::Log, 10)]);
         assert_eq!(in_turn(210, 9, 0, false), []);
+    }
+
+    #[test]
+    fn any_other_turn_of_20_ms_is_blamed_on_the_protocol() {
+        let turn = Turn { began: Nanos::ZERO, applied: Nanos(20 * MS), ended: Nanos(20 * MS), pending: None };
+        assert_eq!(cause_of(turn, TurnWork::default()), Some((StallCause::Protocol, 0)));
     }
 
     #[test]

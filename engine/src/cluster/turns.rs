@@ -18,7 +18,7 @@ use super::stalls::{StallWatch, Turn};
 use crate::client::{Client, Pace};
 use crate::host::thread_cpu_ns;
 use crate::measure::Window;
-use crate::replica::node::NodeStats;
+use crate::replica::node::{NodeStats, TurnWork};
 use crate::spec::{MachineName, Point};
 
 /// A node between two turns. Its thread fills the inbox, and takes a turn then or at the deadline.
@@ -50,8 +50,9 @@ pub(super) struct RunningReplica {
     window: Option<Window>,
     /// The connections that changed in the last turn. The replica takes another at once for them.
     changes: Vec<ConnectionChange>,
-    /// `None` if the replica has neither state nor a disk.
-    watch: Option<StallWatch>,
+    watch: StallWatch,
+    /// False for the machine `null`, whose commands explain no stall.
+    has_state: bool,
     shared: Arc<Shared>,
 }
 
@@ -65,9 +66,9 @@ impl RunningReplica {
         shared: Arc<Shared>,
     ) -> Self {
         let ReplicaWithLog { replica, log } = body;
-        let can_stall = log.is_some() || point.cluster.machine != MachineName::Null;
-        let watch = can_stall.then(|| StallWatch::new(id.0, point.storage.linger.as_nanos() as u64));
-        Self { replica, log, meter, led, id, window: None, changes: Vec::new(), watch, shared }
+        let has_state = point.cluster.machine != MachineName::Null;
+        let watch = StallWatch::new(id.0, point.storage.linger.as_nanos() as u64);
+        Self { replica, log, meter, led, id, window: None, changes: Vec::new(), watch, has_state, shared }
     }
 }
 
@@ -81,17 +82,15 @@ impl RunningNode for RunningReplica {
             return now;
         }
         let log_due = self.log.as_ref().map_or(Nanos::NEVER, Log::deadline);
-        let log_due = self.watch.as_ref().map_or(log_due, |watch| watch.deadline().min(log_due));
+        let log_due = self.watch.deadline().min(log_due);
         self.replica.deadline().min(self.meter.deadline(now, self.shared.control.window())).min(log_due)
     }
 
     fn turn(&mut self, now: Nanos, transport: &mut dyn Transport) -> io::Result<()> {
-        let Self { replica, log, meter, watch, shared, .. } = self;
+        let Self { replica, log, meter, watch, has_state, shared, .. } = self;
         let window = shared.control.window();
         let clock = shared.control.clock();
-        if let Some(watch) = watch {
-            watch.begin(now, thread_cpu_ns);
-        }
+        watch.begin(now, thread_cpu_ns);
         let cpu_ns = if cfg!(feature = "slowdown") { thread_cpu_ns() } else { 0 };
         if let Some(log) = log {
             log.take(now, window, transport, &mut **replica)?;
@@ -101,14 +100,18 @@ impl RunningNode for RunningReplica {
             replica.measure_during(window);
         }
         replica.turn(now);
-        let applied = if watch.is_some() { clock.now() } else { now };
+        let applied = clock.now();
         let mut turn = Turn { began: now, applied, ended: applied, pending: None };
         if let Some(log) = log {
             log.give(now, transport, &mut **replica)?;
             turn = Turn { ended: clock.now(), pending: log.pending(), ..turn };
         }
-        if let Some((watch, window)) = watch.as_mut().zip(window) {
-            watch.end(turn, window, || replica.last_turn(), thread_cpu_ns, &mut meter.stalls);
+        if let Some(window) = window {
+            let work = || {
+                let work = replica.last_turn();
+                TurnWork { commands: if *has_state { work.commands } else { 0 }, ..work }
+            };
+            watch.end(turn, window, work, thread_cpu_ns, &mut meter.stalls);
         }
         if shared.sends_trace {
             // The trace leaves before the answers and acknowledgements that it accounts for.

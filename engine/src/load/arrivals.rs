@@ -64,6 +64,10 @@ impl Arrivals {
         self.mean_gap_ns / Surge::factor_at(&self.surges, Nanos(Nanos::NEVER.0 - 1))
     }
 
+    pub(crate) fn is_constant(&self) -> bool {
+        self.schedule == Schedule::Constant
+    }
+
     /// Begins a surge (`on`), or ends the first one like it, at the surge's own start.
     pub(crate) fn set_surge(&mut self, surge: Surge, on: bool) {
         let now = surge.from;

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use quorumbench_protocols::deltas::Propagation;
-use quorumbench_protocols::{Feature, PeerSet, Protocol};
+use quorumbench_protocols::{CommitNotice, Feature, PeerSet, Protocol};
 
 use crate::cluster::Builder;
 use crate::sim::cli::SimArgs;
@@ -28,6 +28,8 @@ pub(crate) struct Card {
     pub(crate) is_quorum: Option<fn(&Point, PeerSet) -> bool>,
     /// Returns whether it promises agreement beside the twins of a point.
     pub(crate) bears_twins: fn(&Point) -> bool,
+    /// The time at which followers hear of a commit, where the protocol leaves no choice.
+    pub(crate) commit_notice: Option<CommitNotice>,
     pub(crate) checker: Option<Checker>,
     /// True if the protocol's code is not this project's: a library, or that of a program.
     pub(crate) is_guest: bool,
@@ -150,6 +152,7 @@ impl Card {
             is_coordinated: false,
             is_quorum: None,
             bears_twins: |_| false,
+            commit_notice: None,
             checker: None,
             is_guest: false,
             version: None,
@@ -172,7 +175,7 @@ impl Card {
 
     /// Describes a floor, which survives no faults and so is not checked.
     pub(crate) const fn floor<P: Protocol + Send + 'static>(name: &'static str, purpose: &'static str) -> Self {
-        Self { builder: Some(Builder::of::<P>()), ..Self::new(name, purpose, Role::Floor) }
+        Self { role: Role::Floor, ..Self::unchecked::<P>(name, purpose) }
     }
 
     /// Describes a protocol that is checked by what it delivers.

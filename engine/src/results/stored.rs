@@ -170,7 +170,7 @@ const CONDITIONS: [(&str, &str); 5] = [
 /// Returns the default value of an axis, for configs that leave it out; `None` without a default, or for an unknown axis.
 pub(crate) fn default_of(axis: &str) -> Option<String> {
     let key = Spec::keys().iter().find(|key| key.axis && key.coordinate == axis)?;
-    key.usual_value().map(|value| json_text(&value.to_json()))
+    key.default_value().map(|value| json_text(&value.to_json()))
 }
 
 /// Removes the logs' folder from the coordinates if all points share it: CI jobs often use a new folder each time,

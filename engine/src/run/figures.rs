@@ -108,7 +108,7 @@ fn warning_text(warning: &Warning, outcome: &Outcome, effects: &[Effect]) -> Str
     }
 }
 
-/// Returns the window and the pinning that the program chose, unless they are axes, and the number of threads that nodes shared.
+/// Returns the settings that the program or the protocol chose, unless they are axes, and the number of threads that nodes shared.
 fn chosen(point: &Point, outcome: &Outcome) -> Map<String, Json> {
     if point.cluster.protocol.is_system() {
         return Map::new();
@@ -117,6 +117,7 @@ fn chosen(point: &Point, outcome: &Outcome) -> Map<String, Json> {
     chosen.extend(
         (!point.is_virtual()).then(|| ("pin".into(), point.pin_on(outcome.cores, point.nodes()).name().into())),
     );
+    chosen.extend(point.commit_notice().map(|notice| ("commit_notice".into(), notice.name().into())));
     let axes = point.axes();
     chosen.retain(|name, _| !axes.contains_key(name));
     chosen.extend(outcome.shared_threads(point).map(|threads| ("threads".into(), threads.into())));

@@ -11,7 +11,6 @@ use crate::cluster::{self, DriveError, Outcome};
 use crate::results::scouted::{Probe, ScoutedCurve};
 use crate::results::warnings::warnings;
 use crate::results::{PointResult, Shortfall};
-use crate::spec::keys::WINDOW;
 use crate::spec::{Arrival, CurveRates, Point, Run, Spec};
 
 /// Scouts the curve that a point of `spec` stands for. `probing` receives the rate of the current probe, every few milliseconds.
@@ -122,8 +121,8 @@ impl Scout<'_> {
         let mut point = self.point_at(probe.rate)?;
         let limit = point.load.in_flight_limit;
         point.load.in_flight_limit = (2 * limit).max(MIN_RAISED_LIMIT);
-        if !point.axes().contains_key(WINDOW.coordinate) {
-            // A window of the program's choice need only have room for the limit as it was.
+        if point.has_auto_window {
+            // A window of the program's choice has room only for the limit as it was.
             point.batch.window *= 2;
         }
         let result = self.open_loop(&point, Duration::from_nanos(probe.window_ns))?;

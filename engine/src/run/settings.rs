@@ -6,8 +6,9 @@ use crate::results::PointResult;
 use crate::spec::{Point, duration_text};
 use crate::text::thousands;
 
-/// The windows of slots that a leader has in flight to one follower at most: the protocols' private `MAX_WINDOWS_SENT`.
-const FOLLOWER_WINDOWS: f64 = 8.0;
+/// The most that a leader has in flight to one follower: the protocols' private `MAX_WINDOWS_SENT` and `MAX_SLOTS_SENT`.
+const FOLLOWER_WINDOWS: usize = 8;
+const FOLLOWER_SLOTS: usize = 1 << 17;
 
 pub(super) fn warnings(point: &Point, outcome: &Outcome, result: &PointResult) -> impl Iterator<Item = String> + use<> {
     let protocol = point.cluster.protocol;
@@ -46,7 +47,7 @@ fn far_follower(point: &Point, outcome: &Outcome) -> Option<String> {
     let leader = point.first_leader(0).filter(|_| !point.is_sharded())?;
     let followers = (0..point.cluster.replicas).filter(|&id| id != leader);
     let (round_trip, follower) = followers.map(|id| (point.round_trip(leader, id, 1), id)).max()?;
-    let most = FOLLOWER_WINDOWS * point.batch.window as f64 / round_trip.as_secs_f64();
+    let most = (FOLLOWER_WINDOWS * point.batch.window).min(FOLLOWER_SLOTS) as f64 / round_trip.as_secs_f64();
     let committed = outcome.busiest.slots as f64 * 1e9 / outcome.window_ns as f64 / f64::from(point.cluster.groups);
     (most < committed).then(|| {
         format!(

@@ -17,6 +17,7 @@ fn text(stall: &Stall) -> String {
         StallCause::Snapshot => "taking or restoring a snapshot".into(),
         StallCause::SnapshotWrite => "writing a snapshot to the disk".into(),
         StallCause::Log => "writing the log".into(),
+        StallCause::Protocol => "one turn of the protocol".into(),
     };
     let length = time_text(stall.longest_ns as f64);
     let longest =

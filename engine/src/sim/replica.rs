@@ -1,6 +1,6 @@
 //! Simulated replica: the [`Node`] that is measured, with a virtual clock and disk. It can crash and restart.
 
-use quorumbench_protocols::{Config, Lsn, Malformed, Nanos, NodeId, Prng, Protocol, Settings, Slot};
+use quorumbench_protocols::{CommitNotice, Config, Lsn, Malformed, Nanos, NodeId, Prng, Protocol, Settings, Slot};
 
 use super::checked_protocol::{CheckedProtocol, Membership, NodeView, Paper};
 use super::clock::Clock;
@@ -19,6 +19,8 @@ pub(super) struct Replica<P> {
     pub(super) config: Config,
     /// Settings of a protocol from elsewhere.
     pub(super) guest: Option<Settings>,
+    /// The setting of a built-in protocol, which alternates with the seed.
+    commit_notice: CommitNotice,
     snapshots: SnapshotPolicy,
     /// True if snapshots and deliveries take several turns, as they do with a large map.
     has_small_steps: bool,
@@ -88,6 +90,7 @@ impl<P: CheckedProtocol> Replica<P> {
         let mut replica = Self {
             config,
             guest: guest.cloned(),
+            commit_notice: CommitNotice::ALL[scenario.seed as usize % CommitNotice::ALL.len()],
             snapshots: SnapshotPolicy { slots: scenario.snapshot_slots, ..SnapshotPolicy::NEVER },
             has_small_steps: root.fork(25).below(3) == 0,
             node: None,
@@ -148,6 +151,9 @@ impl<P: CheckedProtocol> Replica<P> {
             if let Err(error) = protocol.protocol.configure(settings) {
                 contract.on_refusal(&error, self.config.voters.len());
             }
+        } else {
+            let settings = Settings::default().with_commit_notice(self.commit_notice);
+            protocol.protocol.configure(&settings).expect("built-in protocols refuse no setting");
         }
         let mut node: Node<_, Watched> =
             Node::with_storage(self.config.id, protocol, StorageMode::Deferred).with_snapshots(self.snapshots);

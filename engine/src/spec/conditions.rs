@@ -34,6 +34,13 @@ pub(crate) const WITH_ELECTIONS: Condition =
 pub(crate) const WITH_OBSERVERS: Condition =
     when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::has_observers)))
         .released_as(Applies::Observers);
+pub(crate) const WITH_COMMIT_NOTICE: Condition = when(
+    &PROTOCOL,
+    Names(|name| {
+        ProtocolName::named(name)
+            .is_some_and(|each| each.has(Feature::CommitNotice) && each.card().commit_notice.is_none())
+    }),
+);
 pub(crate) const WITH_QUORUMS: Condition =
     when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::has_quorums)))
         .released_as(Applies::Quorums);

@@ -46,6 +46,7 @@ pub(super) fn expand(settings: &[Vec<Value>]) -> Option<Vec<Draft>> {
             return None;
         }
     }
+    drafts.iter_mut().for_each(|draft| draft.point.settle_window());
     Some(drafts)
 }
 
@@ -58,22 +59,16 @@ fn branch<'a>(
 ) -> impl Iterator<Item = Draft> {
     let applies = key.applies_to(&draft.point);
     let values = if applies { values } else { default.map_or(values, std::slice::from_ref) };
-    let mut seen = Vec::new();
-    values.iter().filter_map(move |value| {
-        let settled = key.settled(value, &draft.point);
-        if seen.contains(&settled) {
-            return None;
-        }
+    values.iter().map(move |value| {
         let mut draft = draft.clone();
-        key.apply(&mut draft, &settled);
-        if key.is_of_family && Some(&settled) != default {
-            draft.point.family_values.push((key.coordinate.into(), settled.to_toml()));
+        key.apply(&mut draft, value);
+        if key.is_of_family && Some(value) != default {
+            draft.point.family_values.push((key.coordinate.into(), value.to_toml()));
         }
         if key.axis && applies {
             draft.point.add_coordinate(key, value.clone());
         }
-        seen.push(settled);
-        Some(draft)
+        draft
     })
 }
 

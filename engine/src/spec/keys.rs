@@ -9,11 +9,11 @@ use std::time::Duration;
 use serde_json::{Map, Value as Json};
 
 use super::conditions::{
-    WITH_CLIENT_LINKS, WITH_CLOSED_LOOP, WITH_DISK, WITH_ELECTIONS, WITH_GROUPS, WITH_HOSTS, WITH_JITTER, WITH_KV,
-    WITH_LEADER, WITH_LEADER_READS, WITH_LIARS, WITH_LOG, WITH_LOSS, WITH_NODE_LINKS, WITH_NODE_SOCKETS,
-    WITH_OBSERVERS, WITH_OPEN_LOOP, WITH_PACKETS, WITH_PROPOSERS, WITH_QUIC, WITH_QUORUMS, WITH_REAL_LINKS,
-    WITH_REAL_TIME, WITH_REORDER, WITH_SOCKETS, WITH_STREAMS, WITH_SYNCS, WITH_TCP, WITH_TRIALS, WITH_URING,
-    WITH_VIRTUAL_TIME,
+    WITH_CLIENT_LINKS, WITH_CLOSED_LOOP, WITH_COMMIT_NOTICE, WITH_DISK, WITH_ELECTIONS, WITH_GROUPS, WITH_HOSTS,
+    WITH_JITTER, WITH_KV, WITH_LEADER, WITH_LEADER_READS, WITH_LIARS, WITH_LOG, WITH_LOSS, WITH_NODE_LINKS,
+    WITH_NODE_SOCKETS, WITH_OBSERVERS, WITH_OPEN_LOOP, WITH_PACKETS, WITH_PROPOSERS, WITH_QUIC, WITH_QUORUMS,
+    WITH_REAL_LINKS, WITH_REAL_TIME, WITH_REORDER, WITH_SOCKETS, WITH_STREAMS, WITH_SYNCS, WITH_TCP, WITH_TRIALS,
+    WITH_URING, WITH_VIRTUAL_TIME,
 };
 use super::key::{BATCH_BYTES, DAY, HOUR, Key, MINUTE, SECOND, axis, count, duration, key, size, table};
 use super::liar::LiarName;
@@ -21,34 +21,18 @@ use super::names::{
     ArrivalName, Cipher, CounterName, Durability, Emulation, EntryName, JitterDistribution, MachineName, Mover, Pin,
     Placement, ProtocolName, QuicCongestion, QuicStreams, ReadsMode, SnapshotBasis, TCP, TRANSPORTS, ThreadsName, Wait,
 };
+use super::notice::NoticeName;
 use super::own_keys::own_key;
 use super::point::{Arrival, MAX_HOSTS, Point};
 use super::value::{Kind, Value};
+use super::window::MAX_SLOTS;
 use crate::figures::Figure;
 use crate::registry;
-
-impl Key {
-    /// Resolves a value that is left to the program, at a point whose earlier keys are set.
-    pub(super) fn settled(&self, value: &Value, point: &Point) -> Value {
-        if !is_open_window(self.coordinate, value) {
-            return value.clone();
-        }
-        let commands = point.batch.commands as u64 * u64::from(point.cluster.groups);
-        let least = if point.cluster.protocol.is_chain() { MIN_CHAIN_WINDOW } else { MIN_AUTO_WINDOW };
-        Value::Count((WINDOW_COMMANDS / commands.max(1)).max(least))
-    }
-
-    /// Returns the default, with an automatic window resolved for the default batch.
-    pub(crate) fn usual_value(&self) -> Option<Value> {
-        let default = self.default_value()?;
-        Some(if is_open_window(self.coordinate, &default) { Value::Count(MIN_AUTO_WINDOW) } else { default })
-    }
-}
 
 impl Point {
     /// All coordinates, varied or not, by coordinate name and in the shortest form of a config: `"64B"`, `64`, `"poisson"`.
     ///
-    /// Axes that do not apply (the rate of a closed loop) are absent. So are a window or a pinning left to the program: its
+    /// Axes that do not apply (the rate of a closed loop) are absent. So is a value that is left to the program: its
     /// [choice](crate::results::PointResult::chosen) does not make two experiments different.
     pub fn axes(&self) -> Map<String, Json> {
         let chosen_here = |(name, value): &&(&str, Value)| !is_left_open(name, value);
@@ -60,20 +44,11 @@ impl Point {
 /// Returns whether this value of a coordinate leaves the choice to the program.
 fn is_left_open(coordinate: &str, value: &Value) -> bool {
     let is = |key: &Key, name| coordinate == key.coordinate && *value == Value::Choice(name);
-    is_open_window(coordinate, value) || is(&PIN, Pin::Auto.name()) || is(&TRANSPORT, TCP.name)
-}
-
-fn is_open_window(coordinate: &str, value: &Value) -> bool {
     coordinate == WINDOW.coordinate && *value == Value::Count(0)
+        || is(&PIN, Pin::Auto.name())
+        || is(&TRANSPORT, TCP.name)
+        || is(&COMMIT_NOTICE, NoticeName::Auto.name())
 }
-
-/// Commands that automatic windows hold, over all groups. Small batches need more slots to keep as many commands in flight.
-const WINDOW_COMMANDS: u64 = 2048;
-/// Fewest slots of an automatic window. In an open loop, batches fill while the window is full, so more slots make smaller
-/// batches.
-const MIN_AUTO_WINDOW: u64 = 32;
-/// The same for a chain, whose blocks come at uneven times, and take all batches that have waited.
-const MIN_CHAIN_WINDOW: u64 = 2048;
 
 /// Most commands in flight. Each takes a slot of memory in its client.
 const IN_FLIGHT: u64 = 1 << 24;
@@ -154,6 +129,13 @@ table! {
             => cluster.election_timeout;
         /// the interval of an idle leader's heartbeats; below half of election_timeout
         HEARTBEAT = axis("heartbeat", duration(Duration::from_micros(100), HOUR), "50ms") => cluster.heartbeat;
+        /// when the leader tells its followers of a commit
+        COMMIT_NOTICE = axis("commit_notice", Kind::Choice(NoticeName::CHOICES), "auto").only(WITH_COMMIT_NOTICE)
+            .applied_by(|to, value| {
+                if COMMIT_NOTICE.applies_to(&to.point) {
+                    to.point.set_commit_notice(value.get());
+                }
+            });
         /// slots after which a replica takes a snapshot and trims its log
         SNAPSHOT_SLOTS = axis("snapshot_slots", count(1, 1 << 40), "1_048_576") => cluster.snapshot_slots;
         /// bytes of batches after which a replica takes a snapshot
@@ -174,8 +156,8 @@ table! {
         BYTES = axis("bytes", size(1, BATCH_BYTES), "64KiB") => batch.bytes;
         /// the longest wait for more commands in a batch
         LINGER = axis("linger", duration(Duration::ZERO, Duration::from_secs(1)), "0us") => batch.linger;
-        /// slots in flight: the pipeline's depth; 0 for as many as hold 2,048 commands over all groups, at least 32, and 2,048 in a chain
-        WINDOW = axis("window", count(0, 65536), "0") => batch.window;
+        /// slots in flight: the pipeline's depth; 0 for as many as hold all commands that the clients may have in flight, up to 512 MiB
+        WINDOW = axis("window", count(0, MAX_SLOTS as u64), "0") => batch.window;
     }
     "load" {
         /// the schedule of the clients

@@ -65,9 +65,11 @@ pub(crate) mod value;
 // The type of a key, and the parsing of its values.
 pub(crate) mod condition;
 pub(crate) mod key;
+mod notice;
 mod own_keys;
 mod scalar;
 mod tables;
+mod window;
 
 // The table of keys, and the rules under which each has an effect.
 pub(crate) mod conditions;
@@ -135,6 +137,7 @@ pub use schema::config_schema;
 pub(crate) use units::{duration_ns, size_bytes};
 pub use units::{duration_text, size_text};
 pub use value::{Kind, Value};
+pub(crate) use window::PARTIAL_BATCHES;
 
 pub use crate::released::spec::*;
 

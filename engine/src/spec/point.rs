@@ -64,7 +64,10 @@ pub struct Point {
     /// Source of the counts of instructions.
     #[serde(default = "blank")]
     pub(crate) counter: CounterName,
-    /// Values of the protocol's own keys.
+    /// True if the program chose `batch.window`.
+    #[serde(default)]
+    pub(crate) has_auto_window: bool,
+    /// Values of the protocol's own keys, and the notice of commits.
     #[serde(default)]
     pub(crate) settings: Settings,
     /// Values of the families' keys that differ from their defaults: each key's coordinate, and the value as TOML.

@@ -13,6 +13,7 @@ use super::point::Point;
 use super::rules::listed;
 use super::scalar::scalar;
 use super::value::{AUTO, Value};
+use super::window::MAX_SLOTS;
 use crate::text::joined;
 
 impl Point {
@@ -60,7 +61,7 @@ pub(super) fn decide(draft: &mut Draft, key: &Key, settings: &[Vec<Value>]) -> b
         () if is(&PLACEMENT) => Value::Choice(Placement::Processes.name()),
         () if is(&PIN) => Value::Choice(Pin::Off.name()),
         () if is(&BYTES) => Value::Size(MAX_BATCH_BYTES),
-        () if is(&WINDOW) => Value::Count(MAX_WINDOW),
+        () if is(&WINDOW) => Value::Count(MAX_SLOTS as u64),
         () if is(&REPLICAS) => Value::Count(endpoint_count(protocol, settings).unwrap_or_default() as u64),
         () => key.default_value().expect("these keys have defaults"),
     };
@@ -151,4 +152,3 @@ fn protocols(settings: &[Vec<Value>]) -> impl Iterator<Item = ProtocolName> {
 
 /// Limits of a client that leave the limits of values and of requests in flight to the system.
 const MAX_BATCH_BYTES: u64 = 16 << 20;
-const MAX_WINDOW: u64 = 65536;

@@ -23,9 +23,9 @@ use crate::run::cli::check_origin;
 use crate::run::hosts::{HostsArgs, settle_tcp};
 use crate::run::{RunError, described, notes};
 use crate::sim;
-use crate::spec::Point;
 use crate::spec::keys::TRANSPORT;
 use crate::spec::protocols_with_trials;
+use crate::spec::{Point, Value};
 use crate::text::console::{Failure, exit, note, print, say, stop_on_signals, typed};
 use crate::text::files::MAX_RECORD;
 use crate::text::program;
@@ -111,6 +111,17 @@ struct Request {
     /// Absent in searches of older versions, which tried any rate, and must do so again when they resume.
     #[serde(default)]
     has_lowest_rate: bool,
+    /// Absent in searches of older versions, whose default was a window of 32.
+    #[serde(default)]
+    has_auto_window: bool,
+}
+
+impl Request {
+    fn space(&self) -> Result<Space, Failure> {
+        let file = self.config.display().to_string();
+        let usual_window = Value::Count(if self.has_auto_window { 0 } else { 32 });
+        Space::new(&self.config_text, &file, &self.overrides, self.goal, &usual_window).map_err(Failure::usage)
+    }
 }
 
 impl TuneArgs {
@@ -119,9 +130,7 @@ impl TuneArgs {
         let slo = Slo::parse(&request.slo, request.goal).map_err(Failure::usage)?;
         let slo = slo.accepting_send_lag(request.accept_send_lag);
         let slo = if request.has_lowest_rate { slo } else { slo.at_any_rate() };
-        let file = request.config.display().to_string();
-        let mut space =
-            Space::new(&request.config_text, &file, &request.overrides, request.goal).map_err(Failure::usage)?;
+        let mut space = request.space()?;
         slo.check(&space.spec).map_err(Failure::usage)?;
         if slo.names("rounds_mean") {
             note(
@@ -150,8 +159,7 @@ impl TuneArgs {
         let mut settled = [spec.clone()];
         if before.is_none() && settle_tcp(&mut settled) {
             request.overrides.push(settled[0].override_of(&TRANSPORT));
-            space =
-                Space::new(&request.config_text, &file, &request.overrides, request.goal).map_err(Failure::usage)?;
+            space = request.space()?;
             plan = space.plan(request.goal, slo, request.tolerance);
         }
         let spec = &space.spec;
@@ -194,6 +202,7 @@ impl TuneArgs {
             tolerance: self.tolerance,
             accept_send_lag: self.accept_send_lag,
             has_lowest_rate: true,
+            has_auto_window: true,
         };
         Ok((request, None))
     }
@@ -240,11 +249,8 @@ impl Folder {
     fn create(out: &Path, request: &Request, space: &Space, plan: &Plan) -> Result<Self, StoreError> {
         let (name, started) = (space.spec.name(), SystemTime::now());
         let path = results::stamped_folder(out, &format!("{name}-tune"), started)?;
-        let axes: serde_json::Map<_, _> = space
-            .axes
-            .iter()
-            .map(|(key, values)| (key.full(), values.iter().map(crate::spec::Value::to_json).collect()))
-            .collect();
+        let axes: serde_json::Map<_, _> =
+            space.axes.iter().map(|(key, values)| (key.full(), values.iter().map(Value::to_json).collect())).collect();
         let document = json!({
             "schema": TUNE_SCHEMA,
             "name": name,

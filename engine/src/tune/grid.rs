@@ -52,7 +52,7 @@ mod tests {
 
     fn values(key: &str) -> Result<String, String> {
         let key = Spec::keys().iter().find(|each| each.full() == key).expect("a key");
-        let base = key.usual_value().expect("a default");
+        let base = key.default_value().expect("a default");
         let grid = grid(key, &base)?;
         assert!(grid.contains(&base), "{grid:?}");
         Ok(grid.iter().map(ToString::to_string).collect::<Vec<_>>().join(" "))
@@ -62,7 +62,7 @@ mod tests {
     fn grids_are_powers_of_two_around_the_default() {
         let is = |key: &str, expected: &str| assert_eq!(values(key).as_deref(), Ok(expected), "{key}");
         is("batch.commands", "4 8 16 32 64 128 256 512");
-        is("batch.window", "2 4 8 16 32 64 128 256");
+        is("batch.window", "0 1 2 4 8 16 32 64");
         is("batch.linger", "0s 10us 20us 40us 80us 160us 320us 640us");
         is("gossip.fanout", "1 2 4 8");
         is("gossip.k", "1 2 4 8 16");

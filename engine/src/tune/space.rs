@@ -7,6 +7,7 @@ use super::grid::grid;
 use super::slo::Slo;
 use super::{Goal, Plan, Settings, TrialLoad, TuneTrial};
 use crate::figures::{Figure, RESULT_KINDS};
+use crate::spec::keys::WINDOW;
 use crate::spec::{Arrival, FaultName, Key, Kind, Point, Spec, SpecError, Value, duration_text, protocols_with_trials};
 
 /// A config with tuned keys.
@@ -34,15 +35,24 @@ const LINGER: &str = "batch.linger";
 const DRIVEN: [&str; 3] = ["arrival", "rate", "outstanding"];
 
 impl Space {
-    /// Fails with a message for the user if the config is invalid, or cannot be tuned.
-    pub(super) fn new(text: &str, file: &str, overrides: &[String], goal: Goal) -> Result<Self, Box<dyn Error>> {
+    /// Fails with a message for the user if the config is invalid, or cannot be tuned. `usual_window` stands for the default of
+    /// `batch.window`.
+    pub(super) fn new(
+        text: &str,
+        file: &str,
+        overrides: &[String],
+        goal: Goal,
+        usual_window: &Value,
+    ) -> Result<Self, Box<dyn Error>> {
         let spec = Spec::parse(text, file, overrides)?;
         let tuned = spec.tuned();
         check(&spec, &tuned, overrides, goal)?;
         let mut axes = Vec::new();
         let mut default = Settings::default();
         for key in tuned {
-            let (usual, values) = axis(key, &spec)?;
+            let own =
+                if key.coordinate == WINDOW.coordinate { Some(usual_window.clone()) } else { key.default_value() };
+            let (usual, values) = axis(key, own, &spec)?;
             default = default.with(key.full(), usual.to_string());
             axes.push((key, values, usual));
         }
@@ -211,11 +221,11 @@ fn check(spec: &Spec, tuned: &[&'static Key], overrides: &[String], goal: Goal) 
 }
 
 /// Returns the default of a key, and the values to try: those that the config lists, or a grid around its single value.
-fn axis(key: &'static Key, spec: &Spec) -> Result<(Value, Vec<Value>), String> {
+/// `own` is its default without a config.
+fn axis(key: &'static Key, own: Option<Value>, spec: &Spec) -> Result<(Value, Vec<Value>), String> {
     let listed = spec.values(key);
     if let ([only], false) = (listed, spec.is_list(key)) {
-        let usual = if key.default_value().as_ref() == Some(only) { key.usual_value() } else { None };
-        let usual = usual.unwrap_or_else(|| only.clone());
+        let usual = own.filter(|_| key.default_value().as_ref() == Some(only)).unwrap_or_else(|| only.clone());
         let grid = match key.kind {
             Kind::Quorum { .. } => quorum_sizes(&usual, spec.points()[0].voters() as u64),
             _ => grid(key, &usual).map_err(|why| format!("{key} {why}"))?,
@@ -223,7 +233,7 @@ fn axis(key: &'static Key, spec: &Spec) -> Result<(Value, Vec<Value>), String> {
         return Ok((usual, grid));
     }
     // Without its list, the key would have its own default.
-    let usual = key.usual_value().filter(|value| listed.contains(value));
+    let usual = own.filter(|value| listed.contains(value));
     Ok((usual.unwrap_or_else(|| listed[0].clone()), listed.to_vec()))
 }
 
@@ -256,21 +266,22 @@ mod tests {
     fn space(text: &str, set: &[&str]) -> Result<Space, String> {
         let set: Vec<String> = set.iter().map(ToString::to_string).collect();
         let goal = if text.contains("gossip") { Goal::MinTraffic } else { Goal::MaxThroughput };
-        Space::new(&format!("name = 'x'\n{text}"), "x.toml", &set, goal).map_err(|error| error.to_string())
+        Space::new(&format!("name = 'x'\n{text}"), "x.toml", &set, goal, &Value::Count(0))
+            .map_err(|error| error.to_string())
     }
 
     #[test]
     fn lists_are_grids_and_what_is_not_listed_gets_one() {
         let two = space("tune = ['window', 'batch.commands']\n[batch]\ncommands = [16, 64]", &[]).expect("it is");
         assert_eq!((two.candidates.len(), two.combinations), (16, 16));
-        assert_eq!(two.default.text(), "batch.commands=64 batch.window=32", "the default, as it is listed");
+        assert_eq!(two.default.text(), "batch.commands=64 batch.window=0", "the default, as it is listed");
         let single = space("tune = ['commands', 'window']\nbatch = { commands = [5], window = [8, 32] }", &[]);
         assert_eq!(single.expect("it is").candidates.len(), 2, "a list of one value is a list");
         let three = space("tune = ['batch.commands', 'batch.window', 'batch.linger']", &["batch.commands=128"]);
         let three = three.expect("it is");
         assert_eq!((three.combinations, three.candidates.len()), (512, 64));
         assert!(three.candidates.contains(&three.default));
-        assert_eq!(three.default.text(), "batch.commands=128 batch.linger=0s batch.window=32");
+        assert_eq!(three.default.text(), "batch.commands=128 batch.linger=0s batch.window=0");
     }
 
     #[test]

@@ -80,6 +80,20 @@ fn compare_names_a_changed_default_and_does_not_fail_on_it() {
 }
 
 #[test]
+fn the_notice_of_commits_is_named_only_for_protocols_that_changed_it() {
+    let desk = measured(&format!("{CONFIG}cluster.protocol = ['raft', 'zab', 'paxos']"));
+    edit_points(&night(&desk, 1, 1), |_, line| {
+        line["chosen"].as_object_mut().expect("an object").remove("commit_notice").expect("it is recorded");
+    });
+    night(&desk, 2, 2);
+    let document = whole(&compare(&desk).out);
+    assert!(document["notes"].to_string().contains("commit_notice changed from immediate to piggyback"), "{document}");
+    for row in document["rows"].as_array().expect("rows") {
+        assert_eq!(row["changed_default"], row["point"]["protocol"] == "zab", "{row}");
+    }
+}
+
+#[test]
 fn a_value_that_a_config_sets_is_no_default() {
     let desk = measured(CONFIG);
     night(&desk, 1, 1);

@@ -1,6 +1,7 @@
 //! Tests that mostly compute.
 
 mod answers;
+mod bursts;
 mod chains;
 mod client;
 mod compare;
@@ -24,3 +25,4 @@ mod unanswered;
 mod until_answered;
 mod virtual_faults;
 mod virtual_time;
+mod window;

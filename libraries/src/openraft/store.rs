@@ -7,6 +7,7 @@ use bytes::Bytes;
 use openraft::EntryPayload;
 use openraft::impls::leader_id_adv::LeaderId;
 use openraft::storage::IOFlushed;
+use quorumbench_protocols::chunked::{ChunkedQueue, HasBytes};
 use quorumbench_protocols::{LogSize, Lsn, Malformed, Outbox, Payload, Record};
 
 use super::message::{Batch, Entry, LogId, Types, Vote, batch_len, batch_of, payload_of};
@@ -18,9 +19,7 @@ pub(super) struct Store {
     pub(super) vote: Vote,
     /// The entry before the first one in `entries`.
     pub(super) purged: LogId,
-    entries: VecDeque<Entry>,
-    /// Bytes of the batches in `entries`.
-    bytes: usize,
+    entries: ChunkedQueue<Kept>,
     /// The last entry that was delivered, or will be with the snapshot.
     pub(super) applied: LogId,
     /// Bytes of the batches delivered since the snapshot.
@@ -30,6 +29,16 @@ pub(super) struct Store {
     unsynced_snapshot: Option<Range<Lsn>>,
     /// Callbacks, each with the record that it waits for.
     waiting: VecDeque<(Lsn, IOFlushed<Types>)>,
+}
+
+/// An entry of the log, which counts with the bytes of its batch.
+#[derive(Debug)]
+struct Kept(Entry);
+
+impl HasBytes for Kept {
+    fn bytes(&self) -> usize {
+        batch_len(&self.0)
+    }
 }
 
 /// The driver's state machine after an entry.
@@ -48,8 +57,7 @@ impl Store {
             journal: Journal::after(records),
             vote: Vote::new(0, identity.id.0),
             purged: ORIGIN,
-            entries: VecDeque::new(),
-            bytes: 0,
+            entries: ChunkedQueue::default(),
             applied: ORIGIN,
             bytes_since_snapshot: 0,
             snapshot: Checkpoint { last: ORIGIN, state: Bytes::new() },
@@ -69,20 +77,18 @@ impl Store {
 
     pub(super) fn append(&mut self, entry: Entry, out: &mut Outbox) {
         record_entry(&mut self.journal, self.identity, &entry, out);
-        self.push(entry);
+        self.entries.push(Kept(entry));
     }
 
     /// Drops the entries from `index` on. That needs no record: the next entry replaces them in a replay too, and until then
     /// they are merely not committed.
     pub(super) fn truncate(&mut self, index: u64) {
-        let dropped = self.entries.drain(self.offset(index)..);
-        self.bytes -= dropped.map(|entry| batch_len(&entry)).sum::<usize>();
+        self.entries.truncate(self.offset(index));
     }
 
     /// Drops the entries up to and with `last`.
     pub(super) fn purge(&mut self, last: LogId) {
-        let dropped = self.entries.drain(..self.offset(last.index + 1));
-        self.bytes -= dropped.map(|entry| batch_len(&entry)).sum::<usize>();
+        self.entries.remove_front(self.offset(last.index + 1));
         self.purged = self.purged.max(last);
     }
 
@@ -90,7 +96,7 @@ impl Store {
     pub(super) fn save_snapshot(&mut self, snapshot: Checkpoint, out: &mut Outbox) {
         let head = self.identity.head(SNAPSHOT, words(snapshot.last, self.vote));
         let first = self.journal.record(head, || snapshot.state.clone().into(), out);
-        for entry in self.entries.range(self.offset(snapshot.last.index + 1)..) {
+        for Kept(entry) in self.entries.runs(self.offset(snapshot.last.index + 1)..self.entries.len()).flatten() {
             record_entry(&mut self.journal, self.identity, entry, out);
         }
         self.unsynced_snapshot = Some(first..self.journal.last + 1);
@@ -123,7 +129,7 @@ impl Store {
 
     /// The entries that the log has of these `indexes`.
     pub(super) fn entries(&self, indexes: Range<u64>) -> impl Iterator<Item = &Entry> {
-        self.entries.range(self.offset(indexes.start)..self.offset(indexes.end.max(indexes.start)))
+        self.entries.runs(self.offset(indexes.start)..self.offset(indexes.end)).flatten().map(|Kept(entry)| entry)
     }
 
     pub(super) fn log_id(&self, index: u64) -> Option<LogId> {
@@ -131,11 +137,11 @@ impl Store {
     }
 
     pub(super) fn last(&self) -> LogId {
-        self.entries.back().map_or(self.purged, |entry| entry.log_id)
+        self.entries.last().map_or(self.purged, |Kept(entry)| entry.log_id)
     }
 
     pub(super) fn size(&self) -> LogSize {
-        LogSize { slots: self.entries.len() as u64, bytes: self.bytes as u64 }
+        LogSize { slots: self.entries.len() as u64, bytes: self.entries.bytes() as u64 }
     }
 
     fn replay(&mut self, record: &Record) -> Option<()> {
@@ -170,14 +176,9 @@ impl Store {
         }
         if self.log_id(index) != Some(entry.log_id) {
             self.truncate(index);
-            self.push(entry);
+            self.entries.push(Kept(entry));
         }
         Some(())
-    }
-
-    fn push(&mut self, entry: Entry) {
-        self.bytes += batch_len(&entry);
-        self.entries.push_back(entry);
     }
 
     /// Returns the number of entries before `index`.

@@ -11,8 +11,8 @@ use std::fmt;
 
 use protobuf::Message as _;
 use quorumbench_protocols::{
-    Config, Deliver, Feature, Head, Input, LogSize, Lsn, Malformed, Nanos, NodeId, Outbox, Payload, Prng, Protocol,
-    ReadAnswer, ReadMode, ReadOutcome, Record, Refusal, SettingError, Settings, Slot,
+    CommitNotice, Config, Deliver, Feature, Head, Input, LogSize, Lsn, Malformed, Nanos, NodeId, Outbox, Payload, Prng,
+    Protocol, ReadAnswer, ReadMode, ReadOutcome, Record, Refusal, SettingError, Settings, Slot,
 };
 use raft::eraftpb::{Entry, Message, MessageType};
 use raft::{RawNode, SnapshotStatus, StateRole};
@@ -206,7 +206,7 @@ impl RaftRs {
 impl Protocol for RaftRs {
     const SNAPSHOT_RECORD: Option<u8> = Some(store::SNAPSHOT);
     const FEATURES: &'static [Feature] =
-        &[Feature::IndexReads, Feature::StaleReads, Feature::Transfer, Feature::PartialLinks];
+        &[Feature::IndexReads, Feature::StaleReads, Feature::Transfer, Feature::PartialLinks, Feature::CommitNotice];
 
     fn new(config: &Config, seed: u64) -> Self {
         Self::start(config, seed, Store::new(config), true)
@@ -219,6 +219,7 @@ impl Protocol for RaftRs {
     fn configure(&mut self, settings: &Settings) -> Result<(), SettingError> {
         self.batches_appends = settings.switch("batch-append")?;
         self.node.set_batch_append(self.batches_appends);
+        self.node.skip_bcast_commit(settings.commit_notice() != Some(CommitNotice::Immediate));
         Ok(())
     }
 

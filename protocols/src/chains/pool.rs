@@ -25,6 +25,7 @@ pub(crate) struct Pool {
 impl Pool {
     /// The kind of a frame with a batch. Its first word is the number.
     pub(crate) const BATCH: u8 = 1;
+    pub(crate) const MAX_BLOCK_BYTES: usize = 8 << 20;
 
     pub(crate) fn new(site: Site, window: usize) -> Self {
         let replicas = site.replicas();
@@ -62,15 +63,16 @@ impl Pool {
         passed.iter().for_each(|batch| self.submit(batch, out));
     }
 
-    /// Returns the content of a block that follows these numbers of all origins.
-    pub(crate) fn batches_after(&self, numbers: &[u64]) -> Batches {
+    /// Returns the content of a block that follows these numbers of all origins. Each origin has an equal part of
+    /// `block_bytes`, which its last batch may exceed.
+    pub(crate) fn batches_after(&self, numbers: &[u64], block_bytes: usize) -> Batches {
         let mut entries = Vec::new();
         for ((origin, waiting), &last) in (0..).map(NodeId).zip(&self.waiting).zip(numbers) {
             let mut bytes = 0;
             for (&number, batch) in waiting.range(last + 1..).take(self.window) {
                 entries.push(Entry { origin, number, batch: batch.clone() });
                 bytes += batch.len();
-                if bytes >= MAX_BLOCK_BYTES / self.waiting.len() {
+                if bytes >= block_bytes / self.waiting.len() {
                     break;
                 }
             }
@@ -90,5 +92,3 @@ impl Pool {
 
 /// The most batches of another origin, in windows.
 const MAX_WINDOWS_KEPT: usize = 4;
-/// The size of a block, of which each origin has an equal part. The last batch of each may exceed its part.
-const MAX_BLOCK_BYTES: usize = 8 << 20;

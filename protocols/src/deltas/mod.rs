@@ -66,7 +66,7 @@ impl DeltaExchange {
             propagation,
             round_ns: config.heartbeat.0.max(1),
             timeout_ns: config.election_timeout.0,
-            pull_limit: (Config::MAX_WINDOWS_BEHIND * config.window) as u64,
+            pull_limit: (Config::MAX_WINDOWS_BEHIND * config.window).min(MAX_PULLED) as u64,
             origins: vec![Origin::new(replicas); replicas],
             clock: 0,
             round_at: Nanos::ZERO,
@@ -111,7 +111,12 @@ impl DeltaExchange {
         match message {
             Message::Delta { number, delta } => {
                 self.clock = self.clock.max(delta.stamp.time);
-                return Ok(self.origin(delta.stamp.node).insert(number, delta.clone()).then_some((number, delta)));
+                let origin = self.origin(delta.stamp.node);
+                // A long answer is not asked for again while it arrives.
+                if let Some(pull) = origin.pull.as_mut().filter(|pull| pull.peer == from && number <= pull.last) {
+                    pull.active_at = now;
+                }
+                return Ok(origin.insert(number, delta.clone()).then_some((number, delta)));
             }
             Message::Digest { versions, wants_reply } => {
                 self.on_digest(now, from, &versions, out);
@@ -122,7 +127,7 @@ impl DeltaExchange {
             Message::Pull { origin, ranges } => self.on_pull(from, origin, &ranges, out),
             Message::Pulled { origin } => {
                 if let Some(pull) = self.origin(origin).pull.take_if(|pull| pull.peer == from) {
-                    self.pull(origin, Pull { sent_at: now, ..pull }, out);
+                    self.pull(origin, Pull { active_at: now, ..pull }, out);
                 }
             }
         }
@@ -189,13 +194,13 @@ impl DeltaExchange {
         for (id, &last) in (0..).map(NodeId).zip(versions) {
             let origin = &mut self.origins[id.0 as usize];
             origin.acknowledge(peer, last);
-            let is_pulling = origin.pull.is_some_and(|pull| now < pull.sent_at.later(self.timeout_ns));
+            let is_pulling = origin.pull.is_some_and(|pull| now < pull.active_at.later(self.timeout_ns));
             // A broadcast that a third replica has is probably on its way here, unless its origin is silent.
             let is_coming = self.propagation == Propagation::Broadcast
                 && id != peer
                 && now < origin.heard_at.later(self.timeout_ns);
             if !is_pulling && !is_coming {
-                self.pull(id, Pull { peer, last, sent_at: now }, out);
+                self.pull(id, Pull { peer, last, active_at: now }, out);
             }
         }
     }
@@ -232,3 +237,6 @@ impl DeltaExchange {
         out.transmit(to, Head { from: self.id, group: self.group, ..head }, body);
     }
 }
+
+/// The most deltas in the answer to one pull, which a single turn sends.
+const MAX_PULLED: usize = 32_768;

@@ -1,8 +1,9 @@
 //! The deltas that a replica has of one origin.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 
 use super::message::Delta;
+use crate::chunked::{ChunkedQueue, HasBytes};
 use crate::log::LogSize;
 use crate::wire::{Nanos, NodeId, PeerSet};
 
@@ -12,11 +13,10 @@ pub(super) struct Origin {
     /// Number of deltas that were dropped because all peers have them.
     trimmed: u64,
     /// The deltas after these, without a gap.
-    deltas: VecDeque<Delta>,
+    deltas: ChunkedQueue<Delta>,
     /// Deltas beyond a gap, by number.
     early: BTreeMap<u64, Delta>,
-    /// Bytes of `deltas` and `early`.
-    bytes: u64,
+    early_bytes: usize,
     /// The highest number in each peer's digests, by id.
     acknowledged: Vec<u64>,
     /// The pull under way. There is one at a time, so that no delta is sent twice.
@@ -30,7 +30,14 @@ pub(super) struct Origin {
 pub(super) struct Pull {
     pub(super) peer: NodeId,
     pub(super) last: u64,
-    pub(super) sent_at: Nanos,
+    /// The time of the request, or of the last delta in answer to it.
+    pub(super) active_at: Nanos,
+}
+
+impl HasBytes for Delta {
+    fn bytes(&self) -> usize {
+        self.body.len()
+    }
 }
 
 impl Origin {
@@ -43,14 +50,15 @@ impl Origin {
         if number <= self.contiguous() || self.early.contains_key(&number) {
             return false;
         }
-        self.bytes += delta.body.len() as u64;
         if number > self.contiguous() + 1 {
+            self.early_bytes += delta.bytes();
             self.early.insert(number, delta);
             return true;
         }
-        self.deltas.push_back(delta);
+        self.deltas.push(delta);
         while let Some(next) = self.early.remove(&(self.contiguous() + 1)) {
-            self.deltas.push_back(next);
+            self.early_bytes -= next.bytes();
+            self.deltas.push(next);
         }
         true
     }
@@ -63,8 +71,7 @@ impl Origin {
     /// Drops the deltas that all `peers` have.
     pub(super) fn trim(&mut self, peers: PeerSet) {
         let everywhere = peers.iter().map(|peer| self.acknowledged[peer.0 as usize]).fold(self.contiguous(), u64::min);
-        let dropped = self.deltas.drain(..(everywhere - self.trimmed) as usize);
-        self.bytes -= dropped.map(|delta| delta.body.len() as u64).sum::<u64>();
+        self.deltas.remove_front((everywhere - self.trimmed) as usize);
         self.trimmed = everywhere;
     }
 
@@ -82,7 +89,7 @@ impl Origin {
     }
 
     pub(super) fn kept(&self) -> LogSize {
-        LogSize { slots: self.merged() - self.trimmed, bytes: self.bytes }
+        LogSize { slots: self.merged() - self.trimmed, bytes: (self.deltas.bytes() + self.early_bytes) as u64 }
     }
 
     /// Returns a delta before the first gap, if it is still kept.

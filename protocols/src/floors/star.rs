@@ -2,11 +2,13 @@
 //!
 //! There are no terms, elections or retransmissions: a lost frame or node stops it for ever.
 
+use crate::feature::Feature;
 use crate::io::{Config, Deliver, DeliveryKind, Input, Outbox, Protocol, Record, flush_halves};
 use crate::log::{Entry, LogSize, SlotLog};
 use crate::quorum;
 use crate::reads;
-use crate::window::Window;
+use crate::settings::{CommitNotice, SettingError, Settings};
+use crate::window::{Window, slots_sent};
 use crate::wire::{Head, Lsn, Malformed, Nanos, NodeId, Payload, PeerSet, Recipients, Slot};
 
 /// Node 0, or the configured first leader, sends each batch to all, and commits it once it is durable on a majority,
@@ -19,6 +21,7 @@ pub struct Star {
     voters: PeerSet,
     heartbeat: Nanos,
     depth: usize,
+    commit_notice: CommitNotice,
     log: SlotLog,
     /// Last slot that is durable here. A record's `Lsn` is its slot, because no slot is written twice.
     durable: Slot,
@@ -47,7 +50,7 @@ impl Star {
     /// Maximum lag of the slowest follower, in windows. Without this limit, a majority could go on until that
     /// follower's link overflows. Lost frames are never repeated, so the result would then cover fewer replicas than it
     /// claims.
-    const MAX_LAG_WINDOWS: u64 = Config::MAX_WINDOWS_BEHIND as u64;
+    const MAX_LAG_WINDOWS: usize = Config::MAX_WINDOWS_BEHIND;
     /// `words`: slot, commit. The body is the batch.
     const PROPOSE: u8 = 1;
     /// `words`: the last durable slot.
@@ -121,6 +124,14 @@ impl Star {
         }
     }
 
+    /// Tells the followers of a commit that no proposal has carried.
+    fn announce(&mut self, out: &mut Outbox) {
+        if std::mem::replace(&mut self.announced, self.committed) < self.committed {
+            let head = self.head(Self::COMMIT, Slot::ZERO);
+            out.transmit(Recipients::Peers(self.voters.without(self.id)), head, Payload::EMPTY);
+        }
+    }
+
     fn advance_commit(&mut self, now: Nanos) {
         self.acknowledged[self.id.0 as usize] = self.durable.0;
         self.sorted.clear();
@@ -136,6 +147,7 @@ impl Star {
 
 impl Protocol for Star {
     const SNAPSHOT_RECORD: Option<u8> = None;
+    const FEATURES: &'static [Feature] = &[Feature::CommitNotice];
 
     fn new(config: &Config, _seed: u64) -> Self {
         Self {
@@ -145,6 +157,7 @@ impl Protocol for Star {
             voters: config.voters,
             heartbeat: config.heartbeat,
             depth: config.window,
+            commit_notice: CommitNotice::Piggyback,
             log: SlotLog::default(),
             durable: Slot::ZERO,
             committed: Slot::ZERO,
@@ -165,16 +178,17 @@ impl Protocol for Star {
         Ok(Self::new(config, seed))
     }
 
+    fn configure(&mut self, settings: &Settings) -> Result<(), SettingError> {
+        self.commit_notice = settings.commit_notice().unwrap_or(self.commit_notice);
+        Ok(())
+    }
+
     fn step(&mut self, now: Nanos, input: Input<'_>, out: &mut Outbox) -> Result<(), Malformed> {
         match input {
             Input::Submit(body) => self.on_submit(body.clone(), out),
             Input::Frame(frame) => return self.on_frame(&frame.head, frame.body.clone(), out),
             Input::Durable(lsn) => self.durable = self.durable.max(Slot(lsn.0)),
-            Input::Timeout if self.leads() && now >= self.announce_at && self.announced < self.committed => {
-                self.announced = self.committed;
-                let head = self.head(Self::COMMIT, Slot::ZERO);
-                out.transmit(Recipients::Peers(self.voters.without(self.id)), head, Payload::EMPTY);
-            }
+            Input::Timeout if self.leads() && now >= self.announce_at => self.announce(out),
             Input::Timeout if !self.leads() && now >= self.greet_at => {
                 self.greet_at = now + self.heartbeat.0;
                 let head = self.head(Self::ACKNOWLEDGE, Slot::ZERO);
@@ -204,6 +218,9 @@ impl Protocol for Star {
     fn begin_flush(&mut self, now: Nanos, out: &mut Outbox) {
         if self.leads() {
             self.advance_commit(now);
+            if self.commit_notice == CommitNotice::Immediate {
+                self.announce(out);
+            }
         } else if self.told < self.durable {
             self.told = self.durable;
             out.transmit(Recipients::One(self.leader), self.head(Self::ACKNOWLEDGE, self.durable), Payload::EMPTY);
@@ -226,7 +243,7 @@ impl Protocol for Star {
     fn room(&self) -> usize {
         let slowest = self.voters.without(self.id).iter().map(|id| self.acknowledged[id.0 as usize]).min();
         let lag = self.window.next().0 - 1 - slowest.unwrap_or(self.committed.0);
-        let most = Self::MAX_LAG_WINDOWS * self.depth as u64;
+        let most = slots_sent(self.depth, Self::MAX_LAG_WINDOWS) as u64;
         if self.serves() { self.window.room().min(most.saturating_sub(lag) as usize) } else { 0 }
     }
 

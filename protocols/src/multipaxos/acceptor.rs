@@ -46,6 +46,11 @@ impl Acceptor {
         self.before + self.slots.len() as u64 + 1
     }
 
+    /// The slot to acknowledge next, once its record is durable.
+    pub(super) fn next_due(&self) -> Option<Slot> {
+        self.due.front().map(|due| due.slot)
+    }
+
     /// All slots with an accepted value.
     pub(super) fn iter(&self) -> impl Iterator<Item = (Slot, &Accepted)> {
         let slots = (self.before.0 + 1..).map(Slot).zip(&self.slots);

@@ -11,7 +11,8 @@ use crate::mutant::Mutant;
 use crate::paxos::{Accepted, Ballot};
 use crate::quorum::{self, Recount};
 use crate::reads::{Granted, Lease, Reads};
-use crate::window::MAX_WINDOWS_SENT;
+use crate::settings::CommitNotice;
+use crate::window::{MAX_WINDOWS_SENT, slots_sent};
 use crate::wire::{Nanos, NodeId, Payload, PeerSet, Recipients, Slot};
 
 #[derive(Clone, Debug)]
@@ -27,10 +28,8 @@ pub(super) struct Leader {
     sent: Slot,
     /// The last slot that the others were told is decided, in any message.
     told: Slot,
-    /// The last slot proposed before the last heartbeat. At the next one, undecided slots up to here are sent again.
-    stale: Slot,
-    /// The last slot to send again in the next flush, if it is undecided.
-    again: Slot,
+    /// Acceptors that get the slots again in the next flush which they have [passed](Peer::passed) and not accepted.
+    lossy: PeerSet,
     /// Set if the next flush must send a heartbeat, which says what is decided and asks for an answer.
     due: bool,
     /// Number of heartbeats. Answers name their round, and linearizable reads wait for them.
@@ -54,6 +53,20 @@ struct Peer {
     round: u64,
     /// The time of the node's last answer to this ballot.
     heard_at: Nanos,
+    /// A heartbeat that the node has not answered, and the last slot sent before it. Links keep their order, so the answer
+    /// shows which of these slots are lost. A clock cannot tell them from slots in a long queue.
+    checked: Option<Sent>,
+    /// The slot up to which an accept that the node has not acknowledged is lost, or its acknowledgement.
+    passed: Slot,
+    /// The first of the decided slots that the node last asked for, and the first round after they were sent.
+    taught: Option<Sent>,
+}
+
+/// A slot that was sent before a round of heartbeats.
+#[derive(Clone, Copy, Debug)]
+struct Sent {
+    slot: Slot,
+    round: u64,
 }
 
 impl Leader {
@@ -66,7 +79,15 @@ impl Leader {
     ) -> Self {
         let decided = replica.log.last();
         let ids = (replica.voters | replica.learners).end();
-        let peer = Peer { reached: decided, durable: Slot::ZERO, round: 0, heard_at: now };
+        let peer = Peer {
+            reached: decided,
+            durable: Slot::ZERO,
+            round: 0,
+            heard_at: now,
+            checked: None,
+            passed: Slot::ZERO,
+            taught: None,
+        };
         let mut leader = Self {
             ballot: replica.promised,
             commanders: Commanders::new(decided),
@@ -74,8 +95,7 @@ impl Leader {
             opened: adopted.keys().next_back().map_or(decided, |&last| last.max(decided)),
             sent: decided,
             told: Slot::ZERO,
-            stale: decided,
-            again: Slot::ZERO,
+            lossy: PeerSet::EMPTY,
             due: true,
             round: 0,
             lease: Lease::new(replica.timer.shortest(), replica.clock_drift),
@@ -142,10 +162,24 @@ impl Leader {
         peer.reached = peer.reached.max(votes.last).max(votes.decided.min(last));
         self.recount.due |= votes.durable > peer.durable;
         peer.durable = peer.durable.max(votes.durable);
+        if let Some(sent) = peer.checked.take_if(|sent| votes.round >= sent.round) {
+            peer.passed = sent.slot.min(last_passed(votes));
+            self.lossy = self.lossy.with(from);
+        }
         if votes.first > Slot::ZERO && (replica.voters.contains(from) || replica.mutant.is(Mutant::MPO)) {
             self.commanders.on_accepted(from, votes.first, votes.last, replica.quorums.phase2());
         }
         Ok(())
+    }
+
+    /// Notes that a node asks for the decided slots from `first` on. Returns `false` if they are still on their way to it.
+    pub(super) fn begin_teaching(&mut self, to: NodeId, first: Slot) -> bool {
+        let peer = &mut self.peers[to.0 as usize];
+        let is_on_its_way = peer.taught.is_some_and(|sent| sent.slot == first && peer.round < sent.round);
+        if !is_on_its_way {
+            peer.taught = Some(Sent { slot: first, round: self.round + 1 });
+        }
+        !is_on_its_way
     }
 
     /// Starts a transfer of leadership: the target prepares, and learns in phase 1 all that it lacks. Repeating the
@@ -169,7 +203,9 @@ impl Leader {
         }
         self.heartbeat_at = now.later(replica.heartbeat);
         self.due = true;
-        self.again = std::mem::replace(&mut self.stale, self.commanders.next() - 1);
+        for id in replica.peers.iter() {
+            self.peers[id.0 as usize].checked.get_or_insert(Sent { slot: self.sent, round: self.round + 1 });
+        }
         self.handover.on_heartbeat();
         self.hears_quorum(replica, now)
     }
@@ -235,7 +271,7 @@ impl Leader {
         quorum::reached_by(replica.quorums.phase2(), &mut self.sorted)
     }
 
-    /// Sends all new slots to the others, and repeats those that were not accepted within a heartbeat.
+    /// Sends all new slots to the others, and repeats those that are lost.
     fn replicate(&mut self, replica: &Replica, out: &mut Outbox) {
         if replica.learners.is_empty() {
             return;
@@ -243,11 +279,13 @@ impl Leader {
         // Nodes further behind get no accepts. They are told what is decided, and ask for it.
         let near = |slot: Slot, id: &NodeId| {
             let reached = self.peers[id.0 as usize].reached;
-            slot.saturating_since(reached) <= (MAX_WINDOWS_SENT * replica.window) as u64
+            slot.saturating_since(reached) <= slots_sent(replica.window, MAX_WINDOWS_SENT) as u64
         };
-        for slot in (replica.log.last().0 + 1..=std::mem::take(&mut self.again).0.min(self.sent.0)).map(Slot) {
+        let lossy = std::mem::take(&mut self.lossy);
+        let passed = |id: NodeId| self.peers[id.0 as usize].passed;
+        for slot in (replica.log.last().0 + 1..=lossy.iter().map(passed).max().unwrap_or(Slot::ZERO).0).map(Slot) {
             let Some(accepted) = self.commanders.undecided(slot) else { continue };
-            let to = replica.peers.iter().filter(|&id| !accepted.contains(id) && near(slot, &id)).collect();
+            let to = lossy.minus(accepted).iter().filter(|&id| slot <= passed(id) && near(slot, &id)).collect();
             self.send(replica, slot, to, out);
         }
         let last = self.commanders.next() - 1;
@@ -283,11 +321,11 @@ impl Leader {
         out.transmit(Recipients::Peers(to), accept.head(replica.group, replica.id), body.clone());
     }
 
-    /// Sends a heartbeat if one is due. Also announces decided slots, if no accept in flight will do so.
+    /// Sends a heartbeat if one is due. Also announces decided slots that no accept has carried, unless they may wait for one.
     fn announce(&mut self, replica: &Replica, now: Nanos, out: &mut Outbox) {
         let decided = replica.log.last();
-        let idle = decided > self.told && self.commanders.len() == 0;
-        if !self.due && !idle {
+        let has_news = decided > self.told && replica.commit_notice == CommitNotice::Immediate;
+        if !self.due && !has_news {
             return;
         }
         self.round += u64::from(self.due);
@@ -311,8 +349,18 @@ impl Leader {
     }
 }
 
-/// Removes a queued [`Decided`] that asks for no answer. An earlier flush of this turn queued it because nothing was in
-/// flight. Its deliveries then made room for waiting batches, whose accepts carry the same news.
+/// Returns the last slot for which no acknowledgement can follow these votes, unless its accept comes later. An acceptor
+/// acknowledges slots in the order in which they came.
+fn last_passed(votes: &Votes) -> Slot {
+    match (votes.first, votes.last) {
+        (Slot::ZERO, Slot::ZERO) => Slot(u64::MAX),
+        (Slot::ZERO, being_written) => being_written - 1,
+        (_, last) => last,
+    }
+}
+
+/// Removes a queued [`Decided`] that asks for no answer. An earlier flush of this turn queued it because it sent no
+/// accept. Its deliveries then made room for waiting batches, whose accepts carry the same news.
 fn withdraw_decided(out: &mut Outbox) {
     let said = |transmit: &mut Transmit| {
         matches!(Message::of_words(&transmit.head), Some(Message::Decided(Decided { round: 0, .. })))

@@ -73,7 +73,7 @@ impl Replica {
     pub(super) fn ask(&mut self, of: NodeId, out: &mut Outbox) {
         let last = self.log.last();
         if last < self.learner.heard && self.learner.asked <= last {
-            self.learner.asked = last + self.window as u64;
+            self.learner.asked = last + self.slots_taught() as u64;
             self.send(Recipients::One(of), Message::Learn { from: last + 1 }, out);
         }
     }

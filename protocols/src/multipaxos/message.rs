@@ -130,7 +130,8 @@ pub struct Votes {
     pub ballot: Ballot,
     /// The first slot accepted, durably; zero for none.
     pub first: Slot,
-    /// The last slot accepted. All slots from `first` on are included.
+    /// The last slot accepted. All slots from `first` on are included. Without any, it is the slot that has waited
+    /// longest to become durable, or zero.
     pub last: Slot,
     /// The latest of the leader's rounds that the sender heard.
     pub round: u64,
@@ -278,7 +279,6 @@ impl Message {
             }
             Self::Accepted(votes) => {
                 used(votes.ballot)?;
-                reject((votes.first == Slot::ZERO) != (votes.last == Slot::ZERO), "only one end of the range is set")?;
                 reject(votes.first > votes.last, "the range ends before it begins")?;
                 reject(votes.durable > votes.decided, "the durable slot is beyond the decided one")
             }

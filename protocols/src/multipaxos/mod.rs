@@ -41,6 +41,7 @@ use crate::io::{Config, Deliver, DeliveryKind, Input, Outbox, Protocol, Record, 
 use crate::log::{LogSize, SlotLog};
 use crate::paxos::{Accepted, Ballot};
 use crate::reads::Reads;
+use crate::settings::{SettingError, Settings};
 use crate::wire::{Frame, Head, Malformed, Nanos, NodeId, Payload, Recipients, Slot};
 
 /// A node of a Multi-Paxos cluster.
@@ -122,7 +123,7 @@ impl Follower {
             self.answer_due = false;
         } else if self.answer_due && replica.journal.holds_hard_state() {
             self.answer_due = false;
-            replica.send(to, replica.vote(Slot::ZERO, Slot::ZERO, round), out);
+            replica.send(to, replica.vote(Slot::ZERO, replica.acceptor.next_due().unwrap_or(Slot::ZERO), round), out);
         }
         if replica.log.last() < replica.heard() {
             replica.ask(leader, out);
@@ -209,7 +210,7 @@ impl MultiPaxos {
                 self.replica.seen = self.replica.seen.max(ballot);
                 self.on_preempted(now, ballot, led, out);
             }
-            Message::Learn { from: first } => self.replica.on_learn(now, from, first, out),
+            Message::Learn { from: first } => self.on_learn(now, from, first, out),
             // A leader ignores these: it knows all that is decided, and proposes the rest itself.
             Message::Learned(learned) => {
                 if self.role() != Role::Leader {
@@ -240,6 +241,17 @@ impl MultiPaxos {
             self.replica.on_accept(accept, &frame.body, out);
             self.replica.hear(accept.decided, accept.trim);
         }
+    }
+
+    /// Handles a request for decided slots, which a follower repeats with each heartbeat until they come.
+    fn on_learn(&mut self, now: Nanos, from: NodeId, first: Slot, out: &mut Outbox) {
+        if let State::Leader(leader) = &mut self.state
+            && first > self.replica.log.trimmed()
+            && !leader.begin_teaching(from, first)
+        {
+            return;
+        }
+        self.replica.on_learn(now, from, first, out);
     }
 
     fn on_decided(&mut self, now: Nanos, decided: &Decided, out: &mut Outbox) {
@@ -329,6 +341,7 @@ impl Protocol for MultiPaxos {
         Feature::Observers,
         Feature::Quorums,
         Feature::PartialLinks,
+        Feature::CommitNotice,
     ];
 
     fn new(config: &Config, seed: u64) -> Self {
@@ -345,6 +358,11 @@ impl Protocol for MultiPaxos {
         records.iter().try_for_each(|record| paxos.replica.replay(record))?;
         paxos.replica.timer.recover();
         Ok(paxos)
+    }
+
+    fn configure(&mut self, settings: &Settings) -> Result<(), SettingError> {
+        self.replica.commit_notice = settings.commit_notice().unwrap_or(self.replica.commit_notice);
+        Ok(())
     }
 
     fn step(&mut self, now: Nanos, input: Input<'_>, out: &mut Outbox) -> Result<(), Malformed> {

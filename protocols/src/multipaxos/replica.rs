@@ -10,6 +10,7 @@ use crate::log::{Entry, SlotLog};
 use crate::mutant::Switch;
 use crate::paxos::{Accepted, Ballot};
 use crate::quorum::Quorums;
+use crate::settings::CommitNotice;
 use crate::snapshots::Snapshots;
 use crate::timer::ElectionTimer;
 use crate::wire::{Head, Nanos, NodeId, Payload, PeerSet, Recipients, Slot};
@@ -25,6 +26,7 @@ pub(super) struct Replica {
     pub(super) learners: PeerSet,
     pub(super) quorums: Quorums,
     pub(super) window: usize,
+    pub(super) commit_notice: CommitNotice,
     pub(super) clock_drift: u32,
     pub(super) heartbeat: u64,
     /// The highest ballot promised. Nothing below it is accepted.
@@ -59,6 +61,7 @@ impl Replica {
             learners: (config.voters | config.observers).without(config.id),
             quorums: quorums(config),
             window: config.window,
+            commit_notice: CommitNotice::Immediate,
             clock_drift: config.clock_drift,
             heartbeat: config.heartbeat.0.max(1),
             promised: Ballot::ZERO,

@@ -31,6 +31,8 @@ pub(super) struct Scout {
 struct Answer {
     promise: Option<Promise>,
     reported: BTreeSet<Slot>,
+    /// Set if a new report came since the last question. Another question would bring all of them again.
+    is_arriving: bool,
 }
 
 impl Answer {
@@ -42,6 +44,11 @@ impl Answer {
             let first = promise.from.max(promise.decided + 1);
             self.reported.range(first..).count() as u64 >= promise.count
         })
+    }
+
+    /// Returns whether the answer is incomplete, and has not grown since the last call.
+    fn take_silence(&mut self) -> bool {
+        !std::mem::take(&mut self.is_arriving) && !self.is_complete()
     }
 }
 
@@ -64,7 +71,8 @@ impl Scout {
         if (report.ballot != self.ballot && !replica.mutant.is(Mutant::MP4)) || too_far {
             return;
         }
-        self.answers[from.0 as usize].reported.insert(report.slot);
+        let answer = &mut self.answers[from.0 as usize];
+        answer.is_arriving |= answer.reported.insert(report.slot);
         let accepted = Accepted { ballot: report.accepted, kind: report.kind, body: body.clone() };
         self.adopt(replica, report.slot, accepted);
     }
@@ -113,7 +121,7 @@ impl Scout {
         if !std::mem::replace(&mut self.asked, true) {
             self.tries += 1;
             let silent: PeerSet =
-                replica.peers.iter().filter(|id| !self.answers[id.0 as usize].is_complete()).collect();
+                replica.peers.iter().filter(|id| self.answers[id.0 as usize].take_silence()).collect();
             if !silent.is_empty() {
                 let from = replica.log.last() + 1;
                 let prepare = Prepare { ballot: self.ballot, from, transfer: self.transfer };
@@ -164,7 +172,7 @@ mod tests {
     fn a_report_of_an_earlier_answer_does_not_stand_in_for_one_that_was_lost() {
         let promise = |from, count| Promise { ballot: Ballot::ZERO, decided: Slot(28), from: Slot(from), count };
         let reported = [38, 39, 40, 42].map(Slot).into_iter().collect();
-        let mut answer = Answer { promise: Some(promise(38, 5)), reported };
+        let mut answer = Answer { promise: Some(promise(38, 5)), reported, is_arriving: false };
         assert!(!answer.is_complete());
         answer.promise = Some(promise(39, 4));
         assert!(!answer.is_complete(), "41 is missing, and 38 was not asked for again");

@@ -7,6 +7,7 @@ use crate::io::Outbox;
 use crate::log::Entry;
 use crate::paxos::Ballot;
 use crate::transfer::{Part, Transfer};
+use crate::window::MAX_SLOTS_TAUGHT;
 use crate::wire::{Head, Nanos, NodeId, PeerSet, Recipients, Slot};
 
 #[derive(Clone, Debug, Default)]
@@ -40,10 +41,15 @@ impl Replica {
         self.snapshots.follow_receivers(|id| (id == from).then(|| first - 1));
         self.teacher.lacking = self.teacher.lacking.without(from);
         self.teacher.lessons.retain(|lesson| lesson.to != from);
-        for slot in (first.0..=self.log.last().0).take(self.window).map(Slot) {
+        for slot in (first.0..=self.log.last().0).take(self.slots_taught()).map(Slot) {
             let Some(entry) = self.log.get(slot) else { return };
             out.transmit(Recipients::One(from), self.learned_head(slot, entry), entry.body.clone());
         }
+    }
+
+    /// The most slots in the answer to one request.
+    pub(super) fn slots_taught(&self) -> usize {
+        self.window.min(MAX_SLOTS_TAUGHT)
     }
 
     /// The head under which a decided slot is sent to another node, or recorded in this node's journal.

@@ -139,7 +139,8 @@ impl Nakamoto {
         let included = secret.or_else(|| self.tree.get(parent)).map_or(&[][..], Block::included);
         let included = if included.is_empty() { &[0; PeerSet::CAPACITY][..self.site.replicas()] } else { included };
         let name = Name { height: parent.height + 1, id: 1 + (self.prng.next_u64() >> ID_SHIFT) };
-        let mut block = Block::new(name, parent.id, self.site.id, now, self.pool.batches_after(included));
+        let batches = self.pool.batches_after(included, Pool::MAX_BLOCK_BYTES);
+        let mut block = Block::new(name, parent.id, self.site.id, now, batches);
         block.follow(included, self.site.replicas());
         let published = match &mut self.liar {
             Some(liar) => liar.on_mined(block, tip, self.tree.window.contains(&now)),

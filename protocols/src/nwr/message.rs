@@ -1,7 +1,7 @@
 //! Messages of reads and of the metadata service. Writes use those of the exchange of deltas.
 
 use crate::deltas::message::{body, numbers};
-use crate::wire::{Frame, Head, Payload, reject, within_reach};
+use crate::wire::{Frame, Head, Nanos, Payload, reject, within_reach};
 
 /// `read` is the coordinator's number of a batch of reads, from 1. `committed` has a number for each origin.
 #[derive(Debug)]
@@ -36,6 +36,13 @@ pub(super) enum Message {
     WrittenBack {
         read: u64,
     },
+    /// A request for an echo. Links keep their order, so a reply that has not come before the echo is lost.
+    Ping {
+        sent: Nanos,
+    },
+    Echo {
+        sent: Nanos,
+    },
 }
 
 impl Message {
@@ -48,11 +55,13 @@ impl Message {
     const VERSIONS: u8 = 20;
     const WRITE_BACK: u8 = 21;
     const WRITTEN_BACK: u8 = 22;
+    const PING: u8 = 23;
+    const ECHO: u8 = 24;
 
     /// Decodes a frame of a cluster whose service knows so many origins; 0 without a service.
     pub(super) fn read(frame: &Frame, origins: usize) -> Result<Self, &'static str> {
         let Head { kind, words, .. } = frame.head;
-        frame.check(0, !matches!(kind, Self::REPORT | Self::FETCH | Self::WRITTEN_BACK))?;
+        frame.check(0, !matches!(kind, Self::REPORT | Self::FETCH | Self::WRITTEN_BACK | Self::PING | Self::ECHO))?;
         within_reach(&words)?;
         let read = words[0];
         match kind {
@@ -63,6 +72,8 @@ impl Message {
             Self::VERSIONS => Ok(Self::Versions { read, versions: frame.body.clone() }),
             Self::WRITE_BACK => Ok(Self::WriteBack { read, versions: frame.body.clone() }),
             Self::WRITTEN_BACK => Ok(Self::WrittenBack { read }),
+            Self::PING => Ok(Self::Ping { sent: Nanos(words[0]) }),
+            Self::ECHO => Ok(Self::Echo { sent: Nanos(words[0]) }),
             _ => Err("not a message of quorums"),
         }
     }
@@ -80,6 +91,8 @@ impl Message {
             Self::Versions { read, versions } => (Self::VERSIONS, read, versions),
             Self::WriteBack { read, versions } => (Self::WRITE_BACK, read, versions),
             Self::WrittenBack { read } => (Self::WRITTEN_BACK, read, Payload::EMPTY),
+            Self::Ping { sent } => (Self::PING, sent.0, Payload::EMPTY),
+            Self::Echo { sent } => (Self::ECHO, sent.0, Payload::EMPTY),
         };
         (Head { kind, words: [word, 0, 0, 0, 0, 0], ..Head::default() }, body)
     }

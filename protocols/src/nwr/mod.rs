@@ -40,6 +40,8 @@ pub struct Nwr {
     /// Unfinished reads, by their numbers.
     reads: BTreeMap<u64, Read>,
     last_read: u64,
+    /// The last time that requests were repeated to each peer, by id.
+    repeated_at: Vec<Nanos>,
     finished_reads: Vec<(u64, Payload)>,
 }
 
@@ -123,6 +125,7 @@ impl Nwr {
             metadata: (rules.confirm == Confirm::Metadata).then(|| Metadata::new(replicas, rules.mutant)),
             reads: BTreeMap::new(),
             last_read: 0,
+            repeated_at: vec![Nanos::ZERO; replicas],
             finished_reads: Vec::new(),
         }
     }
@@ -161,7 +164,7 @@ impl Nwr {
         Ok(None)
     }
 
-    /// Ends a turn: acknowledges deltas, counts acknowledgements, and resends if a round of the exchange is due. Tick the
+    /// Ends a turn: acknowledges deltas, counts acknowledgements, and looks for losses if a round of the exchange is due. Tick the
     /// exchange afterwards.
     pub fn flush(&mut self, step: &mut NwrStep<'_, impl LocalCopy>) {
         let origins = std::mem::take(&mut self.unacknowledged).without(self.id);
@@ -174,7 +177,7 @@ impl Nwr {
             self.report(is_round, step);
         }
         if is_round {
-            self.resend_reads(step);
+            self.ping_if_overdue(step);
         }
     }
 
@@ -226,6 +229,11 @@ impl Nwr {
             }
             Message::WrittenBack { read } => {
                 self.on_holder(from, read);
+                return Some(());
+            }
+            Message::Ping { sent } => Message::Echo { sent },
+            Message::Echo { sent } => {
+                self.on_echo(from, sent, step);
                 return Some(());
             }
         };

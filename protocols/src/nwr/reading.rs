@@ -11,8 +11,8 @@ use crate::wire::{Nanos, NodeId, Payload, PeerSet};
 pub(super) struct Read {
     reads: Payload,
     phase: Phase,
-    began: Nanos,
-    resend_at: Nanos,
+    /// The time at which its phase began.
+    since: Nanos,
 }
 
 #[derive(Clone, Debug)]
@@ -30,8 +30,7 @@ impl Nwr {
     pub fn read(&mut self, reads: Payload, step: &mut NwrStep<'_, impl LocalCopy>) -> u64 {
         self.last_read += 1;
         let number = self.last_read;
-        let resend_at = step.now.later(self.heartbeat_ns);
-        self.reads.insert(number, Read { reads, phase: Phase::Fetching, began: step.now, resend_at });
+        self.reads.insert(number, Read { reads, phase: Phase::Fetching, since: step.now });
         if self.metadata.is_some() && self.id != SERVICE {
             self.request(number, self.peers, step);
         } else {
@@ -45,7 +44,7 @@ impl Nwr {
         let Some(read) = self.reads.get_mut(&number).filter(|read| matches!(read.phase, Phase::Fetching)) else {
             return;
         };
-        read.phase = Phase::Asking(Vec::new());
+        (read.phase, read.since) = (Phase::Asking(Vec::new()), step.now);
         if self.quorum(self.rules.read) == 1 {
             self.choose(number, step);
         } else {
@@ -95,25 +94,33 @@ impl Nwr {
         }
     }
 
-    /// Repeats unanswered requests to the peers that are heard. The pause doubles, up to a limit.
-    pub(super) fn resend_reads(&mut self, step: &mut NwrStep<'_, impl LocalCopy>) {
-        let (now, heard) = (step.now, step.exchange.heard(step.now));
-        let mut due = Vec::new();
-        for (&number, read) in self.reads.iter_mut().filter(|(_, read)| read.resend_at <= now) {
-            read.resend_at = now.later(now.saturating_since(read.began).min(MAX_PAUSE_ROUNDS * self.heartbeat_ns));
-            due.push(number);
+    /// Pings the peers that are heard, if the oldest read has waited for a heartbeat. Its requests may only be in a queue,
+    /// which further copies would make longer.
+    pub(super) fn ping_if_overdue(&self, step: &mut NwrStep<'_, impl LocalCopy>) {
+        if self.reads.values().next().is_some_and(|read| read.since.later(self.heartbeat_ns) <= step.now) {
+            self.send(step.exchange.heard(step.now), Message::Ping { sent: step.now }, step.out);
         }
-        due.into_iter().for_each(|number| self.request(number, heard, step));
+    }
+
+    /// Repeats the requests that a peer should have answered before the ping that was `sent` then.
+    pub(super) fn on_echo(&mut self, from: NodeId, sent: Nanos, step: &mut NwrStep<'_, impl LocalCopy>) {
+        if sent <= self.repeated_at[from.0 as usize] {
+            return;
+        }
+        self.repeated_at[from.0 as usize] = step.now;
+        for (&number, _) in self.reads.iter().filter(|(_, read)| read.since < sent) {
+            self.request(number, PeerSet::EMPTY.with(from), step);
+        }
     }
 
     /// Takes the answer from the own copy, which has merged R - 1 replies.
     fn choose(&mut self, number: u64, step: &mut NwrStep<'_, impl LocalCopy>) {
-        let Some(Read { reads, phase, .. }) = self.reads.get_mut(&number) else { return };
+        let Some(Read { reads, phase, since }) = self.reads.get_mut(&number) else { return };
         let Phase::Asking(replies) = phase else { return };
         let versions = step.copy.versions(reads).unwrap_or(Payload::EMPTY);
         let counted = replies.iter().filter(|_| self.rules.confirm == Confirm::WriteBack);
         let holders = counted.filter(|(_, theirs)| *theirs == versions).map(|&(peer, _)| peer).collect();
-        *phase = Phase::WritingBack { versions, holders };
+        (*phase, *since) = (Phase::WritingBack { versions, holders }, step.now);
         self.on_holder(self.id, number);
         self.request(number, self.peers, step);
         if self.rules.mutant.is(Mutant::N4) {
@@ -138,6 +145,3 @@ impl Nwr {
         self.send(among.minus(replied), message, step.out);
     }
 }
-
-/// The longest pause before a request is repeated, in heartbeats.
-const MAX_PAUSE_ROUNDS: u64 = 4;

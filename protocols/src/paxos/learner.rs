@@ -12,6 +12,7 @@ use crate::journal::Journal;
 use crate::log::{Entry, SlotLog};
 use crate::snapshots::Snapshots;
 use crate::transfer::{Arriving, Transfer};
+use crate::window::MAX_SLOTS_TAUGHT;
 use crate::wire::{Nanos, NodeId, Payload, PeerSet, Recipients, Slot};
 
 #[derive(Clone, Debug)]
@@ -42,8 +43,12 @@ pub(super) struct Learner {
 struct Asked {
     whom: NodeId,
     upto: Slot,
-    /// The time to ask again if no answer comes.
+    /// The last slot that this node had when it asked, or has got since.
+    had: Slot,
+    /// The time to ask again if no further slot comes.
     again_at: Nanos,
+    /// The wait for a slot, in heartbeats. It doubles with each question in vain, whose answer may only be slow.
+    patience: u64,
 }
 
 /// The view of another learner.
@@ -71,10 +76,10 @@ impl Learner {
             lacking: PeerSet::EMPTY,
             sending: PeerSet::EMPTY,
             ahead: None,
-            asked: Asked { whom: config.id, upto: Slot::ZERO, again_at: Nanos::ZERO },
+            asked: Asked { whom: config.id, upto: Slot::ZERO, had: Slot::ZERO, again_at: Nanos::ZERO, patience: 1 },
             told: config.id,
             heartbeat: config.heartbeat.0.max(1),
-            window: config.window,
+            window: config.window.min(MAX_SLOTS_TAUGHT),
         }
     }
 
@@ -190,13 +195,23 @@ impl Learner {
     fn ask(&mut self, site: &Site, now: Nanos, out: &mut Outbox) {
         let last = self.log.last();
         let Some((slot, whom)) = self.ahead.filter(|&(slot, _)| slot > last) else {
-            self.ahead = None;
+            (self.ahead, self.asked.patience) = (None, 1);
             return;
         };
-        if last >= self.asked.upto || now >= self.asked.again_at {
-            let upto = slot.min(last + self.window as u64);
-            self.asked = Asked { whom, upto, again_at: now.later(self.heartbeat) };
+        let asked = &mut self.asked;
+        if std::mem::replace(&mut asked.had, last) < last {
+            asked.again_at = now.later(asked.patience * self.heartbeat);
+        }
+        if last >= asked.upto || now >= asked.again_at {
+            if last < asked.upto {
+                asked.patience = (2 * asked.patience).min(MAX_PATIENCE);
+            }
+            (asked.whom, asked.upto) = (whom, slot.min(last + self.window as u64));
+            asked.again_at = now.later(asked.patience * self.heartbeat);
             site.send(Recipients::One(whom), Message::Ask(last + 1), Payload::EMPTY, out);
         }
     }
 }
+
+/// The longest wait for an answer, in heartbeats.
+const MAX_PATIENCE: u64 = 8;

@@ -120,7 +120,7 @@ impl Follower {
         if probe.prev <= replica.log.trimmed() || replica.log.stamp(probe.prev) == Some(probe.prev_term) {
             self.matched = self.matched.max(probe.prev);
             self.round = self.round.max(probe.round);
-            self.answer_due = true;
+            self.answer_due |= probe.round > 0;
         } else {
             self.refuse(Refusal { prev: probe.prev, prev_term: probe.prev_term, round: probe.round });
         }

@@ -10,7 +10,9 @@ use crate::log::Entry;
 use crate::mutant::Mutant;
 use crate::quorum::{self, Recount};
 use crate::reads::{Granted, Lease, Reads};
+use crate::settings::CommitNotice;
 use crate::transfer::Part;
+use crate::window::last_of_flush;
 use crate::wire::{Head, Nanos, NodeId, Payload, PeerSet, Recipients, Slot};
 
 #[derive(Clone, Debug)]
@@ -187,12 +189,16 @@ impl Leader {
     /// Returns whether the node still leads.
     #[must_use]
     pub(super) fn flush(&mut self, replica: &mut Replica, reads: &mut Reads, now: Nanos, out: &mut Outbox) -> bool {
+        let committed = replica.committed;
         self.advance_commit(replica);
         let leads = self.conclude(replica, now, out);
         if !reads.is_empty() {
             self.serve(replica, reads, now, out);
         }
-        self.replicate(replica, out);
+        let told = self.replicate(replica, out) | self.due;
+        if replica.commit_notice == CommitNotice::Immediate && replica.committed > committed {
+            self.announce_commit(replica, replica.peers.minus(told), out);
+        }
         self.send_snapshots(replica, out);
         self.probe(replica, now, out);
         self.hand_over(replica, out);
@@ -300,18 +306,21 @@ impl Leader {
         }
     }
 
-    /// Sends the followers their next slots. Followers that need the same slot share one transmit.
-    fn replicate(&mut self, replica: &Replica, out: &mut Outbox) {
+    /// Sends the followers their next slots, and returns those that got any. Followers that need the same slot share one
+    /// transmit.
+    fn replicate(&mut self, replica: &Replica, out: &mut Outbox) -> PeerSet {
         let last = replica.log.last();
-        while let Some(first) = replica.peers.iter().filter_map(|id| self.progress[id.0 as usize].next(last)).min() {
+        let (mut open, mut reached) = (replica.peers, PeerSet::EMPTY);
+        while let Some(first) = open.iter().filter_map(|id| self.progress[id.0 as usize].next(last)).min() {
             if first <= replica.log.trimmed() {
                 self.fall_behind(replica, first);
                 continue;
             }
             // The run of slots from `first` on that go to the same followers.
             let mut to = PeerSet::EMPTY;
-            let mut end = last + 1;
-            for id in replica.peers.iter() {
+            let limit = last_of_flush(first, replica.committed, last) + 1;
+            let mut end = limit;
+            for id in open.iter() {
                 let progress = &self.progress[id.0 as usize];
                 match progress.next(last) {
                     Some(next) if next == first => {
@@ -325,6 +334,23 @@ impl Leader {
             let head = |slot, entry: &Entry, prev_term| replica.append_head(slot, entry.stamp, prev_term, entry.kind);
             replica.log.send(first, end - 1, to, out, head);
             to.iter().for_each(|id| self.progress[id.0 as usize].sent(end.0 - first.0));
+            reached = reached | to;
+            if end == limit {
+                open = open.minus(to);
+            }
+        }
+        reached
+    }
+
+    /// Tells followers of a commit, in probes of round 0, which ask for no answer.
+    fn announce_commit(&self, replica: &Replica, mut due: PeerSet, out: &mut Outbox) {
+        while let Some(first) = due.iter().next() {
+            let last_sent = |id: NodeId| self.progress[id.0 as usize].last_sent();
+            let to: PeerSet = due.iter().filter(|&id| last_sent(id) == last_sent(first)).collect();
+            due = due.minus(to);
+            if let Some(prev) = last_sent(first) {
+                send_probe(replica, to, prev, 0, out);
+            }
         }
     }
 
@@ -377,16 +403,7 @@ impl Leader {
             let same = |id: &NodeId| self.progress[id.0 as usize].probe_at(trimmed, round) == prev;
             let to: PeerSet = self.due.iter().filter(same).collect();
             self.due = self.due.minus(to);
-            let Some(prev_term) = replica.log.stamp(prev) else { continue };
-            let probe = Probe {
-                term: replica.term,
-                prev,
-                prev_term,
-                commit: replica.committed,
-                trim: replica.snapshots.agreed(),
-                round: self.round,
-            };
-            replica.send(Recipients::Peers(to), Message::Probe(probe), out);
+            send_probe(replica, to, prev, round, out);
         }
     }
 
@@ -397,6 +414,14 @@ impl Leader {
             replica.send(Recipients::One(target), Message::TimeoutNow { term: replica.term }, out);
         }
     }
+}
+
+/// Asks followers whether their logs match at `prev`, unless that slot was trimmed.
+fn send_probe(replica: &Replica, to: PeerSet, prev: Slot, round: u64, out: &mut Outbox) {
+    let Some(prev_term) = replica.log.stamp(prev) else { return };
+    let (commit, trim) = (replica.committed, replica.snapshots.agreed());
+    let probe = Probe { term: replica.term, prev, prev_term, commit, trim, round };
+    replica.send(Recipients::Peers(to), Message::Probe(probe), out);
 }
 
 /// Writes a slot. Its record is emitted now, and the append in the same turn's flush, so the disks of leader and

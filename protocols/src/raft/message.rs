@@ -98,7 +98,7 @@ pub struct Probe {
     pub commit: Slot,
     /// The slot up to which every voter holds the log, durable and committed.
     pub trim: Slot,
-    /// The leader's count of rounds of probes, by which answers refer to their probe.
+    /// The leader's count of rounds of probes, by which answers refer to their probe. Round 0 only tells of a commit.
     pub round: u64,
 }
 

@@ -36,6 +36,7 @@ use crate::io::{Config, Deliver, Input, Outbox, Protocol, Record, Refusal, Snaps
 use crate::log::{LogSize, SlotLog};
 use crate::mutant::Mutant;
 use crate::reads::Reads;
+use crate::settings::{SettingError, Settings};
 use crate::wire::{Frame, Head, Malformed, Nanos, NodeId, Payload, PeerSet, Recipients, Slot};
 
 /// A node of a Raft cluster.
@@ -323,6 +324,7 @@ impl Protocol for Raft {
         Feature::Members,
         Feature::Observers,
         Feature::PartialLinks,
+        Feature::CommitNotice,
     ];
 
     fn new(config: &Config, seed: u64) -> Self {
@@ -343,6 +345,11 @@ impl Protocol for Raft {
         raft.state = State::Follower(Follower::new(None, Nanos::ZERO, raft.replica.committed));
         raft.replica.timer.recover();
         Ok(raft)
+    }
+
+    fn configure(&mut self, settings: &Settings) -> Result<(), SettingError> {
+        self.replica.commit_notice = settings.commit_notice().unwrap_or(self.replica.commit_notice);
+        Ok(())
     }
 
     fn step(&mut self, now: Nanos, input: Input<'_>, out: &mut Outbox) -> Result<(), Malformed> {

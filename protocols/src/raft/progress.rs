@@ -5,7 +5,7 @@ use crate::io::Snapshot;
 use crate::log::SlotLog;
 use crate::mutant::{Mutant, Switch};
 use crate::transfer::Transfer;
-use crate::window::{MAX_WINDOWS_SENT, Window};
+use crate::window::{MAX_WINDOWS_SENT, Window, slots_sent};
 use crate::wire::{Nanos, Slot};
 
 #[derive(Clone, Debug)]
@@ -60,6 +60,11 @@ impl Progress {
     pub(super) fn next(&self, last: Slot) -> Option<Slot> {
         let next = self.window.next();
         (matches!(self.flow, Flow::Replicate) && next <= last && self.window.room() > 0).then_some(next)
+    }
+
+    /// The last slot sent, while the logs are known to match.
+    pub(super) fn last_sent(&self) -> Option<Slot> {
+        matches!(self.flow, Flow::Replicate).then(|| self.window.next() - 1)
     }
 
     /// Notes that the next `slots` were sent.
@@ -119,7 +124,7 @@ impl Progress {
         };
         if resumes {
             self.flow = Flow::Replicate;
-            self.window = Window::resume(window * MAX_WINDOWS_SENT, self.matched, accept.received + 1);
+            self.window = Window::resume(slots_sent(window, MAX_WINDOWS_SENT), self.matched, accept.received + 1);
         }
     }
 

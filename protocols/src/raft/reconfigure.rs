@@ -68,14 +68,16 @@ impl Leader {
     }
 
     /// Returns whether a learner is fit to vote without delaying commits (thesis, section 4.2.1). It must durably hold
-    /// its own membership, need no snapshot, and be within a window of the log's end. A far learner that answers may lack
-    /// all that can be in flight to it.
+    /// its own membership, need no snapshot, and lack no more than the part of the window that is in use. A far learner
+    /// that answers may lack as much more as can be in flight to it.
     fn has_caught_up(&self, replica: &Replica, now: Nanos, id: NodeId) -> bool {
         let matched = self.matched(replica, id);
         let least = replica.memberships.slot().max(replica.log.trimmed());
         let answers = now.saturating_since(self.progress[id.0 as usize].heard_at) <= replica.timer.shortest();
         let windows = if answers { MAX_WINDOWS_SENT } else { 1 };
-        matched >= least && matched + (replica.window * windows) as u64 >= replica.log.last()
+        let in_flight = replica.log.last().saturating_since(replica.committed) as usize;
+        let in_use = in_flight.max(MIN_SLOTS_IN_USE).min(replica.window);
+        matched >= least && matched + (in_use * windows) as u64 >= replica.log.last()
     }
 
     fn write_members(&mut self, replica: &mut Replica, now: Nanos, members: RaftMembers, out: &mut Outbox) {
@@ -113,3 +115,6 @@ impl Leader {
         false
     }
 }
+
+/// The slots of a window that count as in use, however few are in flight at one moment.
+const MIN_SLOTS_IN_USE: usize = 32;

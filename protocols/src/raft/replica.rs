@@ -6,6 +6,7 @@ use crate::io::{Config, DeliveryKind, Outbox, Record};
 use crate::journal::Journal;
 use crate::log::{Entry, SlotLog};
 use crate::mutant::{Mutant, Switch};
+use crate::settings::CommitNotice;
 use crate::snapshots::Snapshots;
 use crate::timer::ElectionTimer;
 use crate::wire::{Frame, Head, Lsn, Malformed, Nanos, NodeId, Payload, PeerSet, Recipients, Slot};
@@ -20,6 +21,7 @@ pub(super) struct Replica {
     pub(super) peers: PeerSet,
     pub(super) memberships: Memberships,
     pub(super) window: usize,
+    pub(super) commit_notice: CommitNotice,
     pub(super) clock_drift: u32,
     pub(super) heartbeat: u64,
     pub(super) term: u64,
@@ -46,6 +48,7 @@ impl Replica {
             peers: members.all().without(config.id),
             memberships: Memberships::new(Slot::ZERO, members),
             window: config.window,
+            commit_notice: CommitNotice::Piggyback,
             clock_drift: config.clock_drift,
             heartbeat: config.heartbeat.0.max(1),
             term: 0,

@@ -19,8 +19,10 @@ pub(super) struct CatchingUp {
     arriving: Arriving,
     /// Heartbeats since the arriving snapshot has grown.
     stalled: u32,
-    /// Heartbeats since its last request.
+    /// Heartbeats since its last request, or the last decision that a peer sent.
     unasked: u64,
+    /// Requests since then. Each doubles the wait for the next, because an answer of many blocks takes long.
+    tries: u32,
     chunk: usize,
     prng: Prng,
 }
@@ -45,6 +47,7 @@ impl CatchingUp {
             arriving: Arriving::default(),
             stalled: MAX_SILENT,
             unasked: u64::MAX,
+            tries: 0,
             chunk: config.chunk.max(1),
             prng: Prng::new(seed),
         }
@@ -71,10 +74,18 @@ impl CatchingUp {
             self.arriving = Arriving::default();
         }
         self.unasked = self.unasked.saturating_add(1);
-        if !ahead.is_empty() && self.unasked >= patience && self.stalled > MAX_SILENT / 4 {
+        if ahead.is_empty() {
+            self.tries = 0;
+        } else if self.unasked >= patience << self.tries.min(MAX_DOUBLINGS) && self.stalled > MAX_SILENT / 4 {
             let peer = ahead[self.prng.below(ahead.len() as u64) as usize];
+            self.tries = self.tries.saturating_add(1);
             self.ask(site, peer, height, out);
         }
+    }
+
+    /// Notes that a peer has sent a decision, which more may follow.
+    pub(super) fn on_decision(&mut self) {
+        (self.unasked, self.tries) = (0, self.tries.min(1));
     }
 
     pub(super) fn on_received(&mut self, from: NodeId, [slot, offset, ..]: [u64; 6]) {
@@ -160,4 +171,5 @@ impl<C: Cryptography> Tendermint<C> {
 
 /// The heartbeats without progress after which both ends give a transfer up.
 const MAX_SILENT: u32 = 16;
+const MAX_DOUBLINGS: u32 = 3;
 const MAX_DECISIONS_IN_ANSWER: u64 = 16;

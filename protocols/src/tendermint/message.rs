@@ -67,6 +67,10 @@ pub(super) enum Kind {
     Lock,
     /// A record of the state machine, with its slot and the next height.
     Snapshot,
+    /// A question whether the sender's proposal has arrived: its height, its round, and the time of the question.
+    Offer,
+    /// The words of an offer, from a replica that lacks that proposal.
+    Want,
 }
 
 #[derive(Clone, Debug)]
@@ -112,8 +116,8 @@ impl SignedVote {
 
 impl Kind {
     pub(super) fn of(kind: u8) -> Option<Self> {
-        use Kind::{Ask, Chunk, Decided, Lock, Proposal, Received, Snapshot, Status, Vote};
-        [Proposal, Vote, Status, Decided, Ask, Chunk, Received, Lock, Snapshot]
+        use Kind::{Ask, Chunk, Decided, Lock, Offer, Proposal, Received, Snapshot, Status, Vote, Want};
+        [Proposal, Vote, Status, Decided, Ask, Chunk, Received, Lock, Snapshot, Offer, Want]
             .into_iter()
             .find(|&each| each as u8 == kind)
     }

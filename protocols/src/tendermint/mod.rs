@@ -10,7 +10,9 @@
 //!
 //! - A vote leaves once it is durable. So are the lock before it, and the votes that let the replica enter its round.
 //! - A replica that stays in a round for half a timeout sends the votes that it knows of that round and the one before.
+//!   The proposer offers its block again, and sends it to those that lack it.
 //! - A repeated proposal carries its prevotes.
+//! - A proposer's blocks shrink when one is not decided in its round, and grow again with each that is.
 //! - A replica that is behind asks for decided blocks with their precommits, or gets a snapshot, which it cannot verify.
 
 use std::collections::{BTreeMap, VecDeque};
@@ -18,7 +20,7 @@ use std::ops::Range;
 
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
-use crate::chains::{Batches, Pool, Site};
+use crate::chains::{Batches, Pool, Site, only};
 use crate::feature::Feature;
 use crate::io::{Config, Input, Outbox, Protocol, ReadMode, Record, Refusal};
 use crate::journal::Journal;
@@ -53,6 +55,8 @@ pub struct Tendermint<C> {
     cryptography: C,
     stakes: Stakes,
     pool: Pool,
+    /// The limit of its own blocks.
+    block_bytes: usize,
     height: Height,
     /// Messages of the next heights, with their senders.
     early: BTreeMap<u64, Vec<(NodeId, Message)>>,
@@ -64,6 +68,8 @@ pub struct Tendermint<C> {
     timeout_ns: u64,
     heartbeat_ns: u64,
     heartbeat_at: Nanos,
+    /// The last time that a proposal was sent again to each peer, by id.
+    repeated_at: Vec<Nanos>,
     /// The height and round at the last heartbeat.
     last_seen: (u64, u32),
     beats_in_round: u64,
@@ -120,6 +126,8 @@ impl<C: Cryptography> Tendermint<C> {
         match Kind::of(kind) {
             _ if kind == Pool::BATCH => self.pool.on_batch(from, frame.head.words[0], &frame.body),
             Some(Kind::Ask) => self.on_ask(from, frame.head.words[0], out),
+            Some(Kind::Offer) => self.on_offer(from, frame.head.words, out),
+            Some(Kind::Want) => self.on_want(now, from, frame.head.words, out),
             Some(Kind::Chunk) => self.on_chunk(from, frame, out).map_err(malformed)?,
             Some(Kind::Received) => self.catching_up.on_received(from, frame.head.words),
             Some(Kind::Proposal | Kind::Vote | Kind::Status | Kind::Decided) => {
@@ -146,6 +154,25 @@ impl<C: Cryptography> Tendermint<C> {
             self.catching_up.on_status(from, height, detail);
         }
         Ok(())
+    }
+
+    /// Asks for a proposal of this height that has not come before its offer. Links keep their order, so it is lost.
+    fn on_offer(&self, from: NodeId, words @ [height, round, ..]: [u64; 6], out: &mut Outbox) {
+        if height == self.height.number && self.height.proposals.iter().all(|each| u64::from(each.round) != round) {
+            self.site.send(only(from), Kind::Want as u8, words, Payload::EMPTY, out);
+        }
+    }
+
+    /// Sends its proposal again, unless it has done so since the offer.
+    fn on_want(&mut self, now: Nanos, from: NodeId, [height, round, offered, ..]: [u64; 6], out: &mut Outbox) {
+        let is_current = (height, round) == (self.height.number, self.height.round.into());
+        let repeated_at = &mut self.repeated_at[from.0 as usize];
+        if let Some(proposal) =
+            self.height.own_proposal.as_ref().filter(|_| is_current && Nanos(offered) > *repeated_at)
+        {
+            *repeated_at = now;
+            proposal.send(self.site, only(from), out);
+        }
     }
 
     /// Sends the votes that have become durable, and counts them.
@@ -181,8 +208,9 @@ impl<C: Cryptography> Tendermint<C> {
         let votes = if is_stuck { self.height.recent_votes() } else { Vec::new() };
         let status = Message { detail: self.journal.slot().0, ..Message::new(Kind::Status, place.0, votes) };
         status.send(self.site, self.site.peers, out);
-        if let Some(proposal) = self.height.own_proposal.as_ref().filter(|_| is_stuck) {
-            proposal.send(self.site, self.site.peers.minus(self.height.voters(place.1, VoteKind::Prevote)), out);
+        if is_stuck && self.height.own_proposal.is_some() {
+            let silent = self.site.peers.minus(self.height.voters(place.1, VoteKind::Prevote));
+            self.site.send(silent, Kind::Offer as u8, [place.0, place.1.into(), now.0, 0, 0, 0], Payload::EMPTY, out);
         }
         self.catching_up.on_heartbeat(self.site, place.0, self.patience, out);
     }
@@ -201,6 +229,7 @@ impl<C: Cryptography> Protocol for Tendermint<C> {
             cryptography: C::new(site.id, site.replicas(), &settings),
             stakes: Stakes::new(site.weights(&settings), config.mutant),
             pool: Pool::new(site, config.window),
+            block_bytes: Pool::MAX_BLOCK_BYTES,
             height: Height::new(1),
             early: BTreeMap::new(),
             unsent: VecDeque::new(),
@@ -210,6 +239,7 @@ impl<C: Cryptography> Protocol for Tendermint<C> {
             timeout_ns: config.election_timeout.0,
             heartbeat_ns: config.heartbeat.0.max(1),
             heartbeat_at: Nanos::ZERO,
+            repeated_at: vec![Nanos::ZERO; site.replicas()],
             last_seen: (0, 0),
             beats_in_round: 0,
             patience: (config.election_timeout.0 / 2 / config.heartbeat.0.max(1)).max(1),

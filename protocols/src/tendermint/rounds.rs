@@ -6,6 +6,7 @@ use super::height::{Height, Proposal};
 use super::message::VoteKind::{Precommit, Prevote};
 use super::message::{BlockId, Kind, Message, NIL, SignedVote, VoteKind};
 use super::{Block, Cryptography, Tendermint};
+use crate::chains::Pool;
 use crate::io::Outbox;
 use crate::mutant::Mutant;
 use crate::wire::{Lsn, Nanos, NodeId, PeerSet, Slot, reject};
@@ -28,6 +29,7 @@ impl<C: Cryptography> Tendermint<C> {
                 self.check_certificate(&votes, Precommit, block.id)?;
                 self.add_votes(now, &votes);
                 self.decide(now, &block, votes, out);
+                self.catching_up.on_decision();
                 if detail == 1 {
                     self.catching_up.ask(self.site, from, self.height.number, out);
                 }
@@ -132,7 +134,7 @@ impl<C: Cryptography> Tendermint<C> {
             return false;
         }
         let (block, mut votes) = self.height.valid.clone().unwrap_or_else(|| {
-            let batches = self.pool.batches_after(&[0; PeerSet::CAPACITY]);
+            let batches = self.pool.batches_after(&[0; PeerSet::CAPACITY], self.block_bytes);
             (Block { id: self.cryptography.digest(&batches.body), batches }, Vec::new())
         });
         let valid_round = votes.first().map(SignedVote::round);
@@ -206,9 +208,20 @@ impl<C: Cryptography> Tendermint<C> {
 
     /// Enters a round, and records the votes that allow it. Others may need them after those who signed are gone.
     fn begin_round(&mut self, round: u32, out: &mut Outbox) {
+        self.fit_blocks(false);
         self.height.enter(round);
         let votes = self.height.recent_votes();
         self.record(&Message { detail: round.into(), ..Message::new(Kind::Status, self.height.number, votes) }, out);
+    }
+
+    /// Sets the limit of its own blocks at the end of a round in which it has proposed one.
+    fn fit_blocks(&mut self, is_decided: bool) {
+        let block = self.height.own_proposal.as_ref().and_then(|proposal| proposal.batches.as_ref());
+        let Some(bytes) = block.map(|block| block.body.len()).filter(|&bytes| bytes >= MIN_FITTED_BYTES) else {
+            return;
+        };
+        let limit = if is_decided { self.block_bytes + bytes / 2 } else { self.block_bytes / 4 };
+        self.block_bytes = limit.clamp(MIN_BLOCK_BYTES, Pool::MAX_BLOCK_BYTES);
     }
 
     fn vote(&mut self, kind: VoteKind, block: BlockId, out: &mut Outbox) {
@@ -223,6 +236,7 @@ impl<C: Cryptography> Tendermint<C> {
     fn decide(&mut self, now: Nanos, block: &Block, precommits: Vec<SignedVote>, out: &mut Outbox) {
         self.count(now, |counts| &mut counts.heights, 1);
         self.count(now, |counts| &mut counts.rounds, u64::from(precommits[0].round()) + 1);
+        self.fit_blocks(precommits[0].round() == self.height.round);
         let is_recorded = self.height.locked.is_some_and(|(_, locked)| locked == block.id);
         let batches = (!is_recorded).then(|| block.batches.clone());
         let decided = Message { batches, ..Message::new(Kind::Decided, self.height.number, precommits) };
@@ -267,3 +281,7 @@ impl<C: Cryptography> Tendermint<C> {
 
 /// The most blocks that are kept of a proposer that lies.
 const MAX_PROPOSALS_IN_ROUND: usize = 4;
+/// The lowest limit of a block.
+const MIN_BLOCK_BYTES: usize = 256 << 10;
+/// The smallest block that changes the limit. A smaller one does not fail because of its size.
+const MIN_FITTED_BYTES: usize = 16 << 10;

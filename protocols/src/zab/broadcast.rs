@@ -3,7 +3,7 @@
 //! acknowledged, the leader sends a separate COMMIT.
 //!
 //! Proposals are sent one by one, as batches arrive. Acknowledgements and COMMITs are cumulative, since channels keep
-//! order: a flush sends at most one of each.
+//! order: a flush sends at most one of each. With [`CommitNotice::Piggyback`], a COMMIT waits for the next proposal or ping.
 
 use super::follower::{Follower, Stage};
 use super::leader::{Channel, Leader};
@@ -13,6 +13,8 @@ use super::zxid::Zxid;
 use crate::io::Outbox;
 use crate::mutant::Mutant;
 use crate::quorum;
+use crate::settings::CommitNotice;
+use crate::window::last_of_flush;
 use crate::wire::{Frame, Head, Nanos, NodeId, Payload, PeerSet, Recipients, Slot};
 
 impl Leader {
@@ -107,38 +109,46 @@ impl Leader {
         reached
     }
 
-    /// Sends each follower the part of the history that it lacks.
-    pub(super) fn stream(&mut self, replica: &mut Replica, out: &mut Outbox) {
+    /// Sends each follower the part of the history that it lacks. Returns those that got a transaction.
+    pub(super) fn stream(&mut self, replica: &mut Replica, out: &mut Outbox) -> PeerSet {
         if self.syncing.is_empty() {
             return self.propose(replica, out);
         }
         self.synchronize(replica, out);
-        self.propose(replica, out);
+        let reached = self.propose(replica, out);
         // NEWLEADER follows the history, and transactions proposed meanwhile follow NEWLEADER.
         self.synchronize(replica, out);
-        self.propose(replica, out);
+        reached | self.propose(replica, out)
     }
 
-    /// Proposes transactions, with one transmit for all followers that need the same one next.
-    fn propose(&mut self, replica: &Replica, out: &mut Outbox) {
+    /// Proposes transactions, with one transmit for all followers that need the same one next. Returns those that got any.
+    fn propose(&mut self, replica: &Replica, out: &mut Outbox) -> PeerSet {
         let last = replica.log.last();
-        while let Some(first) = replica.others.iter().filter_map(|id| self.next(id, last)).min() {
-            let (to, upto) = self.alike(replica, first, last);
+        let (mut open, mut reached) = (replica.others, PeerSet::EMPTY);
+        while let Some(first) = open.iter().filter_map(|id| self.next(id, last)).min() {
+            let (to, upto) = self.alike(open, first, last);
             if first <= replica.log.trimmed() {
                 // These followers need a snapshot.
                 to.iter().for_each(|id| self.close(id));
                 continue;
             }
+            let limit = last_of_flush(first, replica.committed, last);
+            let upto = upto.min(limit);
             replica.log.send(first, upto, to, out, |slot, entry, prev| replica.proposal_head(slot, entry, Zxid(prev)));
             to.iter().for_each(|id| self.channel(id).window.send_many(upto.0 + 1 - first.0));
+            reached = reached | to;
+            if upto == limit {
+                open = open.minus(to);
+            }
         }
+        reached
     }
 
-    /// Followers that need `first` next, and the last slot up to which the same transactions go to all of them and to
-    /// no other.
-    fn alike(&self, replica: &Replica, first: Slot, last: Slot) -> (PeerSet, Slot) {
+    /// Those of some followers that need `first` next, and the last slot up to which the same transactions go to all of
+    /// them and to no other.
+    fn alike(&self, followers: PeerSet, first: Slot, last: Slot) -> (PeerSet, Slot) {
         let (mut to, mut upto) = (PeerSet::EMPTY, last);
-        for id in replica.others.iter() {
+        for id in followers.iter() {
             match self.next(id, last) {
                 Some(next) if next == first => {
                     to = to.with(id);
@@ -166,12 +176,13 @@ impl Leader {
     }
 
     /// Sends COMMIT, with one transmit for all followers that get the same. It covers only slots that a follower was
-    /// sent.
-    pub(super) fn announce_commit(&mut self, replica: &Replica, out: &mut Outbox) {
+    /// sent. The followers in `reached` got a transaction in this flush.
+    pub(super) fn announce_commit(&mut self, replica: &Replica, reached: PeerSet, out: &mut Outbox) {
         if !self.is_established() {
             return;
         }
-        let mut due = replica.others;
+        let tells_all = replica.commit_notice == CommitNotice::Immediate || self.ping_due;
+        let mut due = if tells_all { replica.others } else { reached };
         while let Some(first) = due.iter().next() {
             let due_to = |leader: &Self, id: NodeId| {
                 let channel = &leader.channels[id.0 as usize];

@@ -206,8 +206,8 @@ impl Leader {
         if !reads.is_empty() {
             self.serve(replica, reads, out);
         }
-        self.stream(replica, out);
-        self.announce_commit(replica, out);
+        let reached = self.stream(replica, out);
+        self.announce_commit(replica, reached, out);
         if !self.asking.is_empty() {
             self.answer_syncs(replica, out);
         }

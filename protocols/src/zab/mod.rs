@@ -45,6 +45,7 @@ use crate::io::{
 use crate::log::{LogSize, SlotLog};
 use crate::mutant::Mutant;
 use crate::reads::Reads;
+use crate::settings::{SettingError, Settings};
 use crate::wire::{Frame, Head, Malformed, Nanos, NodeId, Payload, Slot};
 
 /// A node of a ZAB cluster.
@@ -260,8 +261,14 @@ impl Leader {
 
 impl Protocol for Zab {
     const SNAPSHOT_RECORD: Option<u8> = Some(message::SNAPSHOT);
-    const FEATURES: &'static [Feature] =
-        &[Feature::IndexReads, Feature::StaleReads, Feature::SyncedReads, Feature::Observers, Feature::PartialLinks];
+    const FEATURES: &'static [Feature] = &[
+        Feature::IndexReads,
+        Feature::StaleReads,
+        Feature::SyncedReads,
+        Feature::Observers,
+        Feature::PartialLinks,
+        Feature::CommitNotice,
+    ];
 
     fn new(config: &Config, seed: u64) -> Self {
         Self { replica: Replica::new(config, seed), state: State::Looking(Election::new()), reads: Reads::default() }
@@ -271,6 +278,11 @@ impl Protocol for Zab {
         let mut zab = Self::new(config, seed);
         records.iter().try_for_each(|record| zab.replica.replay(record))?;
         Ok(zab)
+    }
+
+    fn configure(&mut self, settings: &Settings) -> Result<(), SettingError> {
+        self.replica.commit_notice = settings.commit_notice().unwrap_or(self.replica.commit_notice);
+        Ok(())
     }
 
     fn step(&mut self, now: Nanos, input: Input<'_>, out: &mut Outbox) -> Result<(), Malformed> {

@@ -7,6 +7,7 @@ use crate::journal::Journal;
 use crate::log::{Entry, SlotLog};
 use crate::mutant::{Mutant, Switch};
 use crate::prng::Prng;
+use crate::settings::CommitNotice;
 use crate::snapshots::Snapshots;
 use crate::wire::{Head, Nanos, NodeId, Payload, PeerSet, Recipients, Slot};
 
@@ -22,6 +23,7 @@ pub(super) struct Replica {
     /// All other members: voters and observers.
     pub(super) others: PeerSet,
     pub(super) window: usize,
+    pub(super) commit_notice: CommitNotice,
     pub(super) heartbeat: u64,
     /// Silence after which a node counts as gone, in nanoseconds.
     pub(super) patience: u64,
@@ -62,6 +64,7 @@ impl Replica {
             first_leader: config.first_leader,
             others: (config.voters | config.observers).without(config.id),
             window: config.window,
+            commit_notice: CommitNotice::Immediate,
             heartbeat: config.heartbeat.0.max(1),
             patience: config.election_timeout.0.max(1),
             accepted: 0,

@@ -102,7 +102,7 @@ fn multipaxos_refuses_what_no_peer_says() {
     leader.refuses(Head { body_len: 1, ..good }, "the body's length differs from the length in the head");
     leader.refuses(Head { words: [word, 2, 2, 1, 0, 0], ..good }, "the acknowledged slot was never sent");
     leader.refuses(Head { words: [word, 1, 1, 2, 0, 0], ..good }, "the acknowledged round was never sent");
-    leader.refuses(Head { words: [word, 0, 1, 1, 0, 0], ..good }, "only one end of the range is set");
+    leader.refuses(Head { words: [word, 1, 0, 1, 0, 0], ..good }, "the range ends before it begins");
     leader.refuses(Head { words: [word, 1, 1, 1, 0, 1], ..good }, "the durable slot is beyond the decided one");
     leader.refuses(Head { words: [0, 1, 1, 1, 0, 0], ..good }, "the ballot is zero");
     let accept = paxos::Accept { ballot, slot: one, decided: none, trim: none, kind: DeliveryKind::Batch };

@@ -106,6 +106,7 @@ const TROUBLES: &[Trouble] = &[
     told(Source::Stall(StallCause::Snapshot)).of_overload(),
     told(Source::Stall(StallCause::SnapshotWrite)).of_overload(),
     told(Source::Stall(StallCause::Log)).of_overload(),
+    told(Source::Stall(StallCause::Protocol)).of_overload(),
     spoiler(Source::Warning("replica_behind", ""), "ran without a replica", Spoils::All).of_overload(),
     spoiler(Source::Warning("shared_hosts", ""), "with replicas that share a host", Spoils::UnlessShared),
     spoiler(Source::Warning("local_client", ""), "with a client beside its replica", Spoils::UnlessShared),

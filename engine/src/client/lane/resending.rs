@@ -9,6 +9,8 @@ use crate::load::probe::{LeaderProbe, PING};
 
 /// The most rounds of pings in the time after which a batch is sent again.
 const PINGS_PER_RESEND: u64 = 10;
+/// The longest wait for an answer, as a multiple of that time. An outage would otherwise lengthen the next one.
+const MAX_BACKOFF: u64 = 16;
 
 impl Lane {
     /// Handles a replica that does not lead, or that leads and lacks this batch. Resends the batch at once if the leader is
@@ -178,15 +180,33 @@ impl Lane {
         let oldest = self.flights.unanswered().find(|(_, flight)| has_home || flight.reads);
         let is_overdue = oldest.is_some_and(|(_, flight)| now >= flight.sent + usual_wait_ns);
         let suspects = if is_overdue { self.route.open() } else { PeerSet::EMPTY };
-        let to = self.liveness.begin_round(suspects, now + usual_wait_ns.max(shared.patience_ns() / PINGS_PER_RESEND));
+        let round_ns = usual_wait_ns.max(shared.patience_ns() / PINGS_PER_RESEND) + self.sending_ns(shared);
+        let to = self.liveness.begin_round(suspects, now + round_ns);
         let head = Head { kind: PING, from: shared.options.id, group: self.group, ..Head::default() };
         shared.transmits.extend(to.iter().map(|to| Transmit { to: Recipients::One(to), head, body: Payload::EMPTY }));
+    }
+
+    /// Returns the time that the batches in flight take on the client's link, where a ping may wait behind them.
+    fn sending_ns(&self, shared: &Shared) -> u64 {
+        shared.bandwidth.map_or(0, |bandwidth| {
+            let bytes: usize = self.flights.unanswered().map(|(_, flight)| Head::BYTES + flight.body.len()).sum();
+            (bytes as f64 * 1e9 / bandwidth as f64) as u64
+        })
+    }
+
+    /// Returns the time to wait for an answer. Without a leader, a copy for another replica is new work for the cluster, and
+    /// so the time backs off as TCP's does (RFC 6298, section 5).
+    #[inline]
+    pub(super) fn patience_ns(&self, shared: &Shared) -> u64 {
+        let least_ns = shared.patience_ns();
+        let factor = if self.route.home.is_some() { MAX_BACKOFF } else { 1 };
+        self.backoff_ns.clamp(least_ns, least_ns.saturating_mul(factor))
     }
 
     /// Resends batches that were not answered in time. After a whole time-out without a sign of the leader, the next replica
     /// is presumed to lead.
     pub(in crate::client) fn resend(&mut self, now: Nanos, shared: &mut Shared) {
-        let pause = shared.patience_ns();
+        let pause = self.patience_ns(shared);
         let timed_out = self.take_timed_out(now, pause);
         // A refusal is an answer, and may have named another replica to try.
         let anywhere = shared.options.anywhere;
@@ -195,6 +215,10 @@ impl Lane {
             && timed_out.iter().any(|&sequence| self.flights.get_mut(sequence).is_some_and(|flight| silent(flight)))
         {
             self.route.leave(now);
+            // Without an echo, the client itself may be cut off, and its copies are lost.
+            if self.liveness.take_echo() {
+                self.backoff_ns = 2 * pause;
+            }
         }
         for sequence in timed_out {
             let was_refused = self.flights.get_mut(sequence).is_some_and(|flight| flight.refused);
@@ -217,8 +241,9 @@ impl Lane {
 
     /// Sends and counts another copy of a batch. Unless it `was_refused`, the last copy may have been executed.
     fn send_again(&mut self, now: Nanos, sequence: u64, was_refused: bool, shared: &mut Shared) {
+        let retry_at = now + self.patience_ns(shared);
         let Some(flight) = self.flights.get_mut(sequence) else { return };
-        flight.retry_at = now + shared.patience_ns();
+        flight.retry_at = retry_at;
         flight.refused = false;
         self.retries.add(flight.retry_at, sequence);
         let before = flight.copies;
@@ -291,7 +316,7 @@ impl Lane {
     }
 
     /// Removes the batches that are due to be sent again, in order. While answers arrive, batches after the last answered
-    /// one are still queued at the leader, and get more time.
+    /// one are still in a queue, and get more time.
     fn take_timed_out(&mut self, now: Nanos, pause: u64) -> Vec<u64> {
         let mut timed_out = Vec::new();
         while let Some((at, sequence)) = self.retries.take_due(now) {
@@ -299,7 +324,8 @@ impl Lane {
             if flight.answered || flight.retry_at != at {
                 continue;
             }
-            let in_line = self.progress.filter(|&(last, _)| sequence > last && !flight.reads && !flight.refused);
+            let progress = if flight.reads { self.read_progress[flight.to.0 as usize] } else { self.progress };
+            let in_line = progress.filter(|&(last, _)| sequence > last && !flight.refused);
             match in_line.map(|(_, answered_at)| answered_at + pause) {
                 Some(later) if later > now => {
                     flight.retry_at = later;

@@ -231,7 +231,7 @@ impl FaultReport {
         self.lag_slots = inside.iter().map(|sample| sample.lag).max();
         self.kept_bytes = inside.iter().map(|sample| sample.kept_bytes).max();
         self.others_kept_bytes = inside.iter().map(|sample| sample.others_kept_bytes).max();
-        let slack = point.batch.window as u64 * u64::from(point.cluster.groups);
+        let slack = usual_lag(inside, point);
         let grows = |samples: &[Sample]| grows(&samples.iter().map(|sample| sample.lag).collect::<Vec<_>>(), slack);
         if EventKind::of_fault(self.kind, true) == EventKind::Slowed {
             self.lag_grows = grows(&inside[..before(scope.undone.min(scope.end))]);
@@ -259,6 +259,17 @@ impl FaultReport {
 
 /// The time by which a replica may seem to trail for no reason: processes report their slots only now and then.
 const USUAL_LAG_NS: u64 = 100_000_000;
+
+/// Returns the slots by which a lag varies for no reason: those of a heartbeat, as far as the window holds them.
+fn usual_lag(samples: &[Sample], point: &Point) -> u64 {
+    let per_heartbeat = samples.first().zip(samples.last()).map_or(0.0, |(first, last)| {
+        let heartbeats = last.at.saturating_since(first.at) as f64 / point.cluster.heartbeat.as_nanos() as f64;
+        last.ahead.saturating_sub(first.ahead) as f64 / heartbeats
+    });
+    (per_heartbeat as u64).max(MIN_USUAL_LAG).min(point.batch.window as u64 * u64::from(point.cluster.groups))
+}
+
+const MIN_USUAL_LAG: u64 = 32;
 
 /// Returns whether the replica has, at a sample, all that the others had `usual_ns` before.
 fn is_close(samples: &[Sample], index: usize, usual_ns: u64) -> bool {

@@ -3,6 +3,7 @@
 
 mod checked;
 
+use quorumbench_protocols::CommitNotice;
 use quorumbench_protocols::floors::{Echo, Star};
 use quorumbench_protocols::multipaxos::MultiPaxos;
 use quorumbench_protocols::paxos::Paxos;
@@ -37,8 +38,10 @@ pub(crate) static ZAB: Card = Card::checked::<Zab>(
     "zab",
     "atomic broadcast: ZAB, as ZooKeeper has it: a primary proposes, a quorum acknowledges, a COMMIT follows",
 );
-pub(crate) static PAXOS: Card =
-    Card::checked::<Paxos>("paxos", "consensus: basic Paxos, every slot decided from scratch, any replica proposes");
+pub(crate) static PAXOS: Card = Card {
+    commit_notice: Some(CommitNotice::Immediate),
+    ..Card::checked::<Paxos>("paxos", "consensus: basic Paxos, every slot decided from scratch, any replica proposes")
+};
 pub(crate) static ECHO: Card = Card::floor::<Echo>("echo", "floor: one server answers each batch, no replication");
 pub(crate) static STAR: Card =
     Card::floor::<Star>("star", "floor: a fixed leader and one round trip to a majority, no faults survived");

@@ -1,5 +1,7 @@
 //! Consensus libraries of other projects, each behind a cargo feature. Every build knows their names and keys.
 
+use quorumbench_protocols::CommitNotice;
+
 use crate::bundled::configs;
 use crate::registry::{Card, Family, OwnSetting, SettingForm};
 
@@ -34,7 +36,11 @@ static RAFT_RS: Card = Card {
     )],
     ..library!("raft-rs", RaftRs, "library: raft-rs, the Raft of TiKV; needs the feature libraries")
 };
-static OMNIPAXOS: Card =
-    library!("omnipaxos", OmniPaxos, "library: omnipaxos, Sequence Paxos; needs the feature libraries");
-static OPENRAFT: Card =
-    library!("openraft", OpenRaft, "library: openraft, the Raft of Databend; needs the feature libraries");
+static OMNIPAXOS: Card = Card {
+    commit_notice: Some(CommitNotice::Immediate),
+    ..library!("omnipaxos", OmniPaxos, "library: omnipaxos, Sequence Paxos; needs the feature libraries")
+};
+static OPENRAFT: Card = Card {
+    commit_notice: Some(CommitNotice::Immediate),
+    ..library!("openraft", OpenRaft, "library: openraft, the Raft of Databend; needs the feature libraries")
+};

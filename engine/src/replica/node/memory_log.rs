@@ -1,11 +1,12 @@
 //! A node's records in memory, for a replica that is to restart without a log on a disk.
 
+use quorumbench_protocols::chunked::ChunkedQueue;
 use quorumbench_protocols::{Lsn, Record};
 
 /// The records from the last snapshot on.
 #[derive(Debug, Default)]
 pub(crate) struct MemoryLog {
-    records: Vec<Record>,
+    records: ChunkedQueue<Record>,
     durable: Lsn,
 }
 
@@ -13,7 +14,7 @@ impl MemoryLog {
     /// Appends the records that are new.
     pub(super) fn write(&mut self, records: &[Record]) {
         let last = self.records.last().map_or(Lsn::ZERO, |last| last.lsn);
-        self.records.extend(records.iter().filter(|record| record.lsn > last).cloned());
+        records.iter().filter(|record| record.lsn > last).for_each(|record| self.records.push(record.clone()));
     }
 
     pub(super) fn on_durable(&mut self, lsn: Lsn) {
@@ -22,17 +23,19 @@ impl MemoryLog {
 
     /// Drops the records before `first`.
     pub(super) fn release(&mut self, first: Lsn) {
-        self.records.drain(..self.records.partition_point(|record| record.lsn < first));
+        self.records.remove_front(self.records.partition_point(|record| record.lsn < first));
     }
 
     /// Returns the records that survive a crash.
-    pub(crate) fn into_durable(mut self) -> Vec<Record> {
-        self.records.retain(|record| record.lsn <= self.durable);
-        self.records
+    pub(crate) fn into_durable(self) -> Vec<Record> {
+        let durable = self.records.partition_point(|record| record.lsn <= self.durable);
+        self.records.runs(0..durable).flatten().cloned().collect()
     }
 
     /// Continues after the records that a node was recovered from.
     pub(crate) fn of_durable(records: Vec<Record>) -> Self {
-        Self { durable: records.last().map_or(Lsn::ZERO, |last| last.lsn), records }
+        let mut log = Self { durable: records.last().map_or(Lsn::ZERO, |last| last.lsn), ..Self::default() };
+        records.into_iter().for_each(|record| log.records.push(record));
+        log
     }
 }

@@ -200,7 +200,10 @@ mod tests {
             let config = format!(
                 "name = 'x'\ntune = ['batch.window']\n[cluster]\ntransport = '{transport}'\n[batch]\nwindow = [1, 2]"
             );
-            relief_of_clients(&Space::new(&config, "x.toml", &[], Goal::MaxThroughput).expect("a space"))
+            relief_of_clients(
+                &Space::new(&config, "x.toml", &[], Goal::MaxThroughput, &crate::spec::Value::Count(0))
+                    .expect("a space"),
+            )
         };
         assert!(relief("mem").contains("cluster.pin"));
         assert!(relief("sim").contains("load.clients") && !relief("sim").contains("pin"));
