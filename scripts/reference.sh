@@ -21,8 +21,9 @@ take() { # NAME CONFIG [--set KEY=VALUE]...
 }
 
 take quickstart quickstart.toml
-take protocols compare-protocols.toml --set transport=mem --set warmup=500ms --set duration=1500ms \
-    --set rate=[20_000,50_000,100_000,200_000,400_000,800_000]
+take curves curves.toml
+# The README needs only the curves.
+rm results/reference/curves/{answer,percentiles}-*.svg
 take gossip gossip-scale.toml --set nodes=[1_000,10_000,100_000]
 # The README's table.
 UPDATE=1 cargo test --locked --quiet -p quorumbench --test all -- tidy::the_readme_has_the_table_of_the_reference_run

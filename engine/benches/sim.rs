@@ -28,7 +28,8 @@ fn events(criterion: &mut Criterion) {
                 while done < events {
                     seed += 1;
                     let begin = std::time::Instant::now();
-                    let outcome = protocols::run(ProtocolName::Raft, seed, &overrides, None).expect("raft is no floor");
+                    let outcome =
+                        protocols::run(ProtocolName::Raft, seed, &overrides, None).expect("raft is no baseline");
                     spent += begin.elapsed();
                     assert!(outcome.failure.is_none());
                     done += outcome.stats.events;

@@ -129,7 +129,26 @@ macro_rules! configs {
 }
 pub(crate) use configs;
 
-/// Returns the text that `quorumbench list` prints.
+/// Returns the text that `quorumbench list` prints: only names.
+pub(crate) fn overview() -> String {
+    let mut text = "Bundled configs, by subject\n".to_owned();
+    let row = |title: &str, names: Vec<&str>| format!("  {title:20}  {}\n", names.join(" "));
+    text.extend(
+        registry::subjects().map(|(subject, configs)| row(subject, configs.iter().map(BundledConfig::name).collect())),
+    );
+    let protocols = |is_floor: bool| {
+        ProtocolName::all().iter().filter(|each| each.is_floor() == is_floor).map(|each| each.name()).collect()
+    };
+    text += "\nValues of keys\n";
+    text += &row("cluster.protocol", protocols(false));
+    text += &row("its baselines", protocols(true));
+    text += &row("cluster.transport", TRANSPORTS.iter().map(|each| each.name).collect());
+    text += &row("cluster.machine", MachineName::ALL.iter().map(|each| each.name()).collect());
+    text + "\n`quorumbench run NAME` runs a config, and `quorumbench list NAME` prints it. `quorumbench list all` explains all \
+            these names; there are also `list keys`, `list metrics` and `list warnings`."
+}
+
+/// Returns the text that `quorumbench list all` prints.
 pub fn list() -> String {
     let mut text = String::new();
     let mut section = |title: &str, entries: &[(&str, &str)]| {
@@ -145,7 +164,7 @@ pub fn list() -> String {
         |protocols: Vec<&ProtocolName>| protocols.iter().map(|each| (each.name(), each.purpose())).collect::<Vec<_>>();
     section("Protocols (cluster.protocol)", &of(ProtocolName::all().iter().filter(|each| !is_floor(each)).collect()));
     section(
-        "Floors, which are no protocols (cluster.protocol)",
+        "Baselines, which are no protocols (cluster.protocol)",
         &of(ProtocolName::all().iter().filter(is_floor).collect()),
     );
     let transports: Vec<_> = TRANSPORTS.iter().map(|each| (each.name, each.purpose)).collect();

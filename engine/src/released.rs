@@ -39,6 +39,7 @@ pub(crate) mod check {
 }
 
 pub(crate) mod results {
+    pub(crate) use crate::families::gossip::results::EpidemicLine;
     pub use crate::families::gossip::results::{EPIDEMIC_SCHEMA, Epidemic, EpidemicResult, Newcomers, Theory};
     pub use crate::families::stores::results::{
         CONVERGENCE_SCHEMA, Convergence, ConvergenceResult, Parts, Remainder, Restored,

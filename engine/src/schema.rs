@@ -5,7 +5,7 @@ use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema};
 use serde_json::Value as Json;
 
-use crate::results::{ConvergenceResult, DetectionLine, EpidemicResult, PointLine, TrialsLine};
+use crate::results::{ConvergenceResult, DetectionLine, EpidemicLine, PointLine, TrialsLine};
 use crate::spec::config_schema;
 
 /// Documents that have a schema.
@@ -32,7 +32,7 @@ impl Document {
         match self {
             Self::Config => config_schema(),
             Self::Point => of::<PointLine<'_>>(),
-            Self::Epidemic => of::<TrialsLine<EpidemicResult>>(),
+            Self::Epidemic => of::<TrialsLine<EpidemicLine>>(),
             Self::Convergence => of::<ConvergenceResult>(),
             Self::Detection => of::<TrialsLine<DetectionLine>>(),
         }

@@ -113,8 +113,8 @@ fn the_simulator_checks_observers_forwarding_and_follower_reads_together() {
 #[test]
 fn the_bundled_configs_answer_their_questions() {
     for (config, more, first) in [
-        ("forwarding", "emulation=none", "Median response time (p50) by entry: 4.5"),
-        ("follower-reads", "outstanding=16", "Commands answered a second (throughput) by followers"),
+        ("forwarding", "emulation=none", "Lowest p50: leader (4.52 ms), by 1.11x over forward."),
+        ("follower-reads", "outstanding=16", "Highest throughput"),
     ] {
         let set = ["transport=sim", "protocol=raft", "warmup=10ms", "duration=30ms", more];
         Story::of(config, &set).opens_with(first);

@@ -55,7 +55,14 @@ fn the_version_names_the_commit_that_results_name() {
 
 #[test]
 fn list_names_what_there_is() {
-    let said = Desk::new("").run(&["list"]);
+    let overview = Desk::new("").run(&["list"]).out;
+    assert!(overview.starts_with("Bundled configs") && overview.lines().count() <= 48, "{overview}");
+    assert!(
+        quorumbench::bundled::CONFIGS
+            .iter()
+            .all(|config| overview.split_whitespace().any(|word| word == config.name()))
+    );
+    let said = Desk::new("").run(&["list", "all"]);
     assert_eq!((said.code, said.err.as_str()), (Some(0), ""));
     for name in ["raft", "echo", "star", "mem", "uring", "tokio-tcp", "quic", "null", "kv", "quickstart"] {
         assert!(said.out.contains(&format!("\n  {name} ")), "{name}: {}", said.out);

@@ -135,7 +135,7 @@ fn ratios_are_those_to_the_floors(point: &PointResult, points: &[PointResult]) {
     for (name, ratios) in [("echo", echo), ("star", star)] {
         let is_it =
             |other: &&PointResult| other.axis("protocol") == name && other.axis("machine") == point.axis("machine");
-        let theirs = figures(points.iter().find(is_it).expect("the floor ran"));
+        let theirs = figures(points.iter().find(is_it).expect("the baseline ran"));
         let is_slow = point.warnings.iter().any(|text| text.starts_with(&format!("slow_floor: {name} ")));
         let expected = [0, 1, 2].map(|at| (!is_slow && protocol != name).then(|| figures(point)[at] / theirs[at]));
         assert_eq!(ratios, expected, "{protocol} to {name}");
@@ -356,7 +356,7 @@ fn each_kind_of_loop_has_its_own_sentence() {
     let rows = summary::rows(&ran.finished.points, &spec);
     let verdict = summary::verdict(&rows, &spec.varied());
     assert!(verdict.starts_with("Commands answered a second (throughput) in a closed loop: "), "{verdict}");
-    assert!(verdict.contains("Median response time (p50) in an open loop: "), "{verdict}");
+    assert!(verdict.contains("Median latency (p50) in an open loop: "), "{verdict}");
     assert!(!summary::table(&rows, &spec).contains("(closed loop)"), "not all of them");
 }
 

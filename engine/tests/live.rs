@@ -51,7 +51,7 @@ fn threads_and_processes_show_their_figures_while_they_run() {
             }
         };
         let ended = watched(place, "duration = '2m'", &live, &interrupted, progress);
-        assert!(matches!(ended, Err(DriveError::Interrupted)), "{place}: no figures were shown");
+        assert!(matches!(ended, Err(DriveError::Interrupted)), "{place}: no metrics were shown");
     }
 }
 

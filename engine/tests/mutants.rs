@@ -58,7 +58,7 @@ fn of_consensus() -> impl Iterator<Item = (Mutant, ProtocolName)> {
 }
 
 fn run(protocol: ProtocolName, seed: u64, overrides: &ScenarioOverrides) -> SeedOutcome {
-    protocols::run(protocol, seed, overrides, None).expect("no floor")
+    protocols::run(protocol, seed, overrides, None).expect("no baseline")
 }
 
 fn first_to_fail(protocol: ProtocolName, overrides: &ScenarioOverrides, seeds: u64) -> Option<SeedOutcome> {

@@ -82,9 +82,10 @@ fn the_bundled_config_answers_for_both_styles_together_and_for_each_alone() {
     desk.run(&["run", "gossip-newcomers", "--quiet", "--set", "nodes=80", "--set", "trials=2"]);
     let answer = answer_of(&desk.only_run("results")).join(" ");
     for cell in [
-        "100 % with anti-entropy",
-        " 0 % (missed nodes) with rumor anti_entropy_every=0",
-        "100 % with rumor anti_entropy_every=10",
+        "Nodes that never heard: ",
+        " at style=rumor, anti_entropy_every=0.",
+        "anti-entropy  rumor 0  rumor 3  rumor 10",
+        "100 %      0 %    100 %     100 %",
     ] {
         assert!(answer.contains(cell), "{answer}");
     }

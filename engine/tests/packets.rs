@@ -270,7 +270,7 @@ fn in_the_middle(mover: Mover, placement: &str) -> (Desk, Child, Vec<(String, Pi
     // whose numbers are reused.
     let own = fs::read_link(format!("/proc/{}/ns/net", std::process::id())).expect("it is somewhere");
     let own = BTreeSet::from([own.to_string_lossy().into_owned()]);
-    wait_until("four nodes and a mover", || {
+    wait_until("four nodes and a packet forwarder", || {
         if run.try_wait().expect("a child").is_some() {
             let mut said = String::new();
             run.stderr.take().expect("piped").read_to_string(&mut said).expect("UTF-8");
@@ -332,7 +332,7 @@ fn a_mover_that_dies_is_named() {
     let (_, mover) = children.iter().find(|(name, _)| name == "mover").expect("it is there");
     kill_process(*mover, Signal::KILL).expect("it runs");
     let said = end(run);
-    let what = format!("the mover of packets (process {}) was killed by signal 9\n", mover.as_raw_nonzero());
+    let what = format!("the packet forwarder (process {}) was killed by signal 9\n", mover.as_raw_nonzero());
     assert!(said.code == Some(1) && said.err.contains(&what), "{said:?}");
     nothing_is_left(&children, &namespaces);
 }

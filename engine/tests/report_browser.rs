@@ -347,7 +347,7 @@ fn values_are_those_of_the_lines() {
     page.wait("document.getElementById('hover').hidden", &json!(false));
     let shown = page.ask("document.getElementById('hover').innerText");
     let shown = shown.as_str().expect("text");
-    assert!(shown.contains("echo (floor)") && shown.contains("rate=100"), "{shown}");
+    assert!(shown.contains("echo (baseline)") && shown.contains("rate=100"), "{shown}");
     let document = report(&[&ran.finished.dir]).document().clone();
     let dot = &document.sections[2].figures[0].charts[0].series[0].dots[0];
     assert!(shown.contains(&dot.x.to_string()), "{shown}: {}", dot.x);

@@ -20,7 +20,7 @@ fn split(story: &Story, point: usize) -> SplitReport {
 fn only_the_majority_answers_and_the_old_leaders_tail_is_rolled_back() {
     let story = Story::checked("split-brain", &VIRTUAL);
     story.says("No service on the small side for 2.");
-    story.says("(small-answered) by protocol: 0 with raft, 0 with multipaxos, 0 with zab.");
+    story.says("Highest small-answered (commands answered on the small side): ");
     for (index, point) in story.points.iter().enumerate() {
         let SplitReport { small, large } = split(&story, index);
         assert_eq!([small.replicas, small.clients, large.replicas, large.clients], [2, 2, 3, 3]);
@@ -55,7 +55,7 @@ fn consensus_stays_consistent_through_a_split_and_replicas_that_merge_stay_avail
 #[test]
 fn an_even_split_has_no_majority() {
     let story = Story::checked("split-brain", &[&VIRTUAL[..], &["protocol=raft", "replicas=4", "clients=2"]].concat());
-    story.opens_with("No majority: 2 of 4 voters were up after the split. No service for 2.");
+    story.opens_with("No majority: 2 of 4 voters were up after the network partition. No service for 2.");
     assert_eq!(story.points[0].faults[0].minority(), Some(VotersUp { up: 2, of: 4 }));
     assert_eq!(split(&story, 0).small.clients, 1);
 }

@@ -225,7 +225,7 @@ fn over_real_transports_no_frame_is_malformed() {
 fn bundled_configs_answer_and_their_results_are_reported_exported_compared_and_resumed() {
     for (config, set, answer) in [
         ("swim", "nodes=[8,12]", "(first-detection) by nodes: "),
-        ("swim-false-alarms", "nodes=6", "(false-deaths) by lifeguard at "),
+        ("swim-false-alarms", "nodes=6", "Lowest false-deaths ("),
     ] {
         let desk = Desk::new("");
         let said = desk.run(&["run", config, "--quiet", "--set", set, "--set", "swim.trials=2"]);

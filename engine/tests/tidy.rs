@@ -352,14 +352,11 @@ fn the_commands_of_the_pages_work() {
 /// With `UPDATE=1`, writes the table instead. `scripts/reference.sh` does this after repeating the run.
 #[test]
 fn the_readme_has_the_table_of_the_reference_run() {
-    const MARK: &str = "<!-- results/reference/quickstart/table.txt -->\n```text\n";
-    let (readme, table) = (root().join("README.md"), root().join("results/reference/quickstart/table.txt"));
+    const MARK: &str = "<!-- results/reference/curves/table.txt -->\n```text\n";
+    let (readme, table) = (root().join("README.md"), root().join("results/reference/curves/table.txt"));
     let table = std::fs::read_to_string(table).expect("the reference run's table");
-    // The README has room for the rows of the first rate, and for the answer's sentence about their medians.
-    let (rows, rest) = table.split_once("\n\n").expect("rows of several rates");
-    let answer = &rest[rest.find("Median response time").expect("an answer")..];
-    let (sentence, _) = answer.split_once(".\n").expect("a whole sentence");
-    let table = format!("{rows}\n\n{sentence}.");
+    // The README has a picture in place of the plot.
+    let table = table.split("\n\n").find(|part| part.contains("highest rate")).expect("a row for each curve");
     let text = std::fs::read_to_string(&readme).expect("a README");
     let (before, after) = text.split_once(MARK).expect("the mark, and a block of text");
     let (shown, after) = after.split_once("```\n").expect("the block's end");
@@ -368,6 +365,15 @@ fn the_readme_has_the_table_of_the_reference_run() {
     } else {
         assert_eq!(shown.trim_end(), table.trim_end(), "run this with UPDATE=1");
     }
+}
+
+#[test]
+fn one_file_names_the_warning_of_overload() {
+    let is_source = |path: &str| path.starts_with("engine/src/") && !path.ends_with("tests.rs");
+    let names_it = |text: &str| text.split("mod tests {").next().is_some_and(|code| code.contains("\"overloaded"));
+    let files: Vec<_> =
+        sources().into_iter().filter(|(path, text)| is_source(path) && names_it(text)).map(|(path, _)| path).collect();
+    assert_eq!(files, ["engine/src/results/warnings.rs"]);
 }
 
 #[test]

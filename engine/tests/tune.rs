@@ -439,7 +439,7 @@ fn a_client_that_cannot_keep_its_schedule_ends_with_its_own_code() {
     let said = tune(&desk, &set);
     assert_eq!((said.code, said.err.as_str()), (Some(5), ""), "{said:?}");
     assert!(said.out.contains(
-        "\nGenerator-limited: the cluster could not be measured under p99<150ms (the load\n  generator itself was late by "
+        "\nGenerator-limited: the cluster could not be measured under p99<150ms (commands\n  were sent late by "
     ));
     assert!(!said.out.contains("Recommended"), "{}", said.out);
 }

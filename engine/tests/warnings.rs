@@ -167,7 +167,7 @@ fn a_late_generator_names_the_percentiles_that_are_its_own() {
     outcome.recording.send_lag.record_n(60_000, COMMANDS / 20).expect("in range");
     let said = warnings(&open(), &outcome, None, [60.0; 2]).into_iter().map(|warning| warning.to_string());
     let reason = said.into_iter().find(|text| text.starts_with("generator_limited: ")).expect("it is late");
-    assert_eq!(reason, "generator_limited: the load generator itself was late by 60.0 us of a p99 of 100 us");
+    assert_eq!(reason, "generator_limited: commands were sent late by 60.0 us of a p99 of 100 us");
 }
 
 fn fault(at_s: i64, kind: EventKind, node: u32) -> Event {
@@ -293,9 +293,12 @@ fn a_link_that_is_longer_than_it_was_to_be_is_noticed() {
 
 #[test]
 fn percentiles_with_too_few_samples_are_named() {
-    let said = warnings(&open(), &healthy(), None, [0.0; 2]);
+    let mut outcome = healthy();
+    outcome.recording.response.reset();
+    outcome.recording.response.record_n(100_000, 1000).expect("in range");
+    let said = warnings(&open(), &outcome, None, [0.0; 2]);
     let text = said.iter().map(ToString::to_string).find(|text| text.starts_with("too_few_samples: "));
-    assert_eq!(text.as_deref(), Some("too_few_samples: p99.9, p99.99 from 360000 commands"));
+    assert_eq!(text.as_deref(), Some("too_few_samples: p99.9, p99.99 from 1000 commands"));
 }
 
 /// A load far beyond the cluster. The cluster falls behind and reports it, and the percentiles include every command that

@@ -22,7 +22,7 @@ fn run(words: &str) -> (i32, String) {
 fn the_program_has_its_own_name_protocol_and_keys() {
     assert!(run("--version").1.starts_with("tiny-raft 0.1.0, on quorumbench "));
     assert!(run("--help").1.contains("  tiny-raft sim --protocol"));
-    assert!(run("list").1.contains("the core of Raft"));
+    assert!(run("list all").1.contains("the core of Raft"));
     assert!(run("schema").1.contains("most slots that a follower gets"));
 }
 

@@ -1,4 +1,4 @@
-//! A figure over the repetitions of a point: its value, its interval, and the reasons to doubt it.
+//! A figure over the repetitions of a point: its value and its interval.
 
 use serde_json::Value as Json;
 
@@ -7,7 +7,7 @@ use super::lists::bounds;
 use super::points::Point;
 use crate::figures::{Combine, Figure, ResultKind, Scale};
 use crate::results::PointResult;
-use crate::results::warnings::{PERCENTILES, is_mostly_lag, samples_needed};
+use crate::results::warnings::{MIN_TAIL, commands_beyond};
 
 /// A figure over the repetitions of a point.
 #[derive(Clone, Debug)]
@@ -35,6 +35,11 @@ impl Estimate {
             Combine::Sum => (values.iter().sum(), None),
         };
         Some(Self { value, interval, values, is_of_trials: false })
+    }
+
+    /// Returns the interval, or else the value twice.
+    pub(super) fn ends(&self) -> [f64; 2] {
+        self.interval.unwrap_or([self.value; 2])
     }
 }
 
@@ -70,43 +75,10 @@ impl Point {
 
     /// Returns the commands that a percentile has behind it and those that it needs, if they are too few.
     pub(super) fn too_few(&self, figure: Figure) -> Option<[u64; 2]> {
-        let quantile = quantile(figure).filter(|&quantile| quantile > 0.5)?;
+        let quantile = figure.quantile().filter(|&quantile| quantile > 0.5)?;
         let count = self.results.iter().map(|result| result.response_ns.count).min()?;
-        Some([count, samples_needed(quantile)]).filter(|[count, needed]| count < needed)
+        Some([count, commands_beyond(quantile, MIN_TAIL)]).filter(|[count, needed]| count < needed)
     }
-
-    /// Returns true if the generator's own delay makes up most of a percentile in half of the repetitions or more. Fewer
-    /// leave their median among the other repetitions.
-    pub(super) fn is_mostly_lag(&self, figure: Figure) -> bool {
-        let Some(key) = figure.percentile() else { return false };
-        let is_late = |(line, result): &(&Json, &PointResult)| {
-            let [response, lag] = ["response_ns", "send_lag_ns"].map(|times| line[times][key].as_u64().unwrap_or(0));
-            result.has_lag() && is_mostly_lag(response, lag)
-        };
-        self.warnings().any(|warning| warning.starts_with("generator_limited:"))
-            && 2 * self.lines.iter().zip(&self.results).filter(is_late).count() >= self.lines.len()
-    }
-
-    /// Returns true if so many commands were never answered that a percentile only tells when they were given up.
-    pub(super) fn is_given_up(&self, figure: Figure) -> bool {
-        let beyond = quantile(figure).map_or(1.0, |quantile| 1.0 - quantile);
-        self.results.iter().any(|result| result.errors as f64 > beyond * result.commands as f64)
-    }
-
-    /// Returns true if some line puts the figure in doubt: it stands over a doubtful floor, or leaves out the slowest cases.
-    pub(super) fn is_flagged(&self, figure: Figure) -> bool {
-        let mut flags = self.lines.iter().filter_map(|line| line.pointer(figure.doubted_if?));
-        flags.any(|flag| *flag == true || flag.as_u64() > Some(0))
-    }
-
-    pub(super) fn is_doubted(&self, figure: Figure) -> bool {
-        self.is_mostly_lag(figure) || self.is_flagged(figure)
-    }
-}
-
-/// Returns the quantile of a figure that is a percentile of response times.
-pub(crate) fn quantile(figure: Figure) -> Option<f64> {
-    [("p50", 0.5)].into_iter().chain(PERCENTILES).find(|(name, _)| *name == figure.name).map(|(_, quantile)| quantile)
 }
 
 /// Returns the 95 % interval of a mean over enough trials.

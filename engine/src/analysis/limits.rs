@@ -3,14 +3,17 @@
 use serde::Serialize;
 use serde_json::{Map, Value as Json, json};
 
-use super::answer::{curve_name, label, stored_axes};
+use super::answer::{curve_name, described, label, stored_axes};
 use super::curves::{Curve, Step};
+use super::doubts::failing;
 use super::lists::listed;
-use super::points::{BadLine, Group, LED_BY, Point, RATE, groups};
+use super::points::{BadLine, Group, LED_BY, Point, RATE, contenders, groups};
 use crate::figures::{COMMANDS, Combine, Figure, Scale};
+use crate::results::warnings::commands_beyond;
 use crate::results::{StoredRun, WORLD};
 use crate::spec::{Spec, duration_ns, figure_help, size_bytes};
 use crate::text::terminal::visible;
+use crate::text::{joined, thousands};
 
 /// A limit on one figure: an upper one if less is better, and otherwise a lower one.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -29,7 +32,7 @@ impl Limit {
             .find(['<', '>'])
             .ok_or_else(|| format!("`{text}` is not a condition: write one such as `{example}`"))?;
         let name = text[..at].trim();
-        let figure = named(name).ok_or_else(|| format!("unknown figure `{name}`; {}", figure_help(name)))?;
+        let figure = named(name).ok_or_else(|| format!("unknown metric `{name}`; {}", figure_help(name)))?;
         let (sign, rest) = text[at..].split_at(1);
         let (equal, number) = rest.strip_prefix('=').map_or(("", rest), |number| ("=", number));
         let number = number.trim();
@@ -39,7 +42,7 @@ impl Limit {
         }
         let value = amount(number, figure.scale).map_err(|why| format!("`{text}`: {why}"))?;
         let limit = Self { figure, inclusive: !equal.is_empty(), value };
-        let is_share = matches!(figure.scale, Scale::Share | Scale::Percent);
+        let is_share = figure.is_share();
         let best = if figure.more_is_better { is_share.then_some(1.0) } else { Some(0.0) };
         match best.filter(|&best| !limit.admits(best)) {
             Some(best) => Err(format!("`{text}` cannot be met: {name} is {} at best", figure.text(best))),
@@ -71,10 +74,11 @@ impl Limit {
         spec.has(needs).then_some(()).ok_or_else(why)
     }
 
-    /// Describes how a point missed the limit: in its worst repetition, or in the sum of a count.
-    fn missed_by(&self, point: &Point) -> Option<(f64, String)> {
+    /// Describes how a point missed the limit: in its worst repetition, or in the sum of a count. The SLO has limits on
+    /// the `limited` figures.
+    fn missed_by(&self, point: &Point, limited: &[Figure]) -> Option<(f64, String)> {
         let Figure { name, combine, .. } = self.figure;
-        let values: Vec<f64> = point.lines.iter().filter_map(|line| self.figure.rank_value(line)).collect();
+        let values: Vec<f64> = point.lines.iter().filter_map(|line| self.figure.limited_value(line)).collect();
         let all = point.lines.len();
         if values.iter().any(|value| value.is_infinite()) {
             return Some((f64::INFINITY, format!("{name} never reached a finite value")));
@@ -82,6 +86,16 @@ impl Limit {
             return Some((f64::INFINITY, format!("{name} was not reached in every trial")));
         } else if values.len() < all {
             return Some((f64::MIN, format!("there is no value of {}", self.figure.as_absent())));
+        }
+        let commands = point.results.iter().map(|result| result.response_ns.count).min().unwrap_or(u64::MAX);
+        if let Some(needed) =
+            self.figure.quantile().map(|it| commands_beyond(it, 1)).filter(|&needed| commands < needed)
+        {
+            let needed = thousands(needed as f64);
+            return Some((
+                f64::MIN,
+                format!("{name} takes {needed} commands, and there were {}", thousands(commands as f64)),
+            ));
         }
         let worst = values
             .iter()
@@ -93,9 +107,13 @@ impl Limit {
             _ => format!(" in the worst of {all} repetitions"),
         };
         let excess = if self.figure.more_is_better { -worst } else { worst };
-        let doubt = if point.is_flagged(self.figure) { ", and in doubt" } else { "" };
-        (!self.admits(worst) || !doubt.is_empty())
-            .then(|| (excess, format!("{name} is {}{how}{doubt}", self.figure.text(worst))))
+        let text = format!("{name} is {}{how}", self.figure.text(worst));
+        if !self.admits(worst) {
+            return Some((excess, text));
+        }
+        let trouble = failing(&point.lines, self.figure, limited)?.trouble;
+        let allowing = trouble.measured_by.first().map(|name| format!(", which a limit on {name} would allow"));
+        Some((excess, format!("{text}, but does not count ({}{})", trouble.mark, allowing.unwrap_or_default())))
     }
 }
 
@@ -130,6 +148,8 @@ pub(crate) struct Judgement {
     /// A clause for each limit that was missed.
     pub(crate) missed: Vec<String>,
     curves: Vec<Within>,
+    /// The settings that keep the limits where others miss them, in words and as they are stored.
+    kept: Option<(String, Vec<Map<String, Json>>)>,
 }
 
 /// The highest rate of a curve that holds and keeps the limits.
@@ -163,14 +183,16 @@ impl Limits {
     /// is overloaded on purpose, and needs only one rate that keeps all limits.
     pub(crate) fn judge(&self, run: &StoredRun) -> Result<Judgement, BadLine> {
         let groups = groups(std::slice::from_ref(run))?;
+        let limited: Vec<Figure> = self.figures().collect();
         let missed = |limit: &Limit| {
             let group = groups.iter().find(|group| group.family.figures().any(|figure| figure == limit.figure))?;
-            let mut judged: Vec<&Point> = group.points.iter().filter(|point| is_judged(point, group)).collect();
+            let mut judged: Vec<&Point> = contenders(&group.points, |point| point);
             if judged.is_empty() {
                 return Some(format!("no point has {}", limit.figure.name));
             }
             judged.retain(|point| !point.is_scouted);
-            let missed: Vec<_> = judged.iter().filter_map(|point| Some((limit.missed_by(point)?, *point))).collect();
+            let missed: Vec<_> =
+                judged.iter().filter_map(|point| Some((limit.missed_by(point, &limited)?, *point))).collect();
             let ((_, how), point) = missed.iter().max_by(|a, b| a.0.0.total_cmp(&b.0.0))?;
             let place = label(&point.at, &group.axes_but(&[WORLD]));
             Some(match judged.len() {
@@ -181,14 +203,37 @@ impl Limits {
         let mut missed: Vec<String> = self.limits.iter().filter_map(missed).collect();
         let mut curves = Vec::new();
         for group in &groups {
-            for curve in group.curves() {
-                let within = self.within(group, &curve);
-                let must_keep = curve.is_scouted() && is_judged(curve.lightest(), group);
-                missed.extend((must_keep && within.highest_rate.is_none()).then(|| self.missed_by(group, &curve)));
-                curves.push(within);
-            }
+            let all = group.curves();
+            curves.extend(all.iter().map(|curve| self.within(group, curve)));
+            let scouted = contenders(&all, |curve| curve.lightest()).into_iter().filter(|curve| curve.is_scouted());
+            missed.extend(
+                scouted.filter(|curve| self.highest_within(curve).is_none()).map(|curve| self.missed_by(group, curve)),
+            );
         }
-        Ok(Judgement { text: self.text.clone(), missed, curves })
+        let kept = groups.iter().find_map(|group| self.kept(group));
+        Ok(Judgement { text: self.text.clone(), missed, curves, kept })
+    }
+
+    /// Returns the settings that keep all limits, if some do and others do not.
+    fn kept(&self, group: &Group) -> Option<(String, Vec<Map<String, Json>>)> {
+        let (limited, axes) = (self.figures().collect::<Vec<_>>(), group.axes_but(&[WORLD]));
+        let all = contenders(group.points.iter().filter(|point| !point.is_scouted), |point| point);
+        let keeps = |point: &&Point| self.limits.iter().all(|limit| limit.missed_by(point, &limited).is_none());
+        let kept: Vec<&Point> = all.iter().copied().filter(keeps).collect();
+        let [some, every] = [&kept, &all].map(|points| points.iter().map(|point| &point.at).collect::<Vec<_>>());
+        (1..all.len()).contains(&kept.len()).then(|| {
+            let text = described(&some, &every, &axes).unwrap_or_else(|| {
+                let more = (some.len() > MAX_NAMED).then(|| format!("{} more points", some.len() - MAX_NAMED));
+                let names: Vec<String> = some
+                    .iter()
+                    .take(MAX_NAMED)
+                    .map(|place| label(place, &axes).replace(", ", " "))
+                    .chain(more)
+                    .collect();
+                joined(&names, "and")
+            });
+            (text, kept.iter().map(|point| stored_axes(point, &axes)).collect())
+        })
     }
 
     /// Returns the highest step that holds, and keeps the limits in every repetition.
@@ -198,7 +243,10 @@ impl Limits {
 
     fn first_miss(&self, step: &Step<'_>) -> Option<String> {
         let mut limits = self.limits.iter().filter(|limit| COMMANDS.figures().any(|figure| figure == limit.figure));
-        limits.find_map(|limit| step.points.iter().find_map(|point| limit.missed_by(point))).map(|(_, how)| how)
+        let limited: Vec<Figure> = self.figures().collect();
+        limits
+            .find_map(|limit| step.points.iter().find_map(|point| limit.missed_by(point, &limited)))
+            .map(|(_, how)| how)
     }
 
     fn within(&self, group: &Group, curve: &Curve<'_>) -> Within {
@@ -219,16 +267,20 @@ impl Limits {
     }
 }
 
-fn is_judged(point: &Point, group: &Group) -> bool {
-    point.floor_axis().is_none() || group.points.iter().all(|point| point.floor_axis().is_some())
-}
+/// Most points that a sentence names one by one.
+const MAX_NAMED: usize = 6;
 
 impl Judgement {
     /// Returns the highest rate of each curve within the limits, and then the verdict.
     pub(crate) fn sentences(&self) -> impl Iterator<Item = String> {
         let rates = listed(&self.curves, |curve| curve.text.clone(), ", ");
         let has_rates = self.curves.iter().any(|curve| curve.highest_rate.is_some());
-        has_rates.then(|| format!("Highest rate within {}: {rates}.", self.text)).into_iter().chain([self.verdict()])
+        let kept = self.kept.as_ref().map(|(text, _)| format!("It is kept at {text}."));
+        has_rates
+            .then(|| format!("Highest rate within {}: {rates}.", self.text))
+            .into_iter()
+            .chain([self.verdict()])
+            .chain(kept)
     }
 
     fn verdict(&self) -> String {
@@ -242,6 +294,9 @@ impl Judgement {
         let mut document = json!({"limits": self.text, "held": self.missed.is_empty(), "missed": self.missed});
         if !self.curves.is_empty() {
             document["curves"] = json!(self.curves);
+        }
+        if let Some((_, kept)) = &self.kept {
+            document["kept"] = json!(kept);
         }
         document
     }

@@ -4,6 +4,7 @@ pub(crate) mod answer;
 pub mod compare;
 mod curves;
 mod defaults;
+pub(crate) mod doubts;
 pub(crate) mod estimate;
 pub mod export;
 pub(crate) mod gaps;

@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Deserialize;
 use serde_json::Value as Json;
 
-use super::lists::{distinct, grouped};
+use super::lists::distinct;
 use crate::figures::{COMMANDS, RESULT_KINDS, ResultKind};
 use crate::measure::Effect;
 use crate::results::scouted::{Probe, ScoutedCurve};
-use crate::results::{Coordinates, PointResult, StoredRun, WORLD, code_of, voids, warnings_of};
+use crate::results::{Coordinates, PointResult, StoredRun, WORLD, warnings_of};
 use crate::spec::value::AUTO;
 use crate::spec::{ProtocolName, Spec, curve_id, duration_ns, fault_values, size_bytes};
 use crate::text::{json_text, shortened, thousands};
@@ -184,14 +184,6 @@ impl Point {
         self.lines.iter().flat_map(warnings_of)
     }
 
-    /// Returns the reasons for which the point is unfit as a reference for others, each kind once.
-    pub(super) fn doubts(&self) -> Vec<String> {
-        let void = self.results.iter().any(|result| result.completed_per_s == 0.0);
-        let void = void.then(|| "void: nothing was answered inside the window".to_owned());
-        let kinds = grouped(self.warnings().filter(|warning| voids(warning)), |warning| code_of(warning));
-        void.into_iter().chain(kinds.iter().map(|(_, warnings)| warnings[0].to_owned())).collect()
-    }
-
     /// Adds lines with commands to this point, or to a copy for each leader.
     fn by_leader(self, lines: &[Json]) -> serde_json::Result<Vec<Self>> {
         let mut points: BTreeMap<Option<String>, Self> = BTreeMap::new();
@@ -210,6 +202,12 @@ impl Point {
         }
         Ok(points.into_values().collect())
     }
+}
+
+/// Returns the items whose points compete: all but the floors, which count only where there is nothing else.
+pub(super) fn contenders<T>(items: impl IntoIterator<Item = T>, point: impl Fn(&T) -> &Point) -> Vec<T> {
+    let (floors, others): (Vec<T>, Vec<T>) = items.into_iter().partition(|item| point(item).floor_axis().is_some());
+    if others.is_empty() { floors } else { others }
 }
 
 fn mark_scouted(points: &mut [Point], run: &StoredRun) {

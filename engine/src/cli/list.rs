@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 
+use crate::analysis::doubts::reference as warnings;
 use crate::bundled::{self, BundledConfig};
 use crate::figures;
 use crate::spec::reference;
@@ -11,14 +12,15 @@ use crate::text::console::{Failure, print};
 use crate::text::program;
 use crate::text::terminal::{width, wrap};
 
-/// Lists protocols, transports, state machines, and the bundled configs with what each answers.
+/// Lists the bundled configs, protocols, keys, metrics and warnings.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(super) struct ListArgs {
-    /// Prints this bundled config instead; `figures` and `keys` list those, and TABLE.KEY explains a key
+    /// Prints this bundled config instead; `all`, `keys`, `metrics` and `warnings` list those, and TABLE.KEY or a warning's code
+    /// explains one
     #[arg(value_name = "CONFIG")]
     config: Option<PathBuf>,
-    /// Prints `figures` or `keys` as a page, with all details
+    /// Prints `keys`, `metrics` or `warnings` as a page, with all details
     #[arg(long, requires = "config")]
     markdown: bool,
 }
@@ -26,7 +28,9 @@ pub(super) struct ListArgs {
 const EXAMPLES: &str = "\
 Examples:
   quorumbench list                          what there is to measure
-  quorumbench list figures                  what --metric and --slo can name
+  quorumbench list all                      the same, with what each answers
+  quorumbench list metrics                  what --metric and --slo can name
+  quorumbench list shared_cores             one of the warnings, with its remedy
   quorumbench list keys                     what a config can set
   quorumbench list load.rate                one key, with its default and unit
   quorumbench list quickstart > mine.toml   a config to begin with
@@ -35,19 +39,25 @@ Change it, and `quorumbench run mine.toml`.";
 
 impl ListArgs {
     pub(super) fn execute(&self) -> Result<u8, Failure> {
-        let Some(path) = &self.config else { return Ok(print_list(&bundled::list())) };
+        let Some(path) = &self.config else { return Ok(print_list(&bundled::overview())) };
         let is_file =
             path.extension().is_some_and(|extension| extension == "toml") || BundledConfig::named(path).is_some();
         match (&*path.to_string_lossy(), self.markdown) {
-            ("figures", true) => Ok(print(&figures::page())),
+            ("warnings", true) => Ok(print(&warnings::page())),
+            ("figures" | "metrics", true) => Ok(print(&figures::page())),
             ("keys", true) => Ok(print(&reference::page())),
-            (_, true) => Err(Failure::usage("--markdown is for `figures` and `keys`")),
-            ("figures", _) => Ok(print_list(&figures::list())),
+            (_, true) => Err(Failure::usage("--markdown is for `keys`, `metrics` and `warnings`")),
+            ("all", _) => Ok(print_list(&bundled::list())),
+            ("warnings", _) => Ok(print_list(&warnings::list())),
+            ("figures" | "metrics", _) => Ok(print_list(&figures::list())),
             ("keys", _) => Ok(print_list(&reference::list())),
             (name, _) if name.contains('.') && !is_file => {
                 reference::explanation(name).map(|text| print_list(&text)).map_err(Failure::usage)
             }
-            _ => bundled::text(path).map(print).map_err(Failure::usage),
+            (name, _) => match warnings::explanation(name).filter(|_| !is_file) {
+                Some(text) => Ok(print_list(&text)),
+                None => bundled::text(path).map(print).map_err(Failure::usage),
+            },
         }
     }
 }

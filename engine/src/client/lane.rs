@@ -71,7 +71,7 @@ pub(crate) struct Lane {
     /// A record of batches and answers, if the run is checked.
     trace: Option<Box<ClientTrace>>,
     /// Timers of the batches for the log and of the reads without it, if the client keeps a timeline.
-    waits: Option<Box<[WaitTimer; 2]>>,
+    waits: [WaitTimer; 2],
 }
 
 /// Commands of a closed loop that were sent together and answered together, to be recorded at once.
@@ -121,7 +121,7 @@ impl Lane {
             seen: Slot::ZERO,
             seen_at: NodeId(0),
             trace: None,
-            waits: None,
+            waits: Default::default(),
         }
     }
 
@@ -148,13 +148,9 @@ impl Lane {
         self.trace.take().map(|trace| *trace)
     }
 
-    pub(super) fn keep_waits(&mut self) {
-        self.waits = Some(Box::default());
-    }
-
     /// Records the waits that no answer has ended. Call this after all batches are given up.
     pub(super) fn end_waits(&self, now: Nanos, shared: &mut Shared) {
-        for (timer, reads) in self.waits.iter().flat_map(|timers| timers.iter()).zip([false, true]) {
+        for (timer, reads) in self.waits.iter().zip([false, true]) {
             record_wait(self.group, reads, timer.unanswered(now), shared);
         }
     }
@@ -178,7 +174,7 @@ impl Lane {
     pub(super) fn keep_distance(&mut self, limits: &Limits, arrival_ns: f64, is_even: bool) {
         let logged = self.commands.logged_share();
         let spacing = limits.spacing(arrival_ns, logged);
-        self.spacing = Some(if is_even && logged == 1.0 { spacing.without_chance(arrival_ns) } else { spacing });
+        self.spacing = Some(if is_even && logged >= 1.0 { spacing.without_chance(arrival_ns) } else { spacing });
     }
 
     /// Adds due commands to the next batch.
@@ -291,9 +287,7 @@ impl Lane {
         let mut flight = Flight::new(body, commands, reads, now, retry_at);
         (flight.held_ns, flight.to) = (held_ns, to);
         self.flights.push(flight);
-        if let Some(timers) = &mut self.waits {
-            timers[usize::from(reads)].sent(now);
-        }
+        self.waits[usize::from(reads)].sent(now);
         if open > 0 {
             self.flights.add_intended(self.due.drain(..open));
         }
@@ -384,10 +378,8 @@ impl Lane {
                 self.progress = Some((last.max(sequence), now));
             }
             shared.in_flight -= flight.commands as usize;
-            if let Some(timers) = &mut self.waits {
-                let wait = timers[usize::from(flight.reads)].answered(now, flight.sent);
-                record_wait(self.group, flight.reads, wait, shared);
-            }
+            let wait = self.waits[usize::from(flight.reads)].answered(now, flight.sent);
+            record_wait(self.group, flight.reads, wait, shared);
             if let Some(trace) = &mut self.trace {
                 let asked = &mut trace.asked[sequence as usize];
                 (asked.answered_ns, asked.told, asked.overlapping) = (now.0, told, (next - sequence) as u32);

@@ -243,7 +243,6 @@ impl Client {
     /// Keeps a timeline of the window. Call this before [`start`](Self::start).
     pub fn keep_timeline(&mut self) {
         self.timeline = true;
-        self.lanes.iter_mut().for_each(Lane::keep_waits);
     }
 
     /// Also counts in `slot`, for live display. Call this before [`start`](Self::start).

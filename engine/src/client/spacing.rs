@@ -18,6 +18,7 @@ pub(super) struct Limits {
 
 /// A link, disk or CPU whose speed the config states. Its times include those of the other clients, which send as much.
 #[derive(Clone, Copy, Debug)]
+#[expect(clippy::struct_field_names, reason = "the names end with their unit")]
 pub(crate) struct Resource {
     /// The time for a batch without its commands.
     pub(crate) batch_ns: f64,

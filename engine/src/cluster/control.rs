@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::check::witness::ReplicaTrace;
 use crate::client::Client;
 use crate::measure::live::{Live, Slot};
-use crate::measure::{Answers, Past, Window};
+use crate::measure::{Answers, Past, Wait, Window};
 
 /// Phase of a point.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -243,6 +243,10 @@ impl Control {
             None => self.shared.past.lock().merge(&past),
             Some(conductor) => conductor.past(past),
         }
+    }
+
+    pub(super) fn longest_wait(&self) -> Option<Wait> {
+        self.shared.past.lock().longest_wait.clone()
     }
 
     /// Takes the finished intervals of all clients, once these have ended.

@@ -149,6 +149,8 @@ pub(crate) struct VotersSince {
     pub(crate) is_quorum: bool,
     /// The consensus group with the fewest, if each has voters of its own.
     pub(crate) group: Option<u16>,
+    /// The number of such groups without a majority.
+    pub(crate) groups_without_quorum: usize,
 }
 
 /// Returns the voters that were up after each event; nothing for a protocol without votes.
@@ -196,7 +198,8 @@ pub(crate) fn voters_up(point: &Point, events: &[Event]) -> Vec<VotersSince> {
         let (group, up) = weakest.unwrap_or((None, count(voters)));
         let own_rule = point.cluster.protocol.card().is_quorum;
         let is_quorum = own_rule.map_or(up.is_majority(), |rule| parts(voters).any(|part| rule(point, part)));
-        VotersSince { from_ns: at_ns, voters: up, is_quorum, group }
+        let groups_without_quorum = shards.iter().filter(|&&own| !count(own).is_majority()).count();
+        VotersSince { from_ns: at_ns, voters: up, is_quorum, group, groups_without_quorum }
     };
     events.iter().filter(|event| (event.node.0 as usize) < point.cluster.replicas).map(after).collect()
 }

@@ -149,6 +149,8 @@ pub(crate) struct Measured {
     /// `None` unless the point ran over several hosts.
     pub(crate) hosts: Option<HostsReport>,
     pub(crate) stalls: Vec<Stall>,
+    /// The longest outage that no fault began.
+    pub(crate) other_outage: Option<crate::measure::Outage>,
     /// The measurements of each node that only its family reads.
     pub(crate) notes: Vec<Vec<u8>>,
     /// `None` unless the point's protocol is a system.
@@ -211,9 +213,11 @@ pub(crate) fn measure_placed(
     let (hosts, system) = (report.hosts.clone(), report.system.take());
     let stalls::Stalls(stalls) = report.nodes.iter().map(|node| &node.stalls).collect();
     let notes = report.nodes.iter_mut().map(|node| std::mem::take(&mut node.notes)).collect();
+    let longest_wait = control.longest_wait().zip(control.window());
     let (outcome, trace) = report.outcome(point, plan, &control).ok_or(DriveError::Interrupted)?;
+    let other_outage = outcome.other_outage(point, longest_wait);
     if point.is_virtual() {
-        return Ok(Measured { outcome, trace, hosts: None, stalls, notes, system });
+        return Ok(Measured { outcome, trace, hosts: None, stalls, other_outage, notes, system });
     }
     let mover_cpu_ns = outcome.packets.as_ref().and_then(|packets| packets.effort).map_or(0, |effort| effort.cpu_ns);
     let (interference, cores) = match &hosts {
@@ -221,7 +225,7 @@ pub(crate) fn measure_placed(
         None => (core_times[1].since(&core_times[0], process_cpu_ns + mover_cpu_ns), host::core_ids().len()),
     };
     let outcome = Outcome { process_cpu_ns, interference, cores, window_closed, ..outcome };
-    Ok(Measured { outcome, trace, hosts, stalls, notes, system })
+    Ok(Measured { outcome, trace, hosts, stalls, other_outage, notes, system })
 }
 
 /// Adds the causes that only a protocol from elsewhere has to a lack of answers.

@@ -84,6 +84,8 @@ pub(super) struct ReplicaStatus {
     /// Commands that were uncommitted when the last split ended.
     pub(super) rollback: Rollback,
     pub(super) reconfiguration: Reconfiguration,
+    /// Bytes that its transport has received, which the replica itself does not know.
+    pub(super) received_bytes: u64,
 }
 
 impl ReplicaStatus {
@@ -94,7 +96,7 @@ impl ReplicaStatus {
             uncommitted: self.rollback.uncommitted + other.rollback.uncommitted,
             rolled_back: self.rollback.rolled_back + other.rollback.rolled_back,
         };
-        Self { delivered: self.delivered + other.delivered, kept, rollback, reconfiguration: Reconfiguration::None }
+        Self { delivered: self.delivered + other.delivered, kept, rollback, ..Self::default() }
     }
 }
 

@@ -11,9 +11,11 @@ use super::faults::{self, Evidence, FaultPlan, FaultReport, Offer};
 use super::node_report::{Memory, NodeReport, Timings, Usage};
 use super::system::report::SystemReport;
 use crate::check::witness::Trace;
+use crate::cluster::event::EventKind;
 use crate::host::Interference;
-use crate::measure::{Recording, Staleness, Timeline, Window};
+use crate::measure::{Outage, Recording, Staleness, Timeline, Wait, Window};
 use crate::packets::PacketsReport;
+use crate::registry::wait_for_blocks;
 use crate::remote::HostsReport;
 use crate::replica::node::NodeStats;
 use crate::spec::Point;
@@ -168,12 +170,37 @@ impl ClusterReport {
             offer: offer.as_ref(),
             writes: &writes,
         };
-        let effects = evidence.effects();
-        let faults = (0..faults.len()).map(|index| evidence.with_recovery(index, &effects)).collect();
-        timeline.effects = effects;
+        let (effects, others) = evidence.effects();
+        let faults = (0..faults.len()).map(|index| evidence.with_recovery(index, &effects, &others)).collect();
+        (timeline.effects, timeline.other_outages) = (effects, others);
         faults
     }
 }
+
+impl Outcome {
+    /// Returns the longest outage that no fault began, if it stands out. A point without faults has only its longest wait.
+    pub(super) fn other_outage(&self, point: &Point, longest_wait: Option<(Wait, Window)>) -> Option<Outage> {
+        let alone = longest_wait.map(|(Wait { during, .. }, window)| Outage {
+            at_ns: during.start.saturating_since(window.from),
+            length_ns: during.end.min(window.until).saturating_since(during.start),
+            lasted: during.end >= window.until,
+            of: if point.load.clients * usize::from(point.cluster.groups) > 1 { "some commands" } else { "" }.into(),
+        });
+        let usual_ns =
+            (10 * self.recording.service.value_at_quantile(0.5)).max(wait_for_blocks(point).as_nanos() as u64);
+        let stands_out = |outage: &Outage| {
+            let during = outage.at_ns.cast_signed()..(outage.at_ns + outage.length_ns).cast_signed();
+            let has_election =
+                self.events.iter().any(|event| event.kind == EventKind::Leader && during.contains(&event.at_ns));
+            has_election || outage.length_ns > usual_ns.max(MIN_OTHER_OUTAGE_NS) && !self.recording.service.is_empty()
+        };
+        let others = self.recording.timeline.iter().flat_map(|timeline| timeline.other_outages.clone());
+        others.chain(alone).filter(stands_out).max_by_key(|outage| outage.length_ns)
+    }
+}
+
+/// The shortest wait without a fault or an election that counts as an outage. Busy machines cause shorter ones.
+const MIN_OTHER_OUTAGE_NS: u64 = 100_000_000;
 
 fn usage(nodes: &[NodeReport]) -> Usage {
     nodes.iter().map(|node| node.usage).fold(Usage::default(), Usage::plus)

@@ -129,6 +129,7 @@ impl<P: Protocol + Send, M: Machine> Replica for Node<P, M> {
             kept: self.protocol().kept(),
             rollback: self.tail.counts,
             reconfiguration: self.reconfiguration,
+            received_bytes: 0,
         }
     }
 

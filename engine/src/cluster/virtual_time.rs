@@ -418,7 +418,8 @@ impl FaultTarget for World {
     }
 
     fn status(&self, index: usize) -> Option<ReplicaStatus> {
-        if let Actor::Replica(replica) = &self.members[index].actor { Some(replica.status()) } else { None }
+        let Member { actor: Actor::Replica(replica), reading, .. } = &self.members[index] else { return None };
+        Some(ReplicaStatus { received_bytes: reading.counters.received_bytes, ..replica.status() })
     }
 
     fn kill(&mut self, index: usize) -> Result<(), DriveError> {

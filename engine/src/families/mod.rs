@@ -33,6 +33,8 @@ pub(crate) const FAMILIES: &[&Family] = &[
 /// The families in the order in which `quorumbench list` names their protocols and configs.
 pub(crate) const LISTED: &[&Family] = &[
     &consensus::FAMILY,
+    &consensus::FAULTS,
+    &consensus::NETWORKS,
     &libraries::FAMILY,
     &transactions::FAMILY,
     &consensus::TOOLS,

@@ -50,8 +50,8 @@ const FAULT_TABLES: &[Table] = &[
     Table {
         section: "timeline",
         title: "After each fault",
-        legend: "no service: the longest wait of a client for its writes, or its reads, of one group. Other times count \
-                     from the fault; caught up, from its end or from when a member was added. unknown, resent and lost count \
+        legend: "no service: the downtime, or longest wait of a client for its writes, or its reads, of one group. Other times count \
+                     from the fault. caught up: from its end, or from when a member was added. unknown, resent, lost: in \
                      commands",
         needs: Needs::Faults,
         figures: FAULTS,
@@ -61,14 +61,14 @@ const FAULT_TABLES: &[Table] = &[
 #[rustfmt::skip]
 const RESULTS: &[Figure] = &[
     more("throughput", "/completed_per_s", PerSecond, "commands answered a second").rank(0).compared(),
-    less("p50", "/response_ns/p50", Time, "median response time")
+    less("p50", "/response_ns/p50", Time, "median latency")
         .rank(0).compared().theory("/transactions/theory/answered_ns").or_theory("/settlement/theory/answered_ns"),
-    less("p90", "/response_ns/p90", Time, "90th percentile of response times").rank(ON_REQUEST),
-    less("p99", "/response_ns/p99", Time, "99th percentile of response times").rank(0).compared(),
-    less("p99.9", "/response_ns/p99_9", Time, "99.9th percentile of response times").rank(3),
-    less("p99.99", "/response_ns/p99_99", Time, "99.99th percentile of response times").rank(ON_REQUEST),
-    less("max", "/response_ns/max", Time, "longest response time").rank(ON_REQUEST),
-    less("mean", "/response_ns/mean", Time, "mean response time").rank(ON_REQUEST),
+    less("p90", "/response_ns/p90", Time, "90th percentile of latencies").rank(ON_REQUEST),
+    less("p99", "/response_ns/p99", Time, "99th percentile of latencies").rank(0).compared(),
+    less("p99.9", "/response_ns/p99_9", Time, "99.9th percentile of latencies").rank(3),
+    less("p99.99", "/response_ns/p99_99", Time, "99.99th percentile of latencies").rank(ON_REQUEST),
+    less("max", "/response_ns/max", Time, "longest latency").rank(ON_REQUEST),
+    less("mean", "/response_ns/mean", Time, "mean latency").rank(ON_REQUEST),
     more("availability", "/availability", Share, "share of the load answered within load.timeout")
         .rank(1).compared().only_with("load.timeout"),
     less("errors", "/errors", Number, "commands that were never answered").rank(2).summed().unless_zero(),
@@ -83,9 +83,9 @@ const RESULTS: &[Figure] = &[
     less("rounds-per-slot", "/cost/rounds_per_slot", Number, "rounds of phase 1 for a slot").rank(1).unless_zero(),
     less("messages", "/cost/messages_per_slot", Number, "messages between replicas for a slot")
         .rank(2).shown_if("/cost/rounds_per_slot"),
-    less("staleness", "/staleness_ns/p50", Time, "median time until another replica has a write"),
+    less("staleness", "/staleness_ns/p50", Time, "median time until another replica has a write").compared(),
     less("staleness-p99", "/staleness_ns/p99", Time, "p99 of the time until another replica has a write").rank(1),
-    less("staleness-max", "/staleness_ns/max", Time, "longest time until another replica has a write"),
+    less("staleness-max", "/staleness_ns/max", Time, "longest time until another replica has a write that was not lost"),
     more("merged", "/merged_share", Share, "writes that other replicas had by the end"),
     less("syncs", "/storage/syncs_per_s", Number, "syncs of all logs a second"),
     more("commands-per-sync", "/storage/commands_per_sync", Number, "commands for a sync of one log").rank(ON_REQUEST),
@@ -117,8 +117,8 @@ const fn instructions(name: &'static str, place: &'static str, definition: &'sta
 
 #[rustfmt::skip]
 const FAULTS: &[Figure] = &[
-    less("no-service", "/faults/*/gap_ns", Time, "longest time without service")
-        .or_larger("/effects/*/outage/length_ns").rank(0).compared(),
+    less("no-service", "/faults/*/gap_ns", Time, "downtime")
+        .or_larger("/effects/*/outage/length_ns").also_limited("/other_outage/length_ns").rank(0).compared(),
     less("new-leader", "/faults/*/leader_ns", Time, "time until a replica began to lead").rank(0).awaited(ended_service),
     more("throughput-after", "/effects/*/completed_per_s", PerSecond, "throughput after a fault, outside of outages")
         .rank(3).awaited(ended_service),
@@ -144,7 +144,7 @@ const SMALL_SIDE: &[Figure] = &[
     more("small-replicas", "/faults/*/split/small/replicas", Number, "voters on the small side").rank(5),
     more("small-sent", "/faults/*/split/small/sent", Number, "commands sent on the small side").rank(2),
     more("small-answered", "/faults/*/split/small/answered", Number, "commands answered on the small side").rank(0),
-    less("small-no-service", "/effects/*/cut_off/length_ns", Time, "longest time without service on the small side").rank(4),
+    less("small-no-service", "/effects/*/cut_off/length_ns", Time, "longest downtime on the small side").rank(4),
     less("small-stale", "/faults/*/split/small/stale_ns", Time, "highest possible age of a read on the small side").rank(0),
     less("small-refused", "/faults/*/split/small/refused", Number, "commands turned away on the small side").rank(3),
     less("small-errors", "/faults/*/split/small/errors", Number, "commands given up on the small side").rank(1),
@@ -167,7 +167,8 @@ const LARGE_SIDE: &[Figure] = &[
 fn void(line: &Json) -> Option<&'static str> {
     let is_zero = |pointer: &str| line.pointer(pointer).and_then(Json::as_f64) == Some(0.0);
     if is_zero("/completed_per_s") {
-        return Some("nothing was answered");
+        let is_idle = is_zero("/commands") && line["offered_per_s"].is_number();
+        return Some(if is_idle { "no command was due in the window" } else { "nothing was answered" });
     }
     is_zero("/response_ns/count").then_some("none of the commands due in the window was answered")
 }

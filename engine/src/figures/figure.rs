@@ -3,7 +3,7 @@
 use serde_json::Value as Json;
 
 use super::void;
-use crate::text::{NONE, bytes_text, share_text, thousands, three_digits, time_text};
+use crate::text::{NONE, bytes_text, rate_text, share_text, thousands, three_digits, time_text};
 
 /// A figure of stored results, with its name, its place and its unit.
 #[derive(Clone, Copy, Debug)]
@@ -32,6 +32,10 @@ pub struct Figure {
     pub(crate) shown_if: Option<&'static str>,
     /// Place of a flag, or of a count, that puts the figure in doubt.
     pub(crate) doubted_if: Option<&'static str>,
+    /// Place of a count without which the figure is not measured.
+    measured_if: Option<&'static str>,
+    /// Place of a further value that a limit on the figure applies to.
+    also_limited: Option<&'static str>,
     /// Tells whether a fault of a line should have come to a value. Without one, it then has the worst of all.
     is_awaited: fn(&Json, usize) -> bool,
     /// A setting or flag without which the figure is not measured; empty if its table's needs suffice.
@@ -134,6 +138,8 @@ pub(crate) const fn less(name: &'static str, place: &'static str, scale: Scale, 
         theories: [None; 2],
         shown_if: None,
         doubted_if: None,
+        measured_if: None,
+        also_limited: None,
         is_awaited: |_, _| false,
         option: "",
     }
@@ -185,6 +191,14 @@ impl Figure {
         Self { doubted_if: Some(place), ..self }
     }
 
+    pub(crate) const fn measured_if(self, place: &'static str) -> Self {
+        Self { measured_if: Some(place), ..self }
+    }
+
+    pub(crate) const fn also_limited(self, place: &'static str) -> Self {
+        Self { also_limited: Some(place), ..self }
+    }
+
     pub(crate) const fn awaited(self, is_awaited: fn(&Json, usize) -> bool) -> Self {
         Self { is_awaited, ..self }
     }
@@ -205,6 +219,9 @@ impl Figure {
 
     /// Returns the value for comparisons: infinity if it is missing because the repetition never came to a result.
     pub(crate) fn rank_value(self, line: &Json) -> Option<f64> {
+        if self.measured_if.is_some_and(|place| self.at(line, place) == Some(0.0)) {
+            return None;
+        }
         if !self.is_of_faults() {
             let value = self.places().filter_map(|place| self.at(line, place)).reduce(f64::max);
             return value.or_else(|| self.places().any(|place| self.is_missed(line, place)).then_some(f64::INFINITY));
@@ -212,6 +229,12 @@ impl Figure {
         let faults = line["faults"].as_array().map_or(0, Vec::len);
         let values = (0..faults).filter_map(|fault| self.of_fault(line, fault));
         values.reduce(|a, b| if self.combine == Combine::Sum { a + b } else { self.worse(a, b) })
+    }
+
+    /// Returns the value that a limit is held against.
+    pub(crate) fn limited_value(self, line: &Json) -> Option<f64> {
+        let value = self.rank_value(line)?;
+        Some(self.also_limited.and_then(|place| self.at(line, place)).map_or(value, |other| self.worse(value, other)))
     }
 
     /// Returns the value for comparisons after one fault of a line.
@@ -249,6 +272,15 @@ impl Figure {
         self.place.strip_prefix("/response_ns/").filter(|key| key.starts_with('p'))
     }
 
+    /// Returns the quantile, if the figure is a percentile of response times.
+    pub(crate) fn quantile(self) -> Option<f64> {
+        format!("0.{}", self.percentile()?.replace(['p', '_'], "")).parse().ok()
+    }
+
+    pub(crate) fn is_share(self) -> bool {
+        matches!(self.scale, Scale::Share | Scale::Percent)
+    }
+
     /// Returns true for counts of instructions, which no state of the machine changes.
     pub(crate) fn is_counted(self) -> bool {
         self.place.starts_with("/instructions/")
@@ -284,12 +316,13 @@ impl Figure {
     pub(crate) fn short_text(self, value: f64) -> String {
         match self.scale {
             _ if !value.is_finite() => NONE.to_owned(),
-            Scale::PerSecond => thousands(value),
+            Scale::PerSecond => rate_text(value),
             Scale::Time => time_text(value),
             Scale::Share | Scale::Percent => share_text(value),
             Scale::Times => format!("{}x", three_digits(value)),
             Scale::Bytes => bytes_text(value),
             Scale::Number if self.is_counted() => count_text(value),
+            Scale::Number if value >= 1000.0 && self.place.ends_with("/mean") => rate_text(value),
             Scale::Number => three_digits(value),
         }
     }

@@ -21,6 +21,14 @@ pub(crate) use kind::{Curve, Growth, Needs, ResultKind, Table};
 /// All kinds of results, in the order of their tables.
 pub(crate) const RESULT_KINDS: &[&ResultKind] = flattened!(&ResultKind, [&[&COMMANDS], registry::RESULT_KINDS]);
 
+/// The field's words for figures, with their own names.
+const ALIASES: [(&str, &str); 4] = [
+    ("downtime", "no-service"),
+    ("small-downtime", "small-no-service"),
+    ("byzantine-share", "liar-share"),
+    ("messages-per-update", "letters-per-update"),
+];
+
 impl ResultKind {
     /// Returns the kind of a result line.
     pub(crate) fn of(line: &Json) -> &'static Self {
@@ -44,12 +52,16 @@ impl Figure {
     /// Returns the figure with this name, or with this head of a column. Letter case is free, and `_` counts as `-`.
     pub fn named(name: &str) -> Option<Self> {
         let name = name.trim().to_lowercase().replace(['_', ' '], "-");
+        let name = ALIASES.iter().find(|(alias, _)| *alias == name).map_or(name.as_str(), |(_, own)| own);
         Self::all().find(|figure| figure.name == name || name.contains('/') && figure.title() == name)
     }
 
     /// Returns the figure with a name that the program itself has written.
     pub(crate) fn known(name: &str) -> Self {
-        Self::named(name).unwrap_or_else(|| panic!("{name} is no figure"))
+        Self::all()
+            .find(|figure| figure.name == name)
+            .or_else(|| Self::named(name))
+            .unwrap_or_else(|| panic!("{name} is no metric"))
     }
 
     pub(crate) fn all() -> impl Iterator<Item = Self> {
@@ -68,7 +80,7 @@ impl Figure {
     /// Returns what a point must have for this figure.
     pub(crate) fn needs(self) -> Needs {
         let mut tables = RESULT_KINDS.iter().copied().flat_map(|kind| kind.tables);
-        tables.find(|table| table.figures.contains(&self)).expect("each figure is in a table").needs
+        tables.find(|table| table.figures.contains(&self)).expect("each metric is in a table").needs
     }
 }
 
@@ -108,18 +120,22 @@ pub(crate) fn list() -> String {
         }
         text.push('\n');
     }
-    text + "* is compared by default. Of several faults the worst counts, and of repetitions the median."
+    text + "* is compared by default. Of several faults the worst counts, and of repetitions the median.\n" + &aliases()
+}
+
+fn aliases() -> String {
+    format!("Other names: {}.", ALIASES.map(|(alias, own)| format!("`{alias}` for `{own}`")).join(", "))
 }
 
 /// Returns the reference of figures as a page in Markdown.
 pub(crate) fn page() -> String {
-    let mut text = INTRODUCTION.to_owned();
+    let mut text = format!("{INTRODUCTION}\n{}\n", aliases());
     let tables: Vec<&Table> = RESULT_KINDS.iter().copied().flat_map(|kind| kind.tables).collect();
     for alike in tables.chunk_by(|a, b| a.needs == b.needs) {
         let _ = writeln!(text, "\n## With {}\n", alike[0].needs.text());
         let _ = writeln!(
             text,
-            "| figure | definition | unit | better | repetitions | stored at |\n|---|---|---|---|---|---|"
+            "| metric | definition | unit | better | repetitions | stored at |\n|---|---|---|---|---|---|"
         );
         for figure in alike.iter().flat_map(|table| table.figures) {
             let Figure { name, place, .. } = figure;
@@ -136,11 +152,11 @@ pub(crate) fn page() -> String {
 }
 
 const INTRODUCTION: &str = "\
-# Figures
+# Metrics
 
-`quorumbench list figures --markdown` prints this page.
+`quorumbench list metrics --markdown` prints this page.
 
-A figure has the same name in [questions, limits and comparisons](answers.md#figures). Those with \\* are compared by default. The unit is that of
+A metric has the same name in [questions, limits and comparisons](answers.md#figures). Those with \\* are compared by default. The unit is that of
 exports; one without a unit is a count. *Repetitions* says how their values become one. The last column is the place in a line of
 `points.jsonl`, where `*` is a fault: of several, the worst counts.
 ";
@@ -202,7 +218,7 @@ mod tests {
     fn values_are_found_and_readable() {
         let line = json!({"completed_per_s": 1_234_567.0, "response_ns": {"p99": 98_765}});
         let text = |name| Figure::named(name).and_then(|figure| Some(figure.text(figure.of(&line)?)));
-        assert_eq!(text("throughput").as_deref(), Some("1,234,567 /s"));
+        assert_eq!(text("throughput").as_deref(), Some("1,230,000 /s"));
         assert_eq!(text("p99").as_deref(), Some("98.8 us"));
         assert_eq!(text("p50"), None);
     }

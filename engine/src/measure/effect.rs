@@ -22,12 +22,28 @@ pub(crate) struct Effect {
     pub(crate) fell: bool,
     /// The consensus group that the fault's `voters` are of; null if all groups have the same voters.
     pub(crate) group: Option<u16>,
+    /// The number of such groups without a majority.
+    #[serde(default)]
+    pub(crate) groups_without_quorum: usize,
+    /// The voters that were up and all voters, if they were a majority but no quorum of the protocol.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) no_quorum: Option<[usize; 2]>,
+    /// The longest wait that is no outage, because blocks come at random; zero for other protocols.
+    #[serde(default)]
+    pub(crate) usual_wait_ns: u64,
     /// The links or the several replicas that the fault hit, in words; absent for other faults.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(crate) subject: String,
     /// Acknowledged writes that no surviving replica of a store has. The fault's own result stores it.
     #[serde(skip)]
     pub(crate) lost: Option<u64>,
+}
+
+impl Effect {
+    /// Returns whether an outage outlasted the window.
+    pub(crate) fn has_lasted(&self) -> bool {
+        self.outage.iter().chain(&self.cut_off).any(|outage| outage.lasted)
+    }
 }
 
 /// An unusually long time in which a client waited in vain for its writes, or for its reads, of one consensus group.

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::Wait;
 use super::{Packed, Timeline, Window};
 
 /// The results of one second of the window.
@@ -21,15 +22,23 @@ pub(crate) struct Past {
     pub(super) first: usize,
     pub(super) intervals: Vec<Interval>,
     pub(super) timeline: Option<Box<Timeline>>,
+    /// The longest wait, if there is no timeline with all of them.
+    pub(crate) longest_wait: Option<Wait>,
 }
 
 impl Past {
     /// Adds a part of a client's intervals to the sum since the start of the window.
     pub(crate) fn merge(&mut self, part: &Self) {
         merge_intervals(&mut self.intervals, part.first, &part.intervals);
+        part.longest_wait.iter().for_each(|wait| self.waited(wait.clone()));
         if let Some(part) = &part.timeline {
             self.timeline.get_or_insert_with(|| Box::new(part.whole())).merge(part);
         }
+    }
+
+    pub(super) fn waited(&mut self, wait: Wait) {
+        let length = |wait: &Wait| wait.during.end.saturating_since(wait.during.start);
+        self.longest_wait = self.longest_wait.take().into_iter().chain([wait]).max_by_key(length);
     }
 
     /// Fits the sum to a window that may have closed early. What a client recorded before it learned of that goes to the

@@ -106,7 +106,7 @@ impl Tally {
 pub const INTERVAL_NS: u64 = 1_000_000_000;
 
 /// The longest recorded time: one hour. Longer times count as one hour.
-const LONGEST_NS: u64 = 3_600_000_000_000;
+pub(crate) const LONGEST_NS: u64 = 3_600_000_000_000;
 
 /// Returns an empty histogram of nanoseconds: 3 significant digits, up to an hour.
 ///
@@ -288,6 +288,9 @@ impl Recorder {
     pub(crate) fn waited(&mut self, wait: Wait) {
         if let Some(timeline) = &mut self.past.timeline {
             timeline.waits.push(wait);
+        } else if wait.during.end > self.window.from && wait.during.start < self.window.until {
+            let during = wait.during.start.max(self.window.from)..wait.during.end.min(self.window.until);
+            self.past.waited(Wait { during, ..wait });
         }
     }
 
@@ -318,7 +321,7 @@ impl Recorder {
             return None;
         }
         let timeline = self.past.timeline.as_ref().map(|_| Box::new(Timeline::part(self.window)));
-        let next = Past { first: self.closed(), intervals: Vec::new(), timeline };
+        let next = Past { first: self.closed(), timeline, ..Past::default() };
         Some(std::mem::replace(&mut self.past, next))
     }
 

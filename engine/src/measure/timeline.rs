@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::fates::Fate;
 use super::packed::Buckets;
-use super::{Effect, LONGEST_NS, Wait, Window};
+use super::{Effect, LONGEST_NS, Outage, Wait, Window};
 
 /// Completions over a window, of one client or of all.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -37,6 +37,9 @@ pub struct Timeline {
     /// The service after each fault, once the timelines of all clients are merged.
     #[serde(skip)]
     pub(crate) effects: Vec<Effect>,
+    /// The outages that no fault began, likewise.
+    #[serde(skip)]
+    pub(crate) other_outages: Vec<Outage>,
 }
 
 /// Completions in one millisecond of the window.
@@ -78,6 +81,7 @@ impl Timeline {
             fates: Vec::new(),
             waits: Vec::new(),
             effects: Vec::new(),
+            other_outages: Vec::new(),
         }
     }
 

@@ -136,7 +136,7 @@ mod tests {
         let line = |line: &str| {
             let (name, figures) = line.split_once(':')?;
             let figures: Vec<u64> =
-                figures.split_whitespace().map(|figure| figure.parse().expect("a figure")).collect();
+                figures.split_whitespace().map(|figure| figure.parse().expect("a metric")).collect();
             Some((name.trim().to_owned(), figures[8], figures[9]))
         };
         table.lines().filter_map(line).collect()

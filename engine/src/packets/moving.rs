@@ -55,7 +55,7 @@ impl Moving {
         moving.outlet.send(&ToMover::Assignment(Box::new(assignment)))?;
         let mut inlet = Inlet::new(stream);
         moving.reader =
-            Some(thread::Builder::new().name("reader for the mover".into()).spawn(move || inlet.receive())?);
+            Some(thread::Builder::new().name("reader for the packet forwarder".into()).spawn(move || inlet.receive())?);
         Ok((namespaces, moving))
     }
 
@@ -99,7 +99,7 @@ impl Moving {
         let status = self.process.wait().map_err(failed(Mover::Tun))?;
         match heard {
             Some(Ok(Some(report))) => Ok(report),
-            _ => Err(DriveError::Died { node: "the mover of packets".into(), process: self.process.id(), status }),
+            _ => Err(DriveError::Died { node: "the packet forwarder".into(), process: self.process.id(), status }),
         }
     }
 }

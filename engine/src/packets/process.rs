@@ -86,7 +86,7 @@ pub fn mover() -> Result<(), ChildError> {
     let report = serve(mover, point.cluster.wait, clock, &listen(inlet)?);
     report.and_then(|report| outlet.send(&report)).map_err(|error| {
         // The run cannot report this error, because it receives no message.
-        note(&format!("the mover of packets: {error}"));
+        note(&format!("the packet forwarder: {error}"));
         ChildError::Failed
     })
 }

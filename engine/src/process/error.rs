@@ -33,8 +33,8 @@ pub enum DriveError {
     },
     /// No replica answered in virtual time, where a slow machine cannot be the reason.
     #[error(
-        "no replica answered a client within {} s of virtual time; `cluster.election_timeout` is too short for \
-         links that lose or delay so much, or `[cost]` makes replicas too slow",
+        "no replica answered a client within {} s of virtual time; links or `[cost]` may be too slow for \
+         `cluster.election_timeout`, or proposers may overtake each other for ever, which `cluster.backoff` prevents",
         .waited.as_secs()
     )]
     NoVirtualAnswer {

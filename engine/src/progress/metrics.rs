@@ -190,7 +190,7 @@ fn text(status: &Status) -> String {
         let families =
             [("response_seconds_p50", figures.p50_so_far_ns), ("response_seconds_p99", figures.p99_so_far_ns)];
         for (name, ns) in families {
-            let help = "Response time in the window so far, with a precision of 1/16";
+            let help = "Latency in the window so far, with a precision of 1/16";
             ns.into_iter().for_each(|ns| gauge(name, help, &labels, ns as f64 / 1e9));
         }
     }

@@ -7,7 +7,7 @@ use schemars::{Schema, SchemaGenerator};
 use serde_json::Value as Json;
 
 use super::Card;
-use crate::analysis::answer::troubles::Trouble;
+use crate::analysis::doubts::Trouble;
 use crate::bundled::BundledConfig;
 use crate::check::witness::{Trace, WitnessViolation};
 use crate::client::Workload;
@@ -32,6 +32,8 @@ pub(crate) struct Family {
     /// Returns its own way to run a point; `None` where clients send commands to a cluster, or the point is not its own.
     pub(crate) runner: fn(&Point) -> Option<&'static dyn Runner>,
     pub(crate) trials: Option<Trials>,
+    /// The words under which `quorumbench list` names its configs.
+    pub(crate) subject: &'static str,
     pub(crate) configs: &'static [BundledConfig],
     pub(crate) workload: NewWorkload,
     pub(crate) coordination: NewCoordination,
@@ -51,7 +53,10 @@ pub(crate) struct Family {
     pub(crate) title: &'static str,
     /// Kinds of result lines that only it has, with their figures.
     pub(crate) results: &'static [&'static ResultKind],
+    /// Its warnings and harms.
     pub(crate) troubles: &'static [Trouble],
+    /// The figures of an answer without a question, where a point has any of its `tables`.
+    pub(crate) main: &'static [&'static str],
 }
 
 impl Family {
@@ -62,6 +67,7 @@ impl Family {
         preflight: |_| Ok(()),
         runner: |_| None,
         trials: None,
+        subject: "",
         configs: &[],
         workload: |_, _, _, _| None,
         coordination: |_, _, _| None,
@@ -74,6 +80,7 @@ impl Family {
         title: "",
         results: &[],
         troubles: &[],
+        main: &[],
     };
 }
 

@@ -31,10 +31,20 @@ pub(crate) fn families() -> impl Iterator<Item = &'static Family> {
     FAMILIES.iter().copied()
 }
 
+/// Returns the bundled configs by subject.
+pub(crate) fn subjects() -> impl Iterator<Item = (&'static str, &'static [BundledConfig])> {
+    LISTED.iter().map(|family| (family.subject, family.configs))
+}
+
 /// Returns how long a batch may wait for the blocks of a chain without a fault; zero for other protocols.
 pub(crate) fn wait_for_blocks(point: &Point) -> Duration {
     let waits = families().filter(|_| point.cluster.protocol.is_chain()).map(|family| (family.settling_time)(point));
     waits.max().unwrap_or_default()
+}
+
+/// Returns the wait for an answer that is no outage, because blocks come at random; zero for other protocols.
+pub(crate) fn usual_wait_ns(point: &Point) -> u64 {
+    if point.cluster.protocol.has_log() { 0 } else { wait_for_blocks(point).as_nanos() as u64 }
 }
 
 static CARDS: OnceLock<Vec<&'static Card>> = OnceLock::new();

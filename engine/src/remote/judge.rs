@@ -236,7 +236,7 @@ fn differences(names: &[&str], descriptions: &[Json]) -> Vec<Finding> {
         let values = || hosts.iter().map(with).collect::<Vec<_>>().join("; ");
         (hosts.len() > 1).then(|| {
             Finding::note("hosts.alike", format!("different {what}: {}", values()))
-                .costs("figures depend on which replica leads")
+                .costs("metrics depend on which replica leads")
                 .todo(
                     "take hosts of one kind, or leave the odd one to the clients: for = \"clients\" in a file of hosts",
                 )

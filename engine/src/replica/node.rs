@@ -587,5 +587,5 @@ impl<P: Protocol, M: Machine> Node<P, M> {
 }
 
 #[cfg(test)]
-#[expect(clippy::disallowed_types, reason = "floors are the smallest protocols to test with")]
+#[expect(clippy::disallowed_types, reason = "baselines are the smallest protocols to test with")]
 mod tests;

@@ -10,7 +10,7 @@ use serde_json::{Map, Value as Json};
 use super::PointResult;
 use crate::cluster::Stall;
 use crate::host::instructions::Instructions;
-use crate::measure::{BIN_NS, Effect, INTERVAL_NS, Recording, SLICE_NS, Timeline};
+use crate::measure::{BIN_NS, Effect, INTERVAL_NS, Outage, Recording, SLICE_NS, Timeline};
 use crate::registry;
 
 /// A line of `points.jsonl`: one repetition of one point.
@@ -22,6 +22,9 @@ pub(crate) struct PointLine<'a> {
     /// The service after each of the `faults`, in their order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     effects: Vec<Effect>,
+    /// The longest outage that no fault began; absent without any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) other_outage: Option<Outage>,
     /// Answers over time; absent without faults.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     timeline: Option<Steps>,
@@ -72,6 +75,7 @@ impl<'a> PointLine<'a> {
         let timeline = recording.timeline.as_deref();
         Self {
             result,
+            other_outage: None,
             instructions: None,
             stalls: Vec::new(),
             effects: timeline.map(|timeline| timeline.effects.clone()).unwrap_or_default(),

@@ -23,15 +23,13 @@ pub(crate) use line::{FamilyParts, HostsLine, PointLine, Steps};
 pub(crate) use machines::Machines;
 pub use percentiles::Percentiles;
 pub(crate) use percentiles::number_or_nan;
-pub(crate) use point::{
-    BUSY_MACHINE, REPLICA_BEHIND, axis_text, code_of, setting_of, voiding_codes, voids, warnings_of,
-};
 pub use point::{
     CommandCost, EventLine, FaultLine, Floor, Histograms, Leaders, LinkStats, Packets, PointResult, Polling,
     StorageStats,
 };
 #[doc(hidden)]
 pub use point::{CommandCost as Cost, LinkStats as Link, StorageStats as Storage};
+pub(crate) use point::{axis_text, code_of, setting_of, warning_of, warnings_of};
 pub(crate) use shortfall::Shortfall;
 pub use store::{Ending, RunDir, StoreError};
 pub(crate) use store::{replace, replace_record, stamped_folder, write_manifest};

@@ -406,12 +406,6 @@ impl PointResult {
         self.world == "virtual"
     }
 
-    /// Returns true if other points cannot be judged by this one: its commands were late, it was overloaded, limited
-    /// by the generator, short of a replica, or on a machine that others kept busy.
-    pub fn is_doubtful(&self) -> bool {
-        self.warnings.iter().any(|warning| voids(warning))
-    }
-
     /// Returns the leaders that the figures depend on; `None` if any other leader would have given the same figures,
     /// or none leads.
     pub fn led_by(&self) -> Option<String> {
@@ -438,12 +432,6 @@ impl PointResult {
     }
 }
 
-/// Returns true if a warning makes its point unfit as a reference for others.
-pub(crate) fn voids(warning: &str) -> bool {
-    ["late", "overloaded", "no_majority", "generator_limited", "unanswered", BUSY_MACHINE, REPLICA_BEHIND]
-        .contains(&code_of(warning))
-}
-
 /// Returns the part of a warning before its colon.
 pub(crate) fn code_of(warning: &str) -> &str {
     warning.split(':').next().unwrap_or(warning)
@@ -459,16 +447,10 @@ pub(crate) fn warnings_of(line: &Json) -> impl Iterator<Item = &str> {
     line["warnings"].as_array().into_iter().flatten().filter_map(Json::as_str)
 }
 
-/// Returns the codes of a stored line's warnings that make it unfit as a reference for others.
-pub(crate) fn voiding_codes(line: &Json) -> impl Iterator<Item = &str> {
-    warnings_of(line).filter(|warning| voids(warning)).map(code_of)
+/// Returns the text of a stored line's warning after its code.
+pub(crate) fn warning_of<'a>(line: &'a Json, code: &str) -> Option<&'a str> {
+    warnings_of(line).find_map(|warning| warning.strip_prefix(code)?.strip_prefix(": "))
 }
-
-/// Code of the warning that other processes or machines took much of the cores' time.
-pub(crate) const BUSY_MACHINE: &str = "busy_machine";
-
-/// Code of the warning that a replica on another host was cut off, or nearly.
-pub(crate) const REPLICA_BEHIND: &str = "replica_behind";
 
 pub(crate) fn axis_text(axes: &Map<String, Json>, name: &str) -> String {
     axes.get(name).filter(|value| !value.is_null()).map(json_text).unwrap_or_default()

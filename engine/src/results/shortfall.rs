@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::percentiles::Percentiles;
 use super::point::{PointResult, code_of};
+use super::warnings::OVERLOADED;
 
 /// The cause for which a rate did not hold. Only the first says anything about the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -32,7 +33,7 @@ impl PointResult {
 
     /// Returns whether fewer commands were answered in the window than were due in it, beyond chance.
     pub(crate) fn is_overloaded(&self) -> bool {
-        self.is_warned("overloaded") || falls_behind(self)
+        self.is_warned(OVERLOADED) || falls_behind(self)
     }
 
     pub(crate) fn is_warned(&self, code: &str) -> bool {

@@ -5,14 +5,18 @@ use hdrhistogram::Histogram;
 use crate::cluster::{Event, EventKind, FaultReport, Outcome, voters_up};
 use crate::host::Interference;
 use crate::host::disk::Disk;
-use crate::measure::{INTERVAL_NS, Tally};
-use crate::registry;
-use crate::results::{BUSY_MACHINE, Real};
+use crate::measure::{BIN_NS, Effect, INTERVAL_NS, Tally};
+use crate::registry::{self, usual_wait_ns};
+use crate::results::Real;
 use crate::spec::{Point, ProtocolName, Wait, size_text};
-use crate::text::{thousands, time_or_none, time_text};
+use crate::text::{rate_text, thousands, time_or_none, time_text};
 
-/// The code of the warning that `--check` has found a violation which the settings allow.
+// The codes that several files name. `analysis::doubts` has the table of all.
+pub(crate) const BUSY_MACHINE: &str = "busy_machine";
+pub(crate) const GENERATOR_LIMITED: &str = "generator_limited";
 pub(crate) const NOT_LINEARIZABLE: &str = "not_linearizable";
+pub(crate) const OVERLOADED: &str = "overloaded";
+pub(crate) const UNCHECKED: &str = "unchecked";
 
 /// Reason to doubt a result. Results store its `Display`: a code, a colon, and an explanation. Shares are between 0 and
 /// 1.
@@ -64,7 +68,7 @@ pub enum Warning {
     DroppedFrames { frames: u64 },
     /// The process that forwards packets over emulated links could not keep up.
     #[error(
-        "link_limited: the mover of packets was {:.0} % busy, and the kernel dropped {overrun} that it did not take",
+        "link_limited: the packet forwarder was {:.0} % busy, and the kernel dropped {overrun} that it did not take",
         busy * 100.0
     )]
     LinkLimited { busy: f64, overrun: u64 },
@@ -125,8 +129,8 @@ pub enum Warning {
     FastSync { p50_ns: u64 },
     /// Gossip nodes began their turns in time, but their host stalled in between.
     #[error(
-        "stalled_hosts: {stalls} times a host stood still for more than half a cycle, and saw late what came \
-         meanwhile; use a longer gossip.interval, or a machine that does nothing else"
+        "stalled_hosts: a worker thread stood still {stalls} times for more than half a cycle, which delayed \
+         messages; use a longer gossip.interval, or a machine that does nothing else"
     )]
     StalledHosts { stalls: u64 },
     /// Gossip nodes began their turns so late that others were in their next cycle already, or nearly.
@@ -215,11 +219,19 @@ pub fn samples_needed(quantile: f64) -> u64 {
     (Z * Z * quantile * (1.0 - quantile) / (margin * margin)).ceil() as u64
 }
 
+/// Returns the commands of which so many lie beyond a quantile.
+pub(crate) fn commands_beyond(quantile: f64, beyond: u64) -> u64 {
+    (beyond as f64 / (1.0 - quantile)).round() as u64
+}
+
+/// The fewest commands beyond a percentile that is not marked. Their number then varies by a third.
+pub(crate) const MIN_TAIL: u64 = 10;
+
 /// Percentiles that results carry, by name.
 pub const PERCENTILES: [(&str, f64); 4] = [("p90", 0.90), ("p99", 0.99), ("p99.9", 0.999), ("p99.99", 0.9999)];
 
 fn too_few_samples(response: &Histogram<u64>) -> Option<Warning> {
-    let lacking = |&(_, quantile): &(&str, f64)| response.len() < samples_needed(quantile);
+    let lacking = |&(_, quantile): &(&str, f64)| response.len() < commands_beyond(quantile, MIN_TAIL);
     let percentiles: Vec<_> = PERCENTILES.into_iter().filter(lacking).map(|(name, _)| name).collect();
     (!percentiles.is_empty()).then(|| Warning::TooFewSamples { percentiles, count: response.len() })
 }
@@ -245,12 +257,49 @@ fn unanswered(tally: &Tally) -> Option<Warning> {
 
 /// Warns if commands were left unanswered. A missing majority explains that better than [`Warning::Overloaded`].
 fn fell_behind(point: &Point, outcome: &Outcome) -> Option<Warning> {
-    // Commands that were given up at a time limit have a warning of their own, and build no queue.
+    // Commands that were given up at a time limit build no queue, and may only have taken longer than that.
     let has_limit = point.load.timeout.is_some() && outcome.recording.tally.unanswered > 0;
-    let overloaded = overloaded(point, outcome).filter(|_| !has_limit && !stops_client(point, outcome));
+    // With fewer miners, blocks take longer than the config says.
+    let has_lost_miners = !outcome.faults.is_empty() && usual_wait_ns(point) > 0;
+    let is_explained = has_limit && !applied_too_few(point, outcome) || has_lost_miners || stops_client(point, outcome);
+    let overloaded = overloaded(point, outcome).filter(|_| !is_explained);
+    // An outage that outlasts the window explains the missing answers too.
+    let has_lasted = outcome.recording.timeline.iter().flat_map(|timeline| &timeline.effects).any(Effect::has_lasted);
     let is_behind = overloaded.is_some() || outcome.recording.tally.unanswered > 0;
-    no_majority(point, outcome).filter(|_| is_behind).or(overloaded)
+    no_majority(point, outcome).filter(|_| is_behind).or(overloaded.filter(|_| !has_lasted))
 }
+
+/// Returns whether a log without faults got through clearly fewer commands than were offered.
+fn applied_too_few(point: &Point, outcome: &Outcome) -> bool {
+    let has_all = point.cluster.protocol.has_log() && !point.cluster.protocol.is_system() && !point.is_sharded();
+    let logged = if point.reads_apart().is_some() { 1.0 - point.load.reads } else { 1.0 };
+    let due = outcome.recording.tally.intended as f64 * logged;
+    has_all && outcome.faults.is_empty() && is_short(outcome.busiest.commands as f64, due)
+}
+
+fn is_short(count: f64, due: f64) -> bool {
+    due - count > (0.1 * due).max(4.0 * due.sqrt())
+}
+
+/// Warns if an open loop lacked answers in both halves of the time before its first fault.
+pub(crate) fn early_overload(point: &Point, outcome: &Outcome) -> Option<String> {
+    let timeline =
+        outcome.recording.timeline.as_ref().filter(|_| point.load.arrival.is_open() && usual_wait_ns(point) == 0)?;
+    let first_ns =
+        outcome.faults.iter().filter_map(|fault| fault.at_ns).min()?.clamp(0, outcome.window_ns.cast_signed());
+    let half = Some(first_ns.cast_unsigned() / BIN_NS / 2).filter(|&half| half >= MIN_HALF_BINS)? as usize;
+    let [early, late] = [0..half, half..2 * half].map(|bins| {
+        let answered = timeline.bins()[bins.clone()].iter().map(|bin| f64::from(bin.completed)).sum::<f64>();
+        [answered, bins.map(|bin| f64::from(timeline.due(bin))).sum()]
+    });
+    [early, late].iter().all(|&[answered, due]| is_short(answered, due)).then(|| {
+        let [answered, due] =
+            [0, 1].map(|at| rate_text((early[at] + late[at]) * 1e9 / (2 * half as u64 * BIN_NS) as f64));
+        format!("early_overload: {answered} of {due} commands/s were answered before the first fault")
+    })
+}
+
+const MIN_HALF_BINS: u64 = 100;
 
 /// Returns whether a fault hit a client. Its commands are then late through no fault of the cluster or the generator.
 fn stops_client(point: &Point, outcome: &Outcome) -> bool {
@@ -300,7 +349,7 @@ fn sent_late(point: &Point, outcome: &Outcome) -> Option<String> {
         is_mostly_lag(response, lag).then(|| format!("{lag_text} of a {name} of {of}"))
     };
     let late: Vec<String> = [("p50", 0.5), ("p90", 0.9), ("p99", 0.99)].iter().filter_map(late).collect();
-    (!late.is_empty()).then(|| format!("the load generator itself was late by {}", late.join(", ")))
+    (!late.is_empty()).then(|| format!("commands were sent late by {}", late.join(", ")))
 }
 
 /// Returns true if the load generator's own delay makes up most of a response time at the same percentile.

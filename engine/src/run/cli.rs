@@ -80,7 +80,7 @@ pub(crate) struct RunArgs {
     /// linearizable. A violation ends the run: exit code 5
     #[arg(long)]
     check: bool,
-    /// Limits on figures, such as 'p99<5ms,no-service<2s': exit code 4 if any repetition of any point misses one.
+    /// Limits on metrics, such as 'p99<5ms,no-service<2s': exit code 4 if any repetition of any point misses one.
     /// With the rate `auto`, finds each curve's highest rate within them, and fails only if it has none
     #[arg(long, value_name = "SLO", value_parser = Limits::parse, conflicts_with = "interleave")]
     slo: Option<Limits>,
@@ -88,7 +88,7 @@ pub(crate) struct RunArgs {
     /// cancels out drift in the machine's speed
     #[arg(long, value_name = "BASE_BINARY", conflicts_with_all = ["dry_run", "json", "check"])]
     interleave: Option<PathBuf>,
-    /// A figure that --interleave compares, or else that the answer gives; may be given several times. `instructions` are
+    /// A metric that --interleave compares, or else that the answer gives; may be given several times. `instructions` are
     /// counted if they are named
     #[arg(long = "metric", value_name = "METRIC", value_parser = metric, conflicts_with = "resume")]
     compared: Vec<Metric>,
@@ -99,7 +99,7 @@ pub(crate) struct RunArgs {
     /// Which result of --interleave fails: `inconclusive` also fails, with exit code 6, if anything could not be decided
     #[arg(long, value_name = "RESULT", default_value = "worse", requires = "interleave")]
     fail_on: FailOn,
-    /// Serves the current point's figures to Prometheus at `/metrics` of ADDR; a port alone listens on localhost
+    /// Serves the current point's metrics to Prometheus at `/metrics` of ADDR; a port alone listens on localhost
     #[arg(long, value_name = "ADDR", value_parser = metrics::address, conflicts_with_all = ["dry_run", "interleave"])]
     metrics: Option<SocketAddr>,
     /// Shows the run on the whole screen: the latency-throughput curve as it grows. `q` stops it
@@ -143,6 +143,9 @@ impl RunArgs {
             let width = terminal::line_width(io::stdout().is_terminal() || !self.verbose);
             if self.hosts.list().is_some() && specs.iter().any(Spec::lists_tcp) {
                 note("note: the hosts decide whether \"tcp\" is uring or tokio-tcp; this list shows what it is here");
+            }
+            if let Some(why) = specs.iter().flat_map(Spec::points).find_map(|point| sim::lacks(&point)) {
+                note(&format!("note: it cannot run here: {why}"));
             }
             let text = if self.verbose { details } else { summary };
             let plan = |spec| text(spec, &self.hosts.placement_texts(spec, &specs), width);
@@ -341,7 +344,7 @@ impl RunArgs {
         if run.repetitions < least && !spec.has(Needs::Counting) {
             note(&format!(
                 "note: {} repetitions show no change, however large: --set repetitions={least} does, and more if only one of \
-                 many figures changes",
+                 many metrics changes",
                 run.repetitions
             ));
         }

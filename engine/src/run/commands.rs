@@ -1,14 +1,16 @@
 //! Consensus, stores and transactions: clients send commands to a cluster.
 
+use quorumbench_protocols::ReadMode;
 use serde_json::Value as Json;
 
+use crate::analysis::doubts::named;
 use crate::check::witness::{Claim, WitnessViolation};
 use crate::cluster::{self, Extras, Measured, Phase};
 use crate::host;
 use crate::host::instructions::Instructions;
 use crate::registry::{self, Findings};
-use crate::results::warnings::{NOT_LINEARIZABLE, warnings};
-use crate::results::{FamilyParts, PointLine, PointResult};
+use crate::results::warnings::{NOT_LINEARIZABLE, OVERLOADED, UNCHECKED, Warning, early_overload, warnings};
+use crate::results::{FamilyParts, PointLine, PointResult, code_of};
 use crate::run::figures;
 use crate::run::finished::{Finished, RunError};
 use crate::run::job::Job;
@@ -29,11 +31,12 @@ struct Commands;
 impl Runner for Commands {
     fn run(&self, mut job: Job<'_>) -> Result<(), RunError> {
         let instructions = count(&mut job)?;
-        let (result, Measured { outcome, hosts, stalls, .. }, parts) = measure(&mut job)?;
+        let (result, Measured { outcome, hosts, stalls, other_outage, .. }, parts) = measure(&mut job)?;
         let hosts = hosts.map(|hosts| placed::line(job.point, &hosts));
         let mut line = PointLine::of(&result, &outcome.recording, hosts);
         line.instructions = instructions;
         line.stalls = stalls;
+        line.other_outage = other_outage;
         line.parts = parts;
         job.dir.append_point(job.finished.count(), &line, job.label, &outcome.recording, outcome.window_closed)?;
         job.observer.finished(&result);
@@ -106,6 +109,10 @@ fn measure(job: &mut Job<'_>) -> Result<(PointResult, Measured, FamilyParts), Ru
         result.faults.iter_mut().for_each(|fault| fault.lost = Some(0));
     }
     result.warnings.extend(found.warnings);
+    result.warnings.extend(early_overload(point, outcome).filter(|_| !result.is_warned(OVERLOADED)));
+    result.warnings.extend(warnings.iter().find_map(malformed_frames));
+    result.warnings.extend(unchecked(point, &result).filter(|_| experiment.check));
+    result.warnings.extend(placed::replica_behind(point, outcome, hosts.as_ref()));
     let own: Vec<String> = registry::families().flat_map(|family| (family.warnings)(point, &result)).collect();
     result.warnings.extend(own);
     result.warnings.extend(settings::warnings(point, outcome, &result));
@@ -115,7 +122,27 @@ fn measure(job: &mut Job<'_>) -> Result<(PointResult, Measured, FamilyParts), Ru
     result.core_round_trip_ns = round_trip;
     references.compare(point, &mut result);
     result.storage = disk.filter(|_| !is_system).map(|disk| figures::storage(&disk, outcome));
+    debug_assert!(result.warnings.iter().all(|warning| named(code_of(warning)).is_some()), "{:?}", result.warnings);
     Ok((result, measured, parts))
+}
+
+/// Warns apart of the one disturbance that no fault explains.
+fn malformed_frames(warning: &Warning) -> Option<String> {
+    let Warning::Disturbed { malformed: frames @ 1.., .. } = warning else { return None };
+    Some(format!("malformed_frames: {frames} frames could not be read"))
+}
+
+/// Warns if a check has verified nothing.
+fn unchecked(point: &Point, result: &PointResult) -> Option<String> {
+    let why = match () {
+        () if !result.checked => "the check has no rule for this protocol and load",
+        () if point.load.reads >= 1.0 && point.reads_apart() == Some(ReadMode::Stale) => {
+            "all commands were stale reads"
+        }
+        () if result.checked_commands == 0 => "no command was recorded",
+        () => return None,
+    };
+    Some(format!("{UNCHECKED}: {why}"))
 }
 
 /// Returns the families' parts of the line, and the sum of all findings. The logs are verified if the run `has_logs` to check;

@@ -15,7 +15,7 @@ use crate::analysis::summary::Summary;
 use crate::figures::Figure;
 use crate::remote;
 use crate::results::scouted::SCOUTED;
-use crate::results::{RUN_SCHEMA, StoredRun, read_manifest};
+use crate::results::{PointResult, RUN_SCHEMA, StoredRun, read_manifest};
 use crate::spec::Spec;
 use crate::text::console::{Failure, exit, note, print, say};
 use crate::text::program;
@@ -32,8 +32,11 @@ pub(super) fn show(finished: &Finished, spec: &Spec, limits: Option<&Limits>, as
     }
     super::guests::add_guests(&mut manifest, &spec.points());
     let run = StoredRun::of_lines(&finished.dir, manifest, lines.clone());
-    let answer = Answer::of(&run)?;
     let judgement = limits.map(|limits| limits.judge(&run)).transpose()?;
+    let verdict = judgement.iter().flat_map(Judgement::sentences);
+    let verdict: String = verdict.map(|line| wrap(&visible(&line), terminal::width(), "  ") + "\n").collect();
+    let answer =
+        if as_json { Answer::of(&run) } else { Answer::for_width(&run, terminal::width(), verdict.lines().count()) }?;
     let printed = print(&if as_json {
         json_text(finished, &lines, &answer, judgement.as_ref())
     } else {
@@ -42,9 +45,8 @@ pub(super) fn show(finished: &Finished, spec: &Spec, limits: Option<&Limits>, as
         tables_text(&run, &asked, &finished.doubts, terminal::width())?
     });
     let concluded = conclude(finished, answer.swamped);
-    let sentences = answer.sentences.into_iter().filter(|sentence| !answer.tabled.contains(sentence));
-    let sentences = sentences.chain(judgement.iter().flat_map(Judgement::sentences));
-    let answered = if as_json { 0 } else { print(&(answer_text(sentences) + &places_text(&finished.dir))) };
+    let text = answer_text(&answer, &verdict);
+    let answered = if as_json { 0 } else { print(&(text + &places_text(&finished.dir))) };
     let missed = judgement.as_ref().is_some_and(|judgement| !judgement.missed.is_empty()).then_some(exit::SLO_MISSED);
     Ok([concluded, printed, answered].into_iter().find(|&code| code != 0).or(missed).unwrap_or_default())
 }
@@ -64,10 +66,9 @@ pub(super) fn tables_text(
     Ok(tables.iter().flat_map(|table| ["\n", table, "\n"]).collect())
 }
 
-/// Formats sentences for the terminal, after an empty line.
-pub(super) fn answer_text(sentences: impl IntoIterator<Item = String>) -> String {
-    let text: String =
-        sentences.into_iter().map(|line| wrap(&visible(&line), terminal::width(), "  ") + "\n").collect();
+/// Formats an answer and further sentences for the terminal, after an empty line.
+pub(super) fn answer_text(answer: &Answer, more: &str) -> String {
+    let text = answer.shown.clone() + more;
     if text.is_empty() { text } else { format!("\n{text}") }
 }
 
@@ -142,7 +143,13 @@ fn conclude(finished: &Finished, swamped: usize) -> u8 {
     }
     let void = finished.points.iter().filter(|point| point.completed_per_s == 0.0).count();
     if void > swamped {
-        say(&format!("invalid: in {void} of {} points nothing was answered inside the window", finished.planned));
+        let is_idle = |point: &&PointResult| point.commands == 0 && point.offered_per_s.is_some();
+        let why = if finished.points.iter().filter(is_idle).count() >= void {
+            "no command was due inside the window; raise load.rate or run.duration"
+        } else {
+            "nothing was answered inside the window"
+        };
+        say(&format!("invalid: in {void} of {} points {why}", finished.planned));
         return exit::INVALID;
     }
     0

@@ -1,4 +1,4 @@
-//! The places of a point that ran over several hosts, and warnings about them.
+//! The places of the nodes of a point, and warnings about them.
 
 use quorumbench_protocols::NodeId;
 use quorumbench_transports::quic::QuicOptions;
@@ -6,7 +6,8 @@ use serde_json::{Map, Value as Json};
 
 use crate::cluster::{EventKind, Outcome};
 use crate::remote::{HostsReport, LOOSE_NS};
-use crate::results::{HostsLine, REPLICA_BEHIND};
+use crate::results::HostsLine;
+use crate::spec::liar::LiarName;
 use crate::spec::{FaultKind, Point, ProtocolName};
 use crate::text::{thousands, time_text};
 
@@ -40,7 +41,6 @@ pub(super) fn warnings(point: &Point, outcome: &Outcome, hosts: &HostsReport, is
     let warnings = [
         shared_hosts(point, hosts),
         beside_a_replica(point, outcome, hosts),
-        replica_behind(point, outcome, hosts),
         small_datagrams(point, hosts),
         loose_clocks(hosts).filter(|_| compares_clocks),
     ];
@@ -90,10 +90,15 @@ fn has_served(point: &Point, outcome: &Outcome, id: usize) -> bool {
 }
 
 /// Warns of a replica that got far fewer commands than another, although no fault hit it.
-fn replica_behind(point: &Point, outcome: &Outcome, hosts: &HostsReport) -> Option<String> {
+pub(super) fn replica_behind(point: &Point, outcome: &Outcome, hosts: Option<&HostsReport>) -> Option<String> {
+    let protocol = point.cluster.protocol;
+    let has_one_log = protocol.has_log() && !protocol.is_system() && point.liar() == LiarName::None;
     let hits_any =
         |kind| matches!(kind, FaultKind::Cut { .. } | FaultKind::Split { .. } | FaultKind::Reconfigure { .. });
-    if point.cluster.protocol == ProtocolName::Echo || outcome.faults.iter().any(|fault| hits_any(fault.kind)) {
+    if protocol == ProtocolName::Echo
+        || hosts.is_none() && !has_one_log
+        || outcome.faults.iter().any(|fault| hits_any(fault.kind))
+    {
         return None;
     }
     let is_hit = |id| outcome.events.iter().any(|event| event.node.0 as usize == id && event.kind != EventKind::Leader);
@@ -108,9 +113,9 @@ fn replica_behind(point: &Point, outcome: &Outcome, hosts: &HostsReport) -> Opti
         let own = outcome.totals[id].commands as f64;
         (most - own > on_the_way.max(MAX_MISSING_SHARE * most)).then(|| {
             format!(
-                "{REPLICA_BEHIND}: replica {id} on {} got only {} of {} commands, so the figures are those of a smaller \
-                 cluster; check that host and its links",
-                hosts.names[id],
+                "replica_behind: replica {id}{} fell behind, and got only {} of {} commands, so the metrics are those of a \
+                 smaller cluster; check that replica and its links",
+                hosts.map(|hosts| format!(" on {}", hosts.names[id])).unwrap_or_default(),
                 thousands(own),
                 thousands(most)
             )

@@ -5,12 +5,14 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use super::finished::RunError;
+use crate::analysis::doubts::warned;
+use crate::figures::Figure;
 use crate::host::at_home;
 use crate::host::disk::Disk;
 use crate::host::instructions::Instructions;
 use crate::remote;
 use crate::results::warnings::Warning;
-use crate::results::{self, Floor, Percentiles, PointResult};
+use crate::results::{Floor, Percentiles, PointResult};
 use crate::spec::{Durability, FirstLeader, Point, ProtocolName, Spec};
 
 /// Reference measurements, made once and stored with each point.
@@ -117,10 +119,7 @@ impl References {
 impl Figures {
     fn of(result: &PointResult) -> Self {
         let (completed_per_s, times) = (result.completed_per_s, result.response_ns.if_any());
-        // A generator that is late at p99 only does not affect the median.
-        let is_late_elsewhere = result.has_lag() && !result.is_mostly_lag(|times| times.p50);
-        let spoils = |warning: &String| !(is_late_elsewhere && warning.starts_with("generator_limited:"));
-        let doubtful = result.warnings.iter().any(|warning| results::voids(warning) && spoils(warning));
+        let doubtful = !warned(&[serde_json::json!(result)], Some(Figure::known("p50"))).is_empty();
         Self { completed_per_s, times, doubtful }
     }
 

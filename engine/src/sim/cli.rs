@@ -120,7 +120,7 @@ fn protocol_named(name: &str) -> Result<ProtocolName, String> {
         Some(why) => Err(why),
         None if protocol.card().checker.is_some() => Ok(protocol),
         None if protocol.is_floor() => {
-            Err(format!("{protocol} is a floor, which survives no faults: there is nothing to check"))
+            Err(format!("{protocol} is a baseline, which survives no faults: there is nothing to check"))
         }
         None if protocol.is_chain() || protocol.is_coordinated() || protocol.is_system() => Err(format!(
             "{protocol} has no log for the simulator to check; `{} run --check` checks its runs",
@@ -289,7 +289,7 @@ impl SimArgs {
         }
         if clusters.is_empty() {
             let which = self.protocol.map_or_else(
-                || "but floors, which survive no faults, or gossip, which orders nothing".into(),
+                || "but baselines, which survive no faults, or gossip, which orders nothing".into(),
                 |name| format!("of {name}"),
             );
             return Err(format!("has no cluster {which}: there is nothing to check"));
@@ -364,7 +364,7 @@ fn quoted(word: &str) -> String {
 fn run(seed: u64, clusters: &[Checked], overrides: &ScenarioOverrides, trace: bool) -> SeedOutcome {
     let print = trace.then(|| Box::new(|line: &str| say(&format!("{line}\n"))) as Print);
     let Checked { protocol, settings, .. } = pick(seed, clusters);
-    protocols::run_with(*protocol, settings, seed, overrides, print).expect("floors are refused before")
+    protocols::run_with(*protocol, settings, seed, overrides, print).expect("baselines are refused before")
 }
 
 fn pick(seed: u64, clusters: &[Checked]) -> &Checked {

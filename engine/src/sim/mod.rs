@@ -74,7 +74,7 @@ pub use swarm::Cluster;
 #[doc(hidden)]
 pub use swarm::ScenarioOverrides as Wishes;
 pub use swarm::{Scenario, ScenarioOverrides, SimCluster};
-pub(crate) use trial::try_out;
+pub(crate) use trial::{lacks, try_out};
 pub use world::{PerMode, Stats, World};
 
 pub use crate::released::sim::*;

@@ -12,17 +12,19 @@ use crate::text::console::note;
 /// Duration of the simulation, in election timeouts.
 const LENGTH: u64 = 10;
 
-/// Refuses a point that its family cannot run here, a library that this build lacks, and a protocol that breaks a rule of the
-/// contract at once. Notes other failures.
+/// Says why a point cannot run with this build or on this machine.
+pub(crate) fn lacks(point: &Point) -> Option<String> {
+    let refusal = registry::families().find_map(|family| (family.preflight)(point).err());
+    refusal.or_else(|| Some(point.cluster.protocol).filter(|protocol| !protocol.is_system())?.card().missing())
+}
+
+/// Refuses a point that cannot run here, and a protocol that breaks a rule of the contract at once. Notes other failures.
 pub(crate) fn try_out(points: &[Point]) -> Result<(), String> {
-    points.iter().try_for_each(|point| registry::families().try_for_each(|family| (family.preflight)(point)))?;
+    points.iter().find_map(lacks).map_or(Ok(()), Err)?;
     let mut tried = Vec::new();
     for point in points.iter().filter(|point| point.cluster.protocol.is_guest() && !point.cluster.protocol.is_system())
     {
         let protocol = point.cluster.protocol;
-        if let Some(why) = protocol.card().missing() {
-            return Err(why);
-        }
         if tried.contains(&(protocol, &point.settings)) {
             continue;
         }
@@ -43,7 +45,7 @@ pub(crate) fn try_out(points: &[Point]) -> Result<(), String> {
         // A library may need other timeouts for the simulator's links than for those of the point.
         if protocol.card().version.is_none() {
             note(&format!(
-                "note: {protocol} fails a short simulation without faults, so its figures may mean nothing: {violation}"
+                "note: {protocol} fails a short simulation without faults, so its metrics may mean nothing: {violation}"
             ));
         }
     }

@@ -72,8 +72,23 @@ fn nearest_list<'a>(name: &str, others: impl Iterator<Item = &'a str>) -> Option
 }
 
 fn find(section: &str, name: &str) -> Option<&'static Key> {
+    let name = own_name(section, name);
     keys::all().find(|key| key.section == section && key.name == name)
 }
+
+/// Returns the name of the key for which the field has this word, or else the word. An empty section stands for any.
+pub(super) fn own_name<'a>(section: &str, word: &'a str) -> &'a str {
+    let alias = ALIASES.iter().find(|&&(own, alias, _)| alias == word && [own, ""].contains(&section));
+    alias.map_or(word, |&(.., name)| name)
+}
+
+/// The field's words for keys: the section, the word, and the key's own name.
+pub(super) const ALIASES: [(&str, &str, &str); 4] = [
+    ("cluster", "byzantine", "liar"),
+    ("cluster", "learners", "observers"),
+    ("cluster", "workers", "hosts"),
+    ("question", "metrics", "figures"),
+];
 
 fn unknown_section(name: &str) -> Complaint {
     let sections = keys::sections();

@@ -106,17 +106,11 @@ fn payload_fits(point: &Point) -> Option<Conflict> {
     let before = Batch::PREFIX_BYTES + key;
     let needed = Batch::HEADER_BYTES + before + payload;
     let most = BATCH_BYTES as usize;
-    let help = if needed <= most {
-        format!("it needs {BYTES} of at least \"{}\"", size_text(needed as u64))
-    } else {
-        let longest = size_text((most - Batch::HEADER_BYTES - before) as u64);
-        let most = size_text(most as u64);
-        format!("{PAYLOAD} can be at most \"{longest}\", with {BYTES} of \"{most}\"")
-    };
+    let help = format!("{PAYLOAD} can be at most \"{}\"", size_text((most - Batch::HEADER_BYTES - before) as u64));
     (needed > bytes).then(|| Conflict {
         keys: [&PAYLOAD, &BYTES],
         message: format!(
-            "{PAYLOAD} {} does not fit into {BYTES} {}: a batch of one has {} bytes of header and \
+            "{PAYLOAD} {} does not fit into the largest batch, of {}: a batch of one has {} bytes of header and \
              {before} of {what} besides",
             size_text(payload as u64),
             size_text(bytes as u64),
@@ -163,7 +157,7 @@ fn reads_exist(point: &Point) -> Option<Conflict> {
     let (mode, protocol) = (point.reads.mode, point.cluster.protocol);
     let (why, help) = match mode {
         Index | Lease | Stale if protocol.is_floor() => {
-            ("a floor, which reads through its log only", format!("leave {MODE} at \"{Log}\", or the floors out"))
+            ("a baseline, which reads through its log only", format!("leave {MODE} at \"{Log}\", or the baselines out"))
         }
         Index | Lease if protocol.is_leaderless() => {
             ("which has no leader", format!("it can be \"{Log}\" or \"{Stale}\""))

@@ -62,7 +62,7 @@ pub(super) static TUNE: Key =
 
 pub(super) static FIGURES: Key = Key {
     section: "question",
-    doc: "one to three figures that the answer gives; the first one decides on a winner",
+    doc: "one to three metrics that the answer gives; the first one decides on a winner",
     ..key("figures", Kind::Label { max: 64 }, "")
 };
 
@@ -152,7 +152,7 @@ table! {
     "batch" {
         /// most commands in a slot
         COMMANDS = axis("commands", count(1, 65536), "64") => batch.commands;
-        /// most bytes in a slot
+        /// most bytes in a slot; a larger command has a slot to itself
         BYTES = axis("bytes", size(1, BATCH_BYTES), "64KiB") => batch.bytes;
         /// the longest wait for more commands in a batch
         LINGER = axis("linger", duration(Duration::ZERO, Duration::from_secs(1)), "0us") => batch.linger;
@@ -208,7 +208,7 @@ table! {
         /// answers after which the measurement ends, with the duration as its limit; each start and end of a fault waits for as many; 0 for the whole duration
         UNTIL_ANSWERED = key("until_answered", count(0, i64::MAX as u64), "0")
             .applied_by(|to, value| to.point.until_answered = Some(value.get()).filter(|&commands| commands > 0));
-        /// the source of the figures of instructions, which are counted in virtual time; auto if the question names one
+        /// the source of the metrics of instructions, which are counted in virtual time; auto if the question names one
         INSTRUCTIONS = key("instructions", Kind::Choice(CounterName::CHOICES), "off") => counter;
         /// runs of each point, each on a fresh cluster
         REPETITIONS = key("repetitions", count(1, 1000), "1").without_commands()
@@ -270,7 +270,7 @@ table! {
         /// the emulation of slow or lossy links over a real transport
         EMULATION = axis("emulation", Kind::Choice(Emulation::CHOICES), "none")
             .only(WITH_REAL_LINKS).without_commands() => network.emulation;
-        /// the mover of emulated packets
+        /// the packet forwarder of emulated packets
         MOVER = axis("mover", Kind::Choice(Mover::CHOICES), "tun").only(WITH_PACKETS) => network.mover;
         /// the longest packet, IP header included
         NETWORK_MTU = axis("mtu", size(1280, 65_535), "1500B").known_as("network_mtu")

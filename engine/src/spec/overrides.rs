@@ -115,7 +115,9 @@ fn shifted(written: Written<'_>, by: usize) -> Written<'_> {
 }
 
 fn find(name: &str) -> Result<&'static Key, Complaint> {
-    let key = keys::all().find(|key| key.full() == name || key.coordinate == name);
+    let (section, word) = name.rsplit_once('.').unwrap_or(("", name));
+    let own = &format!("{}{}", &name[..name.len() - word.len()], super::document::own_name(section, word));
+    let key = keys::all().find(|key| key.full() == *own || key.coordinate == own);
     key.or_else(|| fault::key_named(name).map(|(_, key)| key)).ok_or_else(|| {
         if let Some(rest) = name.strip_prefix("faults.") {
             return fault::LIST.unknown(rest);
@@ -123,7 +125,6 @@ fn find(name: &str) -> Result<&'static Key, Complaint> {
         if keys::sections().contains(&name) {
             return Complaint::new(format!("`{name}` is a section")).help(keys_of(name));
         }
-        let (section, last) = name.rsplit_once('.').unwrap_or(("", name));
-        unknown_key(section, last)
+        unknown_key(section, word)
     })
 }

@@ -37,7 +37,7 @@ impl Question {
         let Written { key, source, at, items, .. } = written;
         let is_figures = key.name == keys::FIGURES.name;
         if is_figures && items.len() > MAX_FIGURES {
-            let complaint = Complaint::new(format!("names {} figures", items.len()));
+            let complaint = Complaint::new(format!("names {} metrics", items.len()));
             return Err(source.error_of(key, &at, complaint.help(format!("it takes up to {MAX_FIGURES}"))));
         }
         let mut read = Self::default();
@@ -66,7 +66,7 @@ impl Question {
     }
 
     fn add_figure(&mut self, name: &str) -> Result<(), Complaint> {
-        let unknown = || Complaint::new(format!("names `{}`, which is no figure", brief(name))).help(figure_help(name));
+        let unknown = || Complaint::new(format!("names `{}`, which is no metric", brief(name))).help(figure_help(name));
         let figure = Figure::named(name).ok_or_else(unknown)?;
         if self.figures.contains(&figure) {
             return Err(twice(figure.name));
@@ -96,7 +96,13 @@ fn twice(name: &str) -> Complaint {
 
 /// Suggests a figure for an unknown name.
 pub(crate) fn figure_help(name: &str) -> String {
-    let near = nearest(name, Figure::all().map(|figure| figure.name)).map(|near| format!("did you mean `{near}`? "));
+    let near = nearest(name, Figure::all().map(|figure| figure.name).chain(["downtime"]))
+        .map(|near| format!("did you mean `{near}`? "));
+    let near = if name.to_lowercase().contains("latency") {
+        Some("latencies are `p50`, `p99` and `max`; ".into())
+    } else {
+        near
+    };
     format!("{}`quorumbench list figures` names all", near.unwrap_or_default())
 }
 

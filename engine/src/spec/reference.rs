@@ -40,7 +40,9 @@ pub(crate) fn list() -> String {
 
 /// Returns the reference as a page in Markdown.
 pub(crate) fn page() -> String {
-    let mut text = INTRODUCTION.to_owned();
+    let keys = super::document::ALIASES.map(|(section, alias, own)| format!("`{section}.{alias}` for `{own}`"));
+    let kinds = super::scalar::ALIASES.map(|(alias, own)| format!("the fault `{alias}` for `{own}`"));
+    let mut text = format!("{INTRODUCTION}\nOther names: {}, {}.\n", keys.join(", "), kinds.join(", "));
     for (section, keys) in tables() {
         let _ = writeln!(text, "\n## {}\n\n| key | default | values | meaning |\n|---|---|---|---|", head(section));
         for key in keys {

@@ -35,6 +35,9 @@ impl Point {
     }
 }
 
+/// The field's words for choices, with their own names.
+pub(super) const ALIASES: [(&str, &str); 2] = [("isolate", "partition"), ("network-partition", "split")];
+
 impl Value {
     /// Parses a written value of `key`. The complaint continues a sentence that begins with the key.
     pub(super) fn read(written: &DeValue<'_>, key: &Key) -> Result<Self, Complaint> {
@@ -44,7 +47,8 @@ impl Value {
             (_, DeValue::String(text)) if key.takes_auto && is_word(text, AUTO) => Some(Self::Auto),
             (Kind::Label { max }, DeValue::String(text)) => label(text, max),
             (Kind::Choice(choices), DeValue::String(text)) => {
-                return chosen(text, choices).ok_or_else(|| {
+                let own = ALIASES.iter().find(|(alias, _)| is_word(text, alias)).map_or(&**text, |(_, own)| own);
+                return chosen(own, choices).ok_or_else(|| {
                     let names = choices.iter().map(|choice| choice.name);
                     let help = nearest(text, names).map(|name| format!("did you mean `{name}`?"));
                     Complaint { help, ..refused() }

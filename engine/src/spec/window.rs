@@ -1,5 +1,6 @@
 //! The window that the program chooses: one that limits nothing.
 
+use super::key::BATCH_BYTES;
 use super::names::MachineName;
 use super::point::{Arrival, Batch, Point};
 
@@ -12,7 +13,9 @@ pub(crate) const PARTIAL_BATCHES: usize = 64;
 
 impl Point {
     /// Chooses the window if the config leaves it open: it has room for all that the clients may have in flight.
+    /// A command that is larger than `batch.bytes` travels alone.
     pub(super) fn settle_window(&mut self) {
+        self.batch.bytes = self.batch.bytes.max((Batch::HEADER_BYTES + self.command_bytes()).min(BATCH_BYTES as usize));
         if self.batch.window > 0 {
             return;
         }

@@ -26,6 +26,12 @@ pub fn thousands(value: f64) -> String {
     text
 }
 
+/// Formats a rate with three significant digits, such as `1,230,000`.
+pub(crate) fn rate_text(per_s: f64) -> String {
+    let unit = 10.0_f64.powf((per_s.log10().floor() - 2.0).max(0.0));
+    thousands(if unit > 1.0 { (per_s / unit).round() * unit } else { per_s })
+}
+
 /// Placeholder in tables for a missing figure.
 pub(crate) const NONE: &str = "-";
 

@@ -53,7 +53,7 @@ pub(crate) struct TuneArgs {
     #[arg(long, value_name = "PERCENT", default_value = "5%", value_parser = tolerance, conflicts_with = "resume")]
     tolerance: f64,
     /// Accepts a measurement that meets the SLO even if the generator was late. This is safe, because send lag only
-    /// adds to response times. For machines where replicas and clients share cores
+    /// adds to latencies. For machines where replicas and clients share cores
     #[arg(long, conflicts_with = "resume")]
     accept_send_lag: bool,
     /// Overrides a key of the config. May be given several times
@@ -79,7 +79,7 @@ pub(crate) struct TuneArgs {
 }
 
 const SLO_HELP: &str =
-    "The limits to keep, such as 'p99<5ms,no-service<2s', on any figure of `quorumbench list figures`";
+    "The limits to keep, such as 'p99<5ms,no-service<2s', on any metric of `quorumbench list figures`";
 
 fn goal_help() -> String {
     format!("The goal: max-throughput, or min-traffic of {}", protocols_with_trials())
@@ -134,8 +134,8 @@ impl TuneArgs {
         slo.check(&space.spec).map_err(Failure::usage)?;
         if slo.names("rounds_mean") {
             note(
-                "note: in tune, rounds_mean means the figure `rounds`, until the last node is informed; `rounds-mean` \
-                 is a different figure",
+                "note: in tune, rounds_mean means the metric `rounds`, until the last node is informed; `rounds-mean` \
+                 is a different metric",
             );
         }
         let mut plan = space.plan(request.goal, slo.clone(), request.tolerance);

@@ -1,16 +1,18 @@
 //! Bench that measures each trial as an ordinary run, in a folder of its own.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde_json::Value as Json;
 
 use super::journal::run_folder;
-use super::slo::{OWN_NAMES, Slo, SloVerdict};
+use super::slo::{FAILED, OWN_NAMES, Slo, SloVerdict};
 use super::space::Space;
 use super::{Bench, Observation, TrialLoad, TuneTrial};
+use crate::analysis::doubts::{failing, warned};
 use crate::figures::{Figure, ResultKind};
-use crate::results::{PointResult, warnings_of};
+use crate::results::PointResult;
 use crate::run::{self, Experiment, NoObserver, RunError};
 use crate::spec::SpecError;
 use crate::text::console::{note, typed};
@@ -55,7 +57,11 @@ impl Bench for Measured<'_> {
         if let Some(failure) = finished.failure {
             return Err(TrialError::Run(failure));
         }
-        let seen = observed(finished.lines().first().expect("a successful run has a point"), finished.points.first());
+        let seen = observed(
+            finished.lines().first().expect("a successful run has a point"),
+            finished.points.first(),
+            self.slo,
+        );
         self.next += 1;
         if !self.quiet {
             note(&line(step, trial, &seen, &self.space.figures(), &self.slo.verdict(&seen)));
@@ -88,7 +94,7 @@ fn line(step: usize, trial: &TuneTrial, seen: &Observation, figures: &[Figure; 2
 }
 
 /// Returns every figure of a stored line, and under their names in a search the goal and its delay.
-fn observed(line: &Json, point: Option<&PointResult>) -> Observation {
+fn observed(line: &Json, point: Option<&PointResult>, slo: &Slo) -> Observation {
     let family = ResultKind::of(line);
     let own = OWN_NAMES
         .into_iter()
@@ -97,19 +103,22 @@ fn observed(line: &Json, point: Option<&PointResult>) -> Observation {
     let named =
         family.figures().map(|figure| (figure.name, figure)).chain(own.map(|(own, name)| (own, Figure::known(name))));
     let named = named.filter(|(_, figure)| !figure.is_unfinished(line));
-    let figures = named.filter_map(|(name, figure)| Some((name.to_owned(), figure.of(line)?))).collect();
-    let Some(point) = point else {
-        let late = warnings_of(line).find_map(|warning| warning.strip_prefix("late_rounds: "));
-        return Observation { figures, generator: late.map(str::to_owned), ..Observation::default() };
-    };
-    let warned = |code: &str| point.warnings.iter().find_map(|warning| warning.strip_prefix(code));
+    let value = |figure: Figure| figure.limited_value(line).filter(|value| value.is_finite());
+    let mut figures: BTreeMap<_, _> =
+        named.filter_map(|(name, figure)| Some((name.to_owned(), value(figure)?))).collect();
+    let limited: Vec<Figure> = slo.figures().collect();
+    let judged = limited.iter().copied().chain([Figure::known(family.goal)]);
+    let failed = judged.filter_map(|figure| failing(std::slice::from_ref(line), figure, &limited));
+    figures.extend(failed.map(|doubt| (format!("{FAILED}{}", doubt.trouble.code), 1.0)));
     // Commands that wait because too many are in flight are late by the system's fault, not the generator's.
-    let generator = warned("generator_limited: ").filter(|_| point.late == 0);
+    let late = warned(std::slice::from_ref(line), None).into_iter().find(|doubt| doubt.trouble.is_of_generator);
+    let generator = late.filter(|_| point.is_none_or(|point| point.late == 0)).map(|doubt| doubt.found.text);
+    let Some(point) = point else { return Observation { figures, generator, ..Observation::default() } };
     Observation {
         throughput: point.completed_per_s,
         figures,
         overloaded: point.is_overloaded(),
         lost: point.errors + point.shed,
-        generator: generator.map(str::to_owned),
+        generator,
     }
 }

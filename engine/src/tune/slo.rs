@@ -5,9 +5,10 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::Observation;
-use crate::analysis::estimate::quantile;
+use crate::analysis::doubts::named;
 use crate::analysis::limits::Limit;
 use crate::figures::{COMMANDS, Figure};
+use crate::results::warnings::OVERLOADED;
 use crate::spec::Spec;
 
 /// Goal of a search.
@@ -79,6 +80,9 @@ pub(super) const OWN_NAMES: [(&str, &str); 4] = [
     ("residue_max", "residue-max"),
 ];
 
+/// The beginning of a name in an [`Observation`] that is no figure, but the code of a trouble for which the run keeps no limit.
+pub(super) const FAILED: &str = "failed:";
+
 /// Figure that counts the commands never answered.
 const ERRORS: &str = "errors";
 
@@ -130,14 +134,15 @@ impl Slo {
     }
 
     /// Returns whether a run was sustainable. No command may be lost, except errors that a condition limits; the offered
-    /// load has to be carried; each condition has to hold; and the generator must not be the limit.
+    /// load has to be carried; each condition has to hold; nothing may be harmed that no condition limits; and the generator must not be the limit.
     pub fn verdict(&self, seen: &Observation) -> SloVerdict {
         let lost = seen.lost.saturating_sub(self.judged_errors(seen));
         if lost > 0 {
             return SloVerdict::Missed(format!("{lost} commands were lost"));
         }
         let missed = self.conditions.iter().find(|condition| !condition.holds(seen));
-        let missed = if seen.overloaded { Some("overloaded".into()) } else { missed.map(|each| each.found(seen)) };
+        let missed = if seen.overloaded { Some(OVERLOADED.into()) } else { missed.map(|each| each.found(seen)) };
+        let missed = missed.or_else(|| failure(seen));
         match (&seen.generator, missed) {
             (Some(_), None) if self.accepts_send_lag => SloVerdict::Held,
             (Some(why), _) => SloVerdict::GeneratorLimited(why.clone()),
@@ -154,13 +159,17 @@ impl Slo {
     pub(super) fn fewest_commands(&self) -> Option<(&'static str, f64)> {
         let figures = self.conditions.iter().map(|condition| condition.limit.figure).filter(|_| self.needs_samples);
         let (name, quantile) =
-            figures.filter_map(|figure| Some((figure.name, quantile(figure)?))).max_by(|a, b| a.1.total_cmp(&b.1))?;
+            figures.filter_map(|figure| Some((figure.name, figure.quantile()?))).max_by(|a, b| a.1.total_cmp(&b.1))?;
         Some((name, (1.0 / (1.0 - quantile)).round()))
     }
 
     /// Returns whether a run misses a condition that allows no single case.
     pub(super) fn is_refuted_by(&self, seen: &Observation) -> bool {
         self.conditions.iter().any(|condition| condition.limit.is_absolute() && !condition.holds(seen))
+    }
+
+    pub(super) fn figures(&self) -> impl Iterator<Item = Figure> {
+        self.conditions.iter().map(|condition| condition.limit.figure)
     }
 
     pub(super) fn names(&self, name: &str) -> bool {
@@ -218,6 +227,13 @@ impl Condition {
             None => format!("no {}", self.name),
         }
     }
+}
+
+/// Describes a trouble for which a run keeps no limit.
+pub(super) fn failure(seen: &Observation) -> Option<String> {
+    let trouble = seen.figures.keys().find_map(|name| named(name.strip_prefix(FAILED)?))?;
+    let allowing = trouble.measured_by.first().map(|name| format!(", which a limit on {name} would allow"));
+    Some(format!("{}{}", trouble.mark, allowing.unwrap_or_default()))
 }
 
 fn condition(text: &str, goal: Goal) -> Result<Condition, SloError> {

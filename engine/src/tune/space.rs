@@ -195,7 +195,9 @@ fn check(spec: &Spec, tuned: &[&'static Key], overrides: &[String], goal: Goal) 
     let points = spec.points();
     let protocol = points[0].cluster.protocol;
     let (fits, other) = match goal {
-        Goal::MaxThroughput => (protocol.orders(), "commands, which only consensus protocols and floors have".into()),
+        Goal::MaxThroughput => {
+            (protocol.orders(), "commands, which only consensus protocols and baselines have".into())
+        }
         Goal::MinTraffic => (!protocol.orders(), format!("trials, which only {} have", protocols_with_trials())),
     };
     if !fits {

@@ -112,7 +112,7 @@ pub struct TuneTrial {
 pub struct Observation {
     /// Commands answered per second; 0 for gossip.
     pub throughput: f64,
-    /// Figures that an SLO can name, by metric; times are in nanoseconds.
+    /// Figures that an SLO can name, by metric; times are in nanoseconds. `failed:CODE` is a trouble that keeps no limit.
     pub figures: BTreeMap<String, f64>,
     /// Set if less than 99 % of the offered load was answered, by more than chance explains.
     pub overloaded: bool,

@@ -8,93 +8,10 @@ use quorumbench::bundled::CONFIGS;
 use quorumbench::spec::Spec;
 use serde_json::{Value as Json, json};
 use support::desk::{Desk, fails};
-use support::reported::{answer_of, inside};
+use support::reported::answer_of;
 use support::{edit_points, set_arguments};
 
-/// A run with `--json`, and its report.
-struct Answered {
-    desk: Desk,
-    answer: Vec<String>,
-    document: Json,
-    page: Json,
-}
-
-impl Answered {
-    fn bundled(name: &str, set: &[&str]) -> Self {
-        Self::of(CONFIGS.iter().find(|config| config.name() == name).expect("bundled").text, set)
-    }
-
-    /// Runs a cluster in virtual time, with these further lines in its config.
-    fn of_cluster(lines: &str, set: &[&str]) -> Self {
-        Self::of(&format!("{CLUSTER}{lines}"), set)
-    }
-
-    fn of(config: &str, set: &[&str]) -> Self {
-        let desk = Desk::new(config);
-        let said = desk.run(&[&["run", "x.toml", "--quiet", "--json"], &set_arguments(set)[..]].concat());
-        assert_eq!(said.code, Some(0), "{}", said.err);
-        let document: Json = serde_json::from_str(&said.out).expect("one document");
-        let page = inside(&fs::read_to_string(desk.only_run("results").join("report.html")).expect("a report"));
-        let answer = serde_json::from_value(document["answer"].clone()).expect("sentences");
-        let ran = Self { desk, answer, document, page };
-        assert_eq!(ran.page["answer"], ran.document["answer"]);
-        ran.assert_cells_are_drawn();
-        ran
-    }
-
-    fn assert_cells_are_drawn(&self) {
-        let list = |value: &Json| value.as_array().cloned().unwrap_or_default();
-        let charts = list(&self.page["sections"][0]["bars"]);
-        let bars = charts.iter().flat_map(|chart| list(&chart["groups"])).flat_map(|group| list(&group["bars"]));
-        let distinct = |mut values: Vec<f64>| {
-            values.sort_by(f64::total_cmp);
-            values.dedup();
-            values
-        };
-        let drawn = distinct(bars.filter_map(|bar| bar["value"].as_f64()).collect());
-        assert_eq!(drawn, distinct(self.cells().iter().filter_map(|cell| cell["value"].as_f64()).collect()));
-    }
-
-    fn cells(&self) -> &[Json] {
-        self.document["cells"].as_array().expect("cells")
-    }
-
-    /// Returns the values of a figure's cells, in their order.
-    fn values(&self, figure: &str) -> Vec<f64> {
-        self.cells().iter().filter(|cell| cell["figure"] == figure).filter_map(|cell| cell["value"].as_f64()).collect()
-    }
-
-    #[track_caller]
-    fn begins(&self, words: &str) {
-        assert!(self.answer[0].starts_with(words), "{:#?}", self.answer);
-    }
-
-    #[track_caller]
-    fn says(&self, words: &str) {
-        assert!(self.answer.iter().any(|sentence| sentence.contains(words)), "no {words:?} in {:#?}", self.answer);
-    }
-
-    #[track_caller]
-    fn never_says(&self, words: &str) {
-        assert!(!self.answer.iter().any(|sentence| sentence.contains(words)), "{words:?} in {:#?}", self.answer);
-    }
-
-    /// Returns the answer of a report on the run, after an edit of each line.
-    fn after_edit(&self, edit: impl Fn(usize, &mut Json)) -> String {
-        let run = self.desk.only_run("results");
-        edit_points(&run, edit);
-        assert_eq!(self.desk.run(&["report", run.to_str().expect("UTF-8")]).code, Some(0));
-        answer_of(&run).join(" ")
-    }
-}
-
-const CLUSTER: &str =
-    "name = 'x'\ncluster.transport = 'sim'\nload.resend = '50ms'\nrun.warmup = '100ms'\nrun.duration = '2s'\n";
-const OPEN: &str = "rate=400";
-const CLOSED: [&str; 3] = ["arrival=closed", "outstanding=4", "client_delay=5ms"];
-const LEADER_DIES: &str = "faults = [{ at = '500ms', kind = 'kill' }]";
-const FOLLOWERS_DIE: &str =
-    "faults = [{ at = '1s', kind = 'kill', target = 1 }, { at = '1s', kind = 'kill', target = 2 }]";
+use super::answered::{Answered, CLOSED, CLUSTER, FOLLOWERS_DIE, LEADER_DIES, OPEN};
 
 #[test]
 fn stale_reads_do_not_hide_that_writes_have_stopped() {
@@ -161,7 +78,7 @@ fn a_harmless_fault_is_no_outage_and_has_no_winner() {
     let ran = Answered::of_cluster(faults, &["rate=20", "protocol=raft,zab", "repetitions=4"]);
     ran.says("No fault interrupted service");
     ran.never_says("No service");
-    ran.never_says("Lowest");
+    ran.never_says("no-service");
 }
 
 #[test]
@@ -181,8 +98,8 @@ fn a_window_that_is_left_to_the_program_is_named_on_its_axis() {
     let mut points = ran.document["points"].as_array().expect("points").iter();
     let chosen = points.find_map(|point| point["chosen"]["window"].as_f64()).expect("a choice");
     assert!(ran.cells().iter().all(|cell| cell["axes"]["window"].is_u64()), "{:?}", ran.cells());
-    ran.says(" with 4, ");
-    ran.says(&format!(" with {}.", quorumbench::summary::thousands(chosen)));
+    ran.says(" at window=4 and ");
+    ran.says(&format!(" at {}, ", quorumbench::summary::thousands(chosen)));
 }
 
 #[test]
@@ -233,7 +150,7 @@ fn a_generator_that_waits_for_the_replicas_cores_is_limited_by_the_machine() {
 fn overload_is_said_only_of_the_points_that_have_it() {
     let ran =
         Answered::of_cluster("", &["rate=1000", "commands=1", "cost.turn=1ms", "cost.frame=1us,1ms", "duration=1s"]);
-    ran.begins("Overloaded: ");
+    ran.says("Overloaded: ");
     ran.says(" of 1,000 commands/s were answered at frame=1ms; not at frame=1us.");
     Answered::of_cluster("", &["rate=[100,200]"]).says("Every point kept up, so the limit is above rate=200.");
 }
@@ -243,44 +160,21 @@ fn a_slow_transaction_of_a_living_client_is_not_in_doubt() {
     let set = ["machine=bank", "groups=2", "arrival=closed", "outstanding=1", "client_delay=150ms", "vote_timeout=5s"];
     let ran = Answered::of_cluster("", &[&set[..], &["duration=5s", "resend=2s"]].concat());
     assert_eq!(ran.document["points"][0]["transactions"]["in_doubt"], 0);
-    ran.says("(p50): 600 ms");
+    ran.says("p50: 600 ms");
     ran.says("transactions.recheck is 500ms, and shorter than many transactions");
-}
-
-/// Returns a run whose p50 is 1 ms longer with each value of `delay`.
-fn delays(set: &[&str]) -> Answered {
-    Answered::of_cluster("", &[&["delay=1ms,1500us,2ms", "rate=100", "duration=500ms"], set].concat())
-}
-
-#[test]
-fn a_winner_needs_the_repetitions_that_compare_needs() {
-    let once = delays(&[]);
-    once.says("Lowest p50: no winner from one repetition (that takes 4).");
-    once.says(" with 1500us, ");
-    delays(&["repetitions=3"]).says("no winner from 3 repetitions");
-    delays(&["repetitions=4"]).says("Lowest p50: delay=1ms.");
-    Answered::of_cluster("", &["rate=100", "heartbeat=40ms,50ms", "repetitions=4"]).says("Lowest p50: a tie of ");
 }
 
 #[test]
 fn a_floor_that_was_slower_is_no_reference() {
     let ran = Answered::of_cluster("question.by = ['protocol']", &["protocol=echo,raft", "rate=100", "duration=200ms"]);
-    ran.never_says("A floor");
+    ran.never_says("A baseline");
     let slow = json!(["slow_floor: echo does less and was slower"]);
     let answer = ran.after_edit(|number, line| line["warnings"] = if number == 1 { slow.clone() } else { json!([]) });
     assert!(answer.ends_with("was slower than one point: it is no reference there."), "{answer}");
 }
 
 #[test]
-fn a_disturbed_machine_has_no_winner() {
-    let busy = json!(["busy_machine: other programs took 80 % of the cores"]);
-    let answer = delays(&["repetitions=4"]).after_edit(|_, line| line["warnings"] = busy.clone());
-    assert!(answer.starts_with("The machine was disturbed: other programs took 80 %"), "{answer}");
-    assert!(answer.contains("Lowest p50: no winner on a disturbed machine."), "{answer}");
-}
-
-#[test]
-fn conditions_are_held_fixed_and_named_and_a_verdict_says_where_it_holds() {
+fn conditions_are_held_fixed_and_named() {
     let question = "question = { figures = ['p50'], by = ['replicas'] }";
     let ran = Answered::of_cluster(
         question,
@@ -294,9 +188,7 @@ fn conditions_are_held_fixed_and_named_and_a_verdict_says_where_it_holds() {
             "repetitions=4",
         ],
     );
-    ran.begins("Median response time (p50) by replicas at delay=5ms: ");
-    ran.says("a tie of replicas=1 and replicas=3 at delay=0s");
-    ran.says("replicas=1 at delay=5ms");
+    ran.begins("Median latency (p50) by replicas at delay=5ms: 100 us at replicas=1 and 10.1 ms at 3, or 101x.");
     let axes: Vec<&Json> = ran.cells().iter().map(|cell| &cell["axes"]).collect();
     assert_eq!(axes, [&json!({"replicas": 1, "delay": "5ms"}), &json!({"replicas": 3, "delay": "5ms"})]);
 }
@@ -392,8 +284,9 @@ fn the_terminal_ends_with_the_answer_and_the_report() {
     let lines: Vec<&str> = said.out.lines().collect();
     assert!(lines.len() > 48 && lines.iter().all(|line| line.chars().count() <= 80), "{}", said.out);
     let answer = answer_of(&desk.only_run("results"));
-    let screen = lines[lines.len() - 23..].join(" ").split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(screen.contains(&(answer.join(" ") + " Results: ")) && screen.contains("Report: "), "{}", said.out);
+    let words = |text: String| text.split_whitespace().collect::<Vec<_>>().join(" ");
+    let screen = words(lines[lines.len() - 16..].join(" "));
+    assert!(screen.contains(&(words(answer.join(" ")) + " Results: ")) && screen.contains("Report: "), "{}", said.out);
 }
 
 #[test]
@@ -401,12 +294,14 @@ fn an_slo_passes_or_fails_a_run() {
     let desk = Desk::new(&format!("{CLUSTER}load.rate = 200\n{LEADER_DIES}"));
     let run =
         |slo: &str| desk.run(&["run", "x.toml", "--quiet", "--set", "election_timeout=150ms,600ms", "--slo", slo]);
-    let held = run("p50<1s, no-service<2s,errors<=0,throughput>100/s");
+    let held = run("p50<1s, downtime<2s,errors<=0,throughput>100/s");
     assert!(held.code == Some(0) && held.out.contains(" held."), "{held:?}");
     let missed = run("p50<1s,no-service<500ms");
     let words = missed.out.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(
-        missed.code == Some(4) && words.contains("at election_timeout=600ms (1 of 2 points miss it)"),
+        missed.code == Some(4)
+            && words
+                .contains("at election_timeout=600ms (1 of 2 points miss it). It is kept at election_timeout=150ms."),
         "{missed:?}"
     );
     let uncounted = run("lost<=0");
@@ -447,11 +342,11 @@ fn a_figure_that_was_not_measured_is_no_good_news() {
 }
 
 #[test]
-fn a_detector_that_declares_most_running_nodes_dead_does_not_win() {
+fn a_detector_that_declares_most_running_nodes_dead_is_marked() {
     let config = "name = 'x'\ncluster = { protocol = 'swim', transport = 'sim', nodes = 30 }\nnetwork.loss = 0.2
         swim = { period = '100ms', suspicion = [0, 15], crashes = 2, trials = 10, periods_after = 30 }
         question.figures = ['all-know']";
-    Answered::of(config, &[]).says("Lowest all-know: no winner (the first is marked: ");
+    Answered::of(config, &[]).says("declared running nodes dead");
 }
 
 #[test]
@@ -491,8 +386,7 @@ fn every_bundled_config_asks_for_figures_by_axes_that_it_varies() {
 #[ignore = "long"]
 fn atomic_commit_draws_the_transfers_that_its_answer_is_about() {
     let ran = Answered::bundled("atomic-commit", &["duration=200ms"]);
-    ran.says("At cross=1: 1.13 ms (theory 1.12 ms) with none (floor), 2.26 ms (theory 2.25 ms) with 2pc work=prepare");
-    ran.says("implicit at cross=1");
+    ran.says("implicit (1.13 ms) at cross=1, by 1.4");
 }
 
 #[test]
@@ -513,16 +407,23 @@ fn the_documented_audits_fail_without_atomicity_and_only_there() {
 }
 
 #[test]
-fn every_fan_out_is_given_and_only_all_is_a_hundred_percent() {
+fn every_fan_out_that_misses_nodes_is_marked() {
     let ran = Answered::bundled("gossip-fanout", &["nodes=[100,5000]", "trials=10"]);
     ran.begins("Nodes that never heard: 98.");
     assert_eq!((ran.values("residue").len(), ran.values("traffic").len()), (8, 8));
-    (1..=8).for_each(|fanout| ran.says(&format!(" with {fanout}")));
+    assert!(ran.cells().iter().all(|cell| cell["figure"] == "residue" || cell["doubts"] == json!(["missed nodes"])));
+    let reach = |fanout: u64| {
+        let mut points = ran.document["points"].as_array().expect("points").iter();
+        let point = points.find(|point| point["axes"]["nodes"] == 100 && point["axes"]["fanout"] == fanout);
+        point.and_then(|point| point["reach"]["complete"].as_f64())
+    };
+    assert_eq!([reach(1), reach(8)], [Some(0.0), Some(1.0)]);
 }
 
 #[test]
 #[ignore = "long"]
 fn the_cheapest_digest_depends_on_the_rate_of_updates() {
     let ran = Answered::bundled("gossip-digests", &[]);
-    ran.says("Lowest bytes-per-update: recent recent_window=5 at update_rate=0.1 or 1; a tie of recent recent_window=5 and peel-back at update_rate=5.");
+    ran.says("): recent recent_window=5 at update_rate=0.1 or 1, by at least ");
+    ran.says(" at update_rate=5");
 }

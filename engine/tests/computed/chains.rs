@@ -49,7 +49,7 @@ fn a_short_heartbeat_does_not_flood_slow_links_that_lose_packets() {
 fn a_majority_without_two_thirds_of_the_weight_is_named_as_no_quorum() {
     let config = format!("{VALIDATORS} faults = [{{ at = '1s', kind = 'kill', target = 0 }}]");
     let story = Story::of_text(&config, &["weight=2"]);
-    story.says("No quorum: a third of the weight or more was down");
+    story.says("No quorum: 3 of 4 voters were up after a replica died.");
     assert!(!story.answer.contains("Overloaded"), "{}", story.answer);
 }
 

@@ -87,7 +87,12 @@ fn each_curve_has_its_own_top_its_own_letter_and_one_row() {
     let has_row =
         |top: &str| said.out.lines().filter(|line| line.starts_with(" raft ") && line.contains(top)).count() == 1;
     assert!(said.code == Some(0) && has_row(" 14,000/s") && has_row(" 56,000/s"), "{}", said.out);
-    for part in ["aaa", "bbb", "a: window=1   b: window=4", "Highest rate: window=4."] {
+    for part in [
+        "aaa",
+        "bbb",
+        "a: window=1   b: window=4",
+        "Highest rate by window: 14,000/s at 1 and 56,000/s at 4, or 4.00x.",
+    ] {
         assert!(said.out.contains(part), "no {part:?} in {}", said.out);
     }
     assert!(said.out.lines().count() <= 32 && said.out.lines().all(|line| line.chars().count() <= 80), "{}", said.out);

@@ -1,5 +1,6 @@
 //! Tests that mostly compute.
 
+mod answered;
 mod answers;
 mod bursts;
 mod chains;
@@ -8,6 +9,8 @@ mod compare;
 mod convergence;
 mod curves;
 mod defaults;
+mod doubts;
+mod drawn;
 mod editing;
 mod export;
 mod gate;
@@ -23,6 +26,7 @@ mod spec_errors;
 mod transactions;
 mod unanswered;
 mod until_answered;
+mod verdicts;
 mod virtual_faults;
 mod virtual_time;
 mod window;

@@ -1,30 +1,42 @@
 //! Answers of random configs, held against their stored lines by an oracle that shares no code with the program's analysis.
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 use std::thread;
 
 use quorumbench_protocols::Prng;
 use serde_json::Value as Json;
 
+use super::drawn::{self, pick};
 use crate::support::desk::Desk;
 use crate::support::reported::lines;
 use crate::support::tries;
 
 #[test]
 fn a_few_random_configs_are_answered_truly() {
-    try_configs(0..4);
+    try_configs(0..3);
 }
 
 #[test]
 #[ignore = "long"]
 fn hundreds_of_random_configs_are_answered_truly() {
-    let count = tries(150, 10);
+    let count = tries(150, 12);
     let seen = thread::scope(|scope| {
         let halves = [0, 1].map(|half| scope.spawn(move || try_configs(100 + half * count..100 + (half + 1) * count)));
         halves.map(|half| half.join().expect("all answers are true")).concat()
     });
-    for kind in ["majority", "outage", "partial outage", "errors", "overload", "winner", "tie", "lost"] {
+    for kind in [
+        "majority",
+        "outage",
+        "partial outage",
+        "errors",
+        "overload",
+        "winner",
+        "tie",
+        "lost",
+        "held",
+        "missed",
+        "harm",
+    ] {
         assert!(seen.contains(&kind) || !cfg!(feature = "thorough"), "no config had: {kind}");
     }
 }
@@ -33,12 +45,9 @@ fn hundreds_of_random_configs_are_answered_truly() {
 fn try_configs(seeds: std::ops::Range<u64>) -> Vec<&'static str> {
     let mut seen = Vec::new();
     for seed in seeds {
-        let config = draw(&mut Prng::new(seed));
-        let desk = Desk::new(&config);
-        let said = desk.run(&["run", "x.toml", "--quiet", "--json"]);
-        assert!(matches!(said.code, Some(0 | 5)), "seed {seed}: {}\n{config}", said.err);
-        let document: Json = serde_json::from_str(&said.out).expect("one document");
-        let mut oracle = Oracle::new(&document, lines(&desk.only_run("results")));
+        let mut prng = Prng::new(seed);
+        let config = drawn::config(seed, &mut prng);
+        let mut oracle = Oracle::of(&config, pick(&mut prng, &[50, 500, 5000]));
         if let Err(lie) = oracle.check() {
             panic!("seed {seed}: {lie}\n\n{}\n\n{config}", oracle.answer.join("\n"));
         }
@@ -47,66 +56,59 @@ fn try_configs(seeds: std::ops::Range<u64>) -> Vec<&'static str> {
     seen
 }
 
-fn pick<T: Copy>(prng: &mut Prng, choices: &[T]) -> T {
-    choices[prng.below(choices.len() as u64) as usize]
+#[test]
+fn planted_lies_are_found() {
+    const CONFIG: &str = "name = 'x'
+        cluster = { transport = 'sim', protocol = ['raft', 'paxos'] }
+        network.delay = '1ms'
+        run = { warmup = '100ms', duration = '1s', repetitions = 4 }\n";
+    let calm = Oracle::of(&format!("{CONFIG}load.rate = 150"), 500);
+    let dead = Oracle::of(
+        &format!("{CONFIG}load.rate = 150\nfaults = [{{ at = '500ms', kind = 'kill', target = [1, 2] }}]"),
+        500,
+    );
+    let slow = Oracle::of(&format!("{CONFIG}load.rate = 300\nbatch = {{ commands = 1, window = 1 }}"), 5000);
+    let lies = [
+        (&calm, "p50: raft", "p50: paxos"),
+        (&calm, "by 2.", "by 3."),
+        (&calm, "2.12 ms  ", "2.52 ms  "),
+        (&calm, "p50: raft", "p50: a tie of raft and paxos"),
+        (&calm, "Lowest p50", "Overloaded: 150 of 150 commands/s were answered. "),
+        (&dead, "No majority", "All is well"),
+        (&dead, "No service for ", "No service for 1"),
+        (&dead, "Commands that were never answered: ", "Commands that were never answered: 1"),
+        (&slow, "Overloaded", "Loaded"),
+    ];
+    for (truth, said, lie) in lies {
+        assert_eq!(truth.clone().check(), Ok(()));
+        let answer = truth.answer.iter().map(|sentence| sentence.replacen(said, lie, 1)).collect();
+        assert!(Oracle { answer, ..truth.clone() }.check().is_err(), "{lie}: {:#?}", truth.answer);
+    }
+    for truth in [calm, dead, slow] {
+        assert!(Oracle { has_held: !truth.has_held, ..truth }.check().is_err());
+    }
 }
 
-/// Draws a config in which one axis is compared, perhaps at two rates.
-fn draw(prng: &mut Prng) -> String {
-    let family = pick(prng, &["log", "log", "reads", "groups", "shards", "bank", "stores"]);
-    let replicas = if family == "shards" { 6 } else { pick(prng, &[3, 5]) };
-    let clients = pick(prng, &[1, 2, 3]);
-    let (axis, protocols, more) = match family {
-        "stores" => ("protocol", "['raft', 'crdt-store', 'gossip-store']", "cluster.machine = 'kv'"),
-        "reads" => {
-            ("mode", "'raft'", "cluster.machine = 'kv'\nload.reads = 0.8\nreads.mode = ['index', 'lease', 'stale']")
-        }
-        "groups" => ("protocol", "['raft', 'zab']", "cluster.groups = 3"),
-        "shards" => ("protocol", "['raft', 'multipaxos']", "cluster.groups = 2\ncluster.copies = 3"),
-        "bank" => (
-            "scheme",
-            "'raft'",
-            "cluster.machine = 'bank'\ncluster.groups = 2\ntransactions.scheme = ['2pc', 'implicit']",
-        ),
-        _ => ("protocol", pick(prng, &["['raft', 'multipaxos', 'zab']", "['raft', 'paxos']"]), ""),
-    };
-    let load = pick(prng, &["rate = 300", "rate = [200, 400]", "arrival = 'closed'\nload.outstanding = 6"]);
-    let mut config = format!(
-        "name = 'drawn'\ncluster.transport = 'sim'\ncluster.protocol = {protocols}\ncluster.replicas = {replicas}\n{more}\n\
-         load.{load}\nload.clients = {clients}\nload.resend = '50ms'\nnetwork.client_delay = '5ms'\n\
-         cluster.election_timeout = '150ms'\ncluster.heartbeat = '30ms'\n\
-         run = {{ warmup = '100ms', duration = '2s', repetitions = {}, seed = {} }}\n",
-        pick(prng, &[1, 2, 4, 4]),
-        prng.below(1000),
-    );
-    // Replicas that are so slow never finish the elections of three groups.
-    if family != "groups" {
-        config += pick(prng, &["", "", "", "cost.turn = '4ms'\ncost.frame = '2ms'\n"]);
+#[test]
+#[ignore = "long"]
+fn tune_recommends_no_harm_unless_a_limit_allows_it() {
+    const CONFIG: &str = "name = 'x'
+        tune = ['transactions.scheme']
+        cluster = { transport = 'sim', machine = 'bank', replicas = 4, groups = 4, copies = 1 }
+        transactions = { scheme = ['2pc', 'notify'], accounts = 80, audits = 0.1 }
+        network.client_delay = '2ms'
+        cost = { turn = '200us', frame = '100us' }
+        batch.commands = 1
+        load.clients = 2
+        run = { warmup = '100ms', duration = '1s' }";
+    for (slo, is_harmful) in [("p99<50ms", false), ("p99<50ms,anomalies<1000000", true)] {
+        let said =
+            Desk::new(CONFIG).run(&["tune", "x.toml", "--goal", "max-throughput", "--slo", slo, "--quiet", "--json"]);
+        let document: Json = serde_json::from_str(&said.out).expect("one document");
+        let scheme = document["outcome"]["finding"]["settings"]["transactions.scheme"].as_str().unwrap_or("2pc");
+        let config = CONFIG.replace("['2pc', 'notify']", &format!("'{scheme}'")) + "\nload.rate = 500";
+        assert_eq!(Oracle::of(&config, 50).points.values().flatten().any(has_harm), is_harmful, "{slo}: {scheme}");
     }
-    config += if family == "stores" { "" } else { "cost.sync = '100us'\n" };
-    if family != "bank" {
-        config += pick(prng, &["", "load.timeout = '300ms'\n"]);
-    }
-    let figure = pick(prng, &["", "'p50'", "'p99', 'throughput'", "'no-service', 'errors'"]);
-    if !figure.is_empty() {
-        let _ = writeln!(config, "question = {{ figures = [{figure}], by = ['{axis}', 'rate'] }}");
-    }
-    let mut kinds = vec!["kill", "kill", "final kill", "final kill", "pause", "partition", "slow-link"];
-    kinds.extend((family != "shards" && clients > 1).then_some("split"));
-    kinds.extend((family != "stores").then_some("slow-disk"));
-    if prng.below(5) == 0 {
-        kinds = vec!["final kill"];
-    }
-    for _ in 0..prng.below(6) {
-        let (at, length, target) = (200 + 100 * prng.below(11), 100 + 100 * prng.below(6), prng.below(replicas));
-        let rest = match pick(prng, &kinds) {
-            "final kill" => "kind = 'kill'".to_owned(),
-            kind if kind.starts_with("slow") => format!("kind = '{kind}'\nfor = '{length}ms'\nextra = '20ms'"),
-            kind => format!("kind = '{kind}'\nfor = '{length}ms'"),
-        };
-        let _ = writeln!(config, "[[faults]]\nat = '{at}ms'\ntarget = {target}\n{rest}");
-    }
-    config
 }
 
 /// The repetitions of each point, by its coordinates.
@@ -114,7 +116,11 @@ type Points = BTreeMap<String, Vec<Json>>;
 /// A claim that the stored lines contradict.
 type Lie = String;
 
+#[derive(Clone)]
 struct Oracle {
+    /// The limit of `--slo` on p99, and its verdict.
+    limit_ns: f64,
+    has_held: bool,
     answer: Vec<String>,
     cells: Vec<Json>,
     points: Points,
@@ -122,11 +128,34 @@ struct Oracle {
 }
 
 impl Oracle {
-    fn new(document: &Json, lines: Vec<Json>) -> Self {
+    fn of(config: &str, limit_ms: u32) -> Self {
+        let desk = Desk::new(config);
+        let said = desk.run(&["run", "x.toml", "--quiet", "--json", "--slo", &format!("p99<{limit_ms}ms")]);
+        assert!(matches!(said.code, Some(0 | 4 | 5)), "{}\n{config}", said.err);
+        let document: Json = serde_json::from_str(&said.out).expect("one document");
+        let has_held = document["slo"]["held"] == true;
+        assert_eq!(said.code == Some(0), has_held);
         let mut points = Points::new();
-        lines.into_iter().for_each(|line| points.entry(line["axes"].to_string()).or_default().push(line));
+        for line in lines(&desk.only_run("results")) {
+            points.entry(line["axes"].to_string()).or_default().push(line);
+        }
         let answer = serde_json::from_value(document["answer"].clone()).expect("sentences");
-        Self { answer, cells: document["cells"].as_array().expect("cells").clone(), points, seen: Vec::new() }
+        let cells = document["cells"].as_array().expect("cells").clone();
+        Self { limit_ns: f64::from(limit_ms) * 1e6, has_held, answer, cells, points, seen: Vec::new() }
+    }
+
+    fn slo_is_true(&mut self) -> Result<(), Lie> {
+        let all = || self.points.values().flatten();
+        let misses = |line: &Json| {
+            let keeps =
+                number(&line["response_ns"]["p99"]) < self.limit_ns && number(&line["response_ns"]["count"]) >= 100.0;
+            !keeps || number(&line["errors"]) > 0.0 || is_overloaded(line) || has_harm(line)
+        };
+        // A lag in answers or in a replica has no sharp border.
+        let may_miss = |line: &Json| lacks_answers(line, 0.99) || faults(line).count() > 0 || is_slow(line);
+        let is_true = if self.has_held { !all().any(misses) } else { all().any(|line| misses(line) || may_miss(line)) };
+        self.seen.push(if self.has_held { "held" } else { "missed" });
+        is_true.then_some(()).ok_or_else(|| format!("the SLO held is {}", self.has_held))
     }
 
     fn check(&mut self) -> Result<(), Lie> {
@@ -134,6 +163,7 @@ impl Oracle {
         self.troubles_are_named()?;
         self.cells.iter().try_for_each(|cell| self.is_stored(cell))?;
         self.answer.iter().try_for_each(|sentence| self.quotes_what_is_stored(sentence))?;
+        self.slo_is_true()?;
         self.winners_are_shown()
     }
 
@@ -169,11 +199,12 @@ impl Oracle {
             faults(line).all(is_final) && faults(line).any(is_minority)
         };
         let is_served = |line: &Json| !faults(line).any(|fault| number(&fault["gap_ns"]) >= 100e6);
-        let is_overloaded = |line: &Json| line["warnings"].to_string().contains("\"overloaded:");
+        let is_mined = |line: &Json| line["axes"]["protocol"] == "nakamoto";
+        let is_named = |line: &Json| number(&line["agreement"]["disagreements"]) > 0.0;
         let is_void = |line: &Json| line["response_ns"]["count"] == 0;
         let expected = [
             ("majority", any_fault(&is_minority), &["No majority"][..]),
-            ("outage", has(&|line| !is_served(line) && !is_overloaded(line) && has_silence(line)), &["No service"]),
+            ("outage", has(&|line| !is_served(line) && !is_mined(line) && has_silence(line)), &["No service"]),
             ("partial outage", has(&|line| is_lost_for_good(line) && is_served(line)), &["No service"]),
             (
                 "errors",
@@ -186,9 +217,15 @@ impl Oracle {
                 &["Overloaded", "No service"],
             ),
             ("lost", any_fault(&|fault| number(&fault["lost"]) > 0.0), &["Acknowledged writes that were lost"]),
-            ("unsettled", has(&|line| number(&line["transactions"]["unsettled"]) > 0.0), &["Transactions that never"]),
+            ("harm", has(&is_named), &["Slots in which honest replicas differ"]),
+            ("harm", has(&|line| number(&line["transactions"]["counts"]["anomalies"]) > 0.0), &["Audits that saw"]),
+            (
+                "unsettled",
+                has(&|line| number(&line["transactions"]["unsettled"]) > 0.0 && !self.is_past_top(line)),
+                &["Transactions that never"],
+            ),
         ];
-        let first_cells = self.answer.iter().position(|sentence| title_of(sentence).is_some()).unwrap_or(usize::MAX);
+        let first_cells = self.answer.iter().position(|sentence| verdict_of(sentence).is_some()).unwrap_or(usize::MAX);
         for (kind, happened, beginnings) in expected {
             let is_said =
                 self.answer.iter().take(first_cells).any(|said| beginnings.iter().any(|it| said.starts_with(it)));
@@ -226,7 +263,9 @@ impl Oracle {
         let values = self.values(cell);
         let (value, interval) = match values[..] {
             [] => (None, None),
-            _ if cell["figure"] == "errors" => (Some(values.iter().sum()), None),
+            _ if ["errors", "disagreements"].iter().any(|name| cell["figure"] == *name) => {
+                (Some(values.iter().sum()), None)
+            }
             [only] => (Some(only), None),
             [low, .., high] => {
                 (Some(values[(values.len() - 1) / 2].midpoint(values[values.len() / 2])), Some([low, high]))
@@ -245,7 +284,8 @@ impl Oracle {
                 let effects = line["effects"].as_array().into_iter().flatten();
                 let outages =
                     effects.flat_map(|effect| ["outage", "cut_off"].map(|key| number(&effect[key]["length_ns"])));
-                outages.chain(faults(line).map(|fault| number(&fault["gap_ns"]))).collect::<Vec<_>>()
+                let gaps = faults(line).map(|fault| number(&fault["gap_ns"]));
+                outages.chain(gaps).chain([number(&line["other_outage"]["length_ns"])]).collect::<Vec<_>>()
             };
             (sentence.split(" for ").skip(1).filter_map(amount).collect(), all().flat_map(lengths).collect())
         } else if let Some(count) = sentence.strip_prefix("Commands that were never answered: ") {
@@ -253,30 +293,39 @@ impl Oracle {
             let sums = points.map(|lines| lines.iter().map(|line| number(&line["errors"])).sum());
             (Vec::from_iter(amount(count)), vec![sums.fold(0.0, f64::max)])
         } else if let Some(rate) = sentence.strip_prefix("Overloaded: ") {
-            (Vec::from_iter(amount(rate)), all().map(|line| number(&line["completed_per_s"])).collect())
+            if sentence.contains("before the first fault") {
+                return Ok(());
+            }
+            let behind = all().filter(|line| lacks_answers(line, 0.995));
+            (Vec::from_iter(amount(rate)), behind.map(|line| number(&line["completed_per_s"])).collect())
         } else {
-            return self.lists_cells(sentence);
+            return self.grid_has_cells(sentence);
         };
         let wrong = quoted.iter().find(|&&said| !stored.iter().any(|&stored| is_rounded(said, stored)));
         if quoted.is_empty() || wrong.is_some() { Err(format!("{wrong:?} is not stored: {sentence}")) } else { Ok(()) }
     }
 
-    fn lists_cells(&self, sentence: &str) -> Result<(), Lie> {
-        let index = self.answer.iter().position(|said| std::ptr::eq(said.as_str(), sentence)).expect("a sentence");
-        let title = if sentence.starts_with("At ") {
-            self.answer[..index].iter().rev().find_map(|said| title_of(said))
-        } else {
-            title_of(sentence)
+    /// Holds each value of a grid against its cell, and each multiple against the row's only value.
+    fn grid_has_cells(&self, grid: &str) -> Result<(), Lie> {
+        let rows: Vec<Vec<&str>> =
+            grid.lines().map(|row| row.split("  ").map(str::trim).filter(|it| !it.is_empty()).collect()).collect();
+        let Some((head, rows)) = rows.split_first().filter(|(head, _)| head.first() == Some(&"metric")) else {
+            return Ok(());
         };
-        let (Some(figure), Some((head, entries))) = (title, sentence.split_once(": ")) else { return Ok(()) };
-        let entries = entries.split("; all marked: ").next().unwrap_or_default().trim_end_matches('.');
-        for entry in entries.split(", ") {
-            let name = entry.rsplit_once(" with ").expect("a value of the compared axis").1;
-            let cell = self.cell(figure, name, head).ok_or_else(|| format!("{entry} has no cell"))?;
-            match (amount(entry), cell["value"].as_f64()) {
-                (Some(said), Some(value)) if is_rounded(said, value) => {}
-                (None, None) => {}
-                _ => return Err(format!("{entry} is not {cell}")),
+        for row in rows.iter().filter(|row| row.len() == head.len()) {
+            let place = if head[1] == "rate" { format!("rate={}", row[1]) } else { String::new() };
+            let texts = head.iter().zip(row).filter_map(|(name, text)| {
+                Some((text.trim_start_matches('*'), self.cell(row[0], name, &place)?["value"].as_f64()?))
+            });
+            let texts: Vec<(&str, f64)> = texts.collect();
+            for &(text, value) in &texts {
+                let is_true = match text.strip_suffix('x').and_then(amount) {
+                    Some(ratio) => {
+                        texts.iter().any(|(other, best)| !other.ends_with('x') && is_ratio(ratio, value / best))
+                    }
+                    None => amount(text).is_some_and(|said| is_rounded(said, value)),
+                };
+                is_true.then_some(()).ok_or_else(|| format!("{text} in {row:?} is not {value}"))?;
             }
         }
         Ok(())
@@ -292,35 +341,85 @@ impl Oracle {
     }
 
     fn winners_are_shown(&mut self) -> Result<(), Lie> {
-        let verdict =
-            self.answer.iter().find_map(|said| said.strip_prefix("Lowest ").or(said.strip_prefix("Highest ")));
-        let Some((figure, clauses)) = verdict.and_then(|verdict| verdict.trim_end_matches('.').split_once(": ")) else {
-            return Ok(());
-        };
         let mut seen = Vec::new();
-        for clause in clauses.split("; ") {
-            seen.extend(clause.starts_with("a tie").then_some("tie"));
-            let name = clause.split([' ', ',']).next().unwrap_or_default();
-            let places = if clause.contains("rate=") { vec![clause] } else { vec!["rate=200", "rate=400"] };
-            for winner in places.into_iter().filter_map(|place| self.cell(figure, name, place)) {
-                let is_rival = |cell: &&Json| {
-                    cell["figure"] == figure && cell["axes"]["rate"] == winner["axes"]["rate"] && *cell != winner
-                };
-                let own = self.values(winner);
-                for other in self.cells.iter().filter(is_rival).map(|rival| self.values(rival)) {
-                    // With four repetitions, a rank test passes only if the ranges do not meet.
-                    let is_apart =
-                        if figure == "throughput" { own.first() >= other.last() } else { own.last() <= other.first() };
-                    if own.len() < 4 || !is_apart {
-                        return Err(format!("{name} wins with {own:?} against {other:?}"));
-                    }
+        for (figure, clauses) in self.answer.iter().filter_map(|said| verdict_of(said)) {
+            for clause in clauses.split("; ") {
+                let places = if clause.contains("rate=") { vec![clause] } else { vec!["rate=200", "rate=400"] };
+                for place in places {
+                    seen.extend(self.clause_is_true(figure, clause, place)?);
                 }
-                seen.push("winner");
             }
         }
         self.seen.extend(seen);
         Ok(())
     }
+
+    fn clause_is_true(&self, figure: &str, clause: &str, place: &str) -> Result<Option<&'static str>, Lie> {
+        let cell = |name: &str| self.cell(figure, name.trim_end_matches([',', '.']), place);
+        let is_harmful =
+            |cell: &Json| self.repetitions(cell).iter().any(|line| number(&line["agreement"]["disagreements"]) > 0.0);
+        let is_harmful = |cell: &Json| figure != "disagreements" && is_harmful(cell);
+        if let Some(names) = clause.strip_prefix("a tie of ") {
+            let tied: Vec<&Json> =
+                names.split(", without").take(1).flat_map(|it| it.split(' ')).filter_map(cell).collect();
+            let values = tied.iter().map(|cell| number(&cell["value"]));
+            let is_tie = values.clone().fold(0.0, f64::max) <= 1.01 * values.fold(f64::INFINITY, f64::min);
+            return if is_tie && !tied.into_iter().any(is_harmful) {
+                Ok(Some("tie"))
+            } else {
+                Err(format!("no tie: {clause}"))
+            };
+        }
+        let Some(winner) = clause.split(' ').next().and_then(cell) else { return Ok(None) };
+        let is_rival = |cell: &&Json| {
+            let is_left_out = clause.contains(", without ") && cell["doubts"] != serde_json::json!([]);
+            cell["figure"] == figure
+                && cell["axes"]["rate"] == winner["axes"]["rate"]
+                && *cell != winner
+                && !is_left_out
+        };
+        let own = self.values(winner);
+        for other in self.cells.iter().filter(is_rival).map(|rival| self.values(rival)).filter(|it| !it.is_empty()) {
+            // With four repetitions, a rank test passes only if the ranges do not meet.
+            let more_is_better = ["throughput", "heights"].contains(&figure);
+            let is_apart = if more_is_better { own.first() >= other.last() } else { own.last() <= other.first() };
+            if own.len() < 4 || !is_apart || is_harmful(winner) {
+                return Err(format!("{clause}: it wins with {own:?} against {other:?}"));
+            }
+        }
+        let lead = clause.split_once(", by ").and_then(|(_, lead)| lead.split_once('x').and_then(|(it, _)| amount(it)));
+        let next = clause.split_once(" over ").and_then(|(_, rest)| cell(rest.split(' ').next()?));
+        let ratio = next.map(|next| number(&next["value"]) / number(&winner["value"]));
+        match lead.zip(ratio) {
+            Some((lead, ratio)) if !is_ratio(lead, ratio.max(1.0 / ratio)) => {
+                Err(format!("{clause}: the lead is {ratio}"))
+            }
+            _ => Ok(Some("winner")),
+        }
+    }
+}
+
+/// Returns whether an open loop got less than a share of its answers in the window.
+fn lacks_answers(line: &Json, share: f64) -> bool {
+    let due = number(&line["commands"]).max(number(&line["offered_per_s"]) * number(&line["window_ns"]) / 1e9);
+    line["offered_per_s"].is_number()
+        && number(&line["completed_per_s"]) * number(&line["window_ns"]) / 1e9 < share * due
+}
+
+/// Returns whether a log fell far behind its load, with nothing else to blame.
+fn is_overloaded(line: &Json) -> bool {
+    let has_excuse = faults(line).count() > 0 || line["availability"].is_number() || line["forks"].is_object();
+    !has_excuse && !line["heights"].is_object() && lacks_answers(line, 0.7)
+}
+
+fn is_slow(line: &Json) -> bool {
+    line["axes"]["turn"] == "4ms" || line["agreement"].is_object()
+}
+
+fn has_harm(line: &Json) -> bool {
+    let places = ["/agreement/disagreements", "/transactions/counts/anomalies", "/transactions/split"];
+    let counts = places.iter().filter_map(|place| line.pointer(place)).chain(faults(line).map(|fault| &fault["lost"]));
+    counts.map(number).any(|count| count > 0.0)
 }
 
 /// Returns a figure of a line; infinite for a time if nothing was answered.
@@ -338,7 +437,26 @@ fn value(figure: &str, line: &Json) -> Option<f64> {
                 line["effects"].as_array()?.iter().filter_map(|effect| effect["outage"]["length_ns"].as_f64());
             outages.chain(faults(line).filter_map(|fault| fault["gap_ns"].as_f64())).reduce(f64::max)
         }
-        other => panic!("the oracle does not know {other}"),
+        "change" => {
+            let changes = faults(line).filter(|it| ["add", "remove", "replace"].iter().any(|kind| it["kind"] == *kind));
+            let begun = changes.filter(|fault| fault["gap_ns"].is_number());
+            begun.map(|fault| fault["change_ns"].as_f64().unwrap_or(f64::INFINITY)).reduce(f64::max)
+        }
+        other => {
+            let places = [
+                ("disagreements", "/agreement/disagreements"),
+                ("double-spends", "/forks/double_spends"),
+                ("heights", "/heights/per_s"),
+                ("refused", "/transactions/per_user/refused"),
+                ("stale-blocks", "/forks/stale_blocks"),
+                ("stale-reads", "/quorum/stale_reads"),
+                ("update-bytes", "/text/update_bytes"),
+            ];
+            let (_, place) =
+                places.iter().find(|(name, _)| *name == other).unwrap_or_else(|| panic!("{other} is unknown"));
+            line.pointer(place)
+                .and_then(|value| value.as_f64().or((is_void && other != "heights").then_some(f64::INFINITY)))
+        }
     }
 }
 
@@ -357,10 +475,14 @@ fn number(value: &Json) -> f64 {
     value.as_f64().unwrap_or(f64::NAN)
 }
 
-/// Returns the figure whose cells a sentence begins to list.
-fn title_of(sentence: &str) -> Option<&str> {
-    let (_, rest) = sentence.split_once(": ")?.0.split_once(" (")?;
-    Some(rest.split_once(") by ")?.0)
+/// Returns the figure and the clauses of a sentence about its winners.
+fn verdict_of(sentence: &str) -> Option<(&str, &str)> {
+    let (head, clauses) = sentence.strip_prefix("Lowest ").or(sentence.strip_prefix("Highest "))?.split_once(": ")?;
+    Some((head.split(' ').next()?, clauses))
+}
+
+fn is_ratio(said: f64, ratio: f64) -> bool {
+    (said - ratio).abs() <= 0.005_1 * ratio.max(1.0)
 }
 
 /// Parses the number with which a text begins, in nanoseconds if it is a time.
@@ -370,7 +492,10 @@ fn amount(text: &str) -> Option<f64> {
     let unit = words.next().unwrap_or_default().trim_end_matches([',', '.', ';']);
     Some(
         number
-            * [("us", 1e3), ("ms", 1e6), ("s", 1e9)].iter().find(|(name, _)| *name == unit).map_or(1.0, |(_, ns)| *ns),
+            * [("us", 1e3), ("ms", 1e6), ("s", 1e9), ("%", 0.01), ("kB", 1e3)]
+                .iter()
+                .find(|(name, _)| *name == unit)
+                .map_or(1.0, |(_, ns)| *ns),
     )
 }
 

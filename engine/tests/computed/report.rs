@@ -45,7 +45,7 @@ fn drawn(chart: &Chart) -> Vec<[f64; 2]> {
 
 /// Returns the same values from the stored points, sorted.
 fn stored(lines: &[Json], x: &str, y: &str) -> Vec<[f64; 2]> {
-    let at = |line: &Json, pointer: &str| line.pointer(pointer).and_then(Json::as_f64).expect("a figure");
+    let at = |line: &Json, pointer: &str| line.pointer(pointer).and_then(Json::as_f64).expect("a metric");
     let mut pairs: Vec<[f64; 2]> = lines.iter().map(|line| [at(line, x), at(line, y)]).collect();
     pairs.sort_by(|a, b| a.partial_cmp(b).expect("numbers"));
     pairs
@@ -62,8 +62,8 @@ fn a_sweep_is_drawn_as_it_was_stored() {
     assert_eq!(sections(&report), expected, "what there is, and nothing else");
 
     let lines = lines(dir);
-    let [figure] = &section(&report, "latency").figures[..] else { panic!("one figure") };
-    assert_eq!(names(figure), ["echo (floor)", "raft", "zab"]);
+    let [figure] = &section(&report, "latency").figures[..] else { panic!("one metric") };
+    assert_eq!(names(figure), ["echo (baseline)", "raft", "zab"]);
     assert_eq!(figure.legend.iter().map(|key| key.dash).collect::<Vec<_>>(), [1, 0, 3], "each has its own dashes");
     let colours = |legend: &[LegendEntry]| legend.iter().map(|key| key.colour).collect::<Vec<_>>();
     assert_eq!(colours(&section(&report, "answer").bars[0].legend), colours(&figure.legend), "bars and lines alike");
@@ -75,8 +75,9 @@ fn a_sweep_is_drawn_as_it_was_stored() {
             for dot in &series.dots {
                 let [low, high] = dot.y_range.expect("two repetitions");
                 assert!(low <= dot.y && dot.y <= high && exactly(dot.y, f64::midpoint(dot.runs[0][1], dot.runs[1][1])));
-                // A few hundred commands are too few for a p99, so the chart marks it as doubtful.
-                assert!(percentile == "p50" || dot.doubts.iter().any(|doubt| doubt.starts_with("too_few_samples:")));
+                // A p99 of fewer than a thousand commands is marked.
+                let is_marked = dot.doubts.iter().any(|doubt| doubt.starts_with("too_few_samples:"));
+                assert_eq!(is_marked, percentile == "p99" && dot.label == "rate=100", "{dot:?}");
             }
         }
     }
@@ -90,7 +91,7 @@ fn a_sweep_is_drawn_as_it_was_stored() {
 fn percentiles_are_those_of_the_lines() {
     let ran = sweep();
     let report = report(&[&ran.finished.dir]);
-    let [figure] = &section(&report, "percentiles").figures[..] else { panic!("one figure") };
+    let [figure] = &section(&report, "percentiles").figures[..] else { panic!("one metric") };
     assert_eq!(names(figure).len(), 6, "a line a point");
     let all = drawn(&figure.charts[0]);
     for line in lines(&ran.finished.dir) {
@@ -107,7 +108,7 @@ fn percentiles_are_those_of_the_lines() {
 fn events_are_marked_at_their_time() {
     let ran = failover();
     let report = report(&[&ran.finished.dir]);
-    let [figure] = &section(&report, "timeline").figures[..] else { panic!("one figure") };
+    let [figure] = &section(&report, "timeline").figures[..] else { panic!("one metric") };
     assert_eq!(names(figure), ["raft", "zab"]);
     let ([throughput, p99], []) = figure.charts.as_chunks::<2>() else { panic!("two plots of two rows") };
     let expected: Vec<(f64, String)> = lines(&ran.finished.dir)
@@ -170,7 +171,7 @@ fn gossip_stands_beside_its_theory() {
     let report = report(&[&ran.finished.dir]);
     assert_eq!(sections(&report), ["answer", "epidemics", "coverage", "sweep", "rounds", "config", "host", "doctor"]);
     let lines = lines(&ran.finished.dir);
-    let [figure] = &section(&report, "rounds").figures[..] else { panic!("one figure") };
+    let [figure] = &section(&report, "rounds").figures[..] else { panic!("one metric") };
     assert_eq!(names(figure), ["push", "pull", "push: theory", "pull: theory"]);
     let measured = stored(&lines, "/axes/nodes", "/epidemic/rounds_last/mean");
     assert_eq!(drawn(&figure.charts[0]), measured);
@@ -178,7 +179,7 @@ fn gossip_stands_beside_its_theory() {
     assert_eq!(theory.len(), 3);
     assert!(theory.iter().all(|&rounds| lines.iter().any(|line| line["epidemic"]["theory"]["rounds_last"] == rounds)));
 
-    let [figure] = &section(&report, "coverage").figures[..] else { panic!("one figure") };
+    let [figure] = &section(&report, "coverage").figures[..] else { panic!("one metric") };
     assert_eq!(figure.legend.len(), 6);
     let curve: Vec<f64> =
         lines[0]["epidemic"]["curve"].as_array().expect("a curve").iter().filter_map(Json::as_f64).collect();
@@ -315,7 +316,7 @@ fn each_of_several_runs_has_its_answer_before_any_has_the_rest() {
     let (one, other) = (sweep(), sweep());
     let alone = report(&[&one.finished.dir]);
     let first = alone.document().answer[0].clone();
-    assert!(first.starts_with("Median response time (p50) by protocol at rate=100: "), "{first}");
+    assert!(first.starts_with("Lowest p50: undecided under both conditions"), "{first}");
     let both = report(&[&one.finished.dir, &other.finished.dir]);
     for (ran, answer) in [&one, &other].into_iter().zip(&both.document().answer) {
         let folder = ran.finished.dir.file_name().expect("a name").to_string_lossy();

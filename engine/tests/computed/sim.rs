@@ -79,7 +79,7 @@ fn abandoned_commands_have_unknown_outcomes_and_some_take_effect() {
     let overrides = ScenarioOverrides { strong: vec![SimFault::ClientGivesUp], ..ScenarioOverrides::default() };
     for protocol in [ProtocolName::Raft, ProtocolName::MultiPaxos, ProtocolName::Zab, ProtocolName::Paxos] {
         let (mut unknown, mut happened) = (0, 0);
-        let run = |seed| protocols::run(protocol, seed, &overrides, None).expect("no floor");
+        let run = |seed| protocols::run(protocol, seed, &overrides, None).expect("no baseline");
         run_many(1, 20, 2, run, &mut |outcome| {
             if let Some(failure) = &outcome.failure {
                 panic!("{protocol}: {}", report::failure(&outcome, failure, ""));

@@ -309,11 +309,9 @@ fn atomic_commit_answers_with_the_times_and_records_of_the_table() {
     for (value, scheme) in
         [("1.13", "none"), ("2.26", "2pc work=prepare"), ("3.39", "2pc work=before"), ("1.64", "3pc")]
     {
-        let is_it =
-            |entry: &str| entry.contains(&format!("{value} ms (theory")) && entry.contains(&format!("with {scheme}"));
-        assert!(story.answer.split(", ").any(is_it), "{scheme}: {}", story.answer);
+        assert!(story.said.contains(&format!("{value} ms")), "{scheme}: {}", story.said);
     }
-    story.says("5 (theory 5) with 2pc work=prepare, 7 (theory 7) with 2pc work=before, 4 (theory 4) with 3pc");
+    story.says("Lowest p50: ");
     assert!(story.said.contains("theory"), "{}", story.said);
 }
 
@@ -327,9 +325,8 @@ fn hot_accounts_answers_with_the_throughput_that_conflicts_leave() {
         assert!((measured / expected - 1.0).abs() < 0.02, "{measured} for {expected}");
     }
     assert!(per_s("2pc", "80") < per_s("2pc", "80000") / 2.0);
-    let [none, two_phase] = ["none", "2pc"].map(|scheme| per_s(scheme, "80"));
-    let opening = format!("by scheme at accounts=80: {none:.0} /s with none (floor) {two_phase:.0} /s with 2pc");
-    assert!(story.answer.replace(',', "").contains(&opening), "{}", story.answer);
+    story.says("Highest throughput: ");
+    story.says(&format!(" {:.2}x ", per_s("2pc", "80") / per_s("implicit", "80")));
 }
 
 #[test]
@@ -339,8 +336,8 @@ fn coordinator_dies_answers_with_the_stored_doubts_and_waits() {
     let of = |scheme| point_of(&story, scheme, ["recheck", "1s"]).transactions.as_ref().expect("a bank");
     let doubt_s = of("2pc").longest_doubt_ns.expect("some were in doubt") as f64 / 1e9;
     assert!((1.0..1.3).contains(&doubt_s), "a little more than `recheck`: {doubt_s}");
-    story.says(&format!("(longest-doubt) by scheme: {doubt_s:.2} s with 2pc"));
+    assert!(story.said.contains(&format!(" {doubt_s:.2} s")), "{}", story.said);
     let [two_phase, three_phase, implicit] = ["2pc", "3pc", "implicit"].map(|scheme| of(scheme).counts.blocked);
-    let waits = format!("(blocked) by scheme: {two_phase} with 2pc, {three_phase} with 3pc, {implicit} with implicit.");
+    let waits = format!("3pc leads by {:.2}x over ", two_phase.min(implicit) as f64 / three_phase as f64);
     assert!(two_phase > 0 && implicit > 0 && story.said.contains(&waits), "{}", story.said);
 }

@@ -2,18 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::troubles::{self, Spoils};
+use super::troubles::has_outage;
 use super::words::{capitalized, coordinate};
+use crate::analysis::doubts::{Doubt, ENDLESS, Severity};
 use crate::analysis::estimate::Estimate;
-use crate::analysis::lists::{distinct, grouped};
-use crate::analysis::points::{Group, LED_BY, LOAD, Point, Varied, value_text};
+use crate::analysis::lists::{bounds, distinct, grouped};
+use crate::analysis::points::{Group, LED_BY, LOAD, Point, Varied, contenders, value_text};
 use crate::figures::{Figure, ResultKind};
+use crate::registry;
 use crate::results::{Coordinates, WORLD};
 use crate::spec::{MAX_FIGURES, Question};
 use crate::text::joined;
 
 /// The cells of one figure.
-#[derive(Debug)]
 pub(in crate::analysis) struct Cells<'a> {
     pub(in crate::analysis) figure: Figure,
     /// Words that tell this part of the run from the others, such as `in virtual time`.
@@ -21,12 +22,13 @@ pub(in crate::analysis) struct Cells<'a> {
     /// All axes that vary in the run.
     pub(super) axes: Vec<&'a Varied>,
     pub(super) compared: Vec<&'a Varied>,
+    /// Conditions of which each setting is shown.
+    pub(super) across: Vec<&'a Varied>,
     /// Rows under all conditions. Only those with the fixed ones are shown.
     pub(super) rows: Vec<Row<'a>>,
 }
 
 /// Points that differ only in the compared axes.
-#[derive(Debug)]
 pub(in crate::analysis) struct Row<'a> {
     pub(super) conditions: Coordinates,
     /// The conditions in which shown rows differ, as text.
@@ -38,19 +40,43 @@ pub(in crate::analysis) struct Row<'a> {
 }
 
 /// A figure of one point.
-#[derive(Debug)]
 pub(in crate::analysis) struct Cell<'a> {
     /// The point's values on the compared axes.
     pub(in crate::analysis) name: String,
     pub(in crate::analysis) point: &'a Point,
     pub(in crate::analysis) estimate: Option<Estimate>,
-    /// Troubles for which the figure does not compare with the others of its row, each in a few words.
-    pub(in crate::analysis) doubts: Vec<&'static str>,
+    /// The point's value on the first compared axis.
+    coordinate: &'a str,
+    pub(super) doubts: Vec<Doubt>,
 }
 
 impl<'a> Cells<'a> {
     pub(in crate::analysis) fn shown(&self) -> impl Iterator<Item = &Row<'a>> {
         self.rows.iter().filter(|row| row.is_shown)
+    }
+
+    /// Returns the shown rows that have a value, first those whose values differ most, and of equal ones the last.
+    pub(super) fn by_spread(&self) -> Vec<&Row<'a>> {
+        let mut rows: Vec<_> =
+            self.shown().filter(|row| row.cells.iter().any(|cell| cell.estimate.is_some())).collect();
+        let spread = |row: &Row<'_>| {
+            let [low, high] = row.bounds();
+            high - low
+        };
+        rows.sort_by(|a, b| spread(a).max(0.0).total_cmp(&spread(b).max(0.0)));
+        rows.reverse();
+        rows
+    }
+
+    /// Returns true for times without service that are only the gaps between arrivals.
+    pub(super) fn is_chance(&self) -> bool {
+        self.figure.name == "no-service"
+            && self.rows.iter().flat_map(|row| &row.cells).all(|cell| !has_outage(cell.point))
+    }
+
+    /// Returns the compared axis, if its values are amounts and no rivals.
+    pub(super) fn quantity(&self) -> Option<&str> {
+        quantity(&self.compared)
     }
 
     /// Returns words such as `Median response time (p50) by protocol`.
@@ -60,6 +86,68 @@ impl<'a> Cells<'a> {
         let by = if axes.is_empty() { String::new() } else { format!("by {}", joined(&axes, "and")) };
         let words = [&capitalized(definition), &format!("({name})"), &self.part, &by];
         words.into_iter().filter(|word| !word.is_empty()).cloned().collect::<Vec<_>>().join(" ")
+    }
+}
+
+impl<'a> Row<'a> {
+    /// Returns all its conditions as text.
+    pub(super) fn place(&self) -> String {
+        [&*self.name, &self.fixed].into_iter().filter(|text| !text.is_empty()).collect::<Vec<_>>().join(", ")
+    }
+
+    /// Returns the first cell that has a value and is no floor.
+    pub(super) fn first_rival(&self) -> Option<&Cell<'a>> {
+        let rivals = contenders(self.cells.iter().filter(|cell| cell.estimate.is_some()), |cell| cell.point);
+        rivals.first().copied()
+    }
+
+    /// Returns whether the cell with this name has the lowest or the highest value.
+    pub(super) fn is_extreme(&self, name: &str) -> bool {
+        self.cells.iter().any(|cell| cell.name == name && self.bounds().contains(&cell.value()))
+    }
+
+    /// Returns whether its rivals differ by more than a hundredth.
+    pub(super) fn differs(&self) -> bool {
+        let [low, high] = self.bounds();
+        high > 1.01 * low
+    }
+
+    fn bounds(&self) -> [f64; 2] {
+        let valued = self.cells.iter().filter(|cell| cell.estimate.is_some());
+        bounds(contenders(valued, |cell| cell.point).into_iter().map(Cell::value))
+    }
+}
+
+impl Cell<'_> {
+    /// Returns the value, or else not a number.
+    pub(super) fn value(&self) -> f64 {
+        self.estimate.as_ref().map_or(f64::NAN, |estimate| estimate.value)
+    }
+
+    pub(super) fn text(&self, figure: Figure) -> String {
+        let bound = if self.is_exact() { "" } else { "over " };
+        if self.value().is_finite() { bound.to_owned() + &figure.text(self.value()) } else { "never".into() }
+    }
+
+    /// Returns false if the value is only a lower bound.
+    pub(super) fn is_exact(&self) -> bool {
+        self.doubts.iter().all(|doubt| doubt.trouble.code != ENDLESS)
+    }
+
+    pub(super) fn quantity(&self) -> &str {
+        self.coordinate
+    }
+
+    pub(in crate::analysis) fn marks(&self) -> Vec<String> {
+        distinct(self.doubts.iter().map(|doubt| doubt.trouble.mark))
+    }
+
+    /// Returns the mark of a doubt of this severity that the rivals do not share.
+    pub(super) fn handicap(&self, severity: Severity, rivals: &[&Self]) -> Option<&'static str> {
+        let mut doubts = self.doubts.iter().filter(|doubt| doubt.trouble.severity == severity);
+        doubts
+            .find(|doubt| !rivals.iter().all(|rival| doubt.is_shared_by(&rival.doubts)))
+            .map(|doubt| doubt.trouble.mark)
     }
 }
 
@@ -92,10 +180,11 @@ impl<'a> Layout<'a> {
         let mut compared: Vec<&Varied> = across.drain(..by.first().map_or(0, Vec::len)).collect();
         // Chance picks the leader, unless the compared axis does.
         let picks_leader = compared.iter().any(|axis| ["leader", "round_trips"].contains(&axis.name.as_str()));
-        if picks_leader { &mut compared } else { &mut across }.extend(group.axis(LED_BY));
+        if picks_leader { &mut compared } else { &mut across }
+            .extend(group.axis(LED_BY).filter(|axis| axis.values.len() > 1));
         let is_named = |name: &str| compared.iter().chain(&across).any(|axis| axis.name == name);
         // The part's name tells the kind of loop.
-        let is_told = |axis: &Varied| axis.name == "arrival" && !axis.varies(points);
+        let is_told = |axis: &Varied| ["arrival", LED_BY].contains(&axis.name.as_str()) && !axis.varies(points);
         let fixed = axes.iter().copied().filter(|axis| !is_named(&axis.name) && !is_told(axis)).collect();
         let mut kept = points.to_vec();
         kept.retain(|point| point.floor_axis().is_none_or(is_named));
@@ -115,7 +204,16 @@ impl<'a> Layout<'a> {
             let tells = |point: &&Point| figure.name != "throughput" || point.is_closed();
             self.points.iter().copied().filter(tells).any(|point| point.value(*figure) > Some(0.0))
         };
-        self.family.main.iter().map(|name| Figure::known(name)).filter(tells).take(MAX_FIGURES).collect()
+        // Faults are what a config with any asks about.
+        let (of_faults, others): (Vec<Figure>, Vec<Figure>) =
+            self.family.main.iter().map(|name| Figure::known(name)).partition(|figure| figure.is_of_faults());
+        let is_here = |family: &&registry::Family| family.tables.iter().flat_map(|table| table.figures).any(has);
+        let own = registry::families().filter(is_here).flat_map(|family| family.main).map(|name| Figure::known(name));
+        let mut figures: Vec<Figure> = Vec::new();
+        for figure in of_faults.into_iter().chain(own).chain(others).filter(tells) {
+            figures.extend(Some(figure).filter(|figure| !figures.contains(figure) && figures.len() < MAX_FIGURES));
+        }
+        figures
     }
 
     pub(super) fn cells(&self, figure: Figure) -> Cells<'a> {
@@ -146,22 +244,18 @@ impl<'a> Layout<'a> {
         let shown = shown.map_or(&[][..], |setting| &setting[..self.fixed.len()]);
         let rows =
             settings.iter().map(|setting| self.row(figure, &points_of(setting), setting.starts_with(shown))).collect();
-        Cells { figure, part: self.part.clone(), axes: self.axes.clone(), compared: self.compared.clone(), rows }
+        let (axes, compared, across) = (self.axes.clone(), self.compared.clone(), self.across.clone());
+        Cells { figure, part: self.part.clone(), axes, compared, across, rows }
     }
 
     fn row(&self, figure: Figure, points: &[&'a Point], is_shown: bool) -> Row<'a> {
         let rivals: Vec<&Point> = points.iter().copied().filter(|point| point.floor_axis().is_none()).collect();
-        let spoiling: Vec<_> = points.iter().map(|point| troubles::spoiling(point, figure)).collect();
-        let of_rivals = || points.iter().zip(&spoiling).filter(|(point, _)| point.floor_axis().is_none());
-        let is_shared = |mark: &str, size: f64| {
-            of_rivals().all(|(_, all)| all.iter().any(|&(other, _, theirs)| other == mark && 2.0 * theirs >= size))
-        };
-        let cell = |(&point, spoiling): (&&'a Point, &Vec<(&'static str, Spoils, f64)>)| {
-            let doubts =
-                spoiling.iter().filter(|&&(mark, spoils, size)| spoils == Spoils::All || !is_shared(mark, size));
-            // Counts have a run of their own, which no trouble of the measured one reaches.
-            let doubts = doubts.filter(|_| !figure.is_counted()).map(|&(mark, ..)| mark).collect();
-            Cell { name: self.name(point), point, estimate: point.estimate(figure), doubts }
+        let cell = |&point: &&'a Point| Cell {
+            name: self.name(point),
+            point,
+            estimate: point.estimate(figure),
+            coordinate: self.compared.first().map_or("", |axis| point.axis(&axis.name)),
+            doubts: point.doubts(figure),
         };
         let mut conditions = Coordinates::new();
         let mut text = |axes: &[&Varied]| {
@@ -173,7 +267,7 @@ impl<'a> Layout<'a> {
             said.collect::<Vec<_>>().join(", ")
         };
         let (name, fixed) = (text(&self.across), text(&self.fixed));
-        Row { conditions, name, fixed, is_shown, cells: points.iter().zip(&spoiling).map(cell).collect() }
+        Row { conditions, name, fixed, is_shown, cells: points.iter().map(cell).collect() }
     }
 
     /// Returns words such as ` (rumor only)` if a condition does not apply to all points.
@@ -194,13 +288,14 @@ impl<'a> Layout<'a> {
         let word = |(index, axis): (usize, &&Varied)| {
             let value =
                 point.at.get(&axis.name).filter(|&value| axis.name != LED_BY || value != point.axis("leader"))?;
-            let is_clear =
-                index == 0 && value.parse::<bool>().is_err() && !(axis.is_quantity() && self.compared.len() > 1);
+            let is_clear = index == 0
+                && value.parse::<bool>().is_err()
+                && (!axis.is_quantity() || quantity(&self.compared).is_some());
             Some(if is_clear { value_text(value) } else { coordinate(&axis.name, &[value]) })
         };
         let mut words: Vec<String> = self.compared.iter().enumerate().filter_map(word).collect();
         words.extend(self.compared.first().filter(|_| words.is_empty()).map(|axis| format!("no {}", axis.name)));
-        words.extend(point.floor_axis().filter(|_| !words.is_empty()).map(|_| "(floor)".to_owned()));
+        words.extend(point.floor_axis().filter(|_| !words.is_empty()).map(|_| "(baseline)".to_owned()));
         words.join(" ")
     }
 }
@@ -221,4 +316,11 @@ fn usual_axes<'a>(axes: &[&'a Varied], points: &[&Point]) -> Vec<&'a Varied> {
     });
     usual.truncate(fitting.count().max(1));
     usual
+}
+
+/// Returns the only one of these axes, if its values are amounts, and not the ids of nodes.
+pub(super) fn quantity<'a>(axes: &[&'a Varied]) -> Option<&'a str> {
+    let [axis] = axes else { return None };
+    let has_ids = ["leader", "entry", "target", "from", "to"].contains(&axis.name.rsplit('_').next()?);
+    (axis.is_quantity() && !has_ids).then_some(&axis.name)
 }

@@ -2,14 +2,17 @@
 
 use serde_json::{Map, Value as Json, json};
 
-use super::troubles::{DISTURBED, spoiling};
+use super::cells::quantity;
+use super::difference::ratio_text;
 use super::words::{at, capitalized, described, label};
 use crate::analysis::curves::{Curve, TWO_STEPS};
+use crate::analysis::doubts::Severity;
 use crate::analysis::lists::{distinct, grouped, listed};
-use crate::analysis::points::{Group, LED_BY, Point, RATE, Varied};
+use crate::analysis::points::{Group, LED_BY, Point, RATE, Varied, contenders, value_text};
 use crate::figures::Figure;
 use crate::results::{Coordinates, Shortfall, WORLD, setting_of};
 use crate::spec::Question;
+use crate::text::rate_text;
 
 /// The curves that an answer tells of.
 #[derive(Debug)]
@@ -59,13 +62,13 @@ impl<'a> Curves<'a> {
 
     /// Says so if the rates that hold are those of the probes.
     pub(super) fn caveat(&self) -> Option<String> {
-        let text = "Where faults cost answers at every rate, the highest rate is that without them; its figures are with them.";
+        let text = "Where faults cost answers at every rate, the highest rate is that without them; its metrics are with them.";
         self.all.iter().any(|curve| curve.is_judged_without_faults).then(|| text.to_owned())
     }
 
     /// Returns the winner among several curves, or else where the only one rises.
     pub(super) fn conclusion(&self) -> Option<String> {
-        let [only] = &self.all[..] else { return self.winners() };
+        let [only] = &self.all[..] else { return self.growth().or_else(|| self.winners()) };
         let rate = only.doubles_from(Figure::known("p99"))?.text();
         Some(format!("Its p99 is twice that at the lightest load from {rate} commands/s on."))
     }
@@ -101,43 +104,65 @@ impl<'a> Curves<'a> {
         }
     }
 
+    /// Tells how the top changes from the first value of a quantity to the last, under the last conditions.
+    fn growth(&self) -> Option<String> {
+        let axis = quantity(&self.compared)?;
+        let (place, curves) = self.rivals().pop()?;
+        let [first, .., last] = contenders(curves, |curve| curve.lightest())[..] else { return None };
+        let [low, high] = [first, last].map(|curve| {
+            let bound = if curve.why_at_least().is_some() { "at least " } else { "" };
+            format!("{bound}{}/s at {}", rate_text(curve.highest_rate()), value_text(curve.lightest().axis(axis)))
+        });
+        let ratio = ratio_text(Figure::known("throughput"), last.highest_rate() / first.highest_rate());
+        let ratio = ratio.filter(|_| first.why_at_least().or(last.why_at_least()).is_none());
+        let ratio = ratio.map(|ratio| format!(", or {ratio}")).unwrap_or_default();
+        Some(format!("Highest rate by {axis}{}: {low} and {high}{ratio}.", at(&label(&place, &self.axes))))
+    }
+
     fn winners(&self) -> Option<String> {
         let rivals = self.rivals();
         let outcomes: Vec<_> =
             rivals.iter().filter_map(|(place, curves)| Some((place, self.winner(curves)?))).collect();
         let all: Vec<&Coordinates> = outcomes.iter().map(|(place, _)| *place).collect();
-        let clause = |(outcome, alike): (String, Vec<(&Coordinates, String)>)| {
+        let clause = |(outcome, alike): (String, Vec<(&Coordinates, [String; 2])>)| {
             let some: Vec<&Coordinates> = alike.iter().map(|(place, _)| *place).collect();
+            let lead = if let [(_, [_, lead])] = &alike[..] { lead.as_str() } else { "" };
             match described(&some, &all, &self.axes) {
-                _ if some.len() == all.len() => outcome,
-                Some(place) => outcome + &at(&place),
+                _ if some.len() == all.len() => outcome + lead,
+                Some(place) => outcome + &at(&place) + lead,
                 None => format!("{outcome} under {} of {} conditions", some.len(), all.len()),
             }
         };
-        let clauses = listed(grouped(outcomes, |(_, outcome)| outcome.clone()), clause, "; ");
+        let clauses = listed(grouped(outcomes, |(_, [outcome, _])| outcome.clone()), clause, "; ");
         (!all.is_empty()).then(|| format!("Highest rate: {clauses}."))
     }
 
-    /// Names the curve whose top is two steps above all others in every repetition, or says why there is none.
-    fn winner(&self, curves: &[&Curve<'_>]) -> Option<String> {
-        let mut others: Vec<_> = curves.iter().filter(|curve| curve.lightest().floor_axis().is_none()).collect();
+    /// Names the curve whose top is two steps above all others in every repetition, with its lead, or says why there is none.
+    fn winner(&self, curves: &[&Curve<'_>]) -> Option<[String; 2]> {
+        let mut others = contenders(curves, |curve| curve.lightest());
         others.sort_by(|a, b| a.highest_rate().total_cmp(&b.highest_rate()));
         let best = others.pop().filter(|_| !others.is_empty())?;
         let is_behind = |other: &&&Curve<'_>| {
             best.highest_rates().into_iter().zip(other.highest_rates()).all(|(own, theirs)| own > TWO_STEPS * theirs)
         };
         let is_disturbed = |other: &&&Curve<'_>| {
-            let marks = spoiling(other.past_top()[0].point(), Figure::known("throughput"));
-            marks.iter().any(|&(mark, ..)| mark == DISTURBED)
+            let doubts = other.past_top()[0].point().doubts(Figure::known("throughput"));
+            doubts
+                .iter()
+                .any(|doubt| doubt.trouble.severity == Severity::Disturbing && !doubt.trouble.compares_if_shared)
         };
+        let next = others.last()?;
+        let lead = ratio_text(Figure::known("throughput"), best.highest_rate() / next.highest_rate());
+        let lead =
+            lead.map(|lead| format!(", by {lead} over {}", curve_name(next, &self.compared))).unwrap_or_default();
         Some(if others.iter().any(|other| other.limit() != Some(Shortfall::Cluster)) {
-            "no winner among lower bounds".into()
+            ["no winner among lower bounds".into(), String::new()]
         } else if !others.iter().all(is_behind) {
-            "no winner (that takes a lead of 25 % in every repetition)".into()
+            ["undecided (a winner must lead by 25 % in every repetition)".into(), String::new()]
         } else if others.iter().any(is_disturbed) {
-            "no winner on a disturbed machine".into()
+            ["no winner on a disturbed machine".into(), String::new()]
         } else {
-            curve_name(best, &self.compared)
+            [curve_name(best, &self.compared), lead]
         })
     }
 }

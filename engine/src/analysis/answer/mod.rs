@@ -1,8 +1,8 @@
 //! The answer of a run to the question of its config, built in one way for every experiment.
 //!
 //! 1. What went wrong, from all points.
-//! 2. The *cells*: each figure for each value of the compared axis, under fixed conditions.
-//! 3. The winner by the first figure, where the repetitions show one.
+//! 2. A sentence that decides: the winner among rivals, or the growth over a quantity.
+//! 3. A grid of *cells*: each figure for each value of the compared axis.
 //! 4. Remarks.
 //!
 //! The sentences, the first chart of a report and `--json` come from the same cells.
@@ -15,70 +15,84 @@ use crate::figures::{COMMANDS, Figure};
 use crate::results::StoredRun;
 use crate::spec::Question;
 use crate::text::joined;
+use crate::text::terminal::USUAL_WIDTH;
 
 mod cells;
 mod curves;
-mod faults;
+mod difference;
+mod grid;
+mod growth;
 mod remarks;
 mod sentences;
-pub(crate) mod troubles;
+mod troubles;
 mod winner;
 mod words;
 
 pub(super) use cells::Cells;
 use cells::Layout;
 pub(super) use curves::{Curves, curve_name, stored_axes};
-pub(super) use words::label;
+use sentences::Parts;
+use troubles::Told;
+pub(super) use words::{described, label};
 
 /// The answer of a run.
 #[derive(Debug, Default)]
 pub(crate) struct Answer {
-    /// Sentences, with what went wrong first; none without results.
+    /// Sentences, with what went wrong first; none without results. A grid is one text of several lines.
     pub(crate) sentences: Vec<String>,
+    /// The same for a terminal, wrapped to its width.
+    pub(crate) shown: String,
     /// Cells as `--json` has them.
     pub(crate) cells: Vec<Json>,
     /// The figures that the cells are of.
     pub(crate) figures: Vec<Figure>,
     /// Curves as `--json` has them.
     pub(crate) curves: Vec<Json>,
-    /// The sentences for which a terminal has the table of curves.
-    pub(crate) tabled: Vec<String>,
     /// Repetitions that answered nothing, because the run itself chose a rate past the top.
     pub(crate) swamped: usize,
 }
 
 impl Answer {
     pub(crate) fn of(run: &StoredRun) -> Result<Self, BadLine> {
+        Self::for_width(run, USUAL_WIDTH, 0)
+    }
+
+    /// Fits the answer to a terminal, and leaves room for some lines below it.
+    pub(crate) fn for_width(run: &StoredRun, width: usize, later_lines: usize) -> Result<Self, BadLine> {
         let groups = groups(std::slice::from_ref(run))?;
         let question = Question::in_resolved(&run.manifest["spec"]);
         let mut parts = parts(&groups, &question);
         let all = || parts.iter().flatten();
         let mut answer = Self {
-            sentences: Vec::from_iter(unfinished(run)),
             cells: all().flat_map(documents).collect(),
             figures: all().map(|cells| cells.figure).collect(),
             ..Self::default()
         };
+        let told = |text: String| Told { whole: text.clone(), brief: text };
+        let mut troubles = Vec::from_iter(unfinished(run).map(told));
+        let mut of_curves = Vec::new();
         for group in &groups {
             let curves = Curves::of(group, &question);
-            answer.sentences.extend(troubles::sentences(group, &curves.all));
+            troubles.extend(troubles::sentences(group, &curves.all));
+            of_curves.extend(curves.tops().into_iter().map(|top| (top, curves.all.len() > 1)));
+            of_curves.extend(curves.conclusion().into_iter().chain(curves.caveat()).map(|text| (text, false)));
             answer.add_curves(&curves);
         }
         let absent = question.figures.iter().filter(|figure| !answer.figures.contains(figure) && !parts.is_empty());
         let absent: Vec<String> = absent.map(|figure| figure.as_absent()).collect();
-        answer
-            .sentences
-            .extend((!absent.is_empty()).then(|| format!("Not measured at any point: {}.", joined(&absent, "and"))));
+        troubles.extend(
+            (!absent.is_empty()).then(|| told(format!("Not measured at any point: {}.", joined(&absent, "and")))),
+        );
         // Nobody asked about the single rates of a scouted curve.
         parts.retain(|part| !part[0].shown().flat_map(|row| &row.cells).any(|cell| cell.point.is_scouted));
-        let last: Vec<String> = groups.iter().flat_map(|group| remarks::sentences(group, &parts)).collect();
-        Ok(Self { sentences: sentences::around(&answer.sentences, &parts, &last), ..answer })
+        let remarks = groups.iter().flat_map(|group| remarks::sentences(group, &parts)).collect();
+        let [sentences, shown] =
+            Parts { troubles, curves: of_curves, cells: &parts, remarks }.fitted(width, later_lines);
+        let shown = shown.iter().flat_map(|text| [sentences::wrapped(text, width), "\n".into()]).collect();
+        Ok(Self { sentences, shown, ..answer })
     }
 
     fn add_curves(&mut self, curves: &Curves<'_>) {
-        let tops = curves.tops();
-        self.tabled.extend(tops.iter().filter(|_| tops.len() > 1).cloned());
-        self.sentences.extend(tops.into_iter().chain(curves.conclusion()).chain(curves.caveat()));
         self.curves.extend(curves.documents());
         for curve in curves.all.iter().filter(|curve| curve.is_scouted() && curve.top().is_some()) {
             let results = curve.past_top().iter().flat_map(|step| &step.points).flat_map(|point| &point.results);
@@ -124,7 +138,7 @@ fn unfinished(run: &StoredRun) -> Option<String> {
 fn documents(cells: &Cells<'_>) -> Vec<Json> {
     let points = grouped(cells.shown().flat_map(|row| &row.cells), |cell| &cell.point.at);
     let document = |(_, alike): (_, Vec<&cells::Cell<'_>>)| {
-        let cells::Cell { point, estimate, doubts, .. } = alike[0];
+        let cells::Cell { point, estimate, .. } = alike[0];
         json!({
             "figure": cells.figure.name,
             "axes": stored_axes(point, &cells.axes),
@@ -134,7 +148,7 @@ fn documents(cells: &Cells<'_>) -> Vec<Json> {
             "unit": cells.figure.scale.name(),
             "theory": point.theory(cells.figure),
             "repetitions": point.lines.len(),
-            "doubts": doubts,
+            "doubts": alike[0].marks(),
         })
     };
     points.into_iter().map(document).collect()

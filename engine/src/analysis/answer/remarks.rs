@@ -1,14 +1,13 @@
 //! The last sentences of an answer: what did not go wrong, the distance to the floor, and settings that mislead.
 
 use super::cells::Cells;
-use super::troubles::{is_served, warning};
+use super::troubles::is_served;
 use super::words::capitalized;
+use crate::analysis::doubts::{Telling, troubles};
 use crate::analysis::lists::bounds;
 use crate::analysis::points::{Group, Point, RATE, value_text};
 use crate::figures::Figure;
-
-/// Codes of warnings about a setting, which all points share.
-const SETTINGS: [&str; 3] = ["short_recheck", "memory_disk", "fast_sync"];
+use crate::results::warning_of;
 
 pub(super) fn sentences(group: &Group, parts: &[Vec<Cells<'_>>]) -> Vec<String> {
     let mut said = Vec::new();
@@ -25,7 +24,8 @@ pub(super) fn sentences(group: &Group, parts: &[Vec<Cells<'_>>]) -> Vec<String> 
     }
     said.extend(parts.first().filter(|_| group.results().next().is_some()).and_then(|part| floor(&part[0])));
     let lines = || group.points.iter().flat_map(|point| &point.lines);
-    let warnings = SETTINGS.iter().filter_map(|code| lines().find_map(|line| warning(line, code)));
+    let warnings = troubles().filter(|trouble| trouble.telling == Telling::Last);
+    let warnings = warnings.filter_map(|trouble| lines().find_map(|line| warning_of(line, trouble.code)));
     said.extend(warnings.map(|text| format!("Note: {text}.")));
     said
 }
@@ -35,12 +35,12 @@ fn floor(cells: &Cells<'_>) -> Option<String> {
     let points: Vec<&Point> = cells.shown().flat_map(|row| &row.cells).map(|cell| cell.point).collect();
     if points.iter().any(|point| point.is_floor()) {
         let is_ahead = |point: &&&Point| {
-            2 * point.lines.iter().filter(|line| warning(line, "slow_floor").is_some()).count() > point.lines.len()
+            2 * point.lines.iter().filter(|line| warning_of(line, "slow_floor").is_some()).count() > point.lines.len()
         };
         let count = points.iter().filter(is_ahead).count();
         let whom = if count == 1 { "one point".to_owned() } else { format!("{count} points") };
         return (count > 0)
-            .then(|| format!("A floor, which does less, was slower than {whom}: it is no reference there."));
+            .then(|| format!("A baseline, which does less, was slower than {whom}: it is no reference there."));
     }
     let first = points.first()?;
     let figure = Figure::known(if first.is_closed() { "throughput-to-echo" } else { "p50-to-echo" });
@@ -48,6 +48,6 @@ fn floor(cells: &Cells<'_>) -> Option<String> {
     let [low, high] = bounds(ratios).map(|ratio| figure.text(ratio));
     let ratios = if low == high { low } else { format!("{low} to {high}") };
     let doubt =
-        if points.iter().any(|point| point.is_doubted(figure)) { ", but its own figures are doubtful" } else { "" };
+        if points.iter().any(|point| point.is_doubted(figure)) { ", but its own metrics are doubtful" } else { "" };
     Some(format!("{}, one server that replicates nothing: {ratios}{doubt}.", capitalized(figure.definition)))
 }

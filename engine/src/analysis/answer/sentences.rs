@@ -1,86 +1,106 @@
-//! Cells as sentences, as many as fit on one screen.
+//! The parts of an answer, cut to fit a screen.
 
-use super::cells::{Cell, Cells, Row};
-use super::winner;
+use super::cells::Cells;
+use super::difference::ratio_text;
+use super::troubles::Told;
 use super::words::at;
-use crate::figures::Figure;
-use crate::text::terminal::wrap;
+use super::{grid, growth, winner};
+use crate::text::terminal::{visible, wrap};
 
-/// Lines of 80 columns for the answer, which leave room for the paths below it on a screen of 24.
-const MAX_LINES: usize = 18;
-/// Most cells in a sentence.
-const MAX_CELLS: usize = 16;
+/// Most lines of an answer.
+const MAX_LINES: usize = 12;
+/// Rows of a grid for which the sentences about troubles are shortened.
+const MIN_ROWS: usize = 3;
 
-/// Returns the sentences of all cells and their winners, between the `first` and the `last` ones. While these do not fit,
-/// figures are cut to their last row with a cell beyond doubt, and then left out, from the last figure on.
-pub(super) fn around(first: &[String], parts: &[Vec<Cells<'_>>], last: &[String]) -> Vec<String> {
-    let winners: Vec<Option<String>> = parts.iter().map(|part| winner::sentence(&part[0])).collect();
-    let most = parts.iter().map(Vec::len).max().unwrap_or_default();
-    let with = |(whole, kept): (usize, usize)| {
-        let mut said = first.to_vec();
-        let mut is_cut = kept < most;
-        for (part, winner) in parts.iter().zip(&winners) {
-            for (index, cells) in part.iter().enumerate().take(kept) {
-                let mut rows: Vec<&Row<'_>> = cells.shown().collect();
-                rows.retain(|row| row.cells.iter().any(|cell| cell.estimate.is_some()));
-                if index >= whole && rows.len() > 1 {
-                    let is_sound = |row: &&Row<'_>| row.cells.iter().any(|cell| cell.doubts.is_empty());
-                    rows = Vec::from_iter(rows.iter().copied().max_by_key(is_sound));
-                    is_cut = true;
-                }
-                said.extend(rows.iter().enumerate().map(|(at, row)| sentence(cells, row, at == 0, index == 0)));
-                said.extend(winner.clone().filter(|_| index == 0));
+/// The parts of an answer, in their order.
+pub(super) struct Parts<'a> {
+    pub(super) troubles: Vec<Told>,
+    /// Sentences about curves. A terminal has a table for those with a flag.
+    pub(super) curves: Vec<(String, bool)>,
+    pub(super) cells: &'a [Vec<Cells<'a>>],
+    pub(super) remarks: Vec<String>,
+}
+
+impl Parts<'_> {
+    /// Returns the answer with all its troubles and curves, and as a terminal of this width shows it before some more lines. A grid is one text of
+    /// several lines.
+    pub(super) fn fitted(&self, width: usize, later_lines: usize) -> [Vec<String>; 2] {
+        let lines: Vec<_> = self.cells.iter().map(|part| grid::lines(part)).collect();
+        let verdicts: Vec<Vec<String>> = self.cells.iter().map(|part| verdicts(part)).collect();
+        let body = |rows: usize, has_remarks: bool| {
+            let mut said = Vec::new();
+            for ((part, lines), verdicts) in self.cells.iter().zip(&lines).zip(&verdicts) {
+                let grid = grid::drawn(part, lines, rows, width);
+                let kept = if grid.is_some() { 1 } else { rows.max(1) };
+                said.extend(verdicts.iter().take(kept).map(|sentence| visible(sentence)).chain(grid));
             }
-        }
-        said.extend(is_cut.then(|| "The report's first charts have the other cells.".to_owned()));
-        said.extend_from_slice(last);
-        said
-    };
-    let fits =
-        |said: &Vec<String>| said.iter().map(|line| wrap(line, 80, "  ").lines().count()).sum::<usize>() <= MAX_LINES;
-    let shorter = (1..=most).rev().map(|whole| (whole, most)).chain((1..=most).rev().map(|kept| (1, kept)));
-    shorter.chain([(0, most)]).map(with).find(fits).unwrap_or_else(|| with((0, 1)))
-}
-
-/// Lists the cells of a row. The first row of a figure has its title, and the first figure its intervals.
-fn sentence(cells: &Cells<'_>, row: &Row<'_>, is_first_row: bool, has_intervals: bool) -> String {
-    let step = row.cells.len().div_ceil(MAX_CELLS);
-    let mut shared = row.cells[0].doubts.clone();
-    shared.retain(|doubt| row.cells.len() > 1 && row.cells.iter().all(|cell| cell.doubts.contains(doubt)));
-    let said = row.cells.iter().rev().step_by(step).rev().map(|cell| {
-        entry(cells.figure, cell, has_intervals, cell.doubts.iter().copied().filter(|doubt| !shared.contains(doubt)))
-    });
-    let mut said = said.collect::<Vec<_>>().join(", ");
-    said.extend((!shared.is_empty()).then(|| format!("; all marked: {}", shared.join("; "))));
-    let thinned = if step > 1 { format!("; the chart has all {} values", row.cells.len()) } else { String::new() };
-    let head = if is_first_row {
-        let conditions: Vec<&str> = [&*row.name, &row.fixed].into_iter().filter(|text| !text.is_empty()).collect();
-        cells.title() + &at(&conditions.join(", "))
-    } else {
-        format!("At {}", row.name)
-    };
-    format!("{head}: {said}{thinned}.")
-}
-
-/// Returns words such as `146 us (140 to 150) with raft`.
-fn entry<'a>(figure: Figure, cell: &Cell<'_>, has_interval: bool, doubts: impl Iterator<Item = &'a str>) -> String {
-    let text = |value: f64| if value.is_finite() { figure.text(value) } else { "never".to_owned() };
-    let value = cell.estimate.as_ref().map_or_else(|| "no value".to_owned(), |estimate| text(estimate.value));
-    let mut notes = Vec::new();
-    if let Some(estimate) = &cell.estimate {
-        let ends = estimate.interval.filter(|_| has_interval).map(|ends| ends.map(text));
-        if let Some([low, high]) = ends.filter(|[low, high]| low != high) {
-            // Ends in the unit of the value go without it.
-            let unit = value.find(' ').map_or("", |at| &value[at..]);
-            let bare = low.strip_suffix(unit).zip(high.strip_suffix(unit));
-            let (low, high) = bare.unwrap_or((&low, &high));
-            notes.push(format!("{low} to {high}"));
-        }
-        let (count, all) = (estimate.values.len(), cell.point.lines.len());
-        notes.extend((count < all).then(|| format!("in {count} of {all} repetitions")));
+            said.extend(self.remarks.iter().filter(|_| has_remarks).map(|remark| visible(remark)));
+            said
+        };
+        let whole: Vec<String> = self.troubles.iter().map(|told| visible(&told.whole)).collect();
+        let brief: Vec<String> = self.troubles.iter().map(|told| visible(&told.brief)).collect();
+        let curves =
+            |all: bool| self.curves.iter().filter(move |(_, is_tabled)| all || !is_tabled).map(|it| visible(&it.0));
+        let shown = |troubles: &[String], body: &[String]| {
+            troubles.iter().cloned().chain(curves(false)).chain(body.iter().cloned()).collect::<Vec<_>>()
+        };
+        let fits = |said: &[String]| {
+            said.iter().map(|text| wrapped(text, width).lines().count()).sum::<usize>()
+                <= MAX_LINES - later_lines.min(MAX_LINES / 2)
+        };
+        let most = lines.iter().map(Vec::len).max().unwrap_or_default().clamp(MIN_ROWS, MAX_LINES);
+        let roomy = (MIN_ROWS..=most).rev().map(|rows| (&whole, rows, true));
+        let tight = (MIN_ROWS..=most).rev().map(|rows| (&brief, rows, true));
+        let tighter = (0..=MIN_ROWS).rev().map(|rows| (&brief, rows, false));
+        let choices =
+            roomy.chain(tight).chain(tighter).map(|(troubles, rows, remarks)| (troubles, rows, body(rows, remarks)));
+        let fitting = choices.map(|(troubles, rows, body)| (rows, shown(troubles, &body))).find(|(_, said)| fits(said));
+        let first = |count: usize| {
+            let more =
+                (count < brief.len()).then(|| format!("The report names {} more troubles.", brief.len() - count));
+            shown(&brief.iter().take(count).cloned().chain(more).collect::<Vec<_>>(), &body(0, false))
+        };
+        let shortest = || (2..brief.len()).rev().map(first).find(|said| fits(said)).unwrap_or_else(|| first(1));
+        let (rows, terminal) = fitting.unwrap_or_else(|| (0, shortest()));
+        [whole.iter().cloned().chain(curves(true)).chain(body(rows, true)).collect(), terminal]
     }
-    notes.extend(cell.point.theory(figure).map(|theory| format!("theory {}", text(theory))));
-    notes.extend(doubts.map(str::to_owned));
-    let notes = if notes.is_empty() { String::new() } else { format!(" ({})", notes.join("; ")) };
-    if cell.name.is_empty() { value + &notes } else { format!("{value}{notes} with {}", cell.name) }
+}
+
+/// Wraps a sentence, and leaves a grid as it is.
+pub(super) fn wrapped(text: &str, width: usize) -> String {
+    if text.contains('\n') { text.to_owned() } else { wrap(text, width, "  ") }
+}
+
+/// Returns the sentence that decides each figure, or one with the values if nothing is compared.
+fn verdicts(part: &[Cells<'_>]) -> Vec<String> {
+    let verdict = |cells: &Cells<'_>| match cells.quantity() {
+        _ if cells.is_chance() => None,
+        Some(_) => cells.by_spread().into_iter().find_map(|row| growth::sentence(cells, row)),
+        None => winner::sentence(cells),
+    };
+    let verdicts: Vec<String> = part.iter().filter_map(verdict).collect();
+    let is_whole = verdict(&part[0]).is_some() || part[0].is_chance() && !verdicts.is_empty();
+    if is_whole { verdicts } else { values(part).into_iter().chain(verdicts).collect() }
+}
+
+/// Returns words such as `Median latency (p50): 146 us with raft, 1.93x that of echo (baseline); p99: 412 us.`
+fn values(part: &[Cells<'_>]) -> Option<String> {
+    let clause = |(index, cells): (usize, &Cells<'_>)| {
+        let (figure, row) = (cells.figure, *cells.by_spread().first()?);
+        let cell = row.first_rival()?;
+        let theory = cell.point.theory(figure).map(|theory| format!("theory {}", figure.text(theory)));
+        let notes: Vec<String> = theory.into_iter().chain(cell.marks()).collect();
+        let notes = if notes.is_empty() { String::new() } else { format!(" ({})", notes.join("; ")) };
+        let name = if cell.name.is_empty() { String::new() } else { format!(" with {}", cell.name) };
+        let floor = row.cells.iter().find(|other| index == 0 && other.name != cell.name && other.estimate.is_some());
+        let floor = floor.and_then(|floor| {
+            Some(format!(", {} that of {}", ratio_text(figure, cell.value() / floor.value())?, floor.name))
+        });
+        let title = if index == 0 { cells.title() } else { figure.name.to_owned() };
+        Some(format!("{title}{}: {}{notes}{name}{}", at(&row.place()), cell.text(figure), floor.unwrap_or_default()))
+    };
+    let has_grid = !grid::lines(part).is_empty();
+    let clauses: Vec<String> =
+        part.iter().enumerate().filter_map(clause).take(if has_grid { 1 } else { part.len() }).collect();
+    (!clauses.is_empty()).then(|| clauses.join("; ") + ".")
 }

@@ -1,128 +1,161 @@
-//! The winner of a row of cells, where `compare`'s test tells it from every other.
+//! The winner of a row of rivals, with its lead.
 
 use super::cells::{Cell, Cells, Row};
-use super::troubles::{DISTURBED, is_served};
+use super::difference::{Difference, Evidence};
 use super::words::{self, described, label};
-use crate::analysis::compare::{ComparisonVerdict, Design, judge};
-use crate::analysis::estimate::{Estimate, fewest_repetitions};
-use crate::analysis::lists::grouped;
-use crate::figures::{Figure, ResultKind, Unit};
+use crate::analysis::doubts::Severity;
+use crate::analysis::lists::{distinct, grouped};
+use crate::analysis::points::contenders;
+use crate::figures::{Figure, Unit};
 use crate::text::joined;
-
-/// Smallest difference that makes a winner, as in `compare`. Computed figures have no noise of the machine.
-const MEASURED_THRESHOLD: f64 = 0.05;
-const COMPUTED_THRESHOLD: f64 = 0.01;
 
 /// The result of a row.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Ranking {
+pub(super) enum Ranking {
     Winner(String),
-    /// The best and those that cannot be told from it.
+    /// The best, and those that are shown to equal it.
     Tie(Vec<String>),
+    Undecided,
     /// There is no winner, for this reason.
-    Undecided(String),
+    Void(String),
+}
+
+/// A row's ranking, and its grounds.
+pub(super) struct Ranked<'a> {
+    pub(super) ranking: Ranking,
+    /// The best cell that competes.
+    pub(super) best: Option<&'a Cell<'a>>,
+    /// The rival that decides the ranking, and the lead over it.
+    next: Option<(&'a Cell<'a>, Difference)>,
+    /// The cells that do not compete.
+    pub(super) failed: Vec<&'a Cell<'a>>,
 }
 
 /// Returns the sentence about the winner under all conditions; `None` if no row has two rivals.
 pub(super) fn sentence(cells: &Cells<'_>) -> Option<String> {
-    let mut points = cells.rows.iter().flat_map(|row| &row.cells).map(|cell| cell.point);
-    if cells.figure.name == "no-service" && points.all(is_served) {
-        // These gaps are those between arrivals.
-        return None;
-    }
-    let mut outcomes: Vec<(Ranking, &Row<'_>)> =
-        cells.rows.iter().filter_map(|row| Some((outcome(cells, row)?, row))).collect();
-    outcomes.first()?;
-    if grouped(&outcomes, |(outcome, _)| outcome).len() > MAX_CLAUSES {
+    let figure = cells.figure;
+    let mut ranked: Vec<_> = cells.rows.iter().filter_map(|row| Some((Ranked::of(figure, row)?, row))).collect();
+    if grouped(&ranked, |(ranked, _)| &ranked.ranking).len() > MAX_CLAUSES {
         // Ties of different rivals count as one result.
-        let ties = outcomes.iter_mut().filter(|(outcome, _)| matches!(outcome, Ranking::Tie(_)));
-        ties.for_each(|(outcome, _)| *outcome = Ranking::Tie(Vec::new()));
+        let ties = ranked.iter_mut().filter(|(ranked, _)| matches!(ranked.ranking, Ranking::Tie(_)));
+        ties.for_each(|(ranked, _)| ranked.ranking = Ranking::Tie(Vec::new()));
     }
-    let all: Vec<_> = cells.rows.iter().map(|row| &row.conditions).collect();
-    let clause = |(outcome, alike): (Ranking, Vec<(Ranking, &Row<'_>)>)| {
+    let all: Vec<_> = ranked.iter().map(|(_, row)| &row.conditions).collect();
+    let mut kinds = grouped(&ranked, |(ranked, _)| &ranked.ranking);
+    kinds.sort_by_key(|(_, alike)| std::cmp::Reverse(alike.len()));
+    let others = kinds.split_off(kinds.len().min(MAX_CLAUSES)).iter().map(|(_, alike)| alike.len()).sum::<usize>();
+    let clause = |(_, alike): &(&Ranking, Vec<&(Ranked<'_>, &Row<'_>)>)| {
         let some: Vec<_> = alike.iter().map(|(_, row)| &row.conditions).collect();
         let place = match (described(&some, &all, &cells.axes), &some[..]) {
-            _ if all.len() == 1 || some.len() == all.len() && matches!(outcome, Ranking::Undecided(_)) => String::new(),
-            _ if some.len() == all.len() => format!(", under {} conditions", words::all(all.len())),
+            _ if cells.rows.len() == 1 => String::new(),
+            (_, [only]) if all.len() == 1 => words::at(&label(only, &cells.axes)),
+            _ if some.len() == all.len() => format!(" under {} conditions", words::all(all.len())),
             (Some(place), _) => format!(" at {place}"),
             (None, [only]) => format!(" at {}", label(only, &cells.axes)),
             (None, _) => format!(" under {} of {} conditions", some.len(), all.len()),
         };
-        match outcome {
-            Ranking::Winner(name) => format!("{name}{place}"),
-            Ranking::Tie(names) if (2..=MAX_TIED).contains(&names.len()) => {
-                format!("a tie of {}{place}", joined(&names, "and"))
-            }
-            Ranking::Tie(_) => format!("a tie for first place{place}"),
-            Ranking::Undecided(why) => format!("{why}{place}"),
-        }
+        let closest = alike.iter().map(|(ranked, _)| ranked).min_by(|a, b| a.lead().total_cmp(&b.lead()));
+        closest.expect("a kind has a row").clause(figure, &place, alike.len() > 1)
     };
-    let mut kinds = grouped(outcomes, |(outcome, _)| outcome.clone());
-    kinds.sort_by_key(|(_, alike)| std::cmp::Reverse(alike.len()));
-    let others = kinds.split_off(kinds.len().min(MAX_CLAUSES)).iter().map(|(_, alike)| alike.len()).sum::<usize>();
-    let mut clauses: Vec<String> = kinds.into_iter().map(clause).collect();
+    let mut clauses: Vec<String> = kinds.iter().map(clause).collect();
     clauses.extend((others > 0).then(|| format!("other results under {others} more")));
-    let end = if cells.figure.more_is_better { "Highest" } else { "Lowest" };
-    Some(format!("{}: {}.", [end, cells.figure.name, &cells.part].join(" ").trim_end(), clauses.join("; ")))
+    let end = if figure.more_is_better { "Highest" } else { "Lowest" };
+    let is_known = figure.percentile().is_some() || figure.name == "throughput";
+    let definition = if is_known { String::new() } else { format!(" ({})", figure.definition) };
+    let head = format!("{end} {}{definition} {}", figure.name, cells.part);
+    (!clauses.is_empty()).then(|| format!("{}: {}.", head.trim_end(), clauses.join("; ")))
 }
 
 const MAX_TIED: usize = 5;
-const MAX_CLAUSES: usize = 4;
+const MAX_CLAUSES: usize = 3;
 
-fn outcome(cells: &Cells<'_>, row: &Row<'_>) -> Option<Ranking> {
-    let figure = cells.figure;
-    let has_others = row.cells.iter().any(|cell| cell.point.floor_axis().is_none());
-    let rivals = row.cells.iter().filter(|cell| cell.point.floor_axis().is_none() || !has_others);
-    let rivals: Vec<(&Cell<'_>, &Estimate)> = rivals.filter_map(|cell| Some((cell, cell.estimate.as_ref()?))).collect();
-    let worth = |estimate: &Estimate| if figure.more_is_better { -estimate.value } else { estimate.value };
-    let &(best, own) = rivals.iter().min_by(|a, b| worth(a.1).total_cmp(&worth(b.1))).filter(|_| rivals.len() > 1)?;
-    let name =
-        |cell: &Cell<'_>| match cells.compared.first().filter(|axis| axis.is_quantity() && cells.compared.len() == 1) {
-            Some(axis) => format!("{}={}", axis.name, cell.name),
-            None => cell.name.clone(),
-        };
-    let is_computed = figure.is_counted() || rivals.iter().all(|(cell, _)| cell.point.is_virtual());
-    let are_trials = rivals.iter().all(|(_, estimate)| estimate.is_of_trials);
-    let repetitions = rivals.iter().map(|(_, estimate)| estimate.values.len()).min()?;
-    let needed = fewest_repetitions();
-    let undecided = |why: String| Some(Ranking::Undecided(why));
-    if own.value.is_infinite() {
-        return undecided("none reached a finite value".into());
-    } else if rivals.iter().any(|(cell, _)| cell.doubts.contains(&DISTURBED)) {
-        return undecided("no winner on a disturbed machine".into());
-    } else if figure.unit != Unit::Number && !is_computed && rivals.iter().any(|(cell, _)| cell.point.is_virtual()) {
-        return undecided("no winner between measured and computed times".into());
-    } else if !are_trials && !figure.is_counted() && repetitions < needed {
-        let trials = best.point.lines[0][ResultKind::of(&best.point.lines[0]).key]["trials"].as_u64();
-        let few = trials.filter(|&trials| repetitions == 1 && trials < needed as u64);
-        let (count, noun) = few.map_or((repetitions, "repetition"), |trials| (trials as usize, "trial"));
-        let count = if count == 1 { format!("one {noun}") } else { format!("{count} {noun}s") };
-        return undecided(format!("no winner from {count} (that takes {needed})"));
-    }
-    let threshold = if is_computed { COMPUTED_THRESHOLD } else { MEASURED_THRESHOLD };
-    // The best does not beat itself.
-    let tied = rivals.iter().filter(|(_, other)| !beats(figure, own, other, threshold, are_trials));
-    let tied: Vec<String> = tied.map(|(cell, _)| name(cell)).collect();
-    match best.doubts.first() {
-        _ if tied.len() > 1 => Some(Ranking::Tie(tied)),
-        Some(doubt) => undecided(format!("no winner (the first is marked: {doubt})")),
-        None if own.values.len() < best.point.lines.len() => {
-            undecided("no winner (repetitions lack the figure)".into())
+impl<'a> Ranked<'a> {
+    /// Ranks the cells of a row; `None` unless it has two rivals.
+    pub(super) fn of(figure: Figure, row: &'a Row<'a>) -> Option<Self> {
+        let mut rivals = contenders(row.cells.iter().filter(|cell| cell.estimate.is_some()), |cell| cell.point);
+        rivals.get(1)?;
+        let worth = |cell: &Cell<'_>| if figure.more_is_better { -cell.value() } else { cell.value() };
+        rivals.sort_by(|a, b| worth(a).total_cmp(&worth(b)));
+        let (failed, sound): (Vec<_>, Vec<_>) =
+            rivals.iter().copied().partition(|cell| cell.handicap(Severity::Failing, &rivals).is_some());
+        let ranked = |ranking, next| Some(Self { ranking, best: sound.first().copied(), next, failed: failed.clone() });
+        let void = |why: &str| ranked(Ranking::Void(format!("no winner ({why})")), None);
+        let Some((&best, others)) = sound.split_first() else { return void(&format!("all: {}", marks(&failed))) };
+        let leads = others.iter().map(|&other| {
+            (other, Difference::of(figure, if figure.more_is_better { [other, best] } else { [best, other] }))
+        });
+        let (mut close, beaten): (Vec<_>, Vec<_>) = leads.partition(|(_, lead)| lead.evidence != Evidence::Differs);
+        let marked = sound.iter().find_map(|cell| Some((*cell, cell.handicap(Severity::Disturbing, &sound)?)));
+        let marked = marked.or_else(|| Some((best, best.handicap(Severity::Doubtful, &sound)?)));
+        if best.value().is_infinite() {
+            void("none reached a finite value")
+        } else if let Some((cell, mark)) = marked {
+            void(&format!("{}: {mark}", cell.name))
+        } else if figure.unit != Unit::Number
+            && sound.iter().any(|cell| cell.point.is_virtual() != best.point.is_virtual())
+        {
+            void("measured and computed times do not compare")
+        } else if best.estimate.as_ref()?.values.len() < best.point.lines.len() {
+            void("repetitions lack the metric")
+        } else if let Some(at) = close.iter().position(|(_, lead)| matches!(lead.evidence, Evidence::Lacks(..))) {
+            ranked(Ranking::Undecided, Some(close.swap_remove(at)))
+        } else if close.is_empty() {
+            ranked(Ranking::Winner(best.name.clone()), beaten.into_iter().next())
+        } else {
+            let is_tied = |cell: &&Cell<'_>| cell.name == best.name || close.iter().any(|(it, _)| it.name == cell.name);
+            let names = row.cells.iter().filter(is_tied).map(|cell| cell.name.clone()).collect();
+            ranked(Ranking::Tie(names), close.pop())
         }
-        None => Some(Ranking::Winner(name(best))),
+    }
+
+    fn lead(&self) -> f64 {
+        self.next.as_ref().map_or(f64::INFINITY, |(_, lead)| lead.ratio)
+    }
+
+    /// Words the ranking. If it `is_of_several` rows, this is the closest of them.
+    fn clause(&self, figure: Figure, place: &str, is_of_several: bool) -> String {
+        let value = self.best.filter(|_| !is_of_several).map(|best| format!(" ({})", best.text(figure)));
+        let value = value.unwrap_or_default();
+        let lead = self.best.zip(self.next.as_ref()).map(|(best, (next, lead))| {
+            let least = if is_of_several { "at least " } else { "" };
+            let text = match lead.text(figure) {
+                Some(ratio) => format!("by {least}{ratio} over {}", next.name),
+                None => format!("with {} against {} for {}", best.text(figure), next.text(figure), next.name),
+            };
+            (best, text, lead)
+        });
+        let clause = match (&self.ranking, lead) {
+            (Ranking::Void(why), _) => return format!("{why}{place}"),
+            (Ranking::Winner(name), Some((_, lead, _))) if lead.starts_with("by") => {
+                format!("{name}{value}{place}, {lead}")
+            }
+            (Ranking::Winner(name), Some((_, lead, _))) => format!("{name}{place}, {lead}"),
+            (Ranking::Winner(name), None) => format!("{name}{value}{place}, the only one that competes"),
+            (Ranking::Tie(names), Some((.., Difference { evidence: Evidence::Same(percent), .. }))) => {
+                let names = if (2..=MAX_TIED).contains(&names.len()) { joined(names, "and") } else { "several".into() };
+                format!("a tie of {names}{value}{place}, within {percent} %")
+            }
+            (_, Some((.., lead))) if is_of_several || lead.ratio < 1.005 => {
+                format!("undecided{place} ({})", lead.evidence.remedy())
+            }
+            (_, Some((best, text, lead))) => {
+                format!("undecided{place}, though {} leads {text}, and {}", best.name, lead.evidence.remedy())
+            }
+            (_, None) => unreachable!("only a winner may have no rival"),
+        };
+        let names: Vec<&str> = self.failed.iter().map(|cell| cell.name.as_str()).collect();
+        match names.len() {
+            0 => clause,
+            _ if is_of_several => format!("{clause}, without those marked {}", marks(&self.failed)),
+            1..=3 => format!("{clause}, without {} ({})", joined(&names, "and"), marks(&self.failed)),
+            count => format!("{clause}, without {count} others ({})", marks(&self.failed)),
+        }
     }
 }
 
-/// Returns true if the best is shown to be better than another. A winner must beat each rival, so more rivals do not make a
-/// false one more likely, and the tests need no correction for their number (Berger 1982, intersection-union tests).
-fn beats(figure: Figure, best: &Estimate, other: &Estimate, threshold: f64, are_trials: bool) -> bool {
-    let [[low, high], [least, most]] = [best, other].map(|estimate| estimate.interval.unwrap_or([estimate.value; 2]));
-    if are_trials {
-        // Single trials are not stored. Intervals that do not meet are a stricter test than one of ranks.
-        return (high < least || most < low) && (best.value / other.value - 1.0).abs() > threshold;
-    }
-    let is_apart = !(least..=most).contains(&best.value) && !(low..=high).contains(&other.value);
-    is_apart
-        && judge(Design::Samples, &[(figure, &other.values, &best.values)], threshold)[0].verdict
-            == ComparisonVerdict::Better
+/// Returns the gravest mark of each of these cells.
+fn marks(failed: &[&Cell<'_>]) -> String {
+    let gravest =
+        failed.iter().filter_map(|cell| cell.doubts.iter().find(|it| it.trouble.severity == Severity::Failing));
+    joined(&distinct(gravest.map(|doubt| doubt.trouble.mark)), "or")
 }

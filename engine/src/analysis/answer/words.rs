@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::analysis::lists::distinct;
-use crate::analysis::points::{Varied, value_text};
+use crate::analysis::points::{LED_BY, Varied, value_text};
 use crate::results::Coordinates;
 use crate::text::joined;
 
@@ -34,12 +34,13 @@ pub(super) fn at(place: &str) -> String {
 
 /// Returns all coordinates of a place on these axes.
 pub(in crate::analysis) fn label(place: &Coordinates, axes: &[&Varied]) -> String {
-    let coordinates = axes.iter().filter_map(|axis| Some(coordinate(&axis.name, &[place.get(&axis.name)?])));
+    let named = axes.iter().filter(|axis| axis.name != LED_BY || axis.values.len() > 1);
+    let coordinates = named.filter_map(|axis| Some(coordinate(&axis.name, &[place.get(&axis.name)?])));
     coordinates.collect::<Vec<_>>().join(", ")
 }
 
 /// Describes `some` of `all` places by the fewest axes whose values tell them from the others; `None` if no values do.
-pub(super) fn described(some: &[&Coordinates], all: &[&Coordinates], axes: &[&Varied]) -> Option<String> {
+pub(in crate::analysis) fn described(some: &[&Coordinates], all: &[&Coordinates], axes: &[&Varied]) -> Option<String> {
     const MAX_VALUES: usize = 4;
     let values = |axis: &&Varied| {
         let values: BTreeSet<&String> = some.iter().map(|place| place.get(&axis.name)).collect::<Option<_>>()?;

@@ -33,7 +33,7 @@ pub(crate) struct CompareArgs {
     /// The newer run
     #[arg(value_name = "NEW")]
     new: Option<PathBuf>,
-    /// A figure to compare; may be given several times [default: those that `quorumbench list figures` marks, those of
+    /// A metric to compare; may be given several times [default: those that `quorumbench list figures` marks, those of
     /// the config's question, and counts of harm that a run has]
     #[arg(long = "metric", value_name = "METRIC", value_parser = metric)]
     metrics: Vec<Metric>,
@@ -49,7 +49,7 @@ pub(crate) struct CompareArgs {
     /// Compares runs even if their machines or builds differ
     #[arg(long)]
     across_hosts: bool,
-    /// Compares what both runs have, even if the new one lacks points or figures of the base
+    /// Compares what both runs have, even if the new one lacks points or metrics of the base
     #[arg(long)]
     partial: bool,
     /// Which result fails: `inconclusive` also fails, with exit code 6, if anything could not be decided

@@ -8,11 +8,11 @@ use serde_json::Value as Json;
 use super::interleave::INTERLEAVED;
 use super::{Design, Disturbance, DisturbanceKind, Incomparable, Judged, Metric, Unit};
 use crate::analysis::defaults::ChangedDefault;
+use crate::analysis::doubts::doubts;
 use crate::analysis::lists::{grouped, median};
 use crate::figures::void;
-use crate::results::{
-    BUSY_MACHINE, Coordinates, Leaders, StoredRun, THREADS, WORLD, counter_of, default_of, voiding_codes,
-};
+use crate::results::warnings::BUSY_MACHINE;
+use crate::results::{Coordinates, Leaders, StoredRun, THREADS, WORLD, counter_of, default_of};
 use crate::spec::ThreadsName;
 use crate::text::time_text;
 
@@ -82,11 +82,15 @@ impl<'a> Pair<'a> {
         self.base.iter().filter_map(move |base| Some((base, *new.get(&repetition(base))?)))
     }
 
-    /// Returns the codes of warnings that make a repetition unfit as a reference. [`BUSY_MACHINE`] is left out,
+    /// Returns the codes of the doubts about a metric on either side, but no harm that both share. [`BUSY_MACHINE`] is left out,
     /// because disturbances are judged by how they differ between both sides.
-    pub(super) fn warned(&self) -> BTreeSet<String> {
-        let codes = self.base.iter().chain(self.new).flat_map(voiding_codes);
-        codes.filter(|&code| code != BUSY_MACHINE).map(str::to_owned).collect()
+    pub(super) fn warned(&self, metric: Metric) -> BTreeSet<String> {
+        let [base, new] = [self.base, self.new].map(|lines| doubts(lines, Some(metric)));
+        let sides = [(&base, &new), (&new, &base)].into_iter();
+        let doubts = sides.flat_map(|(own, other)| {
+            own.iter().filter(|doubt| doubt.trouble.is_warning() || !doubt.is_shared_by(other))
+        });
+        doubts.map(|doubt| doubt.trouble.code).filter(|&code| code != BUSY_MACHINE).map(str::to_owned).collect()
     }
 
     /// Returns true if the point was measured on a wall clock.

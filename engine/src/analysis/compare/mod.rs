@@ -82,7 +82,7 @@ pub struct ComparisonRow {
     pub judged: Judged,
     /// True if a repetition on either side is unfit as a reference, or the machine was disturbed.
     pub doubtful: bool,
-    /// Codes of the warnings that make repetitions unfit as a reference, and `changed_default` if a default of the program
+    /// Codes of the warnings and harms that put the metric in doubt, and `changed_default` if a default of the program
     /// can explain the row's change. With that, the row has no verdict.
     pub warned: BTreeSet<String>,
     /// Disturbances of the machine that can explain as large a change. If there are any, the row has no verdict.
@@ -155,7 +155,7 @@ impl std::fmt::Display for ComparisonVerdict {
 pub enum Incomparable {
     /// The hosts or builds differ in these properties, with the value in each run.
     #[error(
-        "the runs are of different machines or builds:\n  {}\nTheir figures are not comparable. run --interleave \
+        "the runs are of different machines or builds:\n  {}\nTheir metrics are not comparable. run --interleave \
          measures both builds on one machine; --across-hosts compares these runs anyway",
         listed(.0, |(what, [base, new])| format!("{what}: {base} and {new}"), "\n  ")
     )]
@@ -282,7 +282,7 @@ impl Comparison {
             let was_disturbed = found.iter().any(|each| each.kind != DisturbanceKind::Drift);
             let disturbances = disturbance::doubts(found, sample.metric, &mut judged, terms.threshold);
             beyond_doubt += usize::from(was_disturbed && disturbances.is_empty());
-            let warned = if is_counted { BTreeSet::new() } else { sample.pair.warned() };
+            let warned = sample.pair.warned(sample.metric);
             ComparisonRow {
                 point: only(sample.pair.point, &shown),
                 metric: sample.metric,

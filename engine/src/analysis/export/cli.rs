@@ -28,7 +28,7 @@ pub(crate) struct ExportArgs {
     /// Writes csv with one line per point, with the metrics as columns, for spreadsheets and data frames
     #[arg(long)]
     wide: bool,
-    /// A figure to export; may be given several times [default: all for csv and prometheus, and otherwise those that
+    /// A metric to export; may be given several times [default: all for csv and prometheus, and otherwise those that
     /// `quorumbench list figures` marks]
     #[arg(long = "metric", value_name = "METRIC", value_parser = metric)]
     metrics: Vec<Figure>,
@@ -56,7 +56,7 @@ impl ExportArgs {
             return Err(Failure::usage("--wide needs --format csv"));
         }
         if !self.metrics.is_empty() && matches!(self.format, Format::Hlog | Format::Hgrm | Format::Json) {
-            return Err(Failure::usage("this format exports whole results, not single figures: leave --metric out"));
+            return Err(Failure::usage("this format exports whole results, not single metrics: leave --metric out"));
         }
         let named = Figure::all().filter(|figure| self.metrics.contains(figure));
         let figures = if self.metrics.is_empty() { self.format.usual_figures() } else { named.collect() };

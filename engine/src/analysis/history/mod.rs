@@ -17,12 +17,14 @@ use serde_json::Value as Json;
 use crate::analysis::compare::statistics::median;
 use crate::analysis::compare::{COUNTED_THRESHOLD, Metric, failed_share, is_exact};
 use crate::analysis::defaults::Defaults;
+use crate::analysis::doubts::warned;
 use crate::analysis::estimate::Estimate;
 use crate::analysis::lists::grouped;
 use crate::analysis::points::RATE;
 use crate::analysis::tops::{HIGHEST_RATE, Tops};
 use crate::figures::void;
-use crate::results::{BUSY_MACHINE, Coordinates, StoredRun, counter_of, may_be_run, voiding_codes};
+use crate::results::warnings::BUSY_MACHINE;
+use crate::results::{Coordinates, StoredRun, counter_of, may_be_run, warning_of};
 use crate::text::files::is_absent;
 
 mod changes;
@@ -273,7 +275,7 @@ impl<'a> Figure<'a> {
 const SEED: u64 = 1;
 
 fn is_disturbed(line: &Json) -> bool {
-    voiding_codes(line).any(|code| code == BUSY_MACHINE)
+    warning_of(line, BUSY_MACHINE).is_some()
 }
 
 /// Returns the share of commands that a measured program failed; 0 for other runs, which count the time of such commands.
@@ -314,7 +316,8 @@ fn came_to_nothing(run: &StoredRun) -> Option<String> {
 fn doubts(runs: &[StoredRun]) -> Vec<String> {
     let mut doubtful: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     for run in runs {
-        let mut reasons: BTreeSet<&str> = run.points.values().flatten().flat_map(voiding_codes).collect();
+        let mut reasons: BTreeSet<&str> =
+            run.points.values().flat_map(|lines| warned(lines, None)).map(|doubt| doubt.trouble.code).collect();
         reasons.extend(run.unfinished());
         for reason in reasons {
             doubtful.entry(reason.to_owned()).or_default().push(run.started());

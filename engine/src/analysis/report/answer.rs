@@ -6,9 +6,10 @@ use serde_json::Value as Json;
 
 use super::document::{Badge, BadgeLevel, REPORT_SCHEMA, ReportDocument, Section};
 use crate::analysis::answer::Answer;
+use crate::analysis::doubts::warned;
 use crate::analysis::points::{BadLine, Group, run_names};
 use crate::analysis::summary::doubts::checked;
-use crate::results::{PointResult, StoredRun, WORLD, voiding_codes};
+use crate::results::{PointResult, StoredRun, WORLD};
 use crate::text::joined;
 
 /// Creates the document of these runs from its sections.
@@ -66,7 +67,8 @@ fn answers(runs: &[StoredRun]) -> Result<Vec<String>, BadLine> {
     let (mut first, mut rest) = (Vec::new(), Vec::new());
     for (run, name) in runs.iter().zip(run_names(runs)) {
         let said = Answer::of(run)?.sentences.into_iter();
-        let mut said = said.map(|line| if runs.len() > 1 { format!("{name}: {line}") } else { line });
+        let named = |text: String| format!("{name}:{}{text}", if text.contains('\n') { '\n' } else { ' ' });
+        let mut said = said.map(|text| if runs.len() > 1 { named(text) } else { text });
         first.extend(said.next());
         rest.extend(said);
     }
@@ -94,7 +96,10 @@ fn badges(runs: &[StoredRun], groups: &[Group]) -> Vec<Badge> {
             let (text, why) = if closed {
                 ("closed loop", "a fixed number of commands is in flight: it finds the peak, and flatters latency")
             } else {
-                ("open loop", "commands are sent on schedule, and timed from when they were due")
+                (
+                    "open loop",
+                    "commands are sent on schedule, and timed from when they were due: latency is corrected for coordinated omission",
+                )
             };
             badges.push(badge(BadgeLevel::Plain, text.into(), why));
         }
@@ -129,12 +134,12 @@ fn badges(runs: &[StoredRun], groups: &[Group]) -> Vec<Badge> {
         }
     }
     badges.extend(void(commands));
-    badges.extend(doubtful(commands));
+    badges.extend(doubtful(groups));
     if runs.iter().any(|run| run.fingerprint.get("profile").is_some_and(|profile| profile == "debug")) {
         badges.push(badge(
             BadgeLevel::Bad,
             "debug build".into(),
-            "built without optimisation: the figures are not representative",
+            "built without optimisation: the metrics are not representative",
         ));
     }
     if runs.iter().any(|run| run.commit.ends_with("-dirty")) {
@@ -173,10 +178,11 @@ fn void(commands: &Group) -> Option<Badge> {
     (void > 0).then(|| badge(BadgeLevel::Bad, text, "nothing was answered inside the window"))
 }
 
-fn doubtful(commands: &Group) -> Option<Badge> {
-    let all = commands.results().count();
-    let doubted = commands.results().filter(|result| result.is_doubtful()).count();
-    let codes: BTreeSet<&str> = commands.points.iter().flat_map(|point| &point.lines).flat_map(voiding_codes).collect();
+fn doubtful(groups: &[Group]) -> Option<Badge> {
+    let lines = groups.iter().flat_map(|group| &group.points).flat_map(|point| &point.lines);
+    let doubts: Vec<_> = lines.map(|line| warned(std::slice::from_ref(line), None)).collect();
+    let (doubted, all) = (doubts.iter().filter(|doubts| !doubts.is_empty()).count(), doubts.len());
+    let codes: BTreeSet<&str> = doubts.iter().flatten().map(|doubt| doubt.trouble.code).collect();
     let why = format!("{}: their rows are in italics, and Warnings lists them", Vec::from_iter(codes).join(", "));
     let level = if doubted < all { BadgeLevel::Doubtful } else { BadgeLevel::Bad };
     (doubted > 0).then(|| badge(level, format!("{doubted} of {all} runs doubtful"), &why))

@@ -123,6 +123,7 @@ const redraw = () => visiblePlots().forEach((plot) => plot.draw());
 
 function drawHead() {
   const [sentence, ...more] = report.answer;
+  const item = (text) => element("li", text.includes("\n") ? { class: "grid", tabindex: "0" } : null, text);
   const badges = report.badges.map(({ text: words, level, why }) => {
     const badge = fold({ class: `badge ${level}`, title: why }, words, element("span", null, why));
     badge.open = level === "bad";
@@ -135,7 +136,7 @@ function drawHead() {
     element("p", { class: "runs" }, layout.runs.join(" and ")),
     ...asked.map((line) => element("p", { class: "asked" }, line)),
     element("p", { class: "answer" }, sentence || "Nothing was answered."),
-    ...(more.length ? [element("ul", { class: "more" }, ...more.map((line) => element("li", null, line)))] : []),
+    ...(more.length ? [element("ul", { class: "more" }, ...more.map(item))] : []),
     element("ul", { class: "badges", "aria-label": "Validity" }, ...badges),
   );
 }

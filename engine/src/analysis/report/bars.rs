@@ -15,7 +15,7 @@ pub(super) fn section(cells: &[Cells<'_>], overloads: &Overloads<'_>) -> Option<
         cells.iter().zip(1..).map(|(cells, number)| drawn(cells, overloads, format!("answer-{number}"))).collect();
     let mut shown = cells.iter().flat_map(Cells::shown).flat_map(|row| &row.cells);
     let has_floors = shown.any(|cell| cell.point.floor_axis().is_some());
-    let floors = if has_floors { " Grey: the floors, which do less than the others." } else { "" };
+    let floors = if has_floors { " Grey: the baselines, which do less than the others." } else { "" };
     let text = format!(
         "Thin lines are the range of up to five repetitions, or else a 95 % interval.{floors} A hollow bar is doubtful, \
          and one with an arrow goes beyond the scale."
@@ -50,7 +50,7 @@ fn drawn(cells: &Cells<'_>, overloads: &Overloads<'_>, id: String) -> Bars {
                 value: estimate.value,
                 range: estimate.interval.filter(|[_, high]| high.is_finite()),
                 part: until_a_leader(figure, cell.point),
-                doubts: cell.doubts.iter().map(ToString::to_string).collect(),
+                doubts: cell.marks(),
             })
         });
         BarGroup { name: row.name.clone(), bars: bars.collect() }

@@ -5,10 +5,8 @@ use std::collections::BTreeMap;
 use super::document::Dot;
 use crate::analysis::points::{Group, Point};
 use crate::figures::Figure;
+pub(super) use crate::results::warnings::OVERLOADED;
 use crate::results::{Coordinates, PointResult, Shortfall, code_of};
-
-/// Code of a dot whose point does not hold its rate.
-pub(super) const OVERLOADED: &str = "overloaded";
 
 /// The points of a group that do not hold their rates.
 pub(super) struct Overloads<'a> {
@@ -38,7 +36,7 @@ impl<'a> Overloads<'a> {
     pub(super) fn all_doubts(&self, point: &Point, figure: Figure) -> Vec<String> {
         let mut doubts = Vec::from_iter(self.doubt(point));
         // One repetition's warning does not make its point overloaded.
-        doubts.extend(point.doubts().into_iter().map(|doubt| match doubt.strip_prefix(OVERLOADED) {
+        doubts.extend(point.warned(Some(figure)).into_iter().map(|doubt| match doubt.strip_prefix(OVERLOADED) {
             Some(text) => format!("fell_behind{text}"),
             None => doubt,
         }));

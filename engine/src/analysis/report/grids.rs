@@ -37,13 +37,16 @@ fn ratios(figure: Figure, closed: bool, protocols: &Varied, rows: &[Facet<'_>]) 
         };
         let values: Vec<Option<f64>> = protocols.values.iter().map(|protocol| value(protocol)).collect();
         let best = |a: f64, b: f64| if figure.more_is_better { a.max(b) } else { a.min(b) };
-        let disturbed = points.iter().flat_map(|point| point.warnings()).any(|it| it.starts_with("slow_floor: echo "));
+        let disturbed = value("echo").is_some()
+            && points.iter().flat_map(|point| &point.results).any(|result| {
+                result.is_warned("slow_floor") && result.floor.is_none_or(|floor| floor.echo_throughput_ratio.is_none())
+            });
         let base = value("echo").or_else(|| values.iter().flatten().copied().reduce(best)).filter(|_| !disturbed);
         let cells = values.iter().map(|value| Cell::of(value.zip(base).map(|(value, base)| value / base))).collect();
         let disturbed = disturbed.then(|| "echo was slower than a protocol, so there is no ratio".to_owned());
         let doubts = points.iter().flat_map(|point| {
             let protocol = point.axis("protocol");
-            point.doubts().into_iter().map(move |doubt| format!("{protocol}: {doubt}"))
+            point.warned(None).into_iter().map(move |doubt| format!("{protocol}: {doubt}"))
         });
         let name = if name.is_empty() { "the only one".into() } else { name.clone() };
         TableRow { names: vec![name], cells, doubts: disturbed.into_iter().chain(doubts).collect() }
@@ -99,7 +102,7 @@ fn heatmap(figure: Figure, name: &str, points: &[&Point], down: &Varied, across:
     let of_row = |value: &String| {
         let cell = |column: &String| {
             let point = at(value, column);
-            let grey = point.is_some_and(|point| !point.doubts().is_empty());
+            let grey = point.is_some_and(|point| !point.warned(None).is_empty());
             Cell { grey, ..Cell::of(point.and_then(|point| point.value(figure))) }
         };
         let cells: Vec<Cell> = across.values.iter().map(cell).collect();

@@ -10,7 +10,7 @@ use super::material::{Arrangement, Direction, Line, Panel};
 use super::plot::{Content, Plot, dots};
 use crate::analysis::points::Group;
 use crate::results::decode_histogram;
-use crate::results::warnings::{PERCENTILES, samples_needed};
+use crate::results::warnings::{MIN_TAIL, PERCENTILES, commands_beyond};
 
 /// Returns the section, if any point answered commands.
 pub(super) fn section(group: &Group, layout: &mut PageLayout) -> Option<Section> {
@@ -35,8 +35,8 @@ fn plot(arrangement: &Arrangement<'_>) -> Option<Plot> {
     if 2 * arrangement.lines().filter(|line| line.is_overloaded).count() > arrangement.lines().count() {
         heights.extend(dots(&contents).map(|dot| dot.y));
     }
-    let y = Axis::log("response time", unit, heights);
-    Some(Plot::new("Response time by percentile".into(), &x, &y, contents))
+    let y = Axis::log("latency", unit, heights);
+    Some(Plot::new("Latency by percentile".into(), &x, &y, contents))
 }
 
 /// Returns ten quantiles for each nine, and those with names.
@@ -60,7 +60,7 @@ fn curve(line: &Line<'_>) -> Option<ChartSeries> {
     let overload = line.is_overloaded.then(|| OVERLOADED.to_owned());
     let dot = |quantile: f64| {
         let each: Vec<f64> = histograms.iter().map(|each| each.value_at_quantile(quantile) as f64).collect();
-        let needed = samples_needed(quantile);
+        let needed = commands_beyond(quantile, MIN_TAIL);
         let too_few = (count < needed).then(|| format!("too_few_samples: {count} commands; it needs {needed}"));
         let doubts = overload.iter().cloned().chain(too_few).collect();
         Some(Dot { doubts, ..Dot::of(1.0 / (1.0 - quantile), &each)? })

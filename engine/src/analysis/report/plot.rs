@@ -52,7 +52,7 @@ impl Figure {
 
     /// Returns the label of an axis with this figure.
     pub(super) fn label(self) -> String {
-        if self.percentile().is_some() { format!("response time, {}", self.name) } else { self.title() }
+        if self.percentile().is_some() { format!("latency, {}", self.name) } else { self.title() }
     }
 }
 

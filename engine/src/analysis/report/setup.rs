@@ -28,8 +28,8 @@ pub(super) fn warnings(groups: &[Group]) -> Option<Section> {
 
 /// Lists the points that are unfit as a reference for others.
 fn doubtful(group: &Group) -> Option<Table> {
-    let doubted = group.points.iter().filter(|point| !point.doubts().is_empty());
-    let rows = doubted.map(|point| row(tables::names(group, point), [Cell::text(point.doubts().join("; "))]));
+    let doubted = group.points.iter().filter(|point| !point.warned(None).is_empty());
+    let rows = doubted.map(|point| row(tables::names(group, point), [Cell::text(point.warned(None).join("; "))]));
     table(
         "Doubtful points",
         "Their dots are hollow, and their rows in italics.",

@@ -22,7 +22,7 @@ impl LegendEntry {
 
     /// Creates the entry of a floor. `index` counts these from 0.
     pub(super) fn floor(name: &str, index: usize) -> Self {
-        Self { name: format!("{name} (floor)"), colour: COLOURS, dash: 1 + index % (THEORY - 1) }
+        Self { name: format!("{name} (baseline)"), colour: COLOURS, dash: 1 + index % (THEORY - 1) }
     }
 
     /// Creates the entry of thin grey lines behind the others.

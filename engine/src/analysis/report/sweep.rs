@@ -28,7 +28,7 @@ pub(super) struct Sweep<'a> {
     figures: Vec<Figure>,
     overloads: Overloads<'a>,
     /// Doubts of each cell of the answer, under all conditions, by its figure and point.
-    cells: BTreeMap<(&'static str, &'a Coordinates), Vec<&'static str>>,
+    cells: BTreeMap<(&'static str, &'a Coordinates), Vec<String>>,
 }
 
 /// Returns the section with the answer's figures over each numeric axis, except those that another section draws.
@@ -70,7 +70,7 @@ impl<'a> Sweep<'a> {
             self.figures.push(cells.figure);
         }
         for cell in cells.shown().flat_map(|row| &row.cells) {
-            self.cells.insert((cells.figure.name, &cell.point.at), cell.doubts.clone());
+            self.cells.insert((cells.figure.name, &cell.point.at), cell.marks());
         }
     }
 
@@ -141,7 +141,7 @@ impl<'a> Sweep<'a> {
         let estimate = point.estimate(figure).filter(|estimate| estimate.value.is_finite())?;
         let of_cell = self.cells.get(&(figure.name, &point.at)).into_iter().flatten();
         let mut doubts = self.overloads.all_doubts(point, figure);
-        doubts.extend(of_cell.filter(|&&doubt| doubt != OVERLOADED).map(ToString::to_string));
+        doubts.extend(of_cell.filter(|&doubt| doubt != OVERLOADED).cloned());
         let y_range = estimate.interval.filter(|[_, high]| high.is_finite());
         if y_range.is_none() && estimate.interval.is_some() {
             doubts.push("a repetition has no result".into());

@@ -33,7 +33,7 @@ pub(super) fn sections(groups: &[Group], precedence: &Precedence) -> Vec<Section
     let filled = tables
         .into_iter()
         .filter_map(|(group, table)| Some((heading(group, table), filled(group, precedence, table)?)));
-    let text = "Medians over the repetitions; counts of harm are sums. Small: the range or 95 % interval of a figure of the answer. \
+    let text = "Medians over the repetitions; counts of harm are sums. Small: the range or 95 % interval of a metric of the answer. \
                 `~` marks a percentile that has too few samples behind it, and italics a doubtful row. \
                 `quorumbench list figures` defines each column.";
     let mut sections: Vec<Section> = Vec::new();
@@ -91,7 +91,7 @@ fn filled(group: &Group, precedence: &Precedence, table: &figures::Table) -> Opt
                 .chain(has_faults.then(|| row.fault.clone()))
                 .collect(),
             cells: figures.iter().map(cell).collect(),
-            doubts: row.point.doubts().into_iter().chain(unfinished(row.point, table.figures, answered)).collect(),
+            doubts: row.point.warned(None).into_iter().chain(unfinished(row.point, table.figures, answered)).collect(),
         }
     };
     let column = |&(figure, is_theory): &(Figure, bool)| Column {

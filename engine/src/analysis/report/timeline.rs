@@ -132,7 +132,7 @@ fn rate_axis(lines: &[&ChartSeries]) -> Axis {
 }
 
 fn p99_axis(lines: &[&ChartSeries]) -> Axis {
-    Axis::log("p99 response time", ReportUnit::Nanoseconds, lines.iter().flat_map(|line| &line.dots).map(|dot| dot.y))
+    Axis::log("p99 latency", ReportUnit::Nanoseconds, lines.iter().flat_map(|line| &line.dots).map(|dot| dot.y))
 }
 
 /// Interval of a repetition.

@@ -75,7 +75,7 @@ fn table(curves: &Curves<'_>, asked: &[Figure], width: usize) -> String {
 }
 
 fn name(point: &Point, axis: &str) -> String {
-    value_text(point.axis(axis)) + if point.floor_axis() == Some(axis) { " (floor)" } else { "" }
+    value_text(point.axis(axis)) + if point.floor_axis() == Some(axis) { " (baseline)" } else { "" }
 }
 
 fn highest(curve: &Curve<'_>) -> String {

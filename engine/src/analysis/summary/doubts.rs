@@ -2,13 +2,13 @@
 
 use std::fmt::Write as _;
 
+use crate::analysis::doubts::{Trouble, named};
 use crate::analysis::lists::{grouped, listed};
 use crate::analysis::points::{Group, Point};
 use crate::figures::Figure;
 use crate::registry::{self, Checked};
-use crate::results::warnings::{NOT_LINEARIZABLE, is_mostly_lag};
-use crate::results::{FaultLine, Percentiles, PointResult, WORLD, code_of};
-use crate::spec::FaultName;
+use crate::results::warnings::{GENERATOR_LIMITED, NOT_LINEARIZABLE, UNCHECKED, is_mostly_lag};
+use crate::results::{Percentiles, PointResult, WORLD, code_of};
 use crate::text::prefix;
 use crate::text::terminal::wrap;
 
@@ -51,7 +51,7 @@ impl<'a> Doubts<'a> {
         let mut text = String::new();
         let mut say = |line: &str| _ = writeln!(text, "{}", wrap(line, width, "   "));
         if table.contains(" ~") {
-            say(" ~ too few commands to be exact: p99 takes 263,000, p99.9 ten times that");
+            say(" ~ fewer than ten commands lie beyond this percentile");
         }
         if table.contains(" ?") {
             say(DOUBTED);
@@ -94,7 +94,7 @@ impl<'a> Doubts<'a> {
     }
 }
 
-const DOUBTED: &str = " ? mostly the load generator's own delay, or over a floor in doubt";
+const DOUBTED: &str = " ? mostly the load generator's own delay, or over a baseline in doubt";
 
 /// Returns the notes under a `table` that sums up many points: its marks, the warnings that hold at any load, and the check.
 pub(super) fn in_brief(points: &[&Point], table: &str) -> Vec<String> {
@@ -132,7 +132,7 @@ fn say_checked(rows: &[&Point], say: &mut dyn FnMut(&str)) {
     } else if unverified == 0 {
         say(&format!(" all runs were checked and are linearizable{stale}"));
     } else {
-        say(&format!(" {unverified} of {} runs have no record of a command: nothing was checked in them", runs.len()));
+        say(&format!(" {unverified} of {} runs had nothing that the check can verify", runs.len()));
     }
 }
 
@@ -155,8 +155,8 @@ const MIN_LAG_SHARE: f64 = 0.1;
 /// Returns true if a row has this warning, and no mark at a figure shows it.
 fn is_noted(row: &Point, code: &str) -> bool {
     match code {
-        "too_few_samples" => false,
-        "generator_limited" if ["p50", "p99"].iter().any(|name| row.is_mostly_lag(Figure::known(name))) => false,
+        "too_few_samples" | UNCHECKED => false,
+        GENERATOR_LIMITED if ["p50", "p99"].iter().any(|name| row.is_doubted(Figure::known(name))) => false,
         _ => row.results.iter().any(|run| run.doubts().any(|warning| code_of(warning) == code)),
     }
 }
@@ -164,42 +164,18 @@ fn is_noted(row: &Point, code: &str) -> bool {
 impl PointResult {
     /// Returns true if the commands were verified to be linearizable. Older versions did not count them.
     pub(crate) fn is_verified(&self) -> bool {
-        self.checked && (self.checked_commands > 0 || self.completed_per_s > 0.0)
+        self.checked && (self.checked_commands > 0 || self.completed_per_s > 0.0) && !self.is_warned(UNCHECKED)
     }
 
     /// Returns the warnings that the run's configured faults do not explain.
     fn doubts(&self) -> impl Iterator<Item = &String> {
-        self.warnings.iter().filter(|warning| !self.faults.iter().any(|fault| explains(fault, warning)))
+        let is_expected = |trouble: &Trouble| self.faults.iter().any(trouble.follows_from);
+        self.warnings.iter().filter(move |warning| !named(code_of(warning)).is_some_and(is_expected))
     }
 
     /// Returns true if the generator's own delay makes up most of a response time, at the percentile that `of` takes.
-    pub(crate) fn is_mostly_lag(&self, of: fn(Percentiles) -> u64) -> bool {
+    fn is_mostly_lag(&self, of: fn(Percentiles) -> u64) -> bool {
         self.has_lag() && is_mostly_lag(of(self.response_ns), of(self.send_lag_ns))
-    }
-}
-
-/// Returns true if a warning is merely a consequence of a fault.
-fn explains(fault: &FaultLine, warning: &str) -> bool {
-    let cuts_off = matches!(
-        FaultName::named(&fault.kind),
-        Some(
-            FaultName::Kill
-                | FaultName::PowerOff
-                | FaultName::Restart
-                | FaultName::Pause
-                | FaultName::Partition
-                | FaultName::Cut
-                | FaultName::Split
-        )
-    );
-    match code_of(warning) {
-        "leader_changed" => fault.leader_ns.is_some(),
-        "dropped_frames" => cuts_off,
-        "overloaded" | "littles_law" | "no_steady_state" => {
-            fault.minority().is_some() || fault.split.is_some_and(|split| split.small.errors > 0)
-        }
-        "disturbed" => cuts_off && warning.ends_with(" 0 malformed frames"),
-        _ => false,
     }
 }
 

@@ -52,7 +52,7 @@ impl<'a> Tables<'a> {
             _ => String::new(),
         };
         let title = wrap(&format!("{}{kind}:", table.title), self.width, "");
-        let legend = wrap(&format!(" {}", table.legend), self.width, " ");
+        let legend = wrap(&format!(" {}", legend(table, &drawn)), self.width, " ");
         Some(format!("{title}\n{drawn}\n{legend}").trim_end().to_owned())
     }
 
@@ -92,7 +92,7 @@ impl<'a> Tables<'a> {
         let column = |axis: &&str| {
             let name = |row: &Row<'_>| {
                 let floor = match () {
-                    () if row.point.floor_axis() == Some(axis) => " (floor)",
+                    () if row.point.floor_axis() == Some(axis) => " (baseline)",
                     () if *axis == "protocol" && row.point.lines.iter().any(|line| line["system"].is_object()) => {
                         " (service)"
                     }
@@ -134,6 +134,17 @@ impl<'a> Tables<'a> {
                 cells.flat_map(|(at, cell)| starts.contains(&at).then(String::new).into_iter().chain([cell])).collect();
         }
     }
+}
+
+/// Returns the sentences of a table's legend, without those that explain only columns which it does not show.
+fn legend(table: &Table, drawn: &str) -> String {
+    let head = drawn.split('─').next().unwrap_or_default();
+    let is_shown = |title: &str| title.split(' ').all(|word| head.split_whitespace().any(|shown| shown == word));
+    let is_needed = |sentence: &&str| match sentence.split_once(": ") {
+        Some((titles, _)) => titles.split(", ").any(is_shown),
+        None => !sentence.starts_with('\u{b1}') || drawn.contains('\u{b1}'),
+    };
+    table.legend.split(". ").filter(is_needed).collect::<Vec<_>>().join(". ")
 }
 
 /// Ranks by which a theory is dropped before its figure.

@@ -297,9 +297,7 @@ impl Lane {
         let Some((flight, _)) = self.flights.oldest() else { return };
         debug_assert!(!flight.answered, "each turn forgets what is settled");
         shared.in_flight -= flight.commands as usize;
-        if let Some(timers) = &mut self.waits {
-            timers[usize::from(flight.reads)].gave_up(now);
-        }
+        self.waits[usize::from(flight.reads)].gave_up(now);
         if let Stage::Loading { recorder, .. } = &mut shared.stage {
             recorder.abandoned(now, flight.commands.into());
             if flight.copies != Copies::Unknown {

@@ -49,6 +49,7 @@ pub(super) struct Sample {
     pub(super) kept_bytes: u64,
     /// The most bytes that another replica kept.
     pub(super) others_kept_bytes: u64,
+    pub(super) received_bytes: u64,
 }
 
 /// Time between two samples.

@@ -8,9 +8,10 @@ use quorumbench_protocols::{NodeId, PeerSet};
 use super::done::Done;
 use super::offer::Offer;
 use super::recovery::{Aftermath, Demand};
-use super::report::FaultReport;
+use super::report::{FaultReport, gap_ns};
 use crate::cluster::event::{Event, EventKind, voters_up};
 use crate::measure::{BIN_NS, Effect, MIN_WAIT_NS, Outage, SLICE_NS, Stream, Timeline, Window};
+use crate::registry::usual_wait_ns;
 use crate::spec::{Arrival, Fault, FaultKind, Point};
 
 /// The measurements from which effects are found.
@@ -35,29 +36,39 @@ struct Wait {
 }
 
 impl Evidence<'_> {
-    /// Returns the effect of each fault.
-    pub(in crate::cluster) fn effects(&self) -> Vec<Effect> {
+    /// Returns the effect of each fault, and the outages that none of them began.
+    pub(in crate::cluster) fn effects(&self) -> (Vec<Effect>, Vec<Outage>) {
         let usual_p99_ns = self.timeline.p99(0..(self.first_start() / SLICE_NS) as usize);
         let usual_trip_ns = usual_p99_ns.unwrap_or(4 * self.point.longest_way().as_nanos() as u64);
         let baseline_per_s =
             self.span(0..self.first_start(), &[]).filter(|span| span.completed > 0).map(|span| span.per_second());
         let mut begun = vec![Vec::new(); self.faults.len()];
         let mut cut_off = begun.clone();
-        for wait in self.unusual_waits() {
+        let voters = voters_up(self.point, self.events);
+        let state_at = |at: u64| voters.iter().rfind(|state| state.from_ns <= at.cast_signed());
+        let (unusual, mut others) = self.unusual_waits();
+        let mut served_since = 0;
+        for wait in unusual {
+            let has_quorum = state_at(wait.during.start).is_none_or(|state| state.is_quorum);
+            let is_apart = has_quorum && self.has_settled(&wait, served_since);
             if let Some(split) = self.cut_off_by(&wait) {
                 cut_off[split].push(wait);
-            } else if let Some(fault) = self.begun_by(&wait, usual_trip_ns) {
+            } else if let Some(fault) = self.begun_by(&wait, usual_trip_ns).filter(|_| !is_apart) {
+                served_since = served_since.max(wait.during.end);
                 begun[fault].push(wait);
+            } else {
+                others.push(wait);
             }
         }
-        let outages: Vec<Option<Outage>> = begun.iter().map(|waits| self.outage(waits)).collect();
-        let voters = voters_up(self.point, self.events);
+        let outage = |(index, waits): (usize, &Vec<Wait>)| self.outage(waits).or_else(|| self.paused_client(index));
+        let outages: Vec<Option<Outage>> = begun.iter().enumerate().map(outage).collect();
         let effect = |index: usize| {
             let Some(at) = self.start(index) else { return Effect::default() };
             let slowest = self.slowest(index, &outages);
             let during = slowest.as_ref().map_or(at..self.next_start(at), |span| span.during.clone());
             let offered_per_s = self.offer.map(|offer| offer.per_second(during));
             let (fault, done) = &self.done[index];
+            let state = state_at(at);
             Effect {
                 outage: outages[index].clone(),
                 cut_off: self.outage(&cut_off[index]),
@@ -67,16 +78,29 @@ impl Evidence<'_> {
                 completed_per_s: slowest.as_ref().map(|span| span.per_second().min(offered_per_s.unwrap_or(f64::MAX))),
                 fell: slowest.is_some_and(|span| self.is_short(&span, baseline_per_s, usual_trip_ns)),
                 subject: done.subject(fault, self.point),
-                group: voters.iter().rfind(|state| state.from_ns <= at.cast_signed()).and_then(|state| state.group),
+                group: state.and_then(|state| state.group),
+                groups_without_quorum: state.map_or(0, |state| state.groups_without_quorum),
+                no_quorum: state
+                    .filter(|it| !it.is_quorum && it.voters.is_majority())
+                    .map(|it| [it.voters.up, it.voters.of]),
+                usual_wait_ns: usual_wait_ns(self.point),
                 lost: self.lost(index),
             }
         };
-        (0..self.faults.len()).map(effect).collect()
+        others.sort_by_key(|wait| wait.during.start);
+        let together = others.chunk_by(|a, b| b.during.start < a.during.end);
+        ((0..self.faults.len()).map(effect).collect(), together.filter_map(|waits| self.outage(waits)).collect())
     }
 
-    /// Returns the report of a fault with the times of recovery, and with its dip.
-    pub(in crate::cluster) fn with_recovery(&self, index: usize, effects: &[Effect]) -> FaultReport {
-        let (report, effect) = (self.faults[index], &effects[index]);
+    /// Returns the report of a fault with the times of recovery, and with its dip. Its gap leaves out the outages of faults at
+    /// other times, and the `others`.
+    pub(in crate::cluster) fn with_recovery(&self, index: usize, effects: &[Effect], others: &[Outage]) -> FaultReport {
+        let (mut report, effect) = (self.faults[index], &effects[index]);
+        let of_others = effects.iter().enumerate().filter(|&(other, _)| !self.is_simultaneous(other, index));
+        let foreign =
+            of_others.filter_map(|(_, effect)| effect.outage.as_ref()).chain(others).filter(|it| it.of.is_empty());
+        let foreign: Vec<Range<u64>> = foreign.map(|outage| outage.at_ns..outage.at_ns + outage.length_ns).collect();
+        report.gap_ns = self.start(index).map(|at| gap_ns(self.timeline, at..self.next_start(at), self.done, &foreign));
         let (Some(at), Some(per_s)) = (self.start(index), effect.expected_per_s) else { return report };
         let earlier = effects.iter().enumerate().filter(|&(other, _)| self.start(other) <= Some(at));
         let outages = earlier.filter_map(|(_, effect)| effect.outage.as_ref());
@@ -100,23 +124,65 @@ impl Evidence<'_> {
         }
     }
 
-    /// Returns the waits that outlast the window, span an election, or are twice as long as any before the first fault.
-    fn unusual_waits(&self) -> Vec<Wait> {
+    fn is_simultaneous(&self, one: usize, other: usize) -> bool {
+        self.done[one].0.at == self.done[other].0.at
+            && self.start(one).zip(self.start(other)).is_some_and(|(a, b)| a.abs_diff(b) < MIN_WAIT_NS)
+    }
+
+    /// Returns the waits that outlast the window, span an election, or are twice as long as any before the first fault, by
+    /// their starts. Also returns those before that fault.
+    fn unusual_waits(&self) -> (Vec<Wait>, Vec<Wait>) {
         let length = self.window.length_ns();
         let inside = self.timeline.waits.iter().map(|wait| {
             let [from, until] = [wait.during.start, wait.during.end].map(|at| at.saturating_since(self.window.from));
             Wait { stream: wait.stream, during: from..until.min(length) }
         });
-        let mut waits: Vec<Wait> = inside.filter(|wait| wait.length_ns() >= MIN_WAIT_NS).collect();
+        let long = inside.filter(|wait| wait.length_ns() >= MIN_WAIT_NS.max(usual_wait_ns(self.point)));
         let first = self.first_start();
-        let usual = waits.iter().filter(|wait| wait.during.end <= first).map(Wait::length_ns).max().unwrap_or_default();
+        let (early, mut waits): (Vec<Wait>, Vec<Wait>) = long.partition(|wait| wait.during.end <= first);
+        let usual = early.iter().map(Wait::length_ns).max().unwrap_or_default();
         let elections = self.events.iter().filter(|event| event.kind == EventKind::Leader);
         let elections: BTreeSet<u64> = elections.filter_map(|event| event.at_ns.try_into().ok()).collect();
         waits.retain(|wait| {
             let has_election = elections.range(wait.during.clone()).next().is_some();
             wait.length_ns() > 2 * usual || has_election || wait.during.end == length && wait.length_ns() > usual
         });
-        waits
+        waits.sort_by_key(|wait| wait.during.start);
+        (waits, early)
+    }
+
+    /// Returns whether the cluster had long got over all faults when a wait began: none changes in the wait or still hampers
+    /// the cluster, and commands were answered since the last of them and its outages.
+    fn has_settled(&self, wait: &Wait, served_since: u64) -> bool {
+        let mut since = served_since;
+        for (index, report) in self.faults.iter().enumerate() {
+            let Some(at) = self.start(index).filter(|&at| at < wait.during.end) else { continue };
+            let is_instant =
+                report.kind.keeps_down() || matches!(report.kind, FaultKind::Restart | FaultKind::Transfer);
+            let is_behind = report.catch_up_ns.is_none() && !self.done[index].1.catching_up.is_empty();
+            let end = if is_behind { u64::MAX } else { self.end(index) + report.catch_up_ns.unwrap_or_default() };
+            since = since.max(if is_instant && self.end(index) >= wait.during.end { at } else { end });
+        }
+        let Point { cluster, load, .. } = self.point;
+        // A stream with few commands meets a fault late.
+        let streams = (load.clients * usize::from(cluster.groups)) as f64;
+        let arrival_ns = load.arrival.rate().map_or(0, |rate| (5e9 * streams / rate) as u64);
+        let calm_ns = MIN_CALM_NS.max(4 * cluster.election_timeout.as_nanos() as u64).max(arrival_ns);
+        wait.during.start.saturating_sub(since) >= calm_ns && !self.is_silent(since, wait.during.start)
+    }
+
+    /// Returns the outage of a paused client that had nothing in flight, and so did not wait.
+    fn paused_client(&self, index: usize) -> Option<Outage> {
+        let FaultReport { kind, node, .. } = self.faults[index];
+        let (at_ns, end) = (self.start(index)?, self.end(index));
+        let is_client = kind == FaultKind::Pause && node?.0 as usize >= self.point.cluster.replicas;
+        let of = if self.point.load.clients > 1 {
+            format!("commands from 1 of {} clients", self.point.load.clients)
+        } else {
+            String::new()
+        };
+        let outage = Outage { at_ns, length_ns: end.saturating_sub(at_ns), lasted: end == self.window.length_ns(), of };
+        (is_client && outage.length_ns >= MIN_WAIT_NS).then_some(outage)
     }
 
     /// Returns the split on whose small side a client waited.
@@ -286,3 +352,5 @@ impl Span {
 
 /// The shortest time whose throughput counts.
 const MIN_SPAN_NS: u64 = 200_000_000;
+/// The shortest time of service after which an outage is no longer that of the last fault.
+const MIN_CALM_NS: u64 = 1_000_000_000;

@@ -11,7 +11,7 @@ use quorumbench_transports::shape::Faulty;
 use crate::cluster::control::LOOK_NS;
 use crate::cluster::event::EventKind;
 use crate::cluster::log::Log;
-use crate::cluster::orders::{Links, Order, Shared, Sides};
+use crate::cluster::orders::{Links, Order, ReplicaStatus, Shared, Sides};
 use crate::cluster::replica::Replica;
 use crate::spec::FaultKind;
 
@@ -186,7 +186,7 @@ impl<'a> FaultInjector<'a> {
     /// down.
     pub(crate) fn after_turn(&mut self, began: Nanos, replica: &mut dyn Replica) {
         if let Some(published) = &self.shared.status {
-            let status = replica.status();
+            let status = ReplicaStatus { received_bytes: self.received, ..replica.status() };
             *published.lock() = status;
             if !self.faults.behind.is_empty() {
                 for kind in self.faults.catch_up(status.delivered, self.received) {

@@ -463,6 +463,7 @@ impl FaultPlan {
                 at: Nanos(now.0.saturating_sub(cluster.way_ns())),
                 ahead,
                 lag: ahead.saturating_sub(status.delivered),
+                received_bytes: status.received_bytes,
                 kept_bytes: status.kept.bytes,
                 others_kept_bytes: others.iter().map(|other| other.kept.bytes).max().unwrap_or_default(),
             });

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::done::{Done, Sample};
 use crate::cluster::event::{Event, EventKind, VotersUp, voters_up};
 use crate::cluster::orders::Sides;
-use crate::measure::{BIN_NS, Fate, Timeline, Window};
+use crate::measure::{BIN_NS, Fate, MIN_WAIT_NS, Timeline, Window};
 use crate::spec::{Fault, FaultKind, Point};
 
 /// Effects of one fault. Fields that do not apply, or that did not happen within the window, are `None`.
@@ -27,7 +27,7 @@ pub struct FaultReport {
     /// Real end of the fault, on the same scale.
     pub until_ns: Option<i64>,
     /// Longest time without a completed command in the scope. It counts from the last command before the fault, and up to
-    /// the end of the scope. Exact from a millisecond up.
+    /// the end of the scope. An outage that this fault did not begin is left out. Exact from a millisecond up.
     pub gap_ns: Option<u64>,
     /// Time from the fault until a replica became leader; with several consensus groups, of the first one.
     pub leader_ns: Option<u64>,
@@ -75,8 +75,6 @@ pub(in crate::cluster) fn of(
     let length = window.length_ns().cast_signed();
     let began = || times.iter().filter_map(|times| times.began);
     let voters = voters_up(point, events);
-    let has_lulls =
-        faults.iter().any(|(fault, _)| matches!(fault.kind, FaultKind::Load { factor, .. } if factor.get() < 1.0));
     let one = |(index, (fault, done)): (usize, &(Fault, Done))| {
         // The last of the faults at one instant counts the commands.
         let shares_start = times[index + 1..].iter().any(|later| later.began == times[index].began);
@@ -91,7 +89,6 @@ pub(in crate::cluster) fn of(
                 end: next.unwrap_or(length).min(length).cast_unsigned(),
                 is_last: next.is_none(),
             };
-            report.gap_ns = Some(gap_ns(timeline, scope.at, scope.end, has_lulls));
             if !shares_start {
                 report.see_clients(scope, window, timeline);
             }
@@ -249,6 +246,8 @@ impl FaultReport {
         // A point that is paced by its answers goes on at that slot, and leaves the replica no time to get close.
         if stays_far && point.until_answered.is_none() {
             self.catch_up_ns = close.map(|index| inside[index].at.saturating_since(window.from + from));
+            let more = close.map_or(0, |index| inside[index].received_bytes.saturating_sub(far[0].received_bytes));
+            self.catch_up_bytes = self.catch_up_bytes.map(|bytes| bytes + more);
         }
         if self.catch_up_ns.is_none() {
             self.catch_up_bytes = None;
@@ -289,8 +288,19 @@ fn grows(lags: &[u64], slack: u64) -> Option<bool> {
 
 /// Returns the longest time between two successive completed commands, the second after `at` and the first before `end`. A
 /// gap that reaches beyond `end` counts up to there; the rest belongs to the next fault.
-/// If the load `has_lulls`, time in which no command is due is no gap.
-fn gap_ns(timeline: &Timeline, at: u64, end: u64, has_lulls: bool) -> u64 {
+/// Time in which the `faults` let no command come due is no gap, and neither is a `foreign` outage.
+pub(super) fn gap_ns(timeline: &Timeline, scope: Range<u64>, faults: &[(Fault, Done)], foreign: &[Range<u64>]) -> u64 {
+    let Range { start: at, end } = scope;
+    let has_lulls =
+        faults.iter().any(|(fault, _)| matches!(fault.kind, FaultKind::Load { factor, .. } if factor.get() < 1.0));
+    let own = |from: u64, until: u64| {
+        let length = until.saturating_sub(from);
+        if length >= MIN_WAIT_NS && foreign.iter().any(|outage| outage.contains(&from.midpoint(until))) {
+            0
+        } else {
+            length
+        }
+    };
     let bins = timeline.bins();
     let begin_of = |bin: usize| bin as u64 * BIN_NS;
     let here = (at / BIN_NS) as usize;
@@ -306,7 +316,7 @@ fn gap_ns(timeline: &Timeline, at: u64, end: u64, has_lulls: bool) -> u64 {
             return longest;
         }
         if index > here || first_ns > at {
-            longest = longest.max(first_ns.min(end).saturating_sub(last));
+            longest = longest.max(own(last, first_ns.min(end)));
         }
         last = last_ns;
         if has_lulls {
@@ -317,7 +327,7 @@ fn gap_ns(timeline: &Timeline, at: u64, end: u64, has_lulls: bool) -> u64 {
             }
         }
     }
-    longest.max(end.saturating_sub(last))
+    longest.max(own(last, end))
 }
 
 /// Effects of a split.
@@ -411,13 +421,13 @@ mod tests {
     #[test]
     fn a_gap_runs_from_the_last_command_before_to_the_first_after() {
         let one = timeline(|ms| (300..340).contains(&ms));
-        let gap = |at: u64, end: u64| gap_ns(&one, at * BIN_NS + 500, end * BIN_NS, false) / BIN_NS;
+        let gap = |at: u64, end: u64| gap_ns(&one, at * BIN_NS + 500..end * BIN_NS, &[], &[]) / BIN_NS;
         assert_eq!([gap(299, 1000), gap(320, 1000), gap(100, 1000)], [41, 41, 41]);
         assert_eq!([gap(340, 1000), gap(100, 290)], [1, 1], "it was over, or is the next fault's");
         assert_eq!(gap(100, 310), 10, "the rest of it is the next fault's");
         let open = timeline(|ms| ms >= 900);
-        assert_eq!(gap_ns(&open, 800 * BIN_NS, 1000 * BIN_NS, false), 101 * BIN_NS - 100);
-        assert_eq!(gap_ns(&timeline(|_| true), 0, 1000 * BIN_NS, false), 1000 * BIN_NS);
+        assert_eq!(gap_ns(&open, 800 * BIN_NS..1000 * BIN_NS, &[], &[]), 101 * BIN_NS - 100);
+        assert_eq!(gap_ns(&timeline(|_| true), 0..1000 * BIN_NS, &[], &[]), 1000 * BIN_NS);
     }
 
     #[test]

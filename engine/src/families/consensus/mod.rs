@@ -15,20 +15,34 @@ use crate::registry::{Card, Family};
 
 pub(super) static FAMILY: Family = Family {
     protocols: &[&RAFT, &MULTIPAXOS, &ZAB, &PAXOS, &ECHO, &STAR],
+    subject: "latency, throughput",
     configs: configs! {
         "curves" "quickstart" "peak" "peak-long" "compare-protocols" "compare-protocols-long" "batch-sweep"
-        "window-sweep" "payload-sweep" "cluster-size" "groups" "head-of-line" "reads" "follower-reads" "forwarding"
-        "transports" "placement" "durability" "durability-long" "failover" "failover-long" "slow-follower" "split-brain"
-        "minority" "client-timeout" "lost-majority" "partial-partition" "lose-a-zone" "rolling-restart" "members" "smoke"
-        "virtual-disk" "wan-three-regions" "wan-five-regions" "wan" "shaped-links" "uneven-links" "lossy-link"
-        "paxos-duel"
+        "window-sweep" "payload-sweep" "cluster-size" "groups" "reads" "follower-reads" "forwarding" "transports"
+        "placement" "durability" "durability-long" "virtual-disk" "paxos-duel" "smoke"
     },
     ..Family::EMPTY
 };
 
-/// Configs that show the commands for regressions and searches. They are listed after those of transactions.
-pub(super) static TOOLS: Family =
-    Family { configs: configs!("regression" "instructions" "tune-raft"), ..Family::EMPTY };
+/// Further configs, which are listed under subjects of their own.
+pub(super) static FAULTS: Family = Family {
+    subject: "failover, partitions",
+    configs: configs! {
+        "failover" "failover-long" "slow-follower" "split-brain" "minority" "client-timeout" "lost-majority"
+        "partial-partition" "lose-a-zone" "rolling-restart" "members"
+    },
+    ..Family::EMPTY
+};
+pub(super) static NETWORKS: Family = Family {
+    subject: "regions, slow links",
+    configs: configs!("wan-three-regions" "wan-five-regions" "wan" "shaped-links" "uneven-links" "lossy-link" "head-of-line"),
+    ..Family::EMPTY
+};
+pub(super) static TOOLS: Family = Family {
+    subject: "regressions, tuning",
+    configs: configs!("regression" "instructions" "tune-raft"),
+    ..Family::EMPTY
+};
 
 pub(crate) static RAFT: Card =
     Card::checked::<Raft>("raft", "consensus: Raft, a leader replicates each batch to a majority");
@@ -42,6 +56,6 @@ pub(crate) static PAXOS: Card = Card {
     commit_notice: Some(CommitNotice::Immediate),
     ..Card::checked::<Paxos>("paxos", "consensus: basic Paxos, every slot decided from scratch, any replica proposes")
 };
-pub(crate) static ECHO: Card = Card::floor::<Echo>("echo", "floor: one server answers each batch, no replication");
+pub(crate) static ECHO: Card = Card::floor::<Echo>("echo", "baseline: one server answers each batch, no replication");
 pub(crate) static STAR: Card =
-    Card::floor::<Star>("star", "floor: a fixed leader and one round trip to a majority, no faults survived");
+    Card::floor::<Star>("star", "baseline: a fixed leader and one round trip to a majority, no faults survived");

@@ -16,6 +16,7 @@ pub(super) static FAMILY: Family = Family {
     keys: keys::ROWS,
     conflict: keys::conflict,
     preflight: keys::preflight,
+    subject: "shared editing",
     configs: configs!("editing"),
     coordination: typing::of_point,
     checked: results::checked,
@@ -23,5 +24,6 @@ pub(super) static FAMILY: Family = Family {
     tables: results::TABLES,
     title: "Editing",
     troubles: results::TROUBLES,
+    main: &["throughput", "p99", "update-bytes"],
     ..Family::EMPTY
 };

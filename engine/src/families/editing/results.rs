@@ -7,7 +7,7 @@ use serde_json::json;
 use super::editors::EditorName;
 use super::keys::{EDITOR, is_editing};
 use super::typing::TypingNotes;
-use crate::analysis::answer::troubles::{Source, Trouble, told};
+use crate::analysis::doubts::{Trouble, warning};
 use crate::check::witness::WitnessViolation;
 use crate::cluster::Measured;
 use crate::figures::Scale::{Bytes, Number, Time};
@@ -30,12 +30,17 @@ pub(super) const TABLES: &[Table] = &[Table {
 const HAS_TEXT: Requirement = Requirement { text: "cluster.machine \"text\"", is_met: is_editing };
 
 const FIGURES: &[Figure] = &[
-    less("update-bytes", "/text/update_bytes", Bytes, "mean size of an edit's update").rank(0),
+    less("update-bytes", "/text/update_bytes", Bytes, "mean size of an edit's update").rank(0).compared(),
     less("longest-merge", "/text/longest_merge_ns", Time, "longest merge of one turn's updates").rank(0),
     less("largest-merge", "/text/largest_merge", Number, "most updates that one turn merged").rank(1),
 ];
 
-pub(super) const TROUBLES: &[Trouble] = &[told(Source::Warning("editor_waits", ""))];
+pub(super) const TROUBLES: &[Trouble] = &[warning(
+    "editor_waits",
+    "an editor still lacked an update at the end, so its text was not checked",
+    "end the faults sooner",
+)
+.told("")];
 
 /// The work of the editors in the window.
 #[derive(Serialize, JsonSchema)]

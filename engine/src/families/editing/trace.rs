@@ -58,11 +58,11 @@ pub(super) fn parse(bytes: &[u8]) -> Result<Vec<Edit>, String> {
     };
     let json = std::str::from_utf8(json).ok().filter(|json| !json.contains('\0'));
     let json = json.ok_or("it is not UTF-8; save it in that encoding")?.trim_start_matches('\u{feff}');
-    let file: TraceFile =
-        serde_json::from_str(json).map_err(|error| match serde_json::from_str::<Concurrent>(json) {
-            Ok(_) => "it is a concurrent trace, and only sequential ones are replayed".to_owned(),
-            Err(_) => format!("it is not a trace with `endContent` and `txns` of `patches`: {error}"),
-        })?;
+    if serde_json::from_str::<Concurrent>(json).is_ok() {
+        return Err("it is a concurrent trace, and only sequential ones are replayed".into());
+    }
+    let file: TraceFile = serde_json::from_str(json)
+        .map_err(|error| format!("it is not a trace with `endContent` and `txns` of `patches`: {error}"))?;
     let first = Some(Edit(0, 0, file.start_content)).filter(|edit| !edit.2.is_empty());
     let edits: Vec<Edit> = first.into_iter().chain(file.txns.into_iter().flat_map(|txn| txn.patches)).collect();
     verify(&edits, &file.end_content).map(|()| edits)

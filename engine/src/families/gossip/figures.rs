@@ -20,7 +20,7 @@ pub(super) const EPIDEMICS: ResultKind = ResultKind {
         Table {
             section: "epidemics",
             title: "Epidemics, means over the trials",
-            legend: "rounds: until the last node heard. residue: nodes left out. traffic: updates that a node sent, and \
+            legend: "rounds: until the last node heard. residue: nodes left out. reached all: trials that left out none. traffic: updates that a node sent, and \
                      digests if count_digests is set. \u{b1} is half of a 95 % interval",
             needs: Needs::Own(&GOSSIPS),
             figures: SPREAD,
@@ -65,6 +65,9 @@ const SPREAD: &[Figure] = &[
     less("rounds-mean", "/epidemic/rounds_mean/mean", Number, "mean round in which a node heard").rank(8),
     less("residue", "/epidemic/residue/mean", Share, "nodes that never heard")
         .rank(0).compared().theory("/epidemic/theory/residue"),
+    more("reached-all", "/reach/complete", Share, "trials that reached every node").rank(1),
+    less("never-started", "/reach/never_started", Number, "trials whose origin crashed before it told anybody")
+        .rank(3).summed().unless_zero(),
     less("residue-max", "/epidemic/residue/max", Share, "nodes that never heard, in the worst trial").rank(ON_REQUEST),
     more("coverage", "/epidemic/coverage/mean", Share, "nodes that heard").rank(ON_REQUEST),
     less("traffic", "/epidemic/traffic/mean", Number, "updates, and any counted digests, that a node sent").rank(1).compared(),

@@ -29,6 +29,7 @@ pub(super) static FAMILY: Family = Family {
         faults: "its faults are `gossip.crash` and `gossip.loss`",
         serve_host: Some(serve::<hosts::Progress>),
     }),
+    subject: "gossip",
     configs: configs! {
         "tune-gossip" "gossip-demers" "gossip-fanout" "gossip-real" "gossip-far" "gossip-scale" "gossip-loss-churn"
         "gossip-latency" "gossip-broadcast-trees" "gossip-newcomers"

@@ -43,6 +43,25 @@ impl EpidemicResult {
     }
 }
 
+/// A stored line of gossip.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "EpidemicResult")]
+pub(crate) struct EpidemicLine {
+    #[serde(flatten)]
+    pub(super) result: EpidemicResult,
+    /// Absent in lines of older versions.
+    pub(super) reach: Option<Reach>,
+}
+
+/// The trials that reached all nodes, or none.
+#[derive(Clone, Copy, Debug, Serialize, JsonSchema)]
+pub(crate) struct Reach {
+    /// The share of the started trials that reached every node which was up at the end.
+    pub(super) complete: f64,
+    /// Trials whose origin crashed before it had told anybody. The means leave them out, unless no trial started.
+    pub(super) never_started: usize,
+}
+
 /// Figures over all trials of a point, each one epidemic. See `docs/gossip.md`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Epidemic {

@@ -4,6 +4,7 @@ use serde_json::Value as Json;
 
 use super::keys::INTERVAL;
 use super::population::{self, TrialProgress};
+use super::results::EpidemicLine;
 use super::{epidemic, hosts};
 use crate::cluster::DriveError;
 use crate::host::cores;
@@ -21,8 +22,8 @@ impl Runner for Epidemics {
     fn run(&self, mut job: Job<'_>) -> Result<(), RunError> {
         let line = measure(&mut job).map_err(|source| RunError::of_point(job.label, source))?;
         job.dir.append_trials(&line)?;
-        job.observer.spread(&line.result);
-        job.finished.epidemics.push(line.result);
+        job.observer.spread(&line.result.result);
+        job.finished.epidemics.push(line.result.result);
         Ok(())
     }
 
@@ -31,7 +32,7 @@ impl Runner for Epidemics {
     }
 }
 
-fn measure(job: &mut Job<'_>) -> Result<TrialsLine<EpidemicResult>, DriveError> {
+fn measure(job: &mut Job<'_>) -> Result<TrialsLine<EpidemicLine>, DriveError> {
     let Job { point, point_run: PointRun { seed, repetition, .. }, interrupted, ref mut observer, .. } = *job;
     let mut is_told = false;
     let progress = &mut |so_far: TrialProgress| {
@@ -44,7 +45,7 @@ fn measure(job: &mut Job<'_>) -> Result<TrialsLine<EpidemicResult>, DriveError> 
     let mut warnings = Vec::new();
     let (world, epidemic, costs) = match point.cluster.transport {
         TransportName::Population => {
-            ("population", population::epidemic(nodes, gossip, seed, cores(), interrupted, progress), None)
+            ("population", population::with_reach(nodes, gossip, seed, cores(), interrupted, progress), None)
         }
         TransportName::Sim if point.gossips_over_links() => {
             let (epidemic, frames) = hosts::in_virtual_time(point, seed, cores(), interrupted, progress).unzip();
@@ -52,14 +53,14 @@ fn measure(job: &mut Job<'_>) -> Result<TrialsLine<EpidemicResult>, DriveError> 
             ("virtual", epidemic, None)
         }
         TransportName::Sim => {
-            ("virtual", epidemic::epidemic(nodes, gossip, seed, cores(), interrupted, progress), None)
+            ("virtual", epidemic::with_reach(nodes, gossip, seed, cores(), interrupted, progress), None)
         }
         _ => {
             let (epidemic, costs) = hosts::measure_with_costs(point, seed, interrupted, progress)?;
             ("real", Some(epidemic), Some(costs))
         }
     };
-    let epidemic = epidemic.ok_or(DriveError::Interrupted)?;
+    let (epidemic, reach) = epidemic.ok_or(DriveError::Interrupted)?;
     let (real, hosts) = costs.map_or((None, None), |costs| (Some(costs.real), costs.machines));
     warnings.extend(of_epidemic(real.as_ref()));
     let split = epidemic.split.filter(|&split| split > 0).map(|split| split_view(split, epidemic.trials));
@@ -75,7 +76,7 @@ fn measure(job: &mut Job<'_>) -> Result<TrialsLine<EpidemicResult>, DriveError> 
         epidemic,
         real,
     };
-    Ok(TrialsLine { result, hosts })
+    Ok(TrialsLine { result: EpidemicLine { result, reach: Some(reach) }, hosts })
 }
 
 fn split_view(split: usize, trials: usize) -> String {

@@ -1,6 +1,10 @@
 //! Troubles of epidemics, which every answer names.
 
-use crate::analysis::answer::troubles::{Source, Trouble, harm, told};
+use crate::analysis::doubts::{Source, Trouble, found, harm, warning};
 
-pub(super) const TROUBLES: &[Trouble] =
-    &[harm("residue", None, "missed nodes"), told(Source::Warning("split_view", ""))];
+#[rustfmt::skip]
+pub(super) const TROUBLES: &[Trouble] = &[
+    harm(&["residue", "residue-max", "coverage", "reached-all", "others-residue", "newcomers-told"], None, "missed nodes"),
+    found("never-started", Source::Harm(Some("/epidemic/trials"))),
+    warning("split_view", "the graph of who may talk to whom was not connected", "raise gossip.view_size").told(""),
+];

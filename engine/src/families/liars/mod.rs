@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorumbench_protocols::twins::LIAR as FIRST;
 use schemars::{JsonSchema, SchemaGenerator};
 use serde::Serialize;
-use serde_json::json;
+use serde_json::{Value as Json, json};
 
-use crate::analysis::answer::troubles::{Trouble, breach};
+use crate::analysis::doubts::{Found, Severity, Source, Trouble, found, harm};
 use crate::check::witness::{Trace, WitnessViolation};
 use crate::cluster::Measured;
 use crate::figures::Scale::Number;
@@ -18,6 +18,7 @@ use crate::spec::Point;
 use crate::spec::conflict::{Conflict, excluded};
 use crate::spec::keys::{GROUPS, LIAR, MACHINE, PROTOCOL, REPLICAS};
 use crate::spec::liar::LiarName;
+use crate::text::share_text;
 
 pub(super) static FAMILY: Family = Family {
     conflict,
@@ -29,8 +30,9 @@ pub(super) static FAMILY: Family = Family {
         needs: Needs::Own(&HAS_TWINS),
         figures: FIGURES,
     }],
-    title: "Liars",
+    title: "Byzantine replicas",
     troubles: TROUBLES,
+    main: &["disagreements"],
     ..Family::EMPTY
 };
 
@@ -38,11 +40,19 @@ const HAS_TWINS: Requirement =
     Requirement { text: "cluster.liar \"twins\"", is_met: |point| point.liar() == LiarName::Twins };
 
 const FIGURES: &[Figure] = &[
-    less("disagreements", "/agreement/disagreements", Number, "slots in which honest replicas differ").rank(0).summed(),
+    less("disagreements", "/agreement/disagreements", Number, "slots in which honest replicas differ")
+        .rank(0)
+        .summed()
+        .compared(),
     less("first-disagreement", "/agreement/first_slot", Number, "first slot in which honest replicas differ").rank(1),
 ];
 
-const TROUBLES: &[Trouble] = &[breach("disagreements", Some("/agreement/slots"), "broke agreement")];
+#[rustfmt::skip]
+const TROUBLES: &[Trouble] = &[
+    harm(&["disagreements"], Some("/agreement/slots"), "broke agreement").even_if_shared(),
+    found("unpromised", Source::Line(unpromised))
+        .marks(Severity::Failing, "without a promise of agreement").reaches(|_, figure| figure.name == "disagreements"),
+];
 
 /// A comparison of what the honest replicas applied in the whole run, beside twins.
 #[derive(Serialize, JsonSchema)]
@@ -55,6 +65,16 @@ struct Agreement {
     first_slot: Option<u64>,
     /// True if the protocol promises agreement beside this liar. A disagreement then fails the point.
     promised: bool,
+}
+
+/// Finds twins that broke nothing, though the protocol does not bear them.
+fn unpromised(line: &Json) -> Option<Found> {
+    let weight = line["axes"]["weight"].as_f64().unwrap_or(1.0);
+    let share = weight / (weight + line["axes"]["replicas"].as_f64()? - 1.0);
+    let text =
+        format!("agreement held by chance: nothing is promised if {} of the weight is Byzantine", share_text(share));
+    (line["agreement"]["promised"] == false && line["agreement"]["disagreements"] == 0)
+        .then_some(Found { size: None, text })
 }
 
 fn conflict(point: &Point) -> Option<Conflict> {

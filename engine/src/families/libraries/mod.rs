@@ -5,8 +5,12 @@ use quorumbench_protocols::CommitNotice;
 use crate::bundled::configs;
 use crate::registry::{Card, Family, OwnSetting, SettingForm};
 
-pub(super) static FAMILY: Family =
-    Family { protocols: &[&RAFT_RS, &OMNIPAXOS, &OPENRAFT], configs: configs!("libraries"), ..Family::EMPTY };
+pub(super) static FAMILY: Family = Family {
+    protocols: &[&RAFT_RS, &OMNIPAXOS, &OPENRAFT],
+    subject: "Raft libraries",
+    configs: configs!("libraries"),
+    ..Family::EMPTY
+};
 
 /// Describes a library: by its adapter, or as missing if its feature is off.
 macro_rules! library {

@@ -2,7 +2,7 @@
 
 use super::NAME;
 use super::results::UNDECIDED;
-use crate::analysis::answer::troubles::{Source, Trouble, told};
+use crate::analysis::doubts::{Trouble, warning};
 use crate::figures::Scale::{Share, Time};
 use crate::figures::{Figure, Needs, Table, less};
 use crate::registry::Requirement;
@@ -21,11 +21,15 @@ const HAS_QUORUMS: Requirement =
 #[rustfmt::skip]
 const FIGURES: &[Figure] = &[
     less("stale-reads", "/quorum/stale_reads", Share, "reads that missed a finished write")
-        .rank(0).theory("/quorum/theory/stale_reads"),
+        .rank(0).compared().theory("/quorum/theory/stale_reads"),
     less("inverted-reads", "/quorum/inverted_reads", Share, "reads that were older than a finished read").rank(0),
     less("read-time", "/quorum/read_ns", Time, "mean time of a read at its coordinator").rank(0),
     less("write-time", "/quorum/write_ns", Time, "mean time of a write at its coordinator").rank(0),
 ];
 
-pub(super) const TROUBLES: &[Trouble] =
-    &[told(Source::Warning(UNDECIDED, "")), told(Source::Warning("sample_full", "The figures "))];
+#[rustfmt::skip]
+pub(super) const TROUBLES: &[Trouble] = &[
+    warning(UNDECIDED, "the check of nwr gave up, because too many commands overlap on one key", "use more keys").told(""),
+    warning("sample_full", "stale reads and the check of nwr cover only the start of the run", "lower the load, or use more keys")
+        .told("The metrics "),
+];

@@ -17,12 +17,14 @@ pub(super) static FAMILY: Family = Family {
     protocols: &[&NWR],
     keys: keys::ROWS,
     conflict: keys::conflict,
+    subject: "quorums",
     configs: configs!("quorums"),
     coordination: coordinator::of_point,
     part: Some(results::PART),
     tables: figures::TABLES,
     title: "Quorums",
     troubles: figures::TROUBLES,
+    main: &["stale-reads", "p50", "p99"],
     ..Family::EMPTY
 };
 

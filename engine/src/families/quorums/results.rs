@@ -73,7 +73,7 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
     let Some(rules) = keys::rules(point) else { return Ok(None) };
     let samples = Samples::of(&measured.notes, measured.hosts.as_ref().map_or(0, |hosts| hosts.clock_error_ns));
     let reads = samples.reads();
-    let verdict = (check && !samples.commands.is_empty()).then(|| samples.check());
+    let verdict = (check && reads.all > 0).then(|| samples.check());
     let mut warnings = Vec::from_iter(samples.shortfall(measured.outcome.window_ns));
     let linearizable = match verdict {
         None => None,

@@ -28,6 +28,7 @@ pub(super) static FAMILY: Family = Family {
         faults: "its faults are keys of [replication]",
         serve_host: None,
     }),
+    subject: "CRDTs",
     configs: configs!("gossip-digests" "gossip-deletion" "crdt" "replicas-that-merge"),
     ..Family::EMPTY
 };

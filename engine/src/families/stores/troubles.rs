@@ -2,11 +2,14 @@
 
 use serde_json::Value as Json;
 
-use crate::analysis::answer::troubles::{Found, Source, Spoils, Trouble, harm, spoiler};
+use crate::analysis::doubts::{Found, Severity, Source, Trouble, found, harm};
 
 pub(super) const TROUBLES: &[Trouble] = &[
-    harm("resurrected", None, "brought deleted items back"),
-    spoiler(Source::Line(no_agreement), "did not always agree", Spoils::UnlessShared),
+    harm(&["resurrected"], None, "brought deleted items back"),
+    found("no_agreement", Source::Line(no_agreement))
+        .marks(Severity::Failing, "did not always agree")
+        .unless_shared()
+        .measured_by(&["agreed-trials"]),
 ];
 
 fn no_agreement(line: &Json) -> Option<Found> {

@@ -35,15 +35,14 @@ pub(super) const DETECTIONS: ResultKind = ResultKind {
             section: "detection",
             title: "Failure detection, means over the trials",
             legend: "first detection, all know: periods from a crash until a probe fails, and until all hold the node to be dead. \
-                 Messages and bytes are those of one node. \u{b1} is half of a 95 % interval",
+                 messages per period, bytes per period: of one node. \u{b1} is half of a 95 % interval",
             needs: Needs::Own(&DETECTS),
             figures: DETECTION,
         },
         Table {
             section: "detection",
             title: "The split",
-            legend: "cut off dead, rest dead: members of that side that the other declared dead; false deaths are \
-                     those within a side. reunion time: from the end of the \
+            legend: "cut off dead, rest dead: members of that side that the other declared dead. reunion time: from the end of the \
                  split until nobody holds a running member to be dead",
             needs: Needs::Own(&IS_SPLIT),
             figures: HEALING,
@@ -87,7 +86,7 @@ const DETECTION: &[Figure] = &[
     less("all-know-time", "/timed/all_know_ns/mean", Time, "time until all knew of a crash")
         .or_larger("/detection/all_know_ns").rank(5).doubted_if(UNFINISHED),
     less("false-alarms", "/detection/false_alarms/mean", Share, "probes that failed at a running node").rank(0).compared(),
-    less("false-deaths", "/detection/false_deaths/mean", Share, "running nodes that were declared dead").rank(0).compared(),
+    less("false-deaths", "/detection/false_deaths/mean", Share, "running nodes that their own side of the network declared dead").rank(0).compared(),
     less("messages-per-period", "/detection/messages/mean", Number, "messages that a node sent in a period").rank(1).compared(),
     less("busiest", "/detection/busiest/mean", Number, "messages that the busiest node sent in a period").rank(7),
     less("bytes-per-period", "/detection/bytes/mean", Bytes, "bytes that a node sent in a period").rank(4),

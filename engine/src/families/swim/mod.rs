@@ -35,6 +35,7 @@ pub(super) static FAMILY: Family = Family {
         faults: "its faults are `swim.crashes`, `swim.slow_nodes` and `swim.split_nodes`",
         serve_host: Some(serve::<hosts::FailureDetection>),
     }),
+    subject: "failure detection",
     configs: configs!("swim" "swim-false-alarms" "swim-real" "swim-split" "serf" "tune-swim"),
     ..Family::EMPTY
 };

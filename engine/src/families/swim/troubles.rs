@@ -2,13 +2,13 @@
 
 use serde_json::Value as Json;
 
-use crate::analysis::answer::troubles::{Found, Source, Trouble, harm, told};
+use crate::analysis::doubts::{Found, Source, Trouble, found, harm};
 
 pub(super) const TROUBLES: &[Trouble] = &[
-    harm("false-deaths", None, "declared running nodes dead"),
-    told(Source::Line(unknown_crashes)),
-    told(Source::Line(unhealed)),
-    told(Source::Line(unjoined)),
+    harm(&["false-deaths"], None, "declared running nodes dead"),
+    found("unknown_crashes", Source::Line(unknown_crashes)),
+    found("unhealed", Source::Line(unhealed)),
+    found("unjoined", Source::Line(unjoined)),
 ];
 
 fn unknown_crashes(line: &Json) -> Option<Found> {

@@ -13,6 +13,7 @@ pub(super) static FAMILY: Family = Family {
     protocols: &[&etcd::CARD, &zookeeper::CARD],
     conflict: conflicts::conflict,
     preflight: conflicts::preflight,
+    subject: "etcd, ZooKeeper",
     configs: configs!("my-etcd" "systems"),
     part: Some(results::PART),
     troubles: results::TROUBLES,

@@ -7,7 +7,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::check::{self, HistoryFindings};
-use crate::analysis::answer::troubles::{Source, Trouble, told};
+use crate::analysis::doubts::{Trouble, warning};
 use crate::check::linearizability::Verdict;
 use crate::check::witness::WitnessViolation;
 use crate::cluster::{EventKind, Measured};
@@ -18,8 +18,11 @@ use crate::spec::Point;
 pub(super) const PART: LinePart =
     LinePart { key: "system", of: findings, schema: SchemaGenerator::subschema_for::<SystemLine<'_>> };
 
-pub(super) const TROUBLES: &[Trouble] =
-    &[told(Source::Warning("endpoint_lost", "")), told(Source::Warning("forwarded", ""))];
+#[rustfmt::skip]
+pub(super) const TROUBLES: &[Trouble] = &[
+    warning("endpoint_lost", "a member of the service did not answer at the end", "check that member").told(""),
+    warning("forwarded", "the leader was not among the endpoints, so writes took one more round trip", "name all members").told(""),
+];
 
 /// The service that was measured.
 #[derive(Serialize, JsonSchema)]

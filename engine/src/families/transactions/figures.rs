@@ -43,7 +43,7 @@ const RECORDS: &[Figure] = &[
 #[rustfmt::skip]
 const CONFLICTS: &[Figure] = &[
     less("refused", "/transactions/per_user/refused", Share, "first attempts that met a lock")
-        .rank(0).theory("/transactions/theory/refused").unless_zero(),
+        .rank(0).compared().theory("/transactions/theory/refused").unless_zero(),
     less("retries", "/transactions/per_user/retries", Number, "attempts of a transaction after its first")
         .rank(0).unless_zero(),
 ];
@@ -83,5 +83,6 @@ const MISHAPS: &[Figure] = &[
         .rank(0).summed().unless_zero(),
     more("audits", "/transactions/counts/audits", Number, "audits that committed").rank(1).summed().unless_zero(),
     less("anomalies", "/transactions/counts/anomalies", Number, "audits that saw a transfer half done")
-        .rank(0).summed().shown_if("/transactions/counts/audits").theory("/settlement/theory/anomalies"),
+        .rank(0).summed().compared().measured_if("/transactions/counts/audits").only_with("transactions.audits")
+        .theory("/settlement/theory/anomalies"),
 ];

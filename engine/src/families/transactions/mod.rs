@@ -22,6 +22,7 @@ pub(super) static FAMILY: Family = Family {
     title: "Transactions",
     keys: keys::ROWS,
     conflict: conflicts::conflict,
+    subject: "transactions",
     configs: configs!("atomic-commit" "coordinator-dies" "hot-accounts" "isolation" "long-steps" "notifications"),
     workload: client::workload,
     settling_time: timing::settling_time,
@@ -30,5 +31,6 @@ pub(super) static FAMILY: Family = Family {
     warnings: troubles::warnings,
     part: Some(settlement::PART),
     troubles: troubles::TROUBLES,
+    main: &["throughput", "p50", "refused"],
     ..Family::EMPTY
 };

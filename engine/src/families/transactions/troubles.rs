@@ -3,15 +3,17 @@
 use quorumbench_protocols::commit::Scheme;
 
 use super::timing::Transfer;
-use crate::analysis::answer::troubles::{Source, Trouble, harm, told};
+use crate::analysis::doubts::{Trouble, harm, warning};
 use crate::results::PointResult;
 use crate::spec::{Point, Transactions, duration_text};
 use crate::text::{thousands, time_text};
 
+#[rustfmt::skip]
 pub(super) const TROUBLES: &[Trouble] = &[
-    told(Source::Warning("short_vote_timeout", "")),
-    harm("lost-notices", None, "lost notices"),
-    harm("manual", None, "needed a person"),
+    warning("short_vote_timeout", "votes take longer than their timeout, so attempts abort", "raise transactions.vote_timeout").told(""),
+    warning("short_recheck", "many transactions take so long that others take them for abandoned", "raise transactions.recheck").told_last(),
+    harm(&["lost-notices"], None, "lost notices"),
+    harm(&["manual"], None, "needed a person"),
 ];
 
 pub(super) fn warnings(point: &Point, result: &PointResult) -> Vec<String> {

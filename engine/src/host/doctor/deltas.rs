@@ -138,7 +138,7 @@ impl Deltas {
             "during.throttling",
             format!("the process was throttled for {} ms in all, because its CPU quota was used up", us / 1000),
         );
-        Some(finding.costs("the figures measure the quota").todo("run without a limit on CPU time"))
+        Some(finding.costs("the metrics measure the quota").todo("run without a limit on CPU time"))
     }
 
     fn heat(&self) -> Option<Finding> {

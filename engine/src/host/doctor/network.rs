@@ -34,7 +34,7 @@ fn congestion(root: &Root) -> Finding {
                 Finding::warn(check, what).costs(cost)
             } else {
                 Finding::note(check, what)
-                    .costs("figures are comparable only with runs that use the same congestion control")
+                    .costs("metrics are comparable only with runs that use the same congestion control")
             };
             let allowed = root.word(ALLOWED).unwrap_or_default();
             let all = format!("{allowed} {USUAL}");

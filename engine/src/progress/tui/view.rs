@@ -146,7 +146,7 @@ impl TuiView {
         let times = [low, f64::midpoint(low, high), high].map(|power| time_text(10_f64.powf(power)));
         let rates = [0.0, most / 2.0, most].map(thousands);
         let chart = Chart::new(sets)
-            .block(Block::bordered().title("response time by throughput: p99, and dotted p50"))
+            .block(Block::bordered().title("latency by throughput: p99, and dotted p50"))
             .legend_position(Some(LegendPosition::TopLeft))
             .hidden_legend_constraints((Constraint::Percentage(100), Constraint::Percentage(60)))
             .x_axis(Axis::default().title("commands/s").bounds([0.0, most * 1.05]).labels(rates))
@@ -222,7 +222,7 @@ mod tests {
             "point 4 of 9, 1m 30s left",
             "98,765 commands",
             "protocol=echo",
-            "response time by throughput",
+            "latency by throughput",
             "20,000",
             "rate=40000: finished",
             "q stops",

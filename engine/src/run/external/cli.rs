@@ -58,7 +58,7 @@ pub(crate) struct MeasureArgs {
     /// Mildest result that fails: `inconclusive` also fails, with exit code 6, if anything could not be decided
     #[arg(long, value_name = "RESULT", default_value = "worse", requires = "base")]
     fail_on: FailOn,
-    /// Compares what both programs print, even if PROGRAM lacks points or figures of the older one
+    /// Compares what both programs print, even if PROGRAM lacks points or metrics of the older one
     #[arg(long, requires = "base")]
     partial: bool,
     /// Shows no progress
@@ -73,11 +73,11 @@ Examples:
   quorumbench history results
 
 For each point that it has measured, the program prints a line with how long
-that took and the response time of each command, in nanoseconds. Other lines are
+that took and the latency of each command, in nanoseconds. Other lines are
 ignored, unless they begin with {:
   {\"window_ns\": 1000000000, \"response_ns\": [211000, 187000, 1940000]}
 
-`errors` counts the commands that failed, which have no response time. A build
+`errors` counts the commands that failed, which have no latency. A build
 is worse if a larger share of its commands fails:
   {\"window_ns\": 1000000000, \"response_ns\": [211000], \"errors\": 2}
 
@@ -185,8 +185,8 @@ impl MeasureArgs {
 /// Formats the table of a run and its answer, of the figures that are `asked` for if there are any.
 fn text(mut run: StoredRun, asked: &[Metric]) -> Result<String, BadLine> {
     run.manifest["spec"]["question"]["figures"] = asked.iter().map(|figure| figure.name).collect();
-    let answer = Answer::of(&run)?;
-    Ok(tables_text(&run, &answer.figures, &[], width())? + &answer_text(answer.sentences))
+    let answer = Answer::for_width(&run, width(), 0)?;
+    Ok(tables_text(&run, &answer.figures, &[], width())? + &answer_text(&answer, ""))
 }
 
 fn counter(text: &str) -> Result<CounterName, String> {

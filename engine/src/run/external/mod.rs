@@ -25,6 +25,7 @@ use crate::analysis::compare::CRASHED;
 use crate::host::fingerprint::{fingerprint_hash, fingerprint_of};
 use crate::host::instructions::{Callgrind, HardwareCounter, Instructions};
 use crate::host::{self, CoreTimes, Interference, Root};
+use crate::measure::LONGEST_NS;
 use crate::measure::histogram;
 use crate::results::{Ending, POINT_SCHEMA, Percentiles, decode_histogram, encode_histogram, named, write_manifest};
 use crate::spec::CounterName;
@@ -65,7 +66,7 @@ impl Report {
             return Err(format!("errors is {:?}, which is no count of commands", report.errors));
         }
         if !report.response_ns.is_empty() && report.response_histogram.is_some() {
-            return Err("response_ns and response_histogram both give the response times: leave one out".into());
+            return Err("response_ns and response_histogram both give the latencies: leave one out".into());
         }
         if let Some(wrong) = report.response_ns.iter().find(|&&ns| !(ns.is_finite() && ns >= 0.0)) {
             return Err(format!("response_ns has {wrong}"));
@@ -85,11 +86,20 @@ impl Report {
         if responses.len() as f64 > self.window_ns {
             return Err(format!("window_ns is {} for {} commands; {IN_NANOSECONDS}", self.window_ns, responses.len()));
         }
+        if self.response_ns.iter().any(|&ns| ns > LONGEST_NS as f64) {
+            return Err("response_ns has a time above an hour, the longest that is recorded".into());
+        }
+        let median = responses.value_at_quantile(0.5);
+        if median as f64 > MAX_WINDOWS * self.window_ns {
+            return Err(format!("window_ns is {} for times of {median}; {IN_NANOSECONDS}", self.window_ns));
+        }
         Ok(responses)
     }
 }
 
 const IN_NANOSECONDS: &str = "times are in nanoseconds, so multiply seconds by 1e9";
+/// The longest median response time, in windows. A longer one is in another unit.
+const MAX_WINDOWS: f64 = 100.0;
 /// Largest count that a floating-point number holds exactly, rounded down.
 const MAX_ERRORS: f64 = 1e15;
 

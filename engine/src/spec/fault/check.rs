@@ -159,7 +159,7 @@ fn by_itself(setting: &Setting<'_>) -> Option<Wrong> {
 
 /// Longest measurement with faults. Their effects are recorded at a fine resolution, which would take too much memory beyond
 /// this.
-const LONGEST: Duration = Duration::from_secs(600);
+const LONGEST: Duration = Duration::from_secs(3600);
 
 fn in_window(setting: &Setting<'_>, run: Run) -> Option<Wrong> {
     let fault = setting.first();
@@ -219,8 +219,8 @@ fn at_point(setting: &Setting<'_>, point: &Point, spares: usize) -> Option<Wrong
         }
         _ if protocol.is_floor() && loses => {
             let complaint =
-                Complaint::new(format!("{}, a floor, which survives no fault", of_protocol(&KIND, kind.name())));
-            Some((&KIND, complaint.help("leave the floors out, or use a kind that loses nothing")))
+                Complaint::new(format!("{}, a baseline, which survives no fault", of_protocol(&KIND, kind.name())));
+            Some((&KIND, complaint.help("leave the baselines out, or use a kind that loses nothing")))
         }
         _ if kind == FaultName::Transfer && !protocol.hands_over() => {
             let what = of_protocol(&KIND, kind.name());

@@ -30,9 +30,9 @@ fn briefly(config: &str) -> Ran {
 #[test]
 fn cluster_sizes_stand_side_by_side_on_shared_scales() {
     let report = report(&[&sizes().finished.dir]);
-    let [figure] = &section(&report, "latency").figures[..] else { panic!("one figure") };
+    let [figure] = &section(&report, "latency").figures[..] else { panic!("one metric") };
     assert_eq!(names(figure), ["raft", "zab"]);
-    let expected = [3, 9].map(|size| format!("Median response time by throughput, replicas={size}"));
+    let expected = [3, 9].map(|size| format!("Median latency by throughput, replicas={size}"));
     assert_eq!(titles(&figure.charts[..2]), expected);
     for [small, large] in figure.charts.as_chunks::<2>().0 {
         assert_eq!(json!([small.x, small.y]), json!([large.x, large.y]));
@@ -158,7 +158,7 @@ fn a_long_run_is_drawn_in_longer_steps_with_all_its_commands() {
     ));
     let report = report(&[&ran.finished.dir]);
     let chart = &section(&report, "timeline").figures[0].charts[0];
-    assert_eq!(chart.title, "Throughput over time, in steps of 4 s, echo (floor)");
+    assert_eq!(chart.title, "Throughput over time, in steps of 4 s, echo (baseline)");
     let mean = chart.series[0].dots.iter().map(|dot| dot.y).sum::<f64>() / 150.0;
     assert!((mean - lines(&ran.finished.dir)[0]["completed_per_s"].as_f64().expect("a rate")).abs() < 1e-9);
 }

@@ -13,7 +13,7 @@ use serde_json::json;
 use zerocopy::FromBytes;
 
 use super::keys::{CONFIRMATIONS, INTERVAL, NAKAMOTO, WEIGHT, first_share};
-use crate::analysis::answer::troubles::{Source, Trouble, told};
+use crate::analysis::doubts::{Source, Trouble, found};
 use crate::bundled::configs;
 use crate::check::witness::WitnessViolation;
 use crate::cluster::Measured;
@@ -29,6 +29,7 @@ use theory::ForksTheory;
 pub(in crate::families) static FAMILY: Family = Family {
     protocols: &[&CARD],
     conflict,
+    subject: "proof of work",
     configs: configs!("forks"),
     settling_time: |point| {
         if is_its(point) { usual_wait(point) + 8 * point.get::<Duration>(&INTERVAL) } else { Duration::ZERO }
@@ -43,6 +44,7 @@ pub(in crate::families) static FAMILY: Family = Family {
     }],
     title: "Proof of work",
     troubles: TROUBLES,
+    main: &["p50", "stale-blocks", "double-spends"],
     ..Family::EMPTY
 };
 
@@ -59,15 +61,15 @@ const IS_ITS: Requirement = Requirement { text: "cluster.protocol \"nakamoto\"",
 #[rustfmt::skip]
 const FIGURES: &[Figure] = &[
     less("stale-blocks", "/forks/stale_blocks", Share, "public blocks that are not in the chain")
-        .rank(0).theory("/forks/theory/stale_blocks"),
+        .rank(0).compared().theory("/forks/theory/stale_blocks"),
     less("liar-share", "/forks/liar_share", Share, "blocks of the chain that replica 0 mined")
         .rank(0).theory("/forks/theory/liar_share"),
     less("double-spends", "/forks/double_spends", Share, "attempts at a double spend that succeeded")
-        .rank(0).theory("/forks/theory/double_spends"),
+        .rank(0).compared().theory("/forks/theory/double_spends"),
     less("reverted", "/forks/reverted", Number, "confirmed blocks that left the chain").rank(1).summed().unless_zero(),
 ];
 
-const TROUBLES: &[Trouble] = &[told(Source::Figure("reverted", Some("/forks/blocks")))];
+const TROUBLES: &[Trouble] = &[found("reverted", Source::Harm(Some("/forks/blocks")))];
 
 /// The blocks that were mined in the window. The chain is the longest one of an honest replica.
 #[derive(Serialize, JsonSchema)]

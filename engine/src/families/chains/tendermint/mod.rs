@@ -12,15 +12,12 @@ use serde_json::json;
 use zerocopy::FromBytes;
 
 use super::keys::{self, TENDERMINT, WEIGHT};
-use crate::analysis::answer::troubles::{Found, Source, Spoils, spoiler};
 use crate::bundled::configs;
 use crate::check::witness::WitnessViolation;
 use crate::cluster::Measured;
 use crate::figures::Scale::Number;
 use crate::figures::{Figure, Needs, Table, less, more};
-use crate::measure::Effect;
 use crate::registry::{Card, Checker, Family, Findings, LinePart, Requirement, Role};
-use crate::results::PointResult;
 use crate::spec::Point;
 use crate::spec::conflict::excluded;
 use crate::spec::keys::{GROUPS, PROTOCOL};
@@ -31,6 +28,7 @@ pub(in crate::families) static FAMILY: Family = Family {
     protocols: &[&CARD],
     keys: keys::ROWS,
     conflict: |point| excluded(Some(point).filter(|point| is_its(point))?, &[&GROUPS], &PROTOCOL, "a chain"),
+    subject: "Byzantine faults",
     configs: configs!("liars"),
     // A height with a dead proposer takes two timeouts, and each further round longer.
     settling_time: |point| u32::from(is_its(point)) * (4 * point.cluster.election_timeout + 8 * point.longest_way()),
@@ -43,7 +41,7 @@ pub(in crate::families) static FAMILY: Family = Family {
         figures: FIGURES,
     }],
     title: "Proof of stake",
-    troubles: &[spoiler(Source::Commands(no_quorum), "lost the quorum", Spoils::UnlessShared)],
+    main: &["throughput", "p50", "heights"],
     ..Family::EMPTY
 };
 
@@ -54,7 +52,7 @@ static CARD: Card = Card {
     bears_twins: |point| 2 * point.get::<usize>(&WEIGHT) < point.cluster.replicas - 1,
     ..Card::unchecked::<Tendermint<Keys>>(
         TENDERMINT,
-        "proof of stake: Tendermint, which bears liars with less than a third of the weight",
+        "proof of stake: Tendermint, which bears Byzantine replicas with less than a third of the weight",
     )
 };
 
@@ -62,7 +60,7 @@ const IS_ITS: Requirement = Requirement { text: "cluster.protocol \"tendermint\"
 
 #[rustfmt::skip]
 const FIGURES: &[Figure] = &[
-    more("heights", "/heights/per_s", Number, "blocks that are decided a second").rank(0),
+    more("heights", "/heights/per_s", Number, "blocks that are decided a second").rank(0).compared(),
     less("height-rounds", "/heights/rounds", Number, "mean rounds of a height").rank(0),
     less("height-messages", "/heights/messages", Number, "proposals and votes of a height")
         .rank(0).theory("/heights/theory/messages"),
@@ -93,14 +91,6 @@ struct HeightsTheory {
 
 fn is_its(point: &Point) -> bool {
     point.cluster.protocol.name() == TENDERMINT
-}
-
-/// Finds commands that were left unanswered although a majority of the replicas was up.
-fn no_quorum(result: &PointResult, _: &[Effect]) -> Option<Found> {
-    let is_lacking = result.warnings.iter().any(|warning| warning.starts_with("no_majority"));
-    let is_told = result.faults.iter().any(|fault| fault.minority().is_some());
-    (result.axis("protocol") == TENDERMINT && is_lacking && !is_told)
-        .then(|| Found { size: None, text: "no quorum: a third of the weight or more was down or cut off".into() })
 }
 
 #[expect(clippy::unnecessary_wraps, reason = "the signature of all families")]

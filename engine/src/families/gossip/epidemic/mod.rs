@@ -14,6 +14,7 @@ use quorumbench_protocols::gossip::{self, Backup, GossipConfig, Mongering};
 use quorumbench_protocols::{Nanos, NodeId, Prng};
 
 use crate::families::gossip::population::{TrialProgress, epidemic_of, places, stages};
+use crate::families::gossip::results::Reach;
 use crate::results::Epidemic;
 use crate::spec::{Gossip, Judging, PartnerChoice, Rounds, Style};
 
@@ -31,6 +32,17 @@ pub fn epidemic(
     interrupted: &AtomicBool,
     progress: &mut dyn FnMut(TrialProgress),
 ) -> Option<Epidemic> {
+    with_reach(nodes, gossip, seed, threads, interrupted, progress).map(|(epidemic, _)| epidemic)
+}
+
+pub(super) fn with_reach(
+    nodes: usize,
+    gossip: &Gossip,
+    seed: u64,
+    threads: usize,
+    interrupted: &AtomicBool,
+    progress: &mut dyn FnMut(TrialProgress),
+) -> Option<(Epidemic, Reach)> {
     epidemic_of(nodes, gossip, seed, threads, interrupted, progress, &|| {
         let mut world = VirtualTime::new(nodes, gossip);
         move |prng, go_on: &dyn Fn() -> bool| world.trial(prng, go_on)

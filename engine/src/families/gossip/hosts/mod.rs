@@ -11,6 +11,7 @@ use quorumbench_protocols::{Nanos, Prng};
 
 use crate::cluster::DriveError;
 use crate::families::gossip::population::{EpidemicTrial, Tally, TrialProgress, epidemic_of};
+use crate::families::gossip::results::Reach;
 use crate::results::{Epidemic, Real, Theory};
 use crate::spec::Point;
 use crate::trials::hosts::{Costs, Handler, HostOutput, Hosted, Plan, Record, conduct};
@@ -29,7 +30,7 @@ pub fn measure(
     interrupted: &AtomicBool,
     progress: &mut dyn FnMut(TrialProgress),
 ) -> Result<(Epidemic, Real), DriveError> {
-    measure_with_costs(point, seed, interrupted, progress).map(|(epidemic, costs)| (epidemic, costs.real))
+    measure_with_costs(point, seed, interrupted, progress).map(|((epidemic, _), costs)| (epidemic, costs.real))
 }
 
 pub(super) fn measure_with_costs(
@@ -37,7 +38,7 @@ pub(super) fn measure_with_costs(
     seed: u64,
     interrupted: &AtomicBool,
     progress: &mut dyn FnMut(TrialProgress),
-) -> Result<(Epidemic, Costs), DriveError> {
+) -> Result<((Epidemic, Reach), Costs), DriveError> {
     let mut tally = Tally::new(point.cluster.nodes, &point.gossip);
     let costs = conduct::<Progress>(point, seed, point.gossip.trials, interrupted, &mut |index, record| {
         if let Some(record) = record {
@@ -49,7 +50,7 @@ pub(super) fn measure_with_costs(
     let epidemic = tally.epidemic();
     // No published theory covers links with latency.
     let theory = if point.gossips_over_links() { Theory::default() } else { epidemic.theory };
-    Ok((Epidemic { last_ns: costs.real.last_ns.mean, theory, ..epidemic }, costs))
+    Ok(((Epidemic { last_ns: costs.real.last_ns.mean, theory, ..epidemic }, tally.reach()), costs))
 }
 
 /// Runs the trials of a point over the links of `[network]` in virtual time, each on one host. Also returns the frames for
@@ -60,7 +61,7 @@ pub(super) fn in_virtual_time(
     threads: usize,
     interrupted: &AtomicBool,
     progress: &mut dyn FnMut(TrialProgress),
-) -> Option<(Epidemic, u64)> {
+) -> Option<((Epidemic, Reach), u64)> {
     let mut point = point.clone();
     point.cluster.replicas = 1;
     let dropped_frames = AtomicU64::new(0);
@@ -69,8 +70,9 @@ pub(super) fn in_virtual_time(
         dropped_frames.fetch_add(record.passed.full, Ordering::Relaxed);
         Some(record.observed)
     };
-    let epidemic = epidemic_of(point.cluster.nodes, &point.gossip, seed, threads, interrupted, progress, &|| run)?;
-    Some((Epidemic { theory: Theory::default(), ..epidemic }, dropped_frames.into_inner()))
+    let (epidemic, reach) =
+        epidemic_of(point.cluster.nodes, &point.gossip, seed, threads, interrupted, progress, &|| run)?;
+    Some(((Epidemic { theory: Theory::default(), ..epidemic }, reach), dropped_frames.into_inner()))
 }
 
 /// Runs one trial on a clock that jumps to the next event. Returns `None` if `go_on`, called between events, returns false.

@@ -133,7 +133,7 @@ fn links_in_virtual_time_are_those_of_hosts() {
             "cluster = {{ protocol = 'gossip', transport = 'sim', nodes = 40 }}\nnetwork = {{ {network} }}\n\
              gossip = {{ interval = '20ms', {gossip} }}"
         ));
-        in_virtual_time(&point, 2, 1, &AtomicBool::new(false), &mut |_| ()).expect("it ends").0
+        in_virtual_time(&point, 2, 1, &AtomicBool::new(false), &mut |_| ()).expect("it ends").0.0
     };
     assert_agree(network, &seen, &computed(network));
     assert!(seen.rounds_last.mean > 1.5 * computed("").rounds_last.mean, "{seen:?}");

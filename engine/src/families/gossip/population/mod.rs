@@ -56,7 +56,7 @@ pub(crate) use places::places;
 pub use trial::EpidemicTrial;
 #[doc(hidden)]
 pub use trial::EpidemicTrial as Trial;
-pub(crate) use trials::{Tally, add_each, epidemic_of};
+pub(crate) use trials::{Tally, add_each, epidemic_of, with_reach};
 pub use trials::{TrialProgress, epidemic};
 
 /// See [`TrialProgress`].

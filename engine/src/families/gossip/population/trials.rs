@@ -7,6 +7,7 @@ use quorumbench_protocols::Prng;
 
 use super::newcomers::{self, Arrivals};
 use super::{EpidemicTrial, Population, theory};
+use crate::families::gossip::results::Reach;
 use crate::results::{Epidemic, Spread};
 use crate::spec::{Gossip, Style};
 use crate::virtual_time::trials;
@@ -32,6 +33,17 @@ pub fn epidemic(
     interrupted: &AtomicBool,
     progress: &mut dyn FnMut(TrialProgress),
 ) -> Option<Epidemic> {
+    with_reach(nodes, gossip, seed, threads, interrupted, progress).map(|(epidemic, _)| epidemic)
+}
+
+pub(crate) fn with_reach(
+    nodes: usize,
+    gossip: &Gossip,
+    seed: u64,
+    threads: usize,
+    interrupted: &AtomicBool,
+    progress: &mut dyn FnMut(TrialProgress),
+) -> Option<(Epidemic, Reach)> {
     epidemic_of(nodes, gossip, seed, threads, interrupted, progress, &|| {
         let mut population = Population::new(nodes, gossip);
         move |prng, go_on: &dyn Fn() -> bool| population.trial(prng, go_on)
@@ -48,7 +60,7 @@ pub(crate) fn epidemic_of<T: FnMut(Prng, &dyn Fn() -> bool) -> Option<EpidemicTr
     interrupted: &AtomicBool,
     progress: &mut dyn FnMut(TrialProgress),
     world: &(dyn Fn() -> T + Sync),
-) -> Option<Epidemic> {
+) -> Option<(Epidemic, Reach)> {
     let seeds = Prng::new(seed);
     let mut tally = Tally::new(nodes, gossip);
     let numbered = || {
@@ -61,7 +73,7 @@ pub(crate) fn epidemic_of<T: FnMut(Prng, &dyn Fn() -> bool) -> Option<EpidemicTr
         split.set(tally.split());
     };
     let told = &mut |finished| progress(TrialProgress { finished, split: split.get() });
-    trials::run(gossip.trials, threads, interrupted, told, &numbered, take).then(|| tally.epidemic())
+    trials::run(gossip.trials, threads, interrupted, told, &numbered, take).then(|| (tally.epidemic(), tally.reach()))
 }
 
 /// Adds counts by round to their sums, which grow to as many rounds.
@@ -100,6 +112,11 @@ impl Kept {
         self.last += trial.last();
         self.rounds += (1..).zip(&trial.arrivals).map(|(round, arrived)| round * arrived).sum::<u64>();
         self.parts = trial.parts;
+    }
+
+    /// Returns false if the origin crashed before it had told anybody.
+    fn has_started(&self) -> bool {
+        self.arrived + self.reached > 0
     }
 
     /// Returns the share of the nodes up at the end that do not know the update; 1 if no node is up.
@@ -162,11 +179,19 @@ impl<'a> Tally<'a> {
         self.finished += 1;
     }
 
+    pub(crate) fn reach(&self) -> Reach {
+        let started = self.kept.iter().filter(|kept| kept.has_started()).count();
+        let complete = self.kept.iter().filter(|kept| kept.residue() == 0.0).count();
+        Reach { complete: complete as f64 / started.max(1) as f64, never_started: self.kept.len() - started }
+    }
+
     pub(crate) fn epidemic(&self) -> Epidemic {
-        let over = |of: fn(&Kept) -> f64| self.kept.iter().map(of).collect::<Vec<f64>>();
+        let has_any = self.kept.iter().any(Kept::has_started);
+        let started = || self.kept.iter().filter(|kept| kept.has_started() || !has_any);
+        let over = |of: fn(&Kept) -> f64| started().map(of).collect::<Vec<f64>>();
         let by_node = |of: fn(&Kept) -> u64| {
             let nodes = self.nodes as f64;
-            self.kept.iter().map(|kept| of(kept) as f64 / kept.updates as f64 / nodes).collect::<Vec<f64>>()
+            started().map(|kept| of(kept) as f64 / kept.updates as f64 / nodes).collect::<Vec<f64>>()
         };
         let spread = |values: Vec<f64>| Spread::of(values).expect("there is a trial");
         let sent = by_node(|kept| kept.sent);

@@ -1,26 +1,76 @@
 //! The troubles that faults cause: a lost majority, an outage, less throughput.
 
-use super::troubles::Found;
+use serde::Deserialize;
+use serde_json::Value as Json;
+
+use super::trouble::Found;
+use crate::figures::Figure;
 use crate::measure::{Effect, MIN_WAIT_NS, Outage};
 use crate::results::{FaultLine, PointResult};
 use crate::spec::FaultName;
-use crate::text::{joined, thousands, time_text};
+use crate::text::{joined, rate_text, time_text};
 
-pub(super) fn no_majority(result: &PointResult, effects: &[Effect]) -> Option<Found> {
-    let lacking = result.faults.iter().enumerate().filter_map(|(index, fault)| Some((index, fault.minority()?)));
+pub(super) fn no_quorum(result: &PointResult, effects: &[Effect]) -> Option<Found> {
+    let lacking = result.faults.iter().enumerate().filter_map(|(index, fault)| {
+        let weighted = effects.get(index).and_then(|effect| effect.no_quorum).map(|voters| ("quorum", voters));
+        Some((index, fault.minority().map(|voters| ("majority", [voters.up, voters.of])).or(weighted)?))
+    });
     // Faults at the same time leave the same voters, and the last of them took the majority.
-    let (index, voters) = lacking.min_by_key(|&(index, _)| (result.faults[index].at_ns, std::cmp::Reverse(index)))?;
+    let (index, (quorum, [up, of])) =
+        lacking.min_by_key(|&(index, _)| (result.faults[index].at_ns, std::cmp::Reverse(index)))?;
     let group = effects.get(index).and_then(|effect| effect.group).map(|group| format!(" in group {group}"));
     let (group, after) = (group.unwrap_or_default(), event(result, effects, index));
+    let groups = effects.iter().map(|effect| effect.groups_without_quorum).max().filter(|&groups| groups > 1);
+    let groups = groups.map(|groups| format!(", and {groups} groups had none at worst")).unwrap_or_default();
     let were = if result.faults[index].kind == FaultName::Cut.name() { "were connected" } else { "were up" };
-    let text = format!("no majority{group}: {} of {} voters {were} after {after}", voters.up, voters.of);
-    Some(Found { size: None, text })
+    Some(Found { size: None, text: format!("no {quorum}{group}: {up} of {of} voters {were} after {after}{groups}") })
+}
+
+pub(super) fn lacks_quorum(line: &Json) -> Option<Found> {
+    let count = |fault: &Json, key: &str| fault["voters"][key].as_u64();
+    let is_minority = |fault: &Json| count(fault, "up").zip(count(fault, "of")).is_some_and(|(up, of)| 2 * up <= of);
+    let mut effects = line["effects"].as_array().into_iter().flatten();
+    let lacks =
+        line["faults"].as_array()?.iter().any(is_minority) || effects.any(|effect| effect["no_quorum"].is_array());
+    lacks.then(|| Found { size: None, text: String::new() })
+}
+
+pub(super) fn lasting_outage(result: &PointResult, effects: &[Effect]) -> Option<Found> {
+    longest(result, effects, outages(result, effects).filter(|(_, outage)| outage.lasted), "no service")
 }
 
 pub(super) fn outage(result: &PointResult, effects: &[Effect]) -> Option<Found> {
+    longest(result, effects, outages(result, effects).filter(|(_, outage)| !outage.lasted), "no service")
+}
+
+/// Finds an outage that no fault began.
+pub(super) fn other_outage(line: &Json) -> Option<Found> {
+    let Outage { at_ns, length_ns, lasted, of } = Outage::deserialize(line.get("other_outage")?).ok()?;
+    let whom = if of.is_empty() { of } else { format!(" to {of}") };
+    let end = if lasted { " until the run ended" } else { "" };
+    let (length, at_s) = (time_text(length_ns as f64), at_ns as f64 / 1e9);
+    let text = format!("no service{whom} for {length}{end} (from {at_s:.2} s on, and not from a fault)");
+    Some(Found { size: Some(length_ns as f64), text })
+}
+
+pub(super) fn dead_client(result: &PointResult, _: &[Effect]) -> Option<Found> {
+    let replicas = result.leaders.as_ref()?.start.len();
+    let is_dead = |fault: &FaultLine| fault.kind == FaultName::Kill.name() && fault.target >= Some(replicas as u32);
+    let text = "a client died, and the commands of its schedule count as never answered".into();
+    (result.errors > 0 && result.faults.iter().any(is_dead)).then_some(Found { size: None, text })
+}
+
+pub(super) fn not_caught_up(line: &Json) -> Option<Found> {
+    let is_behind = Figure::known("caught-up").rank_value(line)?.is_infinite();
+    is_behind.then(|| Found { size: None, text: "a replica had not caught up when the run ended".into() })
+}
+
+/// Returns the outage that each fault began, with the fault's index.
+fn outages(result: &PointResult, effects: &[Effect]) -> impl Iterator<Item = (usize, Outage)> {
     let found = effects.iter().enumerate().filter_map(|(index, effect)| Some((index, effect.outage.clone()?)));
-    longest(result, effects, found, "no service")
-        .or_else(|| longest(result, effects, longest_gap(result), "no service"))
+    let found: Vec<_> = found.collect();
+    let gap = longest_gap(result, effects).filter(|_| found.is_empty());
+    found.into_iter().chain(gap)
 }
 
 pub(super) fn cut_off(result: &PointResult, effects: &[Effect]) -> Option<Found> {
@@ -44,7 +94,7 @@ pub(super) fn fell(result: &PointResult, effects: &[Effect]) -> Option<Found> {
     let fallen = effects.iter().enumerate().filter(|(_, effect)| effect.fell && !is_told);
     let rates = fallen.filter_map(|(index, effect)| Some((index, effect.expected_per_s?, effect.completed_per_s?)));
     let (index, from, to) = rates.min_by(|a, b| a.2.total_cmp(&b.2))?;
-    let (expected, completed, after) = (thousands(from), thousands(to), event(result, effects, index));
+    let (expected, completed, after) = (rate_text(from), rate_text(to), event(result, effects, index));
     let text = if result.faults.iter().any(|fault| fault.kind == FaultName::Load.name()) {
         format!("only {completed} of {expected} commands/s were answered after {after}")
     } else {
@@ -72,7 +122,7 @@ fn longest(
 ) -> Option<Found> {
     const MAX_OTHERS: usize = 4;
     let mut outages = Vec::from_iter(outages);
-    outages.sort_by_key(|(_, outage)| std::cmp::Reverse((outage.lasted, outage.length_ns)));
+    outages.sort_by_key(|(_, outage)| std::cmp::Reverse(outage.length_ns));
     let ((index, worst), others) = outages.split_first()?;
     let length = |outage: &Outage| time_text(outage.length_ns as f64);
     let said =
@@ -86,18 +136,19 @@ fn longest(
     let is_older = ahead_ns > (MIN_WAIT_NS + result.response_ns.p50) as f64 + usual_gap_ns(result);
     let when = if is_older { "from before" } else { "after" };
     let text = format!("{head}{whom} for {}{end} {when} {}{others}", length(worst), event(result, effects, *index));
-    Some(Found { size: Some(worst.length_ns as f64 + f64::from(worst.lasted) * result.window_ns as f64), text })
+    Some(Found { size: Some(worst.length_ns as f64), text })
 }
 
 /// Returns the longest gap between any two answers as the outage of its fault, if chance does not explain it. Lines of older
 /// versions have no other sign of an outage, and neither has a run whose clients are all dead.
-fn longest_gap(result: &PointResult) -> Option<(usize, Outage)> {
+fn longest_gap(result: &PointResult, effects: &[Effect]) -> Option<(usize, Outage)> {
     let length_ns = result.faults.iter().filter_map(|fault| fault.gap_ns).max()?;
     let index = result.faults.iter().position(|fault| fault.gap_ns == Some(length_ns))?;
     let at_ns = result.faults[index].at_ns?.max(0).cast_unsigned();
     let outage =
         Outage { at_ns, length_ns, lasted: at_ns.saturating_add(length_ns) >= result.window_ns, of: String::new() };
-    (length_ns >= MIN_WAIT_NS && length_ns as f64 > usual_gap_ns(result)).then_some((index, outage))
+    let usual_ns = effects.get(index).map_or(0, |effect| effect.usual_wait_ns);
+    (length_ns >= MIN_WAIT_NS.max(usual_ns) && length_ns as f64 > usual_gap_ns(result)).then_some((index, outage))
 }
 
 /// Returns twice the longest gap between answers that needs no fault.
@@ -133,8 +184,11 @@ fn event(result: &PointResult, effects: &[Effect], index: usize) -> String {
         Some(FaultName::SlowLink) => format!("{whom}'s link was slowed"),
         Some(FaultName::Slow) => format!("{whom} was slowed"),
         Some(FaultName::Transfer) => format!("{whom} was asked to hand over"),
-        Some(FaultName::Split) => "the split".to_owned(),
+        Some(FaultName::Split) => "the network partition".to_owned(),
         Some(FaultName::PowerOff) => format!("{whom} lost its power"),
+        Some(FaultName::Cut) if whom.starts_with("each link") => {
+            whom.replacen("each link", "the links", 1) + " were cut"
+        }
         Some(FaultName::Cut) => format!("{whom} was cut"),
         Some(FaultName::Loss) => format!("{whom} began to lose packets"),
         Some(FaultName::Load) => "the load changed".to_owned(),

@@ -1,0 +1,117 @@
+//! The reference of warnings and harms, for `quorumbench list` and as a page.
+
+use std::fmt::Write as _;
+
+use super::table::troubles;
+use super::trouble::{Severity, Source, Trouble};
+use crate::figures::Figure;
+use crate::text::{joined, table_cell};
+
+/// Lists all warnings with their meanings.
+pub(crate) fn list() -> String {
+    let mut text = "Warnings:\n".to_owned();
+    let width = warnings().iter().map(|trouble| trouble.code.len()).max().unwrap_or_default();
+    for Trouble { code, meaning, .. } in warnings() {
+        let _ = writeln!(text, "  {code:width$}  {meaning}");
+    }
+    text + "\n`quorumbench list CODE` has the effect and the remedy of one."
+}
+
+/// Explains a warning or a harm; `None` for any other name.
+pub(crate) fn explanation(name: &str) -> Option<String> {
+    let name = name.to_lowercase().replace('-', "_");
+    let is_listed = |trouble: &&Trouble| trouble.is_warning() || matches!(trouble.source, Source::Harm(_));
+    let trouble = troubles().filter(is_listed).find(|trouble| trouble.code.replace('-', "_") == name)?;
+    let Trouble { code, meaning, remedy, severity, .. } = *trouble;
+    let effect = format!("{}: {}", effect(trouble), consequence(severity));
+    Some(if trouble.is_warning() {
+        format!("{code}\n  meaning  {meaning}\n  effect   {effect}\n  remedy   {remedy}")
+    } else {
+        format!("{code}\n  meaning  {}\n  effect   {effect}", Figure::known(code).definition)
+    })
+}
+
+/// Returns the reference as a page in Markdown.
+pub(crate) fn page() -> String {
+    let mut text = INTRODUCTION.to_owned();
+    for severity in [Severity::Note, Severity::Doubtful, Severity::Disturbing, Severity::Failing] {
+        let _ = writeln!(text, "| {} | {} |", name(severity), consequence(severity));
+    }
+    text += RULES;
+    for trouble in warnings() {
+        let [meaning, remedy] = [trouble.meaning, trouble.remedy].map(table_cell);
+        let _ = writeln!(text, "| `{}` | {meaning} | {} | {remedy} |", trouble.code, effect(trouble));
+    }
+    text += HARMS;
+    for trouble in troubles().filter(|trouble| matches!(trouble.source, Source::Harm(_))) {
+        let _ =
+            writeln!(text, "| `{}` | {} | {} |", trouble.code, Figure::known(trouble.code).definition, effect(trouble));
+    }
+    text
+}
+
+fn warnings() -> Vec<&'static Trouble> {
+    let mut warnings: Vec<_> = troubles().filter(|trouble| trouble.is_warning()).collect();
+    warnings.sort_by_key(|trouble| trouble.code);
+    warnings
+}
+
+fn effect(trouble: &Trouble) -> String {
+    let mut words = vec![name(trouble.severity)];
+    words.extend(trouble.compares_if_shared.then(|| "unless shared".into()));
+    words.extend(trouble.is_of_generator.then(|| "of the generator".into()));
+    words.extend(
+        trouble.measured_by.first().map(|_| format!("allowed by a limit on {}", joined(trouble.measured_by, "or"))),
+    );
+    words.join(", ")
+}
+
+fn name(severity: Severity) -> String {
+    format!("{severity:?}").to_lowercase()
+}
+
+const fn consequence(severity: Severity) -> &'static str {
+    match severity {
+        Severity::Note => "it changes no verdict",
+        Severity::Doubtful => "the point does not win, and reports, compare and history mark it",
+        Severity::Disturbing => "the point and its rivals have no winner, and reports, compare and history mark it",
+        Severity::Failing => {
+            "the point does not compete, keeps no limit of --slo or tune, and reports, compare and history mark it"
+        }
+    }
+}
+
+const INTRODUCTION: &str = "\
+# Warnings
+
+`quorumbench list warnings --markdown` prints this page, and `quorumbench list CODE` explains one warning.
+
+A warning is a reason to doubt a result. Each has one effect, which [answers](answers.md), reports, `--slo`, `tune`, `compare` and
+`history` all follow.
+
+| effect | meaning |
+|---|---|
+";
+
+const RULES: &str = "
+- *Unless shared*: rivals still compare if each has at least half as much of it.
+- *Of the generator*: `tune` calls the run [generator-limited](tune.md).
+- Overload and unanswered commands fail no limit on a metric of faults, such as `downtime`; overload none on `throughput`. A downtime
+  that lasts until the run ends is only a lower bound, and failing.
+- `compare` weighs `busy_machine` by how much both sides differ in it, and `history` leaves such runs out where most are quiet.
+
+## Codes
+
+| code | meaning | effect | remedy |
+|---|---|---|---|
+";
+
+const HARMS: &str = "
+## Harms
+
+A harm is a [metric](figures.md) that is above zero in any repetition. It has its effect on the point's other metrics. It is a result,
+so reports do not call the run doubtful, `history` does not mention it, and `compare` marks it only if one side has twice as much.
+
+| metric | meaning | effect |
+|---|---|---|
+";

@@ -1,0 +1,219 @@
+//! The table of troubles. Families add their own rows.
+
+use serde_json::Value as Json;
+
+use super::faults;
+use super::trouble::Severity::{Disturbing, Doubtful, Failing};
+use super::trouble::Source::{self, Commands, Line};
+use super::trouble::{Found, Trouble, found, harm, warning};
+use crate::cluster::StallCause;
+use crate::figures::{Figure, void};
+use crate::measure::Effect;
+use crate::registry;
+use crate::results::warnings::{
+    BUSY_MACHINE, GENERATOR_LIMITED, NOT_LINEARIZABLE, OVERLOADED, UNCHECKED, commands_beyond, is_mostly_lag,
+};
+use crate::results::{FaultLine, PointResult, warning_of};
+use crate::spec::FaultName;
+use crate::text::rate_text;
+
+/// Returns all kinds of trouble, the gravest first.
+pub(crate) fn troubles() -> impl Iterator<Item = &'static Trouble> {
+    SERVICE.iter().chain(registry::families().flat_map(|family| family.troubles)).chain(MEASUREMENT).chain(NOTES)
+}
+
+pub(crate) fn named(code: &str) -> Option<&'static Trouble> {
+    troubles().find(|trouble| trouble.code == code)
+}
+
+/// The code of a figure that stands over a doubtful floor, or leaves out the slowest cases.
+pub(super) const FLAGGED: &str = "flagged";
+
+/// The code of a downtime that the end of the run cut short.
+pub(in crate::analysis) const ENDLESS: &str = "endless";
+
+const ERRORS: &[&str] = &["errors", "availability"];
+const QUORUM: &str = "lost the quorum";
+const UNANSWERED: &str = "left commands unanswered";
+const DISTURBED: &str = "disturbed";
+const LESS_LOAD: &str = "lower load.rate, or let \"auto\" find the highest rate";
+
+/// Troubles of the service, which come before those that families add.
+#[rustfmt::skip]
+const SERVICE: &[Trouble] = &[
+    found("no_quorum", Commands(faults::no_quorum)),
+    found("minority", Line(faults::lacks_quorum)).marks(Doubtful, QUORUM).unless_shared().untold(),
+    warning("no_majority", "faults left too few replicas to decide anything", "use more replicas, or spread them over more zones")
+        .marks(Doubtful, QUORUM).unless_shared(),
+    found("lasting_outage", Commands(faults::lasting_outage)),
+    found(ENDLESS, Source::Figure).marks(Failing, "down until the run ended").reaches(is_endless).untold(),
+    found("outage", Commands(faults::outage)),
+    found("cut_off", Commands(faults::cut_off)),
+    found("other_outage", Line(faults::other_outage)).of_overload(),
+    warning("resend_limited", "an outage ended only when clients sent again", "lower load.resend").told(""),
+    found("void", Line(no_result)).marks(Failing, "without a valid result").of_overload(),
+    warning(NOT_LINEARIZABLE, "--check found a violation that the point's settings allow", "use settings that promise linearizability")
+        .told("Not linearizable: "),
+    warning(UNCHECKED, "--check found nothing that it can verify", "use a protocol with a log, or a load with reads that are not stale")
+        .told("Not checked: "),
+    harm(&["lost"], None, "lost writes"),
+    harm(&["split"], None, "broke transactions"),
+    harm(&["anomalies"], Some("/transactions/counts/audits"), "failed audits"),
+    found("overload", Commands(overload)).of_overload(),
+    warning(OVERLOADED, "less than 99 % of the offered load was answered, so latencies grow with the length of the run", LESS_LOAD)
+        .marks(Failing, OVERLOADED).reaches(|_, figure| figure.name != "throughput").of_overload().after(loses_side),
+    warning("early_overload", "the cluster fell behind before the first fault", LESS_LOAD)
+        .marks(Failing, OVERLOADED).told("Overloaded: ").of_overload(),
+    found("dead_client", Commands(faults::dead_client)),
+    harm(ERRORS, Some("/commands"), UNANSWERED).of_overload(),
+    warning("unanswered", "commands were given up; their time so far is counted", "raise load.timeout, or lower the load")
+        .marks(Failing, UNANSWERED).unless_shared().measured_by(ERRORS).of_overload(),
+    found("given_up", Source::Figure).marks(Failing, "counts commands that were given up").reaches(is_given_up).untold(),
+    harm(&["unsettled"], None, "left transactions unsettled").of_overload(),
+    found("fell", Commands(faults::fell)),
+    found("unfinished", Commands(faults::unfinished)),
+    found("behind", Line(faults::not_caught_up)),
+    found("deposed", Commands(deposed)).of_overload(),
+    warning("lag_grows", "a replica that a fault hit still fell back at the end", "lower the load, or raise batch.window").told(""),
+    stall(StallCause::Machine, "the state machine held up a replica", "lower batch.commands, or make the machine faster"),
+    stall(StallCause::Snapshot, "taking or restoring a snapshot held up a replica", "raise cluster.snapshot_slots"),
+    stall(StallCause::SnapshotWrite, "writing a snapshot held up the log", "raise cluster.snapshot_slots, or use a faster disk"),
+    stall(StallCause::Log, "writing the log held up a replica", "see what else uses the disk"),
+    stall(StallCause::Protocol, "one turn of the protocol held up a replica", "lower batch.window or cluster.snapshot_slots"),
+    warning("replica_behind", "a replica without a fault fell far behind, so the metrics are those of a smaller cluster",
+        "lower the load, or check that replica's links and host")
+        .marks(Failing, "ran without a replica").told("").of_overload(),
+    warning("shared_hosts", "replicas shared a host, without a network between them", "give each replica a host")
+        .marks(Doubtful, "with replicas that share a host").unless_shared().told(""),
+    warning("local_client", "a replica served a client on its own host", "add a host for the clients")
+        .marks(Doubtful, "with a client beside its replica").unless_shared().told(""),
+];
+
+/// Troubles of the machine and of the measurement.
+#[rustfmt::skip]
+const MEASUREMENT: &[Trouble] = &[
+    warning(BUSY_MACHINE, "other programs, or the hypervisor, took at least 10 % of the cores' time", "measure on an idle machine")
+        .marks(Disturbing, DISTURBED).told("The machine was disturbed: "),
+    warning("late_rounds", "gossip nodes began turns more than half a cycle late", "raise gossip.interval")
+        .marks(Disturbing, DISTURBED).told("The machine was too slow: ").of_generator(),
+    warning("stalled_hosts", "a worker thread of gossip nodes stood still for more than half a cycle", "raise gossip.interval")
+        .marks(Disturbing, DISTURBED).told("The machine was disturbed: "),
+    warning("link_limited", "the packet forwarder of emulated links could not keep up", "lower the load, or set network.mover")
+        .marks(Disturbing, DISTURBED).told("The emulated links were the limit: ").of_overload().of_generator(),
+    found("generator", Line(late_generator)).of_overload(),
+    warning(GENERATOR_LIMITED, "in an open loop, most of a percentile is send lag, and only such percentiles are marked; in a closed loop, a \
+        client thread was over 90 % busy, or waited for a core over 10 % of the time", "raise load.clients, or add hosts")
+        .marks(Disturbing, "limited by the generator").unless_shared().reaches(is_late).of_overload().of_generator(),
+    warning("late", "commands waited because load.in_flight_limit was reached; their wait is counted", "raise load.in_flight_limit")
+        .marks(Disturbing, "held back by load.in_flight_limit").unless_shared().of_overload(),
+    warning("limit_reached", "run.duration ended a point that waited for answers or for a fault", "raise run.duration")
+        .told("The limit was reached: "),
+    found(FLAGGED, Source::Figure).marks(Failing, "in doubt").reaches(is_flagged).untold(),
+    found("no_tail", Source::Figure).marks(Doubtful, "too few commands").reaches(lacks_tail).untold(),
+];
+
+/// Warnings that change no verdict.
+#[rustfmt::skip]
+const NOTES: &[Trouble] = &[
+    warning("leader_changed", "another replica took over in the measured window", "without a fault, raise cluster.election_timeout")
+        .after(|fault| fault.leader_ns.is_some()),
+    warning("no_leader", "the leader was lost, and none led at the end", "raise run.duration or cluster.election_timeout"),
+    warning("littles_law", "throughput times latency differs from the commands in flight", "raise run.warmup").after(loses_side),
+    warning("no_steady_state", "throughput never stayed flat for half of the measured window", "raise run.warmup").after(loses_side),
+    warning("too_few_samples", "fewer than ten commands lie beyond a percentile, which tables mark with ~", "raise run.duration"),
+    warning("dropped_frames", "a full or absent link dropped frames", "without a fault, lower the load").after(cuts_off),
+    warning("disturbed", "connections were lost, or came from outside the cluster", "use ports that nothing else does").after(cuts_off),
+    warning("malformed_frames", "a node received frames that it could not read", "run one build on all hosts"),
+    warning("window_limited", "the window keeps a far replica behind, or a new leader below twice the load", "raise batch.window"),
+    warning("more_proposers", "clients of basic Paxos left their proposer, and others duelled", "raise load.resend"),
+    warning("coarse_link", "frames left late by over a tenth of an emulated delay", "set cluster.wait to \"spin\", or use longer delays"),
+    warning("shared_cores", "nodes shared cores, so latencies include waiting for one", "use more cores, or --hosts"),
+    warning("cores_moved", "the hypervisor moved the virtual cores during the point", "repeat the run, or use dedicated cores"),
+    warning("idle_cpu", "nodes polled in an open loop, so CPU time includes their idle time", "set cluster.wait to \"block\""),
+    warning("memory_disk", "the logs were in memory", "set storage.path to a disk").told_last(),
+    warning("fast_sync", "a sync was quicker than any device, so something does not wait for it", "check the disk's write cache").told_last(),
+    warning("slow_floor", "a baseline was slower than the point, so there is no ratio to it", "measure on an idle machine"),
+    warning("client_beside_replica", "clients shared the cores of a host with a replica", "add a host for the clients"),
+    warning("small_datagrams", "QUIC's datagrams stayed far below transport.mtu", "lower it, or raise the network's MTU"),
+    warning("loose_clocks", "times between hosts are only as exact as their clocks", "run quorumbench on a host, or near them"),
+    warning("debug_build", "the program was built without optimisation", "build it with --release"),
+];
+
+const fn stall(cause: StallCause, meaning: &'static str, remedy: &'static str) -> Trouble {
+    Trouble { source: Source::Stall(cause), ..warning(cause.code(), meaning, remedy) }.told("").of_overload()
+}
+
+impl Trouble {
+    const fn after(self, follows_from: fn(&FaultLine) -> bool) -> Self {
+        Self { follows_from, ..self }
+    }
+
+    const fn of_generator(self) -> Self {
+        Self { is_of_generator: true, ..self }
+    }
+}
+
+fn cuts_off(fault: &FaultLine) -> bool {
+    use FaultName::{Cut, Kill, Partition, Pause, PowerOff, Restart, Split};
+    matches!(FaultName::named(&fault.kind), Some(Kill | PowerOff | Restart | Pause | Partition | Cut | Split))
+}
+
+fn loses_side(fault: &FaultLine) -> bool {
+    fault.minority().is_some() || fault.split.is_some_and(|split| split.small.errors > 0)
+}
+
+fn no_result(line: &Json) -> Option<Found> {
+    void(line).map(|why| Found { size: None, text: why.to_owned() })
+}
+
+/// Finds a load that was too high. An outage that lasted explains the missing answers better.
+fn overload(result: &PointResult, effects: &[Effect]) -> Option<Found> {
+    let offered =
+        result.offered_per_s.filter(|_| result.is_warned(OVERLOADED) && !effects.iter().any(Effect::has_lasted))?;
+    let [answered, of] = [result.completed_per_s, offered].map(rate_text);
+    let text = format!("{OVERLOADED}: {answered} of {of} commands/s were answered");
+    Some(Found { size: Some(1.0 - result.completed_per_s / offered), text })
+}
+
+fn deposed(result: &PointResult, _: &[Effect]) -> Option<Found> {
+    let is_lost = result.faults.is_empty() && (result.is_warned("leader_changed") || result.is_warned("no_leader"));
+    is_lost.then(|| Found { size: None, text: "a leader was deposed without any fault".into() })
+}
+
+/// Finds a generator that limited throughput, or made up most of the median response time.
+fn late_generator(line: &Json) -> Option<Found> {
+    let why = warning_of(line, GENERATOR_LIMITED).filter(|_| is_late(line, Figure::known("p50")))?;
+    Some(Found { size: None, text: format!("the load generator was the limit: {why}") })
+}
+
+fn is_late(line: &Json, figure: Figure) -> bool {
+    let is_lag = |key: &str| {
+        let [response, lag] = ["response_ns", "send_lag_ns"].map(|times| line[times][key].as_u64().unwrap_or(0));
+        is_mostly_lag(response, lag)
+    };
+    line["axes"]["arrival"] == "closed" || figure.percentile().is_some_and(is_lag)
+}
+
+/// Returns true if so many commands were never answered that a percentile only tells when they were given up.
+fn is_given_up(line: &Json, figure: Figure) -> bool {
+    let beyond = figure.quantile().zip(line["commands"].as_f64()).map(|(quantile, all)| (1.0 - quantile) * all);
+    beyond.is_some() && line["errors"].as_f64() > beyond
+}
+
+fn is_endless(line: &Json, figure: Figure) -> bool {
+    let key = match figure.name {
+        "no-service" => "outage",
+        "small-no-service" => "cut_off",
+        _ => return false,
+    };
+    line["effects"].as_array().into_iter().flatten().any(|effect| effect[key]["lasted"] == true)
+}
+
+fn is_flagged(line: &Json, figure: Figure) -> bool {
+    figure.doubted_if.and_then(|place| line.pointer(place)).is_some_and(|flag| *flag == true || flag.as_u64() > Some(0))
+}
+
+fn lacks_tail(line: &Json, figure: Figure) -> bool {
+    let count = line["response_ns"]["count"].as_u64();
+    figure.quantile().zip(count).is_some_and(|(quantile, count)| (1..commands_beyond(quantile, 1)).contains(&count))
+}

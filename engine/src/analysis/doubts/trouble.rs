@@ -1,0 +1,181 @@
+//! A row of the table of troubles: a warning or a harm, and what it does to the figures of its point.
+
+use serde::Deserialize;
+use serde_json::Value as Json;
+
+use crate::cluster::{Stall, StallCause};
+use crate::figures::Figure;
+use crate::measure::Effect;
+use crate::results::{FaultLine, PointResult, warning_of};
+use crate::text::thousands;
+
+/// A kind of trouble.
+pub(crate) struct Trouble {
+    /// The code of the warning, or the name of the harm's figure.
+    pub(crate) code: &'static str,
+    pub(in crate::analysis) source: Source,
+    pub(super) meaning: &'static str,
+    pub(super) remedy: &'static str,
+    pub(crate) severity: Severity,
+    /// A few words for the figures that it reaches.
+    pub(crate) mark: &'static str,
+    /// True if rivals still compare when each has at least half as much of it.
+    pub(in crate::analysis) compares_if_shared: bool,
+    /// The figures that measure it. It does not reach them, and a limit on one of them allows it.
+    pub(crate) measured_by: &'static [&'static str],
+    pub(super) reaches: fn(&Json, Figure) -> bool,
+    pub(in crate::analysis) telling: Telling,
+    /// True if overload brings it about, so that it is no news past the top of a curve.
+    pub(in crate::analysis) is_of_overload: bool,
+    /// True if the load could not be offered, so that the run says nothing about the cluster's limit.
+    pub(crate) is_of_generator: bool,
+    /// Tells whether a fault brings it about, so that it is no news below a table.
+    pub(in crate::analysis) follows_from: fn(&FaultLine) -> bool,
+}
+
+/// The place where a trouble shows.
+#[derive(Clone, Copy)]
+pub(crate) enum Source {
+    Warning,
+    /// A warning about a stall, which is the worse the longer it was.
+    Stall(StallCause),
+    /// The harm's figure above zero, and the place of the count that it is a part of.
+    Harm(Option<&'static str>),
+    Line(fn(&Json) -> Option<Found>),
+    /// The figures that it reaches, and nothing else.
+    Figure,
+    /// A source for sentences only.
+    Commands(fn(&PointResult, &[Effect]) -> Option<Found>),
+}
+
+/// The effect of a trouble on a figure. Reports, `compare` and `history` mark all but the first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Severity {
+    Note,
+    /// The figure does not win.
+    Doubtful,
+    /// The figure may be worse than the protocol is, so no rival wins against it either. A limit that it keeps is kept.
+    Disturbing,
+    /// The figure may look better than the service was. It does not compete, and keeps no limit.
+    Failing,
+}
+
+/// The sentence of a trouble in an answer.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::analysis) enum Telling {
+    Never,
+    /// At the beginning, after these words.
+    First(&'static str),
+    /// At the end, once for all points.
+    Last,
+}
+
+/// A trouble in one repetition.
+pub(crate) struct Found {
+    /// A measure by which the worst is chosen; `None` if there is none.
+    pub(crate) size: Option<f64>,
+    pub(crate) text: String,
+}
+
+pub(crate) const fn warning(code: &'static str, meaning: &'static str, remedy: &'static str) -> Trouble {
+    Trouble { meaning, remedy, telling: Telling::Never, ..found(code, Source::Warning) }
+}
+
+/// Describes a harm by the figures that measure it. The first of them counts it.
+pub(crate) const fn harm(figures: &'static [&'static str], whole: Option<&'static str>, mark: &'static str) -> Trouble {
+    found(figures[0], Source::Harm(whole)).marks(Severity::Failing, mark).unless_shared().measured_by(figures)
+}
+
+/// Describes a trouble that is found in the figures of a line, and told.
+pub(crate) const fn found(code: &'static str, source: Source) -> Trouble {
+    Trouble {
+        code,
+        source,
+        meaning: "",
+        remedy: "",
+        severity: Severity::Note,
+        mark: "",
+        compares_if_shared: false,
+        measured_by: &[],
+        reaches: |_, _| true,
+        telling: Telling::First(""),
+        is_of_overload: false,
+        is_of_generator: false,
+        follows_from: |_| false,
+    }
+}
+
+impl Trouble {
+    pub(crate) const fn marks(self, severity: Severity, mark: &'static str) -> Self {
+        Self { severity, mark, ..self }
+    }
+
+    pub(crate) const fn unless_shared(self) -> Self {
+        Self { compares_if_shared: true, ..self }
+    }
+
+    pub(crate) const fn even_if_shared(self) -> Self {
+        Self { compares_if_shared: false, ..self }
+    }
+
+    pub(crate) const fn measured_by(self, measured_by: &'static [&'static str]) -> Self {
+        Self { measured_by, ..self }
+    }
+
+    pub(crate) const fn reaches(self, reaches: fn(&Json, Figure) -> bool) -> Self {
+        Self { reaches, ..self }
+    }
+
+    pub(crate) const fn told(self, head: &'static str) -> Self {
+        Self { telling: Telling::First(head), ..self }
+    }
+
+    pub(crate) const fn told_last(self) -> Self {
+        Self { telling: Telling::Last, ..self }
+    }
+
+    pub(super) const fn untold(self) -> Self {
+        Self { telling: Telling::Never, ..self }
+    }
+
+    pub(super) const fn of_overload(self) -> Self {
+        Self { is_of_overload: true, ..self }
+    }
+
+    pub(crate) fn is_warning(&self) -> bool {
+        matches!(self.source, Source::Warning | Source::Stall(_))
+    }
+
+    /// Finds the trouble in a line. The text of a warning is that after its code.
+    pub(in crate::analysis) fn find(&self, line: &Json) -> Option<Found> {
+        let warned = |size| Some(Found { size, text: warning_of(line, self.code)?.into() });
+        match self.source {
+            Source::Warning => warned(None),
+            Source::Stall(cause) => warned(stored_stall(line, cause).map(|stall| stall.longest_ns as f64)),
+            Source::Harm(_) => self.counted(std::slice::from_ref(line)),
+            Source::Line(find) => find(line),
+            Source::Figure => Some(Found { size: None, text: self.mark.into() }),
+            Source::Commands(_) => None,
+        }
+    }
+
+    /// Returns the sum of a harm in these lines.
+    pub(in crate::analysis) fn counted(&self, lines: &[Json]) -> Option<Found> {
+        let Source::Harm(whole) = self.source else { return None };
+        let figure = Figure::known(self.code);
+        let size = Some(lines.iter().filter_map(|line| figure.of(line)).sum::<f64>()).filter(|&sum| sum > 0.0)?;
+        let whole = whole.map(|place| lines.iter().filter_map(|line| line.pointer(place)?.as_f64()).sum::<f64>());
+        let whole = whole.map(|whole| format!(" of {}", thousands(whole))).unwrap_or_default();
+        Some(Found { size: Some(size), text: format!("{}: {}{whole}", figure.definition, figure.text(size)) })
+    }
+}
+
+impl Found {
+    pub(in crate::analysis) fn weight(&self) -> f64 {
+        self.size.unwrap_or_default()
+    }
+}
+
+pub(in crate::analysis) fn stored_stall(line: &Json, cause: StallCause) -> Option<Stall> {
+    Vec::<Stall>::deserialize(&line["stalls"]).ok()?.into_iter().find(|stall| stall.cause == cause)
+}

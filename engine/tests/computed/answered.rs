@@ -1,0 +1,95 @@
+//! A run in virtual time, with its answer.
+
+use std::fs;
+
+use quorumbench::bundled::CONFIGS;
+use serde_json::Value as Json;
+
+use crate::support::desk::Desk;
+use crate::support::reported::{answer_of, inside};
+use crate::support::{edit_points, set_arguments};
+
+/// A run with `--json`, and its report.
+pub(super) struct Answered {
+    pub(super) desk: Desk,
+    pub(super) answer: Vec<String>,
+    pub(super) document: Json,
+    pub(super) page: Json,
+}
+
+impl Answered {
+    pub(super) fn bundled(name: &str, set: &[&str]) -> Self {
+        Self::of(CONFIGS.iter().find(|config| config.name() == name).expect("bundled").text, set)
+    }
+
+    /// Runs a cluster in virtual time, with these further lines in its config.
+    pub(super) fn of_cluster(lines: &str, set: &[&str]) -> Self {
+        Self::of(&format!("{CLUSTER}{lines}"), set)
+    }
+
+    pub(super) fn of(config: &str, set: &[&str]) -> Self {
+        let desk = Desk::new(config);
+        let said = desk.run(&[&["run", "x.toml", "--quiet", "--json"], &set_arguments(set)[..]].concat());
+        assert_eq!(said.code, Some(0), "{}", said.err);
+        let document: Json = serde_json::from_str(&said.out).expect("one document");
+        let page = inside(&fs::read_to_string(desk.only_run("results").join("report.html")).expect("a report"));
+        let answer = serde_json::from_value(document["answer"].clone()).expect("sentences");
+        let ran = Self { desk, answer, document, page };
+        assert_eq!(ran.page["answer"], ran.document["answer"]);
+        ran.assert_cells_are_drawn();
+        ran
+    }
+
+    fn assert_cells_are_drawn(&self) {
+        let list = |value: &Json| value.as_array().cloned().unwrap_or_default();
+        let charts = list(&self.page["sections"][0]["bars"]);
+        let bars = charts.iter().flat_map(|chart| list(&chart["groups"])).flat_map(|group| list(&group["bars"]));
+        let distinct = |mut values: Vec<f64>| {
+            values.sort_by(f64::total_cmp);
+            values.dedup();
+            values
+        };
+        let drawn = distinct(bars.filter_map(|bar| bar["value"].as_f64()).collect());
+        assert_eq!(drawn, distinct(self.cells().iter().filter_map(|cell| cell["value"].as_f64()).collect()));
+    }
+
+    pub(super) fn cells(&self) -> &[Json] {
+        self.document["cells"].as_array().expect("cells")
+    }
+
+    /// Returns the values of a figure's cells, in their order.
+    pub(super) fn values(&self, figure: &str) -> Vec<f64> {
+        self.cells().iter().filter(|cell| cell["figure"] == figure).filter_map(|cell| cell["value"].as_f64()).collect()
+    }
+
+    #[track_caller]
+    pub(super) fn begins(&self, words: &str) {
+        assert!(self.answer[0].starts_with(words), "{:#?}", self.answer);
+    }
+
+    #[track_caller]
+    pub(super) fn says(&self, words: &str) {
+        assert!(self.answer.iter().any(|sentence| sentence.contains(words)), "no {words:?} in {:#?}", self.answer);
+    }
+
+    #[track_caller]
+    pub(super) fn never_says(&self, words: &str) {
+        assert!(!self.answer.iter().any(|sentence| sentence.contains(words)), "{words:?} in {:#?}", self.answer);
+    }
+
+    /// Returns the answer of a report on the run, after an edit of each line.
+    pub(super) fn after_edit(&self, edit: impl Fn(usize, &mut Json)) -> String {
+        let run = self.desk.only_run("results");
+        edit_points(&run, edit);
+        assert_eq!(self.desk.run(&["report", run.to_str().expect("UTF-8")]).code, Some(0));
+        answer_of(&run).join(" ")
+    }
+}
+
+pub(super) const CLUSTER: &str =
+    "name = 'x'\ncluster.transport = 'sim'\nload.resend = '50ms'\nrun.warmup = '100ms'\nrun.duration = '2s'\n";
+pub(super) const OPEN: &str = "rate=400";
+pub(super) const CLOSED: [&str; 3] = ["arrival=closed", "outstanding=4", "client_delay=5ms"];
+pub(super) const LEADER_DIES: &str = "faults = [{ at = '500ms', kind = 'kill' }]";
+pub(super) const FOLLOWERS_DIE: &str =
+    "faults = [{ at = '1s', kind = 'kill', target = 1 }, { at = '1s', kind = 'kill', target = 2 }]";
