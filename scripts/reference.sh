@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Takes the reference runs anew: what results/reference/ holds, and the README's table and picture come from. Five minutes
+# Takes the reference runs anew: what results/reference/ holds, and the README's table and picture come from. Four minutes
 # and a build, on a machine with nothing else to do; `quorumbench doctor` says whether this is one.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -21,7 +21,7 @@ take() { # NAME CONFIG [--set KEY=VALUE]...
 }
 
 take quickstart quickstart.toml
-take curves curves.toml
+take curves curves.toml --set repetitions=7
 # The README needs only the curves.
 rm results/reference/curves/{answer,percentiles}-*.svg
 take gossip gossip-scale.toml --set nodes=[1_000,10_000,100_000]

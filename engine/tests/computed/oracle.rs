@@ -44,15 +44,17 @@ fn hundreds_of_random_configs_are_answered_truly() {
 /// Checks the configs of these seeds. Returns the kinds of things that their answers had to say.
 fn try_configs(seeds: std::ops::Range<u64>) -> Vec<&'static str> {
     let mut seen = Vec::new();
+    let mut lies = Vec::new();
     for seed in seeds {
         let mut prng = Prng::new(seed);
         let config = drawn::config(seed, &mut prng);
         let mut oracle = Oracle::of(&config, pick(&mut prng, &[50, 500, 5000]));
-        if let Err(lie) = oracle.check() {
-            panic!("seed {seed}: {lie}\n\n{}\n\n{config}", oracle.answer.join("\n"));
-        }
+        lies.extend(
+            oracle.check().err().map(|lie| format!("seed {seed}: {lie}\n{}\n{config}", oracle.answer.join("\n"))),
+        );
         seen.extend(oracle.seen);
     }
+    assert!(lies.is_empty(), "{}", lies.join("\n"));
     seen
 }
 
@@ -67,7 +69,7 @@ fn planted_lies_are_found() {
         &format!("{CONFIG}load.rate = 150\nfaults = [{{ at = '500ms', kind = 'kill', target = [1, 2] }}]"),
         500,
     );
-    let slow = Oracle::of(&format!("{CONFIG}load.rate = 300\nbatch = {{ commands = 1, window = 1 }}"), 5000);
+    let slow = Oracle::of(&format!("{CONFIG}load.rate = 600\nbatch = {{ commands = 1, window = 1 }}"), 5000);
     let lies = [
         (&calm, "p50: raft", "p50: paxos"),
         (&calm, "by 2.", "by 3."),
@@ -199,12 +201,17 @@ impl Oracle {
             faults(line).all(is_final) && faults(line).any(is_minority)
         };
         let is_served = |line: &Json| !faults(line).any(|fault| number(&fault["gap_ns"]) >= 100e6);
-        let is_mined = |line: &Json| line["axes"]["protocol"] == "nakamoto";
+        // Blocks come at random, and a closed loop is silent while it waits for slow answers.
+        let has_pauses = |line: &Json| {
+            let usual_ns = 4.0 * number(&line["response_ns"]["p50"]);
+            let is_usual = line["offered_per_s"].is_null() && faults(line).all(|it| number(&it["gap_ns"]) < usual_ns);
+            line["axes"]["protocol"] == "nakamoto" || is_usual
+        };
         let is_named = |line: &Json| number(&line["agreement"]["disagreements"]) > 0.0;
         let is_void = |line: &Json| line["response_ns"]["count"] == 0;
         let expected = [
             ("majority", any_fault(&is_minority), &["No majority"][..]),
-            ("outage", has(&|line| !is_served(line) && !is_mined(line) && has_silence(line)), &["No service"]),
+            ("outage", has(&|line| !is_served(line) && !has_pauses(line) && has_silence(line)), &["No service"]),
             ("partial outage", has(&|line| is_lost_for_good(line) && is_served(line)), &["No service"]),
             (
                 "errors",
@@ -315,7 +322,10 @@ impl Oracle {
         for row in rows.iter().filter(|row| row.len() == head.len()) {
             let place = if head[1] == "rate" { format!("rate={}", row[1]) } else { String::new() };
             let texts = head.iter().zip(row).filter_map(|(name, text)| {
-                Some((text.trim_start_matches('*'), self.cell(row[0], name, &place)?["value"].as_f64()?))
+                Some((
+                    text.trim_start_matches(['*', '!']).trim_start_matches("over "),
+                    self.cell(row[0], name, &place)?["value"].as_f64()?,
+                ))
             });
             let texts: Vec<(&str, f64)> = texts.collect();
             for &(text, value) in &texts {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::troubles::has_outage;
 use super::words::{capitalized, coordinate};
-use crate::analysis::doubts::{Doubt, ENDLESS, Severity};
+use crate::analysis::doubts::{Doubt, LOWER_BOUNDS, Severity};
 use crate::analysis::estimate::Estimate;
 use crate::analysis::lists::{bounds, distinct, grouped};
 use crate::analysis::points::{Group, LED_BY, LOAD, Point, Varied, contenders, value_text};
@@ -131,7 +131,7 @@ impl Cell<'_> {
 
     /// Returns false if the value is only a lower bound.
     pub(super) fn is_exact(&self) -> bool {
-        self.doubts.iter().all(|doubt| doubt.trouble.code != ENDLESS)
+        self.doubts.iter().all(|doubt| !LOWER_BOUNDS.contains(&doubt.trouble.code))
     }
 
     pub(super) fn quantity(&self) -> &str {

@@ -116,7 +116,7 @@ impl Evidence {
             Self::Lacks(count, noun) if count == fewest_repetitions() => format!("it takes {count} {noun} or more"),
             Self::Lacks(MANY.., noun) => format!("it would take over {} {noun}", three_digits(MANY as f64)),
             Self::Lacks(count, noun) => format!("about {count} {noun} would decide"),
-            Self::Endless => "the run ended first".into(),
+            Self::Endless => "it is only a lower bound".into(),
             Self::Differs | Self::Same(_) => String::new(),
         }
     }

@@ -51,7 +51,7 @@ pub(super) fn change<'a>(figure: Figure, row: &'a Row<'a>) -> Option<(Vec<&'a Ce
     let mut line = contenders(valued, |cell| cell.point);
     let is_sound = |cell: &&Cell<'_>| {
         cell.doubts.iter().all(|doubt| doubt.trouble.severity < Severity::Failing || doubt.trouble.compares_if_shared)
-            || !cell.is_exact()
+            || figure.is_of_faults()
     };
     if line.iter().copied().filter(is_sound).count() > 1 {
         line.retain(is_sound);

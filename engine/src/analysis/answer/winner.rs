@@ -146,7 +146,7 @@ impl<'a> Ranked<'a> {
         let names: Vec<&str> = self.failed.iter().map(|cell| cell.name.as_str()).collect();
         match names.len() {
             0 => clause,
-            _ if is_of_several => format!("{clause}, without those marked {}", marks(&self.failed)),
+            _ if is_of_several => format!("{clause}, without some ({})", marks(&self.failed)),
             1..=3 => format!("{clause}, without {} ({})", joined(&names, "and"), marks(&self.failed)),
             count => format!("{clause}, without {count} others ({})", marks(&self.failed)),
         }

@@ -12,7 +12,7 @@ pub(crate) mod reference;
 mod table;
 mod trouble;
 
-pub(super) use table::ENDLESS;
+pub(super) use table::LOWER_BOUNDS;
 pub(crate) use table::{named, troubles};
 pub(crate) use trouble::{Found, Severity, Source, Trouble, found, harm, warning};
 pub(super) use trouble::{Telling, stored_stall};

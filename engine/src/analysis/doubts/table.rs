@@ -29,8 +29,10 @@ pub(crate) fn named(code: &str) -> Option<&'static Trouble> {
 /// The code of a figure that stands over a doubtful floor, or leaves out the slowest cases.
 pub(super) const FLAGGED: &str = "flagged";
 
-/// The code of a downtime that the end of the run cut short.
-pub(in crate::analysis) const ENDLESS: &str = "endless";
+/// The codes of figures that are only lower bounds, because the run or the client gave up first.
+pub(in crate::analysis) const LOWER_BOUNDS: [&str; 2] = [ENDLESS, GIVEN_UP];
+const ENDLESS: &str = "endless";
+const GIVEN_UP: &str = "given_up";
 
 const ERRORS: &[&str] = &["errors", "availability"];
 const QUORUM: &str = "lost the quorum";
@@ -68,7 +70,7 @@ const SERVICE: &[Trouble] = &[
     harm(ERRORS, Some("/commands"), UNANSWERED).of_overload(),
     warning("unanswered", "commands were given up; their time so far is counted", "raise load.timeout, or lower the load")
         .marks(Failing, UNANSWERED).unless_shared().measured_by(ERRORS).of_overload(),
-    found("given_up", Source::Figure).marks(Failing, "counts commands that were given up").reaches(is_given_up).untold(),
+    found(GIVEN_UP, Source::Figure).marks(Failing, "counts commands that were given up").reaches(is_given_up).untold(),
     harm(&["unsettled"], None, "left transactions unsettled").of_overload(),
     found("fell", Commands(faults::fell)),
     found("unfinished", Commands(faults::unfinished)),
@@ -79,7 +81,7 @@ const SERVICE: &[Trouble] = &[
     stall(StallCause::Snapshot, "taking or restoring a snapshot held up a replica", "raise cluster.snapshot_slots"),
     stall(StallCause::SnapshotWrite, "writing a snapshot held up the log", "raise cluster.snapshot_slots, or use a faster disk"),
     stall(StallCause::Log, "writing the log held up a replica", "see what else uses the disk"),
-    stall(StallCause::Protocol, "one turn of the protocol held up a replica", "lower batch.window or cluster.snapshot_slots"),
+    stall(StallCause::Protocol, "one turn of the protocol, or a hypervisor during it, held up a replica", "lower batch.window or cluster.snapshot_slots"),
     warning("replica_behind", "a replica without a fault fell far behind, so the metrics are those of a smaller cluster",
         "lower the load, or check that replica's links and host")
         .marks(Failing, "ran without a replica").told("").of_overload(),
