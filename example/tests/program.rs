@@ -70,7 +70,7 @@ fn its_settings_are_axes_beside_raft() {
     let short = "--set transport=sim --set warmup=10ms --set duration=20ms --set repetitions=1 --set commands=8";
     let (code, text) = run_in(folder.path(), &format!("run it.toml --check {short}"));
     assert!(code == 0 && text.contains("all runs were checked"), "{text}");
-    for point in ["raft", "tiny ahead=1", "tiny ahead=64"] {
+    for point in ["protocol=raft:", "protocol=tiny/ahead=1:", "protocol=tiny/ahead=64:"] {
         assert!(text.contains(point), "{text}");
     }
 }

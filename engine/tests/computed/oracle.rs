@@ -63,6 +63,7 @@ fn planted_lies_are_found() {
     const CONFIG: &str = "name = 'x'
         cluster = { transport = 'sim', protocol = ['raft', 'paxos'] }
         network.delay = '1ms'
+        load.arrival = 'constant'
         run = { warmup = '100ms', duration = '1s', repetitions = 4 }\n";
     let calm = Oracle::of(&format!("{CONFIG}load.rate = 150"), 500);
     let dead = Oracle::of(
@@ -72,7 +73,7 @@ fn planted_lies_are_found() {
     let slow = Oracle::of(&format!("{CONFIG}load.rate = 600\nbatch = {{ commands = 1, window = 1 }}"), 5000);
     let lies = [
         (&calm, "p50: raft", "p50: paxos"),
-        (&calm, "by 2.", "by 3."),
+        (&calm, "by 1.", "by 3."),
         (&calm, "2.12 ms  ", "2.52 ms  "),
         (&calm, "p50: raft", "p50: a tie of raft and paxos"),
         (&calm, "Lowest p50", "Overloaded: 150 of 150 commands/s were answered. "),

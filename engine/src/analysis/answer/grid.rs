@@ -4,6 +4,7 @@ use super::cells::{Cell, Cells, Row};
 use super::difference::{Evidence, ratio_text};
 use super::growth;
 use super::winner::{Ranked, Ranking};
+use crate::analysis::doubts::Severity;
 use crate::analysis::lists::distinct;
 use crate::analysis::points::value_text;
 use crate::text::terminal::{Column, fits, table, visible, wrap};
@@ -80,7 +81,10 @@ pub(super) fn drawn<'a>(part: &'a [Cells<'a>], all: &[Line<'_>], count: usize, w
     for (shown, meaning) in [("!", "does not compete: "), ("*", "")] {
         let cells = lines.iter().enumerate().flat_map(|(at, (_, row))| row.cells.iter().map(move |cell| (cell, at)));
         let cells = cells.filter(|&(cell, at)| names.contains(&cell.name) && sign(cell, at) == shown);
-        let marks = distinct(cells.map(|(cell, _)| cell.doubts[0].trouble.mark));
+        let marks = distinct(cells.filter_map(|(cell, _)| {
+            let failing = cell.doubts.iter().find(|doubt| shown == "!" && doubt.trouble.severity == Severity::Failing);
+            failing.or(cell.doubts.first()).map(|doubt| doubt.trouble.mark)
+        }));
         notes.extend((!marks.is_empty()).then(|| format!("{shown} {meaning}{}", joined(&marks, "or"))));
     }
     notes.extend(

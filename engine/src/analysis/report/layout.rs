@@ -29,8 +29,8 @@ pub(super) struct PageLayout {
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct GroupLayout {
     coordinates: Vec<ChartCoordinate>,
-    /// Number of points, or 0 if some line has only overloaded ones. A section opens at the group with the highest.
-    priority: usize,
+    /// A section opens at the group with the highest.
+    priority: u64,
     pub(super) direction: Direction,
     /// Panels side by side.
     pub(super) columns: usize,
@@ -94,11 +94,20 @@ impl GroupLayout {
             columns,
             panel_size,
             coordinates: arrangement.coordinates.clone(),
-            priority: if arrangement.lines().any(|line| line.is_overloaded) { 0 } else { arrangement.points().count() },
+            priority: priority(arrangement),
             direction: arrangement.direction,
             panels: arrangement.panels.iter().map(|panel| panel.name.clone()).collect(),
             plots: plots.iter().zip(1..).map(of_plot).collect(),
             styles: arrangement.legend.iter().map(LegendEntry::style).collect(),
         }
     }
+}
+
+/// Returns the number of points, or 0 if some line has only overloaded ones. An answer begins with the longest outage, so its
+/// milliseconds are added.
+fn priority(arrangement: &Arrangement<'_>) -> u64 {
+    let effects = arrangement.points().flat_map(|point| point.effects.iter().flatten());
+    let longest_ns = effects.filter_map(|effect| effect.outage.as_ref()).map(|outage| outage.length_ns).max();
+    let points = if arrangement.lines().any(|line| line.is_overloaded) { 0 } else { arrangement.points().count() };
+    points as u64 + longest_ns.unwrap_or_default() / 1_000_000
 }
