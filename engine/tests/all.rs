@@ -48,6 +48,7 @@ mod resume;
 mod schema;
 mod spec;
 mod splits;
+mod stages;
 mod stores;
 mod support;
 mod swim;

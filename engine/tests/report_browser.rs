@@ -316,12 +316,24 @@ fn the_address_restores_the_selection() {
 }
 
 #[test]
+fn stacked_stages_fill_their_share_of_the_scale() {
+    let (_ran, page) = three_lines();
+    let shares = page.ask(
+        "[...document.querySelectorAll('#stages-1 .track')].map((track) =>
+            [...track.children].reduce((sum, stage) => sum + stage.getBoundingClientRect().width, 0) / track.clientWidth)",
+    );
+    let shares: Vec<f64> = serde_json::from_value(shares).expect("a share for each rate");
+    assert!(shares.len() == 2 && (shares[0].max(shares[1]) - 1.0).abs() < 0.01, "{shares:?}");
+    page.is_quiet();
+}
+
+#[test]
 fn values_are_those_of_the_lines() {
     let (ran, page) = three_lines();
     let lines = lines(&ran.finished.dir);
     // The table of costs has a row for each protocol and rate, with the medians of two repetitions.
     let rows = page.ask(
-        "[...document.querySelectorAll('#costs tbody tr')].map((row) => [
+        "[...document.querySelector('#costs tbody').rows].map((row) => [
             [...row.querySelectorAll('th')].map((name) => name.textContent),
             [...row.querySelectorAll('td')].map((cell) => Number(cell.dataset.value)),
         ])",

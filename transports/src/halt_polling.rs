@@ -4,12 +4,14 @@
 //! first, as KVM does for its guests (Linux, `Documentation/virt/kvm/halt-polling.rst`). A node whose waits are longer sleeps at
 //! once, and takes no CPU time for nothing.
 //!
-//! Between two looks others may have the core, which costs the node nothing. So its limit is the CPU time of its looks. Reading
-//! that from the kernel would cost as much as a look, so it is estimated from the time between looks.
+//! Between two looks others may have the core, which costs the node nothing. So a node that yields reads its CPU time from the
+//! kernel. It does so before a yield, when it has nothing else to do, and not in the many waits that one yield ends.
 
-use std::{hint, mem, thread};
+use std::sync::LazyLock;
+use std::{env, hint, mem, thread};
 
 use quorumbench_protocols::Nanos;
+use rustix::time::{ClockId, clock_gettime};
 
 use crate::Counters;
 
@@ -20,6 +22,12 @@ const MAX_POLL_NS: u64 = 200_000;
 const MAX_SHORT_WAIT_NS: u64 = 650_000;
 /// Short waits in a row after which a node polls. Polling in vain starts the count anew, and so costs little per wait.
 const MIN_SHORT_WAITS: u32 = 8;
+/// The longest time between two looks in which a thread that does not yield has kept its core.
+const MAX_LOOK_NS: u64 = 50_000;
+
+/// True if nodes never poll, so that their CPU time can be held against that of the kernel.
+static IS_OFF: LazyLock<bool> =
+    LazyLock::new(|| env::var_os("QUORUMBENCH_POLLING").is_some_and(|value| value == "off"));
 
 /// The polling of one node.
 #[derive(Debug, Default)]
@@ -35,8 +43,12 @@ pub(crate) struct HaltPolling {
     short_waits: u32,
     /// Further nodes that wait on the same thread, each of which adds its time to poll.
     others: u64,
-    /// The shortest time between two looks so far.
+    /// The thread's CPU time at the last look of the current wait, from its second on.
+    last_cpu_ns: Option<u64>,
+    /// The least CPU time between two looks so far.
     min_look_ns: Option<u64>,
+    /// System calls that read the CPU time, which no transport counts.
+    clock_reads: u64,
     /// The cost of all polling; other counters stay zero.
     cost: Counters,
 }
@@ -55,14 +67,12 @@ impl HaltPolling {
             // The wait ends with a sleep, whose system call counts.
             self.cost.polling_syscalls += mem::take(&mut self.syscalls);
         }
-        self.short_waits >= MIN_SHORT_WAITS
+        self.short_waits >= MIN_SHORT_WAITS && !*IS_OFF
     }
 
     /// Lets others have the core, after a look at `now` that found nothing.
     pub(crate) fn yield_core(&mut self, now: Nanos) {
-        if let Some(last_look) = self.last_look.replace(now) {
-            self.count_look(now.saturating_since(last_look));
-        }
+        self.count_look(now, thread_cpu_ns);
         self.count_syscall();
         thread::yield_now();
     }
@@ -70,7 +80,8 @@ impl HaltPolling {
     /// Keeps the core, after a look at `now` that found nothing.
     pub(crate) fn keep_core(&mut self, now: Nanos) {
         if let Some(last_look) = self.last_look.replace(now) {
-            self.count_cpu(now.saturating_since(last_look));
+            let ns = now.saturating_since(last_look);
+            self.count(ns, if ns > MAX_LOOK_NS { 0 } else { ns });
         }
         hint::spin_loop();
     }
@@ -80,19 +91,21 @@ impl HaltPolling {
         self.syscalls += 1;
     }
 
-    /// Counts a look that found nothing, by the time since the one before.
-    fn count_look(&mut self, ns: u64) {
-        let min_ns = self.min_look_ns.map_or(ns, |min_ns| min_ns.min(ns));
-        self.min_look_ns = Some(min_ns);
-        // Others had the core if it took more than twice as long as the shortest.
-        let cpu_ns = if ns > 2 * min_ns { min_ns } else { ns };
-        self.count_cpu(cpu_ns);
-        self.cost.polling_core_wait_ns += ns - cpu_ns;
+    /// Counts the time since the last look. That after the first look of a wait is taken to be the least so far.
+    fn count_look(&mut self, now: Nanos, read_cpu_ns: impl Fn() -> u64) {
+        let Some(last_look) = self.last_look.replace(now) else { return };
+        let cpu_ns = read_cpu_ns();
+        self.clock_reads += 1;
+        let used_ns = self.last_cpu_ns.replace(cpu_ns).map(|last_ns| cpu_ns - last_ns);
+        self.min_look_ns = used_ns.into_iter().chain(self.min_look_ns).min();
+        self.count(now.saturating_since(last_look), used_ns.or(self.min_look_ns).unwrap_or_default());
     }
 
-    fn count_cpu(&mut self, ns: u64) {
-        self.polled_ns += ns;
-        self.cost.polling_cpu_ns += ns;
+    /// Counts a time between two looks, in which the thread ran for `cpu_ns`.
+    fn count(&mut self, ns: u64, cpu_ns: u64) {
+        self.polled_ns += cpu_ns;
+        self.cost.polling_cpu_ns += cpu_ns;
+        self.cost.polling_core_wait_ns += ns.saturating_sub(cpu_ns);
     }
 
     /// Returns whether a wait is under way.
@@ -107,15 +120,21 @@ impl HaltPolling {
             self.short_waits = if is_short { MIN_SHORT_WAITS.min(self.short_waits + 1) } else { 0 };
             // The wait itself counts as one system call, as a sleep would.
             self.cost.polling_syscalls += self.syscalls.saturating_sub(1);
-            (self.last_look, self.polled_ns, self.syscalls) = (None, 0, 0);
+            (self.last_look, self.last_cpu_ns, self.polled_ns, self.syscalls) = (None, None, 0, 0);
         }
     }
 
     /// Moves the cost of polling to counters of its own, from a node's `counters` with all its system calls.
     pub(crate) fn split(&self, counters: Counters) -> Counters {
         let syscalls = counters.syscalls - self.cost.polling_syscalls;
-        Counters { syscalls, ..counters.plus(self.cost) }
+        let all = counters.plus(self.cost);
+        Counters { syscalls, polling_syscalls: all.polling_syscalls + self.clock_reads, ..all }
     }
+}
+
+fn thread_cpu_ns() -> u64 {
+    let time = clock_gettime(ClockId::ThreadCPUTime);
+    time.tv_sec as u64 * 1_000_000_000 + time.tv_nsec as u64
 }
 
 #[cfg(test)]
@@ -145,18 +164,29 @@ mod tests {
     }
 
     #[test]
-    fn only_the_time_of_its_looks_counts_for_a_node() {
+    fn only_the_cpu_time_of_its_looks_counts_for_a_node() {
         let (mut polling, mut now) = after_short_waits();
-        for others_ns in [0, 9 * LOOK_NS, 0] {
-            assert!(polling.goes_on(now));
-            polling.yield_core(now);
-            now += LOOK_NS + others_ns;
+        for _ in 0..2 {
+            for (cpu_ns, others_ns) in [(0, 0), (LOOK_NS, 9 * LOOK_NS), (2 * LOOK_NS, 0)] {
+                assert!(polling.goes_on(now));
+                polling.count_look(now, || cpu_ns);
+                polling.count_syscall();
+                now += LOOK_NS + others_ns;
+            }
+            polling.end(now);
         }
-        polling.end(now);
-        let syscalls = 5;
-        let counters = polling.split(Counters { syscalls, ..Counters::default() });
-        assert_eq!((counters.syscalls, counters.polling_syscalls), (syscalls - 2, 2), "a sleep is one, too");
-        assert_eq!((counters.polling_cpu_ns, counters.polling_core_wait_ns), (2 * LOOK_NS, 9 * LOOK_NS));
+        let counters = polling.split(Counters { syscalls: 10, ..Counters::default() });
+        assert_eq!((counters.syscalls, counters.polling_syscalls), (6, 4 + 4), "a sleep is one, too");
+        assert_eq!(counters.polling_cpu_ns, 3 * LOOK_NS, "the very first look is unknown");
+        assert_eq!(counters.polling_core_wait_ns, 19 * LOOK_NS);
+    }
+
+    #[test]
+    fn a_thread_that_loses_its_core_does_not_poll_meanwhile() {
+        let (mut polling, now) = after_short_waits();
+        [0, LOOK_NS, LOOK_NS + 10 * MAX_LOOK_NS].into_iter().for_each(|ns| polling.keep_core(now + ns));
+        let counters = polling.split(Counters::default());
+        assert_eq!((counters.polling_cpu_ns, counters.polling_core_wait_ns), (LOOK_NS, 10 * MAX_LOOK_NS));
     }
 
     #[test]
@@ -176,11 +206,12 @@ mod tests {
         let (mut polling, mut now) = after_short_waits();
         let mut looks = 0;
         while polling.goes_on(now) {
-            polling.yield_core(now);
+            polling.count_look(now, || now.0);
+            polling.count_syscall();
             now += LOOK_NS;
             looks += 1;
         }
-        assert_eq!(looks, MAX_POLL_NS / LOOK_NS + 1);
+        assert_eq!(looks, MAX_POLL_NS / LOOK_NS + 2);
         polling.end(now);
         let polls = Counters { syscalls: looks, ..Counters::default() };
         assert_eq!(polling.split(polls).syscalls, 0, "the sleep is counted elsewhere");

@@ -248,7 +248,7 @@ pub struct Counters {
     pub storage_cpu_ns: u64,
     /// System calls of polling before a sleep ([`Wait::Block`]), except one for each wait.
     pub polling_syscalls: u64,
-    /// CPU time of that polling, in nanoseconds: an estimate.
+    /// CPU time of that polling, in nanoseconds.
     pub polling_cpu_ns: u64,
     /// Time that the thread waited for a core meanwhile, in nanoseconds.
     pub polling_core_wait_ns: u64,

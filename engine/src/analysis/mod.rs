@@ -1,6 +1,7 @@
 //! Analysis of results: tables and answers, the report, comparisons, histories and exports.
 
 pub(crate) mod answer;
+mod bottlenecks;
 pub mod compare;
 mod curves;
 mod defaults;

@@ -6,7 +6,7 @@ use quorumbench_protocols::{Nanos, NodeId, Payload};
 
 use crate::load::KvCommand;
 use crate::load::batch::{BatchHead, Commands};
-use crate::measure::Ending;
+use crate::measure::{ClientTimes, Ending};
 
 /// Batches from the first unanswered one on.
 #[derive(Debug, Default)]
@@ -165,6 +165,21 @@ impl Flights {
             flight.answered = true;
         }
         self.forget_settled();
+    }
+
+    /// Returns the times of a batch that ends now.
+    #[inline(never)]
+    pub(super) fn times(&self, sequence: u64, now: Nanos) -> ClientTimes {
+        let Flight { commands, reads, sent, copies, redirects, .. } = self.batches[(sequence - self.settled) as usize];
+        let mut lag_ns = 0;
+        self.each_intended(sequence, |intended, commands| lag_ns += sent.saturating_since(intended) * commands);
+        ClientTimes {
+            commands,
+            lag_ns: lag_ns / u64::from(commands),
+            service_ns: now.saturating_since(sent),
+            is_logged: !reads,
+            is_resent: copies != Copies::One || redirects > 0,
+        }
     }
 
     /// Calls `show` with each intended time in a batch and the number of its commands. In a closed loop, commands are

@@ -17,6 +17,7 @@ use crate::load::CommandStream;
 use crate::load::batch::{BatchHead, Writer};
 use crate::load::probe::{LeaderProbe, PING};
 use crate::load::request::{Request, WindowLoad};
+use crate::load::samples::BatchId;
 use crate::measure::{Recorder, Stream, Wait, WaitTimer};
 
 mod resending;
@@ -389,11 +390,15 @@ impl Lane {
                 Stage::Searching => self.answered = true,
                 // The empty batches of the search were sent before the recorder existed; a workload records its own.
                 Stage::Loading { .. } if flight.commands == 0 => {}
-                Stage::Loading { recorder, .. } => {
+                Stage::Loading { recorder, window, .. } => {
                     let Flight { sent, held_ns, commands, .. } = *flight;
                     self.backoff_ns = 2 * now.saturating_since(sent);
                     if shared.keeps_fates {
                         recorder.ended(now, shared.options.id, sent, commands, flight.ending());
+                    }
+                    let id = BatchId { group: self.group, client: shared.options.id.0, sequence };
+                    if recorder.samples.takes(id) {
+                        recorder.samples.add_within(*window, now, id, self.flights.times(sequence, now));
                     }
                     if is_open {
                         recorder.answered(now, sent, commands.into());

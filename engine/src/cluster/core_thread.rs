@@ -124,8 +124,9 @@ fn take_turns(mut tasks: Vec<Task>, wait: Wait, control: &Control) -> Result<Rep
     }
     meter.turn(now, control.window(), || idle.counters(), Default::default);
     let loads: Vec<_> = tasks.iter().map(|task| task.load).collect();
-    let shares = divide(meter.report(NodeStats::default()).usage, &loads);
-    Ok(tasks.into_iter().zip(shares).map(|(task, share)| task.report(share)).collect())
+    let thread = meter.report(NodeStats::default()).usage;
+    let reports = tasks.into_iter().zip(divide(thread, &loads)).map(|(task, share)| task.report(share));
+    Ok(reports.map(|(id, report)| (id, NodeReport { shared_thread_cpu_ns: Some(thread.cpu_ns), ..report })).collect())
 }
 
 /// Divides a thread's CPU time and the cost of its waits among its nodes, in proportion to the durations of their turns.

@@ -46,10 +46,12 @@ mod resources;
 mod roles;
 mod running;
 mod setup;
+mod stages;
 mod stalls;
 mod system;
 mod threads;
 mod turns;
+mod utilisation;
 mod virtual_time;
 
 pub use crate::packets::{Effort, LinkCounts, LinkLine, PacketsReport, mover, probe_packets};
@@ -69,10 +71,12 @@ pub use processes::node;
 pub(crate) use processes::{NodeFailure, Process};
 use running::Cluster;
 use setup::{NodeSetup, RecordOptions};
+pub(crate) use stages::{StageTimes, Stages};
 pub(crate) use stalls::{Stall, StallCause};
 use system::SystemCluster;
 pub(crate) use system::{RecordedOperation, SystemReport};
 use threads::Threads;
+pub(crate) use utilisation::{NodeRole, NodeUse, Nodes};
 use virtual_time::World;
 
 /// Optional records of a run, besides its figures.
@@ -149,6 +153,9 @@ pub(crate) struct Measured {
     /// `None` unless the point ran over several hosts.
     pub(crate) hosts: Option<HostsReport>,
     pub(crate) stalls: Vec<Stall>,
+    /// `None` if no command was due.
+    pub(crate) stages: Option<Stages>,
+    pub(crate) nodes: Nodes,
     /// The longest outage that no fault began.
     pub(crate) other_outage: Option<crate::measure::Outage>,
     /// The measurements of each node that only its family reads.
@@ -215,9 +222,12 @@ pub(crate) fn measure_placed(
     let notes = report.nodes.iter_mut().map(|node| std::mem::take(&mut node.notes)).collect();
     let longest_wait = control.longest_wait().zip(control.window());
     let (outcome, trace) = report.outcome(point, plan, &control).ok_or(DriveError::Interrupted)?;
+    let has_election = outcome.events.iter().any(|event| event.kind == EventKind::Leader && event.at_ns >= 0);
+    let stages = Stages::of(&report.nodes, &outcome.recording, faults.is_empty() && !has_election);
+    let nodes = Nodes::of(point, &report.nodes, outcome.window_ns);
     let other_outage = outcome.other_outage(point, longest_wait);
     if point.is_virtual() {
-        return Ok(Measured { outcome, trace, hosts: None, stalls, other_outage, notes, system });
+        return Ok(Measured { outcome, trace, hosts: None, stalls, stages, nodes, other_outage, notes, system });
     }
     let mover_cpu_ns = outcome.packets.as_ref().and_then(|packets| packets.effort).map_or(0, |effort| effort.cpu_ns);
     let (interference, cores) = match &hosts {
@@ -225,7 +235,7 @@ pub(crate) fn measure_placed(
         None => (core_times[1].since(&core_times[0], process_cpu_ns + mover_cpu_ns), host::core_ids().len()),
     };
     let outcome = Outcome { process_cpu_ns, interference, cores, window_closed, ..outcome };
-    Ok(Measured { outcome, trace, hosts, stalls, other_outage, notes, system })
+    Ok(Measured { outcome, trace, hosts, stalls, stages, nodes, other_outage, notes, system })
 }
 
 /// Adds the causes that only a protocol from elsewhere has to a lack of answers.

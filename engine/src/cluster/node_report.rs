@@ -9,8 +9,9 @@ use serde::{Deserialize, Serialize};
 
 use super::stalls::Stalls;
 use crate::check::witness::{ClientTrace, ReplicaTrace};
-use crate::measure::{Recording, Staleness, histogram};
-use crate::replica::node::NodeStats;
+use crate::load::samples::Samples;
+use crate::measure::{ClientTimes, Recording, Staleness, histogram};
+use crate::replica::node::{Leading, NodeStats};
 
 /// Resources that threads used between two moments.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,6 +57,13 @@ pub(super) struct NodeReport {
     pub(super) usage: Usage,
     /// CPU time of the node's process in the window; other nodes may share the process.
     pub(super) process_cpu_ns: u64,
+    /// CPU time of the node's thread in the window, if other nodes share the thread.
+    pub(super) shared_thread_cpu_ns: Option<u64>,
+    /// The time in the window that a virtual disk spent on bytes.
+    pub(super) disk_ns: u64,
+    /// Samples of a client, and those of a replica for each consensus group.
+    pub(super) samples: Samples<ClientTimes>,
+    pub(super) leading: Vec<Leading>,
     /// Statistics in the window.
     pub(super) stats: NodeStats,
     /// Statistics from start to end.

@@ -100,7 +100,7 @@ pub(super) struct ClusterReport {
 impl ClusterReport {
     /// Returns the outcome of `point` in virtual time, and the trace; `None` if no client began. On a real machine, the
     /// caller replaces the figures that it has measured there.
-    pub(super) fn outcome(mut self, point: &Point, plan: FaultPlan, control: &Control) -> Option<(Outcome, Trace)> {
+    pub(super) fn outcome(&mut self, point: &Point, plan: FaultPlan, control: &Control) -> Option<(Outcome, Trace)> {
         let window = control.window()?;
         let events = control.events(&plan.events);
         let mut recordings = self.nodes.iter_mut().filter_map(|node| node.recording.take());
@@ -110,7 +110,7 @@ impl ClusterReport {
         let timeline = recording.timeline.as_deref_mut();
         let faults = timeline.map(|timeline| self.faults(point, plan, window, timeline, &events));
         let timings: Timings = self.nodes.iter().flat_map(|node| &node.timings).sum();
-        let (packets, packet_lateness) = self.packets.unzip();
+        let (packets, packet_lateness) = self.packets.take().unzip();
         let (replicas, clients) = self.nodes.split_at(point.cluster.replicas);
         let stats = replicas.iter().map(|node| node.stats);
         let outcome = Outcome {
@@ -136,11 +136,11 @@ impl ClusterReport {
             window_closed: SystemTime::now(),
         };
         let mut trace = Trace::default();
-        for (id, node) in (0..).zip(self.nodes) {
-            trace.add_replica(NodeId(id), node.applied);
-            trace.clients.extend(node.asked);
+        for (id, node) in (0..).zip(&mut self.nodes) {
+            trace.add_replica(NodeId(id), std::mem::take(&mut node.applied));
+            trace.clients.append(&mut node.asked);
         }
-        if let Some(hosts) = self.hosts {
+        if let Some(hosts) = &self.hosts {
             trace.allow_clock_errors(hosts.client_clock_error_ns);
         }
         Some((outcome, trace))

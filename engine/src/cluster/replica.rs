@@ -9,7 +9,7 @@ use crate::load::footprint::Footprint;
 use crate::measure::{Staleness, Window, histogram};
 use crate::registry;
 use crate::replica::machine::Machine;
-use crate::replica::node::{MemoryLog, Node, NodeStats, TurnWork};
+use crate::replica::node::{Leading, MemoryLog, Node, NodeStats, TurnWork};
 use crate::replica::reconfiguration::{Reconfiguration, WantedVoters};
 use crate::replica::rollback::{Rollback, UncommittedTail};
 use crate::replica::store::{Coordination, Store};
@@ -41,7 +41,18 @@ pub(super) trait Replica: Send {
     /// the window.
     fn measure_during(&mut self, _window: Window) {}
 
-    /// Ends that measurement.
+    /// Times the stages of sampled batches in `window`, if the replica has a log.
+    fn sample_during(&mut self, _window: Window) {}
+
+    /// Notes that the frames of the last turn have left.
+    fn end_turn(&mut self, _: Nanos) {}
+
+    /// Ends the sampling, and returns the measurements of each consensus group.
+    fn take_leading(&mut self) -> Vec<Leading> {
+        Vec::new()
+    }
+
+    /// Ends the measurement of staleness.
     fn take_staleness(&mut self) -> Option<Staleness> {
         None
     }
@@ -171,6 +182,18 @@ impl<P: Protocol + Send, M: Machine> Replica for Node<P, M> {
 
     fn measure_during(&mut self, window: Window) {
         self.protocol_mut().count_during(window.from..window.until);
+    }
+
+    fn sample_during(&mut self, window: Window) {
+        Self::sample_during(self, window.from..window.until, 1);
+    }
+
+    fn end_turn(&mut self, now: Nanos) {
+        Self::end_turn(self, now);
+    }
+
+    fn take_leading(&mut self) -> Vec<Leading> {
+        vec![Self::take_leading(self)]
     }
 
     fn take_notes(&mut self) -> Vec<u8> {

@@ -1,4 +1,4 @@
-//! Finds the times at which a replica's state machine, a snapshot, its log or its protocol held it up.
+//! Finds the times at which a replica's state machine, a snapshot, its log or its protocol held it up, and long turns of clients.
 
 use quorumbench_protocols::{Lsn, Nanos};
 use schemars::JsonSchema;
@@ -14,13 +14,13 @@ pub(crate) struct Stall {
     pub(crate) cause: StallCause,
     /// The length of the longest.
     pub(crate) longest_ns: u64,
-    /// The replica that had the longest.
+    /// The node that had the longest. Clients count from 0 too.
     pub(crate) replica: u32,
     /// The beginning of the longest, from the start of the window.
     pub(crate) at_ns: i64,
     /// Commands that the state machine applied or read in the longest; 0 in a wait for the disk.
     pub(crate) commands: u64,
-    /// The number of stalls, on all replicas.
+    /// The number of stalls, on all nodes.
     pub(crate) count: u64,
 }
 
@@ -36,8 +36,10 @@ pub(crate) enum StallCause {
     SnapshotWrite,
     /// No record became durable, or a turn prepared the writes of the log.
     Log,
-    /// A turn did none of these, and took 20 ms or more.
+    /// A turn did none of these, and took 20 ms or more with its sending.
     Protocol,
+    /// A client's turn took as long.
+    Client,
 }
 
 impl StallCause {
@@ -49,6 +51,7 @@ impl StallCause {
             Self::SnapshotWrite => "snapshot_write_stall",
             Self::Log => "log_stall",
             Self::Protocol => "protocol_stall",
+            Self::Client => "client_stall",
         }
     }
 }
@@ -105,6 +108,8 @@ pub(super) struct StallWatch {
     /// A recent time, and the thread's CPU time then.
     reading: (Nanos, u64),
     wait: Option<DiskWait>,
+    /// The beginning of the last turn that was a stall before its sending.
+    named: Nanos,
 }
 
 #[derive(Debug)]
@@ -117,7 +122,7 @@ struct DiskWait {
 
 impl StallWatch {
     pub(super) fn new(replica: u32, linger_ns: u64) -> Self {
-        Self { replica, linger_ns, reading: (Nanos::ZERO, 0), wait: None }
+        Self { replica, linger_ns, reading: (Nanos::ZERO, 0), wait: None, named: Nanos::NEVER }
     }
 
     /// Notes the beginning of a turn. `cpu_ns` takes a system call, and is rarely used.
@@ -157,6 +162,7 @@ impl StallWatch {
             && let Some((cause, commands)) = cause_of(turn, work())
         {
             add(cause, turn.began, turn.ended, commands);
+            self.named = turn.began;
         }
         if let Some(wait) = self.follow_disk(turn, window) {
             add(
@@ -165,6 +171,27 @@ impl StallWatch {
                 turn.began,
                 0,
             );
+        }
+    }
+
+    /// Adds a turn to `stalls` if it was long with its sending, although its parts were not.
+    #[inline]
+    pub(super) fn sent(
+        &self,
+        turn: Turn,
+        cause: StallCause,
+        window: Window,
+        cpu_ns: impl Fn() -> u64,
+        stalls: &mut Stalls,
+    ) {
+        let longest_ns = turn.ended.saturating_since(turn.began);
+        if longest_ns >= MIN_PROTOCOL_STALL_NS
+            && turn.began != self.named
+            && window.overlap_ns(turn.began, turn.ended) > 0
+            && self.has_run(turn, cpu_ns())
+        {
+            let at_ns = turn.began.0.cast_signed() - window.from.0.cast_signed();
+            stalls.add(Stall { cause, longest_ns, replica: self.replica, at_ns, commands: 0, count: 1 });
         }
     }
 
@@ -261,6 +288,18 @@ mod tests {
     fn any_other_turn_of_20_ms_is_blamed_on_the_protocol() {
         let turn = Turn { began: Nanos::ZERO, applied: Nanos(20 * MS), ended: Nanos(20 * MS), pending: None };
         assert_eq!(cause_of(turn, TurnWork::default()), Some((StallCause::Protocol, 0)));
+    }
+
+    #[test]
+    fn a_turn_that_is_long_with_its_sending_is_a_stall_if_the_thread_ran() {
+        for (ended_ms, cpu_ms, count) in [(230, 25, 1), (230, 5, 0), (215, 15, 0)] {
+            let (mut watch, mut stalls) = (StallWatch::new(1, 0), Stalls::default());
+            let began = Nanos(200 * MS);
+            watch.begin(began, || 0);
+            let turn = Turn { began, applied: began, ended: Nanos(ended_ms * MS), pending: None };
+            watch.sent(turn, StallCause::Client, WINDOW, || cpu_ms * MS, &mut stalls);
+            assert_eq!(stalls.0.iter().filter(|stall| stall.longest_ns == 30 * MS).count(), count);
+        }
     }
 
     #[test]

@@ -14,7 +14,7 @@ use super::node_report::NodeReport;
 use super::orders::{Order, Shared};
 use super::replica::Replica;
 use super::setup::NodeSetup;
-use super::stalls::{StallWatch, Turn};
+use super::stalls::{StallCause, StallWatch, Turn};
 use crate::client::{Client, Pace};
 use crate::host::thread_cpu_ns;
 use crate::measure::Window;
@@ -98,6 +98,7 @@ impl RunningNode for RunningReplica {
         if let Some(window) = window.filter(|_| self.window != window) {
             self.window = Some(window);
             replica.measure_during(window);
+            replica.sample_during(window);
         }
         replica.turn(now);
         let applied = clock.now();
@@ -119,6 +120,11 @@ impl RunningNode for RunningReplica {
             replica.keep_trace();
         }
         transport.send(replica.transmits())?;
+        let sent = clock.now();
+        replica.end_turn(sent);
+        if let Some(window) = window {
+            watch.sent(Turn { ended: sent, ..turn }, StallCause::Protocol, window, thread_cpu_ns, &mut meter.stalls);
+        }
         self.changes.clear();
         transport.connections(&mut self.changes);
         self.changes.iter().for_each(|change| replica.connection(now, change.peer, change.up));
@@ -152,7 +158,13 @@ impl RunningNode for RunningReplica {
         self.meter.merged(self.replica.take_staleness().as_ref());
         let counted = NodeReport { writes: self.replica.writes(), ..self.meter.report(self.replica.stats()) };
         let (applied, notes) = (self.replica.take_traces(), self.replica.take_notes());
-        NodeReport { timings: Some(self.meter.timings), applied, notes, ..counted }
+        NodeReport {
+            timings: Some(self.meter.timings),
+            applied,
+            notes,
+            leading: self.replica.take_leading(),
+            ..counted
+        }
     }
 }
 
@@ -176,6 +188,7 @@ pub(super) struct RunningClient {
     pace: Option<Box<dyn FnOnce(Nanos) -> Pace + Send>>,
     window: Option<Window>,
     is_ready: bool,
+    watch: StallWatch,
     /// True if the conductor waits for answers.
     reports_answers: bool,
     /// Buffer, reused each turn.
@@ -199,6 +212,7 @@ impl RunningClient {
             pace: Some(Box::new(setup.pace(point))),
             window: None,
             is_ready: false,
+            watch: StallWatch::new(setup.id().0 - point.cluster.replicas as u32, 0),
             reports_answers: point.until_answered.is_some(),
             changes: Vec::new(),
             ignored: Vec::new(),
@@ -211,7 +225,8 @@ impl RunningClient {
     fn finish(&mut self, now: Nanos) {
         let Some(mut client) = self.client.take() else { return };
         self.results.asked = client.take_traces();
-        if let Some(recorder) = client.end(now) {
+        if let Some(mut recorder) = client.end(now) {
+            self.results.samples = std::mem::take(&mut recorder.samples);
             let (recording, past) = recorder.end();
             self.results.recording = Some(recording);
             self.shared.control.add_past(past);
@@ -249,10 +264,15 @@ impl RunningNode for RunningClient {
                 control.note(EventKind::of_fault(kind, on), client.id());
             }
         }
+        self.watch.begin(now, thread_cpu_ns);
         client.turn(now);
         transport.connections(&mut self.changes);
         self.changes.drain(..).for_each(|change| client.connection(now, change.peer, change.up));
         transport.send(client.transmits())?;
+        if let Some(window) = self.window {
+            let turn = Turn { began: now, applied: now, ended: control.clock().now(), pending: None };
+            self.watch.sent(turn, StallCause::Client, window, thread_cpu_ns, &mut self.meter.stalls);
+        }
         if self.meter.turn(now, self.window, || transport.counters(), Default::default) {
             control.take_past(client);
             if self.reports_answers {
@@ -274,8 +294,8 @@ impl RunningNode for RunningClient {
 
     fn report(mut self: Box<Self>) -> NodeReport {
         self.finish(self.shared.control.clock().now());
-        let NodeReport { recording, asked, .. } = self.results;
+        let NodeReport { recording, asked, samples, .. } = self.results;
         let counted = self.meter.report(NodeStats::default());
-        NodeReport { timings: Some(self.meter.timings), recording, asked, ..counted }
+        NodeReport { timings: Some(self.meter.timings), recording, asked, samples, ..counted }
     }
 }

@@ -187,6 +187,9 @@ impl World {
     /// Begins a sync if the member's disk has records for one.
     fn sync(&mut self, index: usize) {
         if let Some(sync) = self.members[index].disk.as_mut().and_then(|disk| disk.sync(self.now)) {
+            let on_bytes = self.now + self.cost.sync.as_nanos() as u64;
+            let in_window = self.control.window().map(|window| window.overlap_ns(on_bytes, sync.ends));
+            self.members[index].disk_ns += in_window.unwrap_or_default();
             self.plan(sync.ends, index, What::Synced(sync.last));
         }
     }
@@ -236,6 +239,9 @@ impl World {
             + self.cost.kib.as_nanos() as u64 * (bytes + sent_bytes) / 1024;
         let cost = cost * u64::from(1 + member.faults.slowdown);
         member.busy_until = now + cost;
+        if let Actor::Replica(replica) = &mut member.actor {
+            replica.end_turn(now + cost);
+        }
         member.reading.cpu_ns += cost;
         member.reading.counters.sent_frames += sent;
         member.reading.counters.sent_bytes += sent_bytes;
@@ -369,7 +375,10 @@ impl Cluster for World {
         self.control.begin(begun);
         for index in 0..self.members.len() {
             match &mut self.members[index].actor {
-                Actor::Replica(replica) => replica.measure_during(begun.window),
+                Actor::Replica(replica) => {
+                    replica.measure_during(begun.window);
+                    replica.sample_during(begun.window);
+                }
                 Actor::Client(client) if has_begun => client.shorten(begun.window, begun.give_up_at),
                 Actor::Client(client) => {
                     let pace = setup::pace(&self.point, index - self.point.cluster.replicas, self.prng.next_u64());
@@ -394,6 +403,8 @@ impl Cluster for World {
                     node.total = member.past_stats.plus(replica.stats());
                     node.writes = replica.writes();
                     node.notes = replica.take_notes();
+                    node.leading = replica.take_leading();
+                    node.disk_ns = member.disk_ns;
                     node.applied = replica.take_traces();
                     node.applied.extend(member.past_traces);
                     if let Some(staleness) = replica.take_staleness() {
@@ -402,7 +413,9 @@ impl Cluster for World {
                 }
                 Actor::Client(mut client) => {
                     node.asked = client.take_traces();
-                    let (recording, past) = client.end(self.now).expect("every client was started").end();
+                    let mut recorder = client.end(self.now).expect("every client was started");
+                    node.samples = std::mem::take(&mut recorder.samples);
+                    let (recording, past) = recorder.end();
                     node.recording = Some(recording);
                     self.control.add_past(past);
                 }
@@ -447,6 +460,9 @@ impl FaultTarget for World {
         }
         let restarted = self.members[index].restart(&self.point, NodeId(index as u32), self.record);
         restarted.map_err(DriveError::at(&format!("replica {index}")))?;
+        if let (Actor::Replica(replica), Some(window)) = (&mut self.members[index].actor, self.control.window()) {
+            replica.sample_during(window);
+        }
         self.connect(index);
         self.order(index, Order::Fault { kind: FaultKind::Restart, on: false });
         Ok(())

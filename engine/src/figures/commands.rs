@@ -31,6 +31,14 @@ const FIRST_TABLES: &[Table] = &[
     Table { section: "costs", title: "Results", legend: "", needs: Needs::Commands, figures: RESULTS },
     Table {
         section: "costs",
+        title: "Stages of the mean latency",
+        legend: "",
+        needs: Needs::Commands,
+        figures: STAGES,
+    },
+    Table { section: "costs", title: "Utilisation", legend: "", needs: Needs::Commands, figures: UTILISATION },
+    Table {
+        section: "costs",
         title: "Instructions for a command",
         legend: "in user space. Nodes are counted in virtual time, without transports, disks and faults; another program as a whole",
         needs: Needs::Counting,
@@ -101,6 +109,25 @@ const RESULTS: &[Figure] = &[
     less("send-lag", "/send_lag_ns/p99", Time, "p99 of the load generator's own delay").rank(ON_REQUEST),
     less("other-programs", "/interference/others_share", Share, "time of the cores that other programs took")
         .rank(ON_REQUEST),
+];
+
+#[rustfmt::skip]
+const STAGES: &[Figure] = &[
+    less("stage-client", "/stages/mean/client_ns", Time, "mean time from due until sent"),
+    less("stage-queue", "/stages/mean/queue_ns", Time, "mean time in the leader's queue"),
+    less("stage-commit", "/stages/mean/commit_ns", Time, "mean time of the commit"),
+    less("stage-apply", "/stages/mean/apply_ns", Time, "mean time of the turn that applies and answers"),
+    less("stage-way", "/stages/mean/way_ns", Time, "mean time on the way to the leader and back"),
+    less("stage-other", "/stages/mean/other_ns", Time, "mean time that is attributed to no stage"),
+];
+
+#[rustfmt::skip]
+const UTILISATION: &[Figure] = &[
+    less("leader-busy", "/nodes/leader_busy", Share, "time for which the busiest leader worked"),
+    less("follower-busy", "/nodes/follower_busy", Share, "time for which the busiest other replica worked"),
+    less("client-busy", "/nodes/client_busy", Share, "time for which the busiest client worked"),
+    less("window-full", "/nodes/window_full", Share, "time for which a leader's window had no room"),
+    less("leader-bytes", "/nodes/leader_bytes_per_s", Bytes, "bytes that the busiest leader sent a second"),
 ];
 
 #[rustfmt::skip]

@@ -10,6 +10,7 @@ pub(crate) mod footprint;
 mod kv;
 pub(crate) mod probe;
 pub mod request;
+pub(crate) mod samples;
 pub(crate) mod surge;
 mod zipf;
 

@@ -7,6 +7,7 @@ use hdrhistogram::Histogram;
 use quorumbench_protocols::{Nanos, NodeId};
 use serde::{Deserialize, Serialize};
 
+use crate::load::samples::Samples;
 use crate::measure::live::Slot;
 pub use crate::released::measure::*;
 
@@ -16,6 +17,7 @@ mod fates;
 mod intervals;
 pub mod live;
 mod packed;
+mod samples;
 mod staleness;
 mod timeline;
 pub(crate) mod v2;
@@ -28,6 +30,7 @@ pub use intervals::Interval;
 pub(crate) use intervals::Past;
 use intervals::merge_intervals;
 pub use packed::Packed;
+pub(crate) use samples::ClientTimes;
 pub use staleness::Staleness;
 pub use timeline::{BIN_NS, Bin, SLICE_NS, Timeline};
 pub(crate) use waits::{MIN_WAIT_NS, Stream, Wait, WaitTimer};
@@ -63,6 +66,7 @@ pub struct Recorder {
     slot: Option<Arc<Slot>>,
     /// Measurements of transactions, which the client adds at its end.
     pub(crate) transactions: Option<Box<TransactionRecording>>,
+    pub(crate) samples: Samples<ClientTimes>,
 }
 
 /// The measured period of a point.
@@ -139,7 +143,7 @@ impl Window {
     }
 
     /// The part of `[begin, end)` inside the window.
-    fn overlap_ns(self, begin: Nanos, end: Nanos) -> u64 {
+    pub(crate) fn overlap_ns(self, begin: Nanos, end: Nanos) -> u64 {
         end.min(self.until).saturating_since(begin.max(self.from))
     }
 }
@@ -163,6 +167,7 @@ impl Recorder {
             answers: Answers::default(),
             slot: None,
             transactions: None,
+            samples: Samples::default(),
         }
     }
 

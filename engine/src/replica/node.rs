@@ -31,7 +31,9 @@ mod probes;
 mod reads;
 mod service;
 mod snapshots;
+mod stages;
 mod trace;
+mod work;
 
 use admission::Admission;
 use forwarding::Forwarding;
@@ -39,6 +41,9 @@ pub(crate) use memory_log::MemoryLog;
 use reads::ReadQueue;
 use service::{Answer, Applier, Service};
 pub use snapshots::SnapshotPolicy;
+use stages::StageTimer;
+pub(crate) use stages::{LeaderTimes, Leading};
+pub(crate) use work::TurnWork;
 
 // Former name.
 #[doc(hidden)]
@@ -83,26 +88,7 @@ pub struct Node<P, M> {
     /// The time of the last turn, and the [commands handled](Self::handled) before it.
     turn_start: (Nanos, u64),
     pub(crate) tail: UncommittedTail,
-}
-
-/// The work of a replica's last turn, which explains a stall.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct TurnWork {
-    pub(crate) began: Nanos,
-    /// Commands that the state machine applied or read.
-    pub(crate) commands: u64,
-    /// True if a snapshot was taken or restored, wholly or in part.
-    pub(crate) has_snapshot: bool,
-}
-
-impl TurnWork {
-    /// Returns the work of two nodes in the later of their last turns.
-    pub(crate) fn plus(self, other: Self) -> Self {
-        if self.began != other.began {
-            return if self.began > other.began { self } else { other };
-        }
-        Self { commands: self.commands + other.commands, has_snapshot: self.has_snapshot || other.has_snapshot, ..self }
-    }
+    timer: StageTimer,
 }
 
 /// When a node's records are durable.
@@ -209,6 +195,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             stats: NodeStats::default(),
             turn_start: (Nanos::ZERO, 0),
             tail: UncommittedTail::default(),
+            timer: StageTimer::default(),
         }
     }
 
@@ -294,6 +281,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             log.release(self.outbox.release.unwrap_or_default());
         }
         self.stats.count_messages(&self.outbox.transmits);
+        self.time_stages(now);
         self.redirect_waiting();
         self.answer();
         if let Some(forwarding) = &mut self.forwarding {
@@ -477,6 +465,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             self.say(client, Request::Redirect { sequence, leader: self.protocol.leader() });
             return;
         }
+        self.on_received(&head);
         let admission = self.service.admission.get_or_insert_default();
         match self.service.sessions.seen(&head) {
             Seen::New if self.service.waiting.len() + admission.early() >= MAX_WAITING => {
@@ -501,6 +490,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
     fn admit(&mut self, now: Nanos) {
         while !self.service.waiting.is_empty() && self.protocol.room() > 0 {
             let Some(batch) = self.service.waiting.pop_front() else { return };
+            self.timer.dequeued += 1;
             if let Some(admission) = &mut self.service.admission {
                 admission.on_submitted(now, &batch);
             }
@@ -568,6 +558,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         if self.service.admission.is_none() || self.leads() {
             return;
         }
+        self.timer.abandon(self.turn_start.0);
         let early = self.service.admission.take().into_iter().flat_map(Admission::into_early);
         for batch in std::mem::take(&mut self.service.waiting).into_iter().chain(early) {
             self.redirect(&batch);

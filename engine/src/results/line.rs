@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 
 use super::PointResult;
-use crate::cluster::Stall;
+use super::bottleneck::Bottleneck;
+use crate::cluster::{Nodes, Stages, Stall};
 use crate::host::instructions::Instructions;
 use crate::measure::{BIN_NS, Effect, INTERVAL_NS, Outage, Recording, SLICE_NS, Timeline};
 use crate::registry;
@@ -34,6 +35,18 @@ pub(crate) struct PointLine<'a> {
     /// Stalls of replicas, by cause; absent without any.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) stalls: Vec<Stall>,
+    /// The stages of the response times; absent if no command was due.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) stages: Option<Stages>,
+    /// The utilisation of the nodes; absent in older lines.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) nodes: Option<Nodes>,
+    /// The bottleneck; absent with faults, and for an open loop that kept up.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) limit: Option<Bottleneck>,
+    /// A resource that is saturated in an open loop that kept up. It names the limit of a curve whose top was found by a probe.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) saturated: Option<Bottleneck>,
     /// The hosts of the nodes; absent on one machine.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     hosts: Option<HostsLine>,
@@ -78,6 +91,10 @@ impl<'a> PointLine<'a> {
             other_outage: None,
             instructions: None,
             stalls: Vec::new(),
+            stages: None,
+            nodes: None,
+            limit: None,
+            saturated: None,
             effects: timeline.map(|timeline| timeline.effects.clone()).unwrap_or_default(),
             timeline: timeline.map(|timeline| Steps::of(result, timeline)),
             hosts,

@@ -3,6 +3,7 @@
 //! Results include the data behind every shown figure: full histograms next to percentiles, counts next to rates, and
 //! the host's description.
 
+mod bottleneck;
 mod encode;
 mod latest;
 mod line;
@@ -16,6 +17,7 @@ mod stored;
 mod trials;
 pub mod warnings;
 
+pub(crate) use bottleneck::{Bottleneck, Resource};
 pub use encode::{decode_histogram, encode_histogram};
 pub(crate) use encode::{log_head, log_line};
 pub(crate) use latest::{RESULTS, latest_runs};

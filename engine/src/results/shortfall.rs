@@ -21,14 +21,19 @@ pub(crate) enum Shortfall {
 impl PointResult {
     /// Returns why an open loop did not hold its rate; `None` if it did.
     pub(crate) fn shortfall(&self) -> Option<Shortfall> {
-        let lacks_answers = self.is_overloaded() || self.commands >= MANY_COMMANDS && self.missing_share() > 0.01;
-        let is_behind = self.completed_per_s == 0.0 || lacks_answers && self.has_growing_queue();
+        let is_behind = self.is_behind();
         match () {
             () if !is_behind && self.errors == 0 => None,
             () if self.is_warned("link_limited") => Some(Shortfall::Emulation),
             () if is_behind && self.queues_in_generator() && !self.lacks_cores() => Some(Shortfall::Generator),
             () => Some(Shortfall::Cluster),
         }
+    }
+
+    /// Returns whether a queue grew through the window.
+    pub(crate) fn is_behind(&self) -> bool {
+        let lacks_answers = self.is_overloaded() || self.commands >= MANY_COMMANDS && self.missing_share() > 0.01;
+        self.completed_per_s == 0.0 || lacks_answers && self.has_growing_queue()
     }
 
     /// Returns whether fewer commands were answered in the window than were due in it, beyond chance.

@@ -109,7 +109,11 @@ pub(super) fn replica_behind(point: &Point, outcome: &Outcome, hosts: Option<&Ho
     members.clone().filter(|&id| !is_hit(id)).find_map(|id| {
         // A replica with other groups has other commands.
         let alike = members.clone().filter(|&other| groups[other].iter().all(|group| groups[id].contains(group)));
-        let most = alike.map(|other| outcome.totals[other].commands).max()? as f64;
+        // A replica that the quorum needs is behind the leader, and still a part of the cluster.
+        let mut counts: Vec<u64> = alike.map(|other| outcome.totals[other].commands).collect();
+        counts.sort_unstable_by(|a, b| b.cmp(a));
+        let needed = if has_one_log && !protocol.is_floor() { point.quorums().phase2().min(counts.len()) } else { 1 };
+        let most = *counts.get(needed.checked_sub(1)?)? as f64;
         let own = outcome.totals[id].commands as f64;
         (most - own > on_the_way.max(MAX_MISSING_SHARE * most)).then(|| {
             format!(

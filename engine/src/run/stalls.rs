@@ -1,4 +1,4 @@
-//! Warnings about stalls of replicas.
+//! Warnings about stalls of nodes.
 
 use crate::cluster::{Stall, StallCause};
 use crate::text::{thousands, time_text};
@@ -18,12 +18,14 @@ fn text(stall: &Stall) -> String {
         StallCause::SnapshotWrite => "writing a snapshot to the disk".into(),
         StallCause::Log => "writing the log".into(),
         StallCause::Protocol => "one turn of the protocol".into(),
+        StallCause::Client => "one turn".into(),
     };
+    let node = if cause == StallCause::Client { "client" } else { "replica" };
     let length = time_text(stall.longest_ns as f64);
     let longest =
         if count > 1 { format!(", the longest of {} stalls", thousands(count as f64)) } else { String::new() };
     format!(
-        "{code}: {thing} held up replica {replica} for {length}; it began at {:.2} s{longest}",
+        "{code}: {thing} held up {node} {replica} for {length}; it began at {:.2} s{longest}",
         stall.at_ns as f64 / 1e9
     )
 }

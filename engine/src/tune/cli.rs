@@ -13,7 +13,7 @@ use serde_json::{Value as Json, json};
 use super::journal::{Journal, JournalError};
 use super::measured::{Measured, TrialError};
 use super::space::Space;
-use super::{Goal, Plan, Slo, TuneConclusion, TuneOutcome, search};
+use super::{Goal, Plan, Slo, TuneConclusion, TuneOutcome, bottleneck, search};
 use crate::analysis::compare::cli::percent;
 use crate::bundled;
 use crate::cluster;
@@ -174,12 +174,13 @@ impl TuneArgs {
         let mut folder = before.map_or_else(|| Folder::create(&self.out, &request, &space, &plan), Ok)?;
         let _lock = folder.lock()?;
         folder.write("running")?;
-        let outcome = match self.search(&space, &plan, &request.config, &folder.path, &interrupted) {
-            Ok(outcome) => outcome,
+        let (outcome, limit) = match self.search(&space, &plan, &request.config, &folder.path, &interrupted) {
+            Ok(found) => found,
             Err(error) => return folder.abandon(&error),
         };
         folder.document["outcome"] = json!(outcome);
         folder.document["recommendation"] = json!(outcome.recommended().map(|each| each.settings.to_string()));
+        folder.document["limit"] = json!(limit);
         folder.write("complete")?;
         Ok(self.show(&outcome, &folder, &space, &plan))
     }
@@ -207,6 +208,7 @@ impl TuneArgs {
         Ok((request, None))
     }
 
+    /// Returns the outcome of the search, and words on what limits it.
     fn search(
         &self,
         space: &Space,
@@ -214,23 +216,25 @@ impl TuneArgs {
         config: &Path,
         dir: &Path,
         interrupted: &AtomicBool,
-    ) -> Result<TuneOutcome, JournalError<TrialError>> {
-        let (dir, slo, quiet) = (dir.to_owned(), &plan.slo, self.quiet);
+    ) -> Result<(TuneOutcome, Option<String>), JournalError<TrialError>> {
+        let (slo, quiet) = (&plan.slo, self.quiet);
         let path = dir.join("steps.jsonl");
-        let bench = Measured { space, slo, config, dir, next: 0, quiet, interrupted };
+        let bench = Measured { space, slo, config, dir: dir.to_owned(), next: 0, quiet, interrupted };
         let mut journal = Journal::open(&path, slo, bench)?;
         let done = journal.steps().len();
         journal.bench().next = done;
         if done > 0 && !self.quiet {
             note(&format!("{done} runs are already finished"));
         }
-        search(plan, &mut journal)
+        let outcome = search(plan, &mut journal)?;
+        let limit = bottleneck::sentence(&outcome, journal.steps(), dir);
+        Ok((outcome, limit))
     }
 
     /// Prints the outcome of a search. Returns the exit code.
     fn show(&self, outcome: &TuneOutcome, Folder { path: dir, document }: &Folder, space: &Space, plan: &Plan) -> u8 {
-        let printed =
-            print(&if self.json { format!("{document}\n") } else { text::outcome(outcome, space, plan, dir) });
+        let text = text::outcome(outcome, document["limit"].as_str(), space, plan, dir);
+        let printed = print(&if self.json { format!("{document}\n") } else { text });
         match outcome.finding {
             TuneConclusion::Found { .. } | TuneConclusion::NoBetter => printed,
             TuneConclusion::NotFound { .. } => exit::SLO_MISSED,

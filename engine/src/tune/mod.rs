@@ -43,6 +43,7 @@
 //! # Ok::<(), quorumbench::tune::SloError>(())
 //! ```
 
+mod bottleneck;
 pub mod cli;
 mod confirm;
 mod grid;

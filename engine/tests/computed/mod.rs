@@ -2,6 +2,7 @@
 
 mod answered;
 mod answers;
+mod bottlenecks;
 mod bursts;
 mod chains;
 mod client;

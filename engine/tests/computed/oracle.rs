@@ -76,7 +76,7 @@ fn planted_lies_are_found() {
         (&calm, "by 1.", "by 3."),
         (&calm, "2.12 ms  ", "2.52 ms  "),
         (&calm, "p50: raft", "p50: a tie of raft and paxos"),
-        (&calm, "Lowest p50", "Overloaded: 150 of 150 commands/s were answered. "),
+        (&calm, "Lowest p50", "Overloaded: 100 of 150 commands/s were answered. "),
         (&dead, "No majority", "All is well"),
         (&dead, "No service for ", "No service for 1"),
         (&dead, "Commands that were never answered: ", "Commands that were never answered: 1"),

@@ -57,8 +57,20 @@ fn a_sweep_is_drawn_as_it_was_stored() {
     let ran = sweep();
     let dir = &ran.finished.dir;
     let report = report(&[dir]);
-    let expected =
-        ["answer", "costs", "latency", "percentiles", "timeline", "matrix", "warnings", "config", "host", "doctor"];
+    let expected = [
+        "answer",
+        "costs",
+        "latency",
+        "percentiles",
+        "timeline",
+        "stages",
+        "nodes",
+        "matrix",
+        "warnings",
+        "config",
+        "host",
+        "doctor",
+    ];
     assert_eq!(sections(&report), expected, "what there is, and nothing else");
 
     let lines = lines(dir);
@@ -216,7 +228,7 @@ fn without_a_question_the_title_asks_about_the_axes() {
 fn the_table_with_the_answers_first_figure_follows_the_answer() {
     let ran = failover();
     let report = report(&[&ran.finished.dir]);
-    assert_eq!(sections(&report)[..5], ["answer", "faults", "timeline", "percentiles", "costs"]);
+    assert_eq!(sections(&report)[..7], ["answer", "faults", "timeline", "percentiles", "stages", "nodes", "costs"]);
     assert_eq!(section(&report, "faults").tables[0].columns[0].title, "no service");
 }
 
@@ -416,14 +428,19 @@ fn every_chart_is_an_svg_with_its_lines() {
         let report = report(&[&ran.finished.dir]);
         let figures: Vec<&ChartGroup> =
             report.document().sections.iter().flat_map(|section| &section.figures).collect();
-        let (bars, charts): (Vec<_>, Vec<_>) =
-            report.charts().into_iter().partition(|(name, _)| name.starts_with("answer-"));
+        let (bars, charts): (Vec<_>, Vec<_>) = report
+            .charts()
+            .into_iter()
+            .partition(|(name, _)| name.starts_with("answer-") || name.starts_with("stages-"));
         let described = report.document().sections.iter().flat_map(|section| &section.bars);
         for ((name, svg), described) in bars.iter().zip(described) {
             let read = roxmltree::Document::parse(svg).expect("XML");
             let texts: Vec<&str> = read.descendants().filter_map(|node| node.text()).map(str::trim).collect();
-            for bar in described.groups.iter().flat_map(|group| &group.bars) {
-                let value = described.unit.text(bar.value);
+            let each = described.groups.iter().flat_map(|group| &group.bars).map(|bar| bar.value);
+            let sums = described.groups.iter().map(|group| group.bars.iter().map(|bar| bar.value).sum());
+            let values: Vec<f64> = if name.starts_with("stages-") { sums.collect() } else { each.collect() };
+            for value in values {
+                let value = described.unit.text(value);
                 assert!(texts.contains(&value.as_str()), "{name}: no {value} in {texts:?}");
             }
         }

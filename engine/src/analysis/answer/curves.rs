@@ -81,6 +81,7 @@ impl<'a> Curves<'a> {
                 "rates": curve.steps.iter().map(|step| step.rate).collect::<Vec<_>>(),
                 "highest_rate": curve.top().map(|top| top.rate),
                 "limit": curve.limit(),
+                "bottleneck": curve.bottleneck(),
                 "lightest_p50_ns": curve.lightest().value(p50),
                 "highest_p99_ns": curve.top().and_then(|top| top.point().value(p99)),
                 "p99_doubles_from": curve.doubles_from(p99).map(|step| step.rate),

@@ -3,7 +3,7 @@
 //! 1. What went wrong, from all points.
 //! 2. A sentence that decides: the winner among rivals, or the growth over a quantity.
 //! 3. A grid of *cells*: each figure for each value of the compared axis.
-//! 4. Remarks.
+//! 4. Bottlenecks, and remarks.
 //!
 //! The sentences, the first chart of a report and `--json` come from the same cells.
 
@@ -17,6 +17,7 @@ use crate::spec::Question;
 use crate::text::joined;
 use crate::text::terminal::USUAL_WIDTH;
 
+mod causes;
 mod cells;
 mod curves;
 mod difference;
@@ -71,9 +72,12 @@ impl Answer {
         let told = |text: String| Told { whole: text.clone(), brief: text };
         let mut troubles = Vec::from_iter(unfinished(run).map(told));
         let mut of_curves = Vec::new();
+        let mut limits = Vec::new();
         for group in &groups {
             let curves = Curves::of(group, &question);
             troubles.extend(troubles::sentences(group, &curves.all));
+            troubles.extend(causes::of_points(group, &curves, false));
+            limits.extend(causes::of_curves(&curves).into_iter().chain(causes::of_points(group, &curves, true)));
             of_curves.extend(curves.tops().into_iter().map(|top| (top, curves.all.len() > 1)));
             of_curves.extend(curves.conclusion().into_iter().chain(curves.caveat()).map(|text| (text, false)));
             answer.add_curves(&curves);
@@ -85,9 +89,11 @@ impl Answer {
         );
         // Nobody asked about the single rates of a scouted curve.
         parts.retain(|part| !part[0].shown().flat_map(|row| &row.cells).any(|cell| cell.point.is_scouted));
-        let remarks = groups.iter().flat_map(|group| remarks::sentences(group, &parts)).collect();
+        let remarks =
+            groups.iter().flat_map(|group| [causes::stages(group), remarks::sentences(group, &parts)].concat());
+        let remarks = remarks.collect();
         let [sentences, shown] =
-            Parts { troubles, curves: of_curves, cells: &parts, remarks }.fitted(width, later_lines);
+            Parts { troubles, curves: of_curves, cells: &parts, limits, remarks }.fitted(width, later_lines);
         let shown = shown.iter().flat_map(|text| [sentences::wrapped(text, width), "\n".into()]).collect();
         Ok(Self { sentences, shown, ..answer })
     }

@@ -18,6 +18,8 @@ pub(super) struct Parts<'a> {
     /// Sentences about curves. A terminal has a table for those with a flag.
     pub(super) curves: Vec<(String, bool)>,
     pub(super) cells: &'a [Vec<Cells<'a>>],
+    /// The bottlenecks of curves and closed loops. Those of other overloaded points are among the troubles.
+    pub(super) limits: Vec<Told>,
     pub(super) remarks: Vec<String>,
 }
 
@@ -27,13 +29,15 @@ impl Parts<'_> {
     pub(super) fn fitted(&self, width: usize, later_lines: usize) -> [Vec<String>; 2] {
         let lines: Vec<_> = self.cells.iter().map(|part| grid::lines(part)).collect();
         let verdicts: Vec<Vec<String>> = self.cells.iter().map(|part| verdicts(part)).collect();
-        let body = |rows: usize, has_remarks: bool| {
+        let body = |rows: usize, has_remarks: bool, is_whole: bool| {
             let mut said = Vec::new();
             for ((part, lines), verdicts) in self.cells.iter().zip(&lines).zip(&verdicts) {
                 let grid = grid::drawn(part, lines, rows, width);
                 let kept = if grid.is_some() { 1 } else { rows.max(1) };
                 said.extend(verdicts.iter().take(kept).map(|sentence| visible(sentence)).chain(grid));
             }
+            let limits = self.limits.iter().filter(|_| has_remarks);
+            said.extend(limits.map(|told| visible(if is_whole { &told.whole } else { &told.brief })));
             said.extend(self.remarks.iter().filter(|_| has_remarks).map(|remark| visible(remark)));
             said
         };
@@ -49,20 +53,20 @@ impl Parts<'_> {
                 <= MAX_LINES - later_lines.min(MAX_LINES / 2)
         };
         let most = lines.iter().map(Vec::len).max().unwrap_or_default().clamp(MIN_ROWS, MAX_LINES);
-        let roomy = (MIN_ROWS..=most).rev().map(|rows| (&whole, rows, true));
-        let tight = (MIN_ROWS..=most).rev().map(|rows| (&brief, rows, true));
-        let tighter = (0..=MIN_ROWS).rev().map(|rows| (&brief, rows, false));
-        let choices =
-            roomy.chain(tight).chain(tighter).map(|(troubles, rows, remarks)| (troubles, rows, body(rows, remarks)));
+        let roomy = (MIN_ROWS..=most).rev().map(|rows| (&whole, rows, body(rows, true, true)));
+        let plain = (MIN_ROWS..=most).rev().map(|rows| (&whole, rows, body(rows, true, false)));
+        let tight = (MIN_ROWS..=most).rev().map(|rows| (&brief, rows, body(rows, true, false)));
+        let tighter = (0..=MIN_ROWS).rev().map(|rows| (&brief, rows, body(rows, false, false)));
+        let choices = roomy.chain(plain).chain(tight).chain(tighter);
         let fitting = choices.map(|(troubles, rows, body)| (rows, shown(troubles, &body))).find(|(_, said)| fits(said));
         let first = |count: usize| {
             let more =
                 (count < brief.len()).then(|| format!("The report names {} more troubles.", brief.len() - count));
-            shown(&brief.iter().take(count).cloned().chain(more).collect::<Vec<_>>(), &body(0, false))
+            shown(&brief.iter().take(count).cloned().chain(more).collect::<Vec<_>>(), &body(0, false, false))
         };
         let shortest = || (2..brief.len()).rev().map(first).find(|said| fits(said)).unwrap_or_else(|| first(1));
         let (rows, terminal) = fitting.unwrap_or_else(|| (0, shortest()));
-        [whole.iter().cloned().chain(curves(true)).chain(body(rows, true)).collect(), terminal]
+        [whole.iter().cloned().chain(curves(true)).chain(body(rows, true, true)).collect(), terminal]
     }
 }
 

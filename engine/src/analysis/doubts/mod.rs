@@ -83,7 +83,8 @@ impl Point {
 
     /// Returns true if a figure has a doubt that its neighbours in a table need not have.
     pub(super) fn is_doubted(&self, figure: Figure) -> bool {
-        let is_own = |code| code == table::FLAGGED || code == GENERATOR_LIMITED && !self.is_closed();
+        let is_own =
+            |code| [table::FLAGGED, table::POLLED].contains(&code) || code == GENERATOR_LIMITED && !self.is_closed();
         self.doubts(figure).iter().any(|doubt| is_own(doubt.trouble.code))
     }
 }

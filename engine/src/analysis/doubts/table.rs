@@ -13,7 +13,7 @@ use crate::registry;
 use crate::results::warnings::{
     BUSY_MACHINE, GENERATOR_LIMITED, NOT_LINEARIZABLE, OVERLOADED, UNCHECKED, commands_beyond, is_mostly_lag,
 };
-use crate::results::{FaultLine, PointResult, warning_of};
+use crate::results::{Bottleneck, FaultLine, PointResult, Resource, warning_of};
 use crate::spec::FaultName;
 use crate::text::rate_text;
 
@@ -28,6 +28,8 @@ pub(crate) fn named(code: &str) -> Option<&'static Trouble> {
 
 /// The code of a figure that stands over a doubtful floor, or leaves out the slowest cases.
 pub(super) const FLAGGED: &str = "flagged";
+/// The code of a CPU time that lacks the cost of many sleeps.
+pub(super) const POLLED: &str = "polled";
 
 /// The codes of figures that are only lower bounds, because the run or the client gave up first.
 pub(in crate::analysis) const LOWER_BOUNDS: [&str; 2] = [ENDLESS, GIVEN_UP];
@@ -82,6 +84,7 @@ const SERVICE: &[Trouble] = &[
     stall(StallCause::SnapshotWrite, "writing a snapshot held up the log", "raise cluster.snapshot_slots, or use a faster disk"),
     stall(StallCause::Log, "writing the log held up a replica", "see what else uses the disk"),
     stall(StallCause::Protocol, "one turn of the protocol, or a hypervisor during it, held up a replica", "lower batch.window or cluster.snapshot_slots"),
+    stall(StallCause::Client, "one turn, or a hypervisor during it, held up a client", "raise load.clients, or lower batch.commands"),
     warning("replica_behind", "a replica without a fault fell far behind, so the metrics are those of a smaller cluster",
         "lower the load, or check that replica's links and host")
         .marks(Failing, "ran without a replica").told("").of_overload(),
@@ -111,6 +114,7 @@ const MEASUREMENT: &[Trouble] = &[
     warning("limit_reached", "run.duration ended a point that waited for answers or for a fault", "raise run.duration")
         .told("The limit was reached: "),
     found(FLAGGED, Source::Figure).marks(Failing, "in doubt").reaches(is_flagged).untold(),
+    found(POLLED, Source::Figure).marks(Doubtful, "lowered by polling").unless_shared().reaches(is_polled).untold(),
     found("no_tail", Source::Figure).marks(Doubtful, "too few commands").reaches(lacks_tail).untold(),
 ];
 
@@ -185,7 +189,11 @@ fn deposed(result: &PointResult, _: &[Effect]) -> Option<Found> {
 /// Finds a generator that limited throughput, or made up most of the median response time.
 fn late_generator(line: &Json) -> Option<Found> {
     let why = warning_of(line, GENERATOR_LIMITED).filter(|_| is_late(line, Figure::known("p50")))?;
-    Some(Found { size: None, text: format!("the load generator was the limit: {why}") })
+    let is_limit = Bottleneck::in_line(line).is_none_or(|limit| limit.resource == Resource::Generator);
+    Some(Found {
+        size: None,
+        text: format!("the load generator was {}: {why}", if is_limit { "the limit" } else { "held up" }),
+    })
 }
 
 fn is_late(line: &Json, figure: Figure) -> bool {
@@ -213,6 +221,10 @@ fn is_endless(line: &Json, figure: Figure) -> bool {
 
 fn is_flagged(line: &Json, figure: Figure) -> bool {
     figure.doubted_if.and_then(|place| line.pointer(place)).is_some_and(|flag| *flag == true || flag.as_u64() > Some(0))
+}
+
+fn is_polled(line: &Json, figure: Figure) -> bool {
+    figure.place.ends_with("cpu_ns_per_command") && line["nodes"]["polled"] == true
 }
 
 fn lacks_tail(line: &Json, figure: Figure) -> bool {

@@ -168,7 +168,8 @@ function drawSection({ id, title, text: lines, bars, figures, tables }) {
   const heading = element("h2", null, title);
   const notes = lines.map(drawNote);
   const section = element("section", { id });
-  if (bars.length && leading.length) {
+  if (id === "stages") section.append(heading, ...stackCharts(bars), ...notes);
+  else if (bars.length && leading.length) {
     section.append(heading, fold({ class: "further" }, "The answer as bars", ...answerCharts(bars), ...notes));
   } else if (bars.length) section.append(heading, ...answerCharts(bars), ...notes);
   else if (figures.length) {

@@ -31,6 +31,7 @@ mod plot;
 mod quantity;
 mod setup;
 mod signs;
+mod stages;
 mod style;
 mod svg;
 mod sweep;
@@ -48,7 +49,7 @@ use sweep::Sweep;
 use tables::Precedence;
 
 /// First parts of the ids of figures: the ids of sections that have figures, except those of trials.
-const FIGURES: [&str; 6] = ["answer", "latency", "capacity", "sweep", "percentiles", "timeline"];
+const FIGURES: [&str; 7] = [stages::STAGES, "answer", "latency", "capacity", "sweep", "percentiles", "timeline"];
 
 /// Report of one or several runs, as a page and as SVGs.
 #[derive(Clone, Debug)]
@@ -99,6 +100,7 @@ impl Report {
         ];
         sections.extend(of_trials.iter().map(|group| trials::coverage(group, &mut layout)));
         sections.extend([capacity, sweep].into_iter().chain(growths.into_iter().map(Some)));
+        sections.extend([stages::section(commands), stages::limits(commands)]);
         sections.extend(tables.map(Some));
         sections.extend([grids::matrix(commands), grids::heatmaps(&groups)]);
         let unused = setup::unused_hardware(&groups);
@@ -121,8 +123,10 @@ impl Report {
     /// Renders the charts as SVG, each with a name for its file. Charts that differ only in their points, such as cluster sizes,
     /// are the panels of one image.
     pub fn charts(&self) -> Vec<(String, String)> {
-        let bars = self.document.sections.iter().flat_map(|section| &section.bars);
-        let bars = bars.map(|bars| (bars.id.clone(), svg::bars(bars)));
+        let bars = self.document.sections.iter().flat_map(|section| {
+            let draw = if section.id == stages::STAGES { svg::stacks } else { svg::bars };
+            section.bars.iter().map(move |bars| (bars.id.clone(), draw(bars)))
+        });
         let figures = self.document.sections.iter().flat_map(|section| &section.figures);
         bars.chain(figures.flat_map(|figure| svg::plots(figure, &self.layout.groups[&figure.id]))).collect()
     }

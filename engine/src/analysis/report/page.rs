@@ -24,6 +24,7 @@ const SCRIPT: &str = concat!(
     include_str!("chart.js"),
     include_str!("plot.js"),
     include_str!("parts.js"),
+    include_str!("stacks.js"),
     include_str!("app.js"),
     "})();"
 );

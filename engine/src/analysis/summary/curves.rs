@@ -66,6 +66,9 @@ fn table(curves: &Curves<'_>, asked: &[Figure], width: usize) -> String {
             rows.iter().map(|curve| cell(curve.top(), &figure)),
         ));
     }
+    let limits =
+        Column::names("limit", rows.iter().map(|curve| curve.bottleneck().map(|it| it.name).unwrap_or_default()));
+    columns.extend((!limits.is_empty()).then_some(Column { rank: 1, ..limits }));
     let table = terminal::table(columns, width);
     let mut notes = lower_bounds(curves);
     let scouted = rows.iter().filter(|curve| curve.is_scouted());

@@ -54,7 +54,8 @@ impl<'a> Doubts<'a> {
             say(" ~ fewer than ten commands lie beyond this percentile");
         }
         if table.contains(" ?") {
-            say(DOUBTED);
+            let is_polled = self.rows.iter().any(|row| row.is_doubted(Figure::known("cpu")));
+            say(&format!("{DOUBTED}{}", if is_polled { ", or a CPU time that polling lowered" } else { "" }));
         }
         let runs: usize = self.rows.iter().map(|row| row.results.len()).sum();
         let (noted, shared): (Vec<_>, Vec<_>) = self.kinds.iter().partition(|kind| kind.letter.is_some());

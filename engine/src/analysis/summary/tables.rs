@@ -42,7 +42,7 @@ impl<'a> Tables<'a> {
 
     pub(super) fn titled(&self, table: &Table) -> Option<String> {
         let drawn = self.bare(table)?;
-        if table.needs == Needs::Commands {
+        if table.title == self.group.family.tables[0].title && table.needs == Needs::Commands {
             let notes = Doubts::of(&self.points).text(&drawn, self.width);
             return Some(if notes.is_empty() { drawn } else { format!("{drawn}\n\n{}", notes.trim_end()) });
         }

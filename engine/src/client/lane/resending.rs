@@ -6,6 +6,7 @@ use super::Lane;
 use crate::client::flights::{Copies, Flight};
 use crate::client::{MAX_REDIRECTS, PROBE_PAUSE_NS, SEARCH_PAUSE_NS, Setback, Shared, Stage};
 use crate::load::probe::{LeaderProbe, PING};
+use crate::load::samples::BatchId;
 
 /// The most rounds of pings in the time after which a batch is sent again.
 const PINGS_PER_RESEND: u64 = 10;
@@ -298,7 +299,11 @@ impl Lane {
         debug_assert!(!flight.answered, "each turn forgets what is settled");
         shared.in_flight -= flight.commands as usize;
         self.waits[usize::from(flight.reads)].gave_up(now);
-        if let Stage::Loading { recorder, .. } = &mut shared.stage {
+        if let Stage::Loading { recorder, window, .. } = &mut shared.stage {
+            let id = BatchId { group: self.group, client: shared.options.id.0, sequence: self.flights.settled() };
+            if recorder.samples.takes(id) && flight.commands > 0 {
+                recorder.samples.add_within(*window, now, id, self.flights.times(id.sequence, now));
+            }
             recorder.abandoned(now, flight.commands.into());
             if flight.copies != Copies::Unknown {
                 recorder.unknown(now, flight.commands);

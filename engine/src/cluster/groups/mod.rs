@@ -10,8 +10,9 @@ use super::orders::{AppliedSlots, ReplicaStatus};
 use super::replica::Replica;
 use crate::check::witness::ReplicaTrace;
 use crate::load::footprint::Footprint;
+use crate::measure::Window;
 use crate::replica::machine::Machine;
-use crate::replica::node::{MemoryLog, Node, NodeStats, TurnWork};
+use crate::replica::node::{Leading, MemoryLog, Node, NodeStats, TurnWork};
 
 mod journal;
 
@@ -32,6 +33,8 @@ pub(super) struct Groups<P, M> {
     journal: Journal,
     /// Number of frames for unknown groups.
     malformed: u64,
+    /// Indices of the nodes whose samples need the end of the last turn.
+    sampled: Vec<usize>,
 }
 
 /// Deadline of a group that has new input.
@@ -59,7 +62,16 @@ impl<P: Protocol, M: Machine> Groups<P, M> {
     fn with_journal(nodes: Vec<Node<P, M>>, journal: Journal) -> Self {
         let deadlines = vec![DUE; nodes.len()];
         let indices = (0..nodes.len()).map(Some).collect();
-        Self { inbox: Vec::new(), transmits: Vec::new(), indices, nodes, deadlines, journal, malformed: 0 }
+        Self {
+            inbox: Vec::new(),
+            transmits: Vec::new(),
+            indices,
+            nodes,
+            deadlines,
+            journal,
+            malformed: 0,
+            sampled: Vec::new(),
+        }
     }
 
     fn hand_out(&mut self) {
@@ -93,6 +105,9 @@ impl<P: Protocol + Send, M: Machine> Replica for Groups<P, M> {
             }
             node.turn(now);
             self.deadlines[group] = node.deadline();
+            if node.awaits_end() {
+                self.sampled.push(group);
+            }
             self.transmits.append(node.transmits());
             self.journal.write(group, node.records());
             let laggard = node.take_release().and_then(|before| self.journal.release(group, before));
@@ -180,6 +195,19 @@ impl<P: Protocol + Send, M: Machine> Replica for Groups<P, M> {
 
     fn reserve(&mut self, footprint: Footprint) {
         self.nodes.iter_mut().for_each(|node| node.reserve(footprint));
+    }
+
+    fn sample_during(&mut self, window: Window) {
+        let groups = self.nodes.len();
+        self.nodes.iter_mut().for_each(|node| node.sample_during(window.from..window.until, groups));
+    }
+
+    fn end_turn(&mut self, now: Nanos) {
+        self.sampled.drain(..).for_each(|index| self.nodes[index].end_turn(now));
+    }
+
+    fn take_leading(&mut self) -> Vec<Leading> {
+        self.nodes.iter_mut().map(Node::take_leading).collect()
     }
 
     fn keep_trace(&mut self) {

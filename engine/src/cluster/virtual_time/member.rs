@@ -22,6 +22,8 @@ pub(super) struct Member {
     pub(super) actor: Actor,
     /// Disk of a replica; `None` where records are durable at once.
     pub(super) disk: Option<Disk>,
+    /// The time in the window that the disk spent on bytes.
+    pub(super) disk_ns: u64,
     /// End of the current turn.
     pub(super) busy_until: Nanos,
     /// Time of the next turn; [`Nanos::NEVER`] if none is scheduled.
@@ -66,6 +68,7 @@ impl Member {
         Self {
             actor,
             disk: disk(point.cost),
+            disk_ns: 0,
             busy_until: Nanos::ZERO,
             turn_at: Nanos::NEVER,
             down: false,

@@ -28,6 +28,8 @@ pub(super) struct Admission {
     timed: Option<(u32, u64, Nanos)>,
     /// Moving average of the time that a batch spends in the window.
     commit_ns: u64,
+    /// The shortest such time of a batch with commands.
+    pub(super) min_commit_ns: Option<u64>,
 }
 
 impl Admission {
@@ -138,10 +140,17 @@ impl Admission {
         if let Some((client, sequence, submitted)) = self.timed
             && (client, sequence) == (head.client, head.sequence)
         {
-            self.timed = None;
-            let took = now.saturating_since(submitted);
-            let before = if self.commit_ns == 0 { took } else { self.commit_ns };
-            self.commit_ns = (3 * before + took.min(2 * before)) / 4;
+            self.stop_timer(now.saturating_since(submitted), head.commands);
+        }
+    }
+
+    #[inline(never)]
+    fn stop_timer(&mut self, took_ns: u64, commands: u32) {
+        self.timed = None;
+        let before_ns = if self.commit_ns == 0 { took_ns } else { self.commit_ns };
+        self.commit_ns = (3 * before_ns + took_ns.min(2 * before_ns)) / 4;
+        if commands > 0 && self.min_commit_ns.is_none_or(|min_ns| took_ns < min_ns) {
+            self.min_commit_ns = Some(took_ns);
         }
     }
 

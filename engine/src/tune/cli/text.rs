@@ -33,7 +33,7 @@ pub(super) fn plan(space: &Space, plan: &Plan) -> String {
 }
 
 /// Describes the outcome of a search.
-pub(super) fn outcome(outcome: &TuneOutcome, space: &Space, plan: &Plan, dir: &Path) -> String {
+pub(super) fn outcome(outcome: &TuneOutcome, limit: Option<&str>, space: &Space, plan: &Plan, dir: &Path) -> String {
     let figures = &space.figures();
     let mut text =
         format!("\nThe finalists, in turn, {} runs each:\n{}\n", plan.repetitions, contenders(outcome, figures));
@@ -45,7 +45,7 @@ pub(super) fn outcome(outcome: &TuneOutcome, space: &Space, plan: &Plan, dir: &P
     }
     text.push('\n');
     let notes = outcome.notes.iter().map(|note| format!("note: {note}"));
-    for line in sentence(outcome, space, plan).lines().map(str::to_owned).chain(notes) {
+    for line in sentence(outcome, space, plan).lines().chain(limit).map(str::to_owned).chain(notes) {
         // Settings stay on one line, to be pasted.
         let _ = writeln!(text, "{}", if line.starts_with("Recommended") { line } else { wrap(&line, width(), "  ") });
     }

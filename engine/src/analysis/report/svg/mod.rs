@@ -5,6 +5,8 @@ mod labels;
 mod lines;
 mod panels;
 mod sheet;
+mod stacks;
 
 pub(super) use bars::bars;
 pub(super) use panels::plots;
+pub(super) use stacks::stacks;

@@ -1,0 +1,38 @@
+//! The stored bottlenecks and stages of points and curves.
+
+use serde::Deserialize;
+
+use super::curves::Curve;
+use super::lists::grouped;
+use super::points::Point;
+use crate::cluster::Stages;
+use crate::results::{Bottleneck, Resource};
+
+impl Point {
+    /// Returns the commonest bottleneck, if at least half of the repetitions have any.
+    pub(super) fn bottleneck(&self) -> Option<Bottleneck> {
+        let all: Vec<Bottleneck> = self.lines.iter().filter_map(Bottleneck::in_line).collect();
+        let is_usual = 2 * all.len() >= self.lines.len();
+        let kinds = grouped(all, |bottleneck| bottleneck.name.clone()).into_iter().map(|(_, alike)| alike);
+        let commonest = kinds.max_by_key(|alike| (alike.len(), alike[0].resource != Resource::Unknown))?;
+        commonest.into_iter().next().filter(|_| is_usual)
+    }
+
+    /// Returns the stages of the repetition with the median mean. Medians of each stage would not add up.
+    pub(super) fn stages(&self) -> Option<Stages> {
+        let mut all: Vec<Stages> =
+            self.lines.iter().filter_map(|line| Stages::deserialize(&line["stages"]).ok()).collect();
+        all.sort_by(|a, b| a.mean.sum().total_cmp(&b.mean.sum()));
+        all.get(all.len() / 2).copied().filter(|stages| stages.samples > 0)
+    }
+}
+
+impl Curve<'_> {
+    /// Returns the bottleneck of the lowest rate past the top that names one.
+    pub(super) fn bottleneck(&self) -> Option<Bottleneck> {
+        let all = self.past_top().iter().filter_map(|step| step.point().bottleneck());
+        let lines = self.past_top().iter().flat_map(|step| &step.point().lines);
+        let saturated = lines.filter_map(|line| Bottleneck::deserialize(line.get("saturated")?).ok());
+        all.chain(saturated).min_by_key(|bottleneck| bottleneck.resource == Resource::Unknown)
+    }
+}

@@ -1,0 +1,129 @@
+//! The stages of response times as stacked bars, and tables of the bottlenecks and the nodes.
+
+use serde::Deserialize;
+
+use super::document::{Bar, BarGroup, Bars, Cell, Column, LegendEntry, ReportUnit, Section, Table, TableRow};
+use super::doubts::Overloads;
+use super::material::{Facet, label, with_detail};
+use super::style::COLOURS;
+use super::tables::{heads, names};
+use crate::analysis::points::{Group, LED_BY, LOAD, Point};
+use crate::cluster::{NodeUse, Nodes, StageTimes, Stages};
+use crate::results::WORLD;
+
+/// The id of the section whose bars are stacked.
+pub(super) const STAGES: &str = "stages";
+
+/// Returns two charts for each curve, with a row for each load. Without several loads, each point is a row.
+pub(super) fn section(group: &Group) -> Option<Section> {
+    let has_loads = LOAD.iter().any(|axis| group.axis(axis).is_some());
+    let (rows, charts): (Vec<_>, Vec<_>) = group.axes.iter().partition(|axis| {
+        if has_loads { LOAD.contains(&axis.name.as_str()) || axis.name == LED_BY } else { axis.name != WORLD }
+    });
+    let overloads = Overloads::of(group);
+    let mut bars = Vec::new();
+    for Facet { title, points } in group.apart(&charts) {
+        let staged = points.iter().filter_map(|&point| Some((point, point.stages()?))).take(MAX_ROWS);
+        let staged: Vec<(&Point, Stages)> = staged.collect();
+        for (whose, is_slowest) in [("Mean latency", false), ("Latency of the slowest hundredth", true)] {
+            let stack = |&(point, stages): &(&Point, Stages)| {
+                let times = if is_slowest { stages.slowest? } else { stages.mean };
+                let name = if rows.is_empty() { point.axis("protocol").into() } else { label(point, &rows) };
+                Some(Stack { name, times, overload: overloads.doubt(point) })
+            };
+            let stacks: Vec<Stack> = staged.iter().filter_map(stack).collect();
+            let id = format!("{STAGES}-{}", bars.len() + 1);
+            bars.extend((!stacks.is_empty()).then(|| chart(id, with_detail(whose, &title), &stacks)));
+        }
+    }
+    bars.truncate(MAX_CHARTS);
+    let text = "Each bar is the repetition with the median mean. `client`: from due until sent. `queue`: at the leader, until its \
+                window had room. `commit`: followers, their links and disks. `apply`: the turn that answered. `way`: to the \
+                leader and back. A bar with an arrow is overloaded, and shrunk to fit.";
+    Section { bars, ..Section::new(STAGES, "Stages", &[text]) }.unless_empty()
+}
+
+/// Returns the tables of bottlenecks and of nodes.
+pub(super) fn limits(group: &Group) -> Option<Section> {
+    let tables = [bottlenecks(group), nodes(group)].into_iter().filter(|table| !table.rows.is_empty()).collect();
+    Section { tables, ..Section::new("nodes", "Limits and nodes", &[]) }.unless_empty()
+}
+
+/// A row of a chart.
+struct Stack {
+    name: String,
+    times: StageTimes,
+    overload: Option<String>,
+}
+
+fn chart(id: String, title: String, stacks: &[Stack]) -> Bars {
+    let longest = |all: bool| {
+        stacks.iter().filter(|stack| all || stack.overload.is_none()).map(|stack| stack.times.sum()).reduce(f64::max)
+    };
+    let max = longest(false).or(longest(true)).unwrap_or_default().max(1.0);
+    let entry = |(index, name): (usize, &str)| LegendEntry {
+        name: name.into(),
+        colour: if index + 1 == NAMES.len() { COLOURS } else { index },
+        dash: 0,
+    };
+    let row = |stack: &Stack| {
+        let doubts = Vec::from_iter(stack.overload.clone());
+        let bar = |(key, (_, value))| Bar { key, value, range: None, part: None, doubts: doubts.clone() };
+        BarGroup { name: stack.name.clone(), bars: stack.times.named().into_iter().enumerate().map(bar).collect() }
+    };
+    let legend = NAMES.into_iter().enumerate().map(entry).collect();
+    let groups = stacks.iter().map(row).collect();
+    Bars { id, title, unit: ReportUnit::Nanoseconds, max, part: String::new(), legend, groups }
+}
+
+fn bottlenecks(group: &Group) -> Table {
+    let row = |point: &Point| {
+        let found = point.bottleneck()?;
+        let cells = [found.name, found.evidence, found.remedy].map(Cell::text).into();
+        Some(TableRow { names: names(group, point), cells, doubts: Vec::new() })
+    };
+    Table {
+        title: "Limits".into(),
+        note: "of overloaded points and closed loops".into(),
+        names: heads(group),
+        columns: ["limit", "evidence", "remedy"]
+            .map(|title| Column { title: title.into(), unit: ReportUnit::Number })
+            .into(),
+        rows: group.points.iter().filter_map(row).collect(),
+    }
+}
+
+fn nodes(group: &Group) -> Table {
+    type Value = fn(&NodeUse) -> Option<f64>;
+    const COLUMNS: [(&str, ReportUnit, Value); 5] = [
+        ("busy", ReportUnit::Share, |node| node.busy),
+        ("waiting for a core", ReportUnit::Share, |node| node.core_wait),
+        ("window full", ReportUnit::Share, |node| node.window_full),
+        ("sent a second", ReportUnit::Bytes, |node| node.sent_bytes_per_s),
+        ("received a second", ReportUnit::Bytes, |node| node.received_bytes_per_s),
+    ];
+    let mut rows = Vec::new();
+    for point in &group.points {
+        let each = Nodes::deserialize(&point.lines[0]["nodes"]).map(|nodes| nodes.each).unwrap_or_default();
+        rows.extend(each.iter().enumerate().map(|(id, node)| TableRow {
+            names: names(group, point).into_iter().chain([id.to_string(), node.role.name().into()]).collect(),
+            cells: COLUMNS.iter().map(|(_, _, value)| Cell::of(value(node))).collect(),
+            doubts: Vec::new(),
+        }));
+    }
+    let cut = if rows.len() > MAX_NODES { "; `points.jsonl` has the further points" } else { "" };
+    rows.truncate(MAX_NODES);
+    Table {
+        title: "Nodes".into(),
+        note: format!("in the first repetition{cut}"),
+        names: heads(group).into_iter().chain(["node".into(), "role".into()]).collect(),
+        columns: COLUMNS.iter().map(|&(title, unit, _)| Column { title: title.into(), unit }).collect(),
+        rows,
+    }
+}
+
+/// Names of the stages, in the order of [`StageTimes`].
+const NAMES: [&str; 6] = ["client", "queue", "commit", "apply", "way", "not attributed"];
+const MAX_CHARTS: usize = 48;
+const MAX_ROWS: usize = 100;
+const MAX_NODES: usize = 2000;

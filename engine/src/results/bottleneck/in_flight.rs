@@ -1,0 +1,132 @@
+//! The rules for a limited number of batches or commands in flight. More of them help only while time passes outside of the
+//! resources.
+
+use std::time::Duration;
+
+use super::{Bottleneck, Evidence, Resource, Used, commands_text, percent};
+use crate::cluster::{NodeRole, StageTimes};
+use crate::spec::Placement;
+use crate::text::time_text;
+
+impl Evidence<'_> {
+    /// Names the window or the outstanding commands, if the config's delays explain the time. Nothing then has a queue.
+    pub(super) fn behind_delays(&self) -> Option<Bottleneck> {
+        let (took_ns, delay_ns) = self.time_in_flight_ns()?;
+        (took_ns <= MAX_DELAY_GROWTH * delay_ns).then(|| self.in_flight())?
+    }
+
+    /// Names the most utilised of the resources that work one after the other on the whole load. They are those of the commit, and
+    /// those of clients.
+    pub(super) fn convoy(&self, of_commit: [&Option<Used>; 3], of_clients: [&Option<Used>; 2]) -> Option<Bottleneck> {
+        let Self { point, .. } = self;
+        let (took_ns, delay_ns) = self.time_in_flight_ns()?;
+        let node_ns = match point.cluster.transport {
+            _ if point.is_virtual() => 2.0 * (point.cost.turn + point.cost.frame).as_nanos() as f64,
+            transport if transport.has_sockets() => ROUND_OVER_SOCKETS_NS,
+            _ => ROUND_IN_MEMORY_NS,
+        };
+        let unknown_ns =
+            self.commit_ns().filter(|_| point.cluster.placement == Placement::Hosts).map_or(0.0, |[_, min_ns]| min_ns);
+        let fixed_ns = delay_ns + unknown_ns + node_ns * (point.cluster.replicas + 1) as f64;
+        let of_clients = of_clients.into_iter().filter(|_| !self.is_window_full());
+        let all: Vec<&Used> = of_commit.into_iter().chain(of_clients).flatten().collect();
+        let follower =
+            self.needed(0, |_, node| node.busy.filter(|_| node.role == NodeRole::Follower).unwrap_or_default());
+        let sum = all.iter().map(|used| used.share).sum::<f64>() + follower?.1;
+        let Used { limit, .. } = all.into_iter().max_by(|a, b| a.share.total_cmp(&b.share))?;
+        let evidence = format!("{}, and otherwise waited, since the whole load moves together", limit.evidence);
+        (sum >= MIN_CONVOY && took_ns >= MIN_CONVOY_GROWTH * fixed_ns).then(|| Bottleneck { evidence, ..limit.clone() })
+    }
+
+    /// Names the window or the outstanding commands, unless a resource of unknown speed had a queue.
+    pub(super) fn in_flight(&self) -> Option<Bottleneck> {
+        let Self { point, .. } = self;
+        let all_are_known = point.is_virtual() && !point.has_unsteady_links() && !point.cluster.protocol.is_chain();
+        let has_grown =
+            self.commit_ns().is_some_and(|[mean_ns, min_ns]| mean_ns > MAX_COMMIT_GROWTH * min_ns + MAX_WAKING_NS);
+        match () {
+            () if has_grown && !all_are_known => None,
+            () if self.is_window_full() => self.window(),
+            () => self.outstanding(),
+        }
+    }
+
+    /// Returns whether the window had no room, and batches waited for it.
+    pub(super) fn is_window_full(&self) -> bool {
+        let has_queue = |mean: StageTimes| mean.queue_ns.is_none_or(|queue_ns| queue_ns > 0.1 * mean.sum());
+        let is_needed =
+            self.point.load.arrival.is_open() || self.measured.stages.is_none_or(|stages| has_queue(stages.mean));
+        self.measured.nodes.window_full >= Some(MIN_FULL) && is_needed
+    }
+
+    fn window(&self) -> Option<Bottleneck> {
+        let full = percent(self.measured.nodes.window_full?);
+        let [commit, shortest] = self.commit_ns()?.map(time_text);
+        let idle = if commit == shortest { "as when idle".into() } else { format!("against {shortest} at best") };
+        let busy = self.measured.nodes.leader_busy.map(|busy| format!(". The leader was {} busy", percent(busy)));
+        let evidence =
+            format!("it was full {full} of the time, and a commit took {commit}, {idle}{}", busy.unwrap_or_default());
+        let protocol = self.point.cluster.protocol;
+        Some(if protocol.has_leader() || protocol.is_chain() {
+            let key = self.batch_key().map(|key| format!(" or {key}")).unwrap_or_default();
+            Bottleneck::new(Resource::Window, "batch.window", evidence, &format!("Raise batch.window{key}"))
+        } else {
+            Bottleneck::new(
+                Resource::Window,
+                "the protocol's window",
+                evidence,
+                &format!("Raise {}", self.batch_key()?),
+            )
+        })
+    }
+
+    fn outstanding(&self) -> Option<Bottleneck> {
+        let key = if self.point.load.arrival.is_open() { "load.in_flight_limit" } else { "load.outstanding" };
+        // Transactions may wait for each other's locks, and a system for resources that it does not tell of.
+        let is_known = !self.point.has_transactions() && !self.point.cluster.protocol.is_system();
+        let service_ns = self.result.service_ns.mean;
+        let batches = Some(self.result.cost.commands_per_slot).filter(|commands| commands.is_finite());
+        let batches = batches.map(|commands| format!(" with {} a batch", commands_text(commands))).unwrap_or_default();
+        let evidence = format!("an answer took {}{batches}, and nothing had a queue", time_text(service_ns));
+        (self.has_all_in_flight() && is_known && self.result.errors == 0)
+            .then(|| Bottleneck::new(Resource::Outstanding, key, evidence, &format!("Raise {key}")))
+    }
+
+    fn has_all_in_flight(&self) -> bool {
+        !self.point.load.arrival.is_open() || self.result.late > 0
+    }
+
+    /// Returns the time for which a batch holds its limited place, and the part of it that links and syncs take when idle.
+    fn time_in_flight_ns(&self) -> Option<(f64, f64)> {
+        let Self { point, .. } = self;
+        let (leader, _) = self.serving().next()?;
+        let of_links = |trip: Duration| if point.has_links() { trip.as_nanos() as f64 } else { 0.0 };
+        let sync_ns = if point.is_virtual() {
+            point.cost.sync.as_nanos() as f64
+        } else {
+            self.disk.map_or(0.0, |disk| disk.together.mean())
+        };
+        let commit_ns =
+            sync_ns + if self.waits_for_peers() { of_links(point.quorum_round_trip(leader, 1)) } else { 0.0 };
+        if self.is_window_full() {
+            return Some((self.commit_ns()?[0], commit_ns));
+        }
+        let way = (point.cluster.replicas..point.nodes()).map(|client| point.round_trip(client, leader, 1)).min()?;
+        self.has_all_in_flight().then(|| (self.result.service_ns.mean, commit_ns + of_links(way)))
+    }
+}
+
+const MIN_FULL: f64 = 0.9;
+/// The factor by which turns lengthen the delays, where nothing queues.
+const MAX_DELAY_GROWTH: f64 = 1.3;
+/// The factor by which commits grow without any queue. Group commit alone doubles them.
+const MAX_COMMIT_GROWTH: f64 = 2.5;
+/// The time that the waking of threads may add.
+const MAX_WAKING_NS: f64 = 200_000.0;
+/// The sum of utilisations from which some resource is nearly always at work.
+const MIN_CONVOY: f64 = 0.8;
+/// The multiple of a round's fixed time from which larger rounds gain little.
+const MIN_CONVOY_GROWTH: f64 = 5.0;
+/// The CPU time that a round costs for each node, however few commands it has.
+const ROUND_OVER_SOCKETS_NS: f64 = 20_000.0;
+const ROUND_IN_MEMORY_NS: f64 = 5_000.0;

@@ -1,0 +1,112 @@
+//! The utilisation of links whose bandwidth the config states.
+
+use quorumbench_protocols::NodeId;
+
+use super::{Bottleneck, Evidence, Resource, Used, percent};
+use crate::cluster::NodeRole;
+use crate::text::bytes_text;
+
+/// The load of one link.
+#[derive(Clone, Copy)]
+struct Traffic {
+    from: usize,
+    to: usize,
+    bytes_per_s: f64,
+}
+
+impl Evidence<'_> {
+    /// Returns the link that is fullest of committed batches, or of answers. Nothing after a full one can be slower.
+    pub(super) fn link_with_commits(&self) -> Option<Used> {
+        let committed = self.committed_bytes_per_s();
+        let led = |id: usize| f64::from(self.measured.outcome.groups_led[id][1]);
+        let peers = self.between_replicas().map(|link| link.at_most(committed * led(link.from)));
+        let of_client = committed / self.point.load.clients as f64;
+        let requests = self.of_clients(true).map(|link| link.at_most(of_client * led(link.to)));
+        self.fullest(peers.chain(requests).chain(self.of_clients(false)))
+    }
+
+    pub(super) fn link_between_replicas(&self) -> Option<Used> {
+        self.fullest(self.between_replicas().chain(self.towards_leader()))
+    }
+
+    pub(super) fn link_from_clients(&self) -> Option<Used> {
+        self.fullest(self.of_clients(true))
+    }
+
+    /// Returns for each replica that clients send to the narrowest link that its quorum needs.
+    fn between_replicas(&self) -> impl Iterator<Item = Traffic> {
+        self.serving().filter(|_| self.waits_for_peers()).filter_map(|(from, node)| {
+            let group = *self.point.groups_of(NodeId(from as u32)).first()?;
+            let peers = if self.point.is_sharded() {
+                self.point.copies()
+            } else {
+                self.point.cluster.replicas - self.point.cluster.spares
+            };
+            let bytes_per_s = node.unstored.peer_bytes_per_s / peers.saturating_sub(1).max(1) as f64;
+            let (to, _) = self.needed(group, |to, _| self.utilisation(Traffic { from, to, bytes_per_s }))?;
+            Some(Traffic { from, to, bytes_per_s })
+        })
+    }
+
+    /// Returns the links to an only leader from the followers that forward to it, and the fullest that its quorum needs.
+    fn towards_leader(&self) -> Vec<Traffic> {
+        let leaders: Vec<_> = self.nodes().filter(|(_, node)| node.role == NodeRole::Leader).collect();
+        let [(to, _)] = leaders[..] else { return Vec::new() };
+        let link = |from: usize| Traffic {
+            from,
+            to,
+            bytes_per_s: self.measured.nodes.each[from].sent_bytes_per_s.unwrap_or_default(),
+        };
+        let needed = self.needed(0, |from, _| self.utilisation(link(from))).map(|(from, _)| from);
+        needed.into_iter().chain(self.serving().map(|(from, _)| from)).map(link).collect()
+    }
+
+    /// Returns the links from clients to their replicas if `is_outbound`, and else those back.
+    fn of_clients(&self, is_outbound: bool) -> impl Iterator<Item = Traffic> {
+        let clients = self.nodes().filter(|(_, node)| node.role == NodeRole::Client);
+        clients.flat_map(move |(id, node)| {
+            let index = id - self.point.cluster.replicas;
+            let replicas: Vec<usize> = match self.point.entry_of(index).or(self.point.home_of(index)) {
+                Some(replica) if self.point.cluster.groups == 1 => vec![replica],
+                _ => self.serving().map(|(id, _)| id).collect(),
+            };
+            let is_spread = self.point.reads.mode.is_anywhere(self.point.cluster.protocol);
+            let links = if is_spread { self.point.cluster.replicas } else { replicas.len() };
+            let bytes_per_s = if is_outbound { node.sent_bytes_per_s } else { node.received_bytes_per_s };
+            let bytes_per_s = bytes_per_s.unwrap_or_default() / links as f64;
+            replicas.into_iter().map(move |replica| {
+                let (from, to) = if is_outbound { (id, replica) } else { (replica, id) };
+                Traffic { from, to, bytes_per_s }
+            })
+        })
+    }
+
+    fn fullest(&self, links: impl Iterator<Item = Traffic>) -> Option<Used> {
+        let links = links.map(|link| (link, self.utilisation(link)));
+        let (Traffic { from, to, .. }, share) = links.max_by(|a, b| a.1.total_cmp(&b.1))?;
+        let bandwidth = bytes_text(self.point.way(from, to).bandwidth? as f64);
+        let has_client = from.max(to) >= self.point.cluster.replicas;
+        let [from, to] = [from, to].map(|id| match id.checked_sub(self.point.cluster.replicas) {
+            Some(client) => format!("client {client}"),
+            None => format!("replica {id}"),
+        });
+        let evidence = format!("that from {from} to {to} carried {} of its {bandwidth}/s", percent(share));
+        let key = if self.point.network.links.is_empty() { "network.bandwidth" } else { "its bandwidth" };
+        let name = if has_client { "a client's link" } else { "a link between replicas" };
+        Some(Used {
+            share,
+            limit: Bottleneck::new(Resource::Link, name, evidence, &self.or_fewer_bytes(&format!("Raise {key}"))),
+        })
+    }
+
+    fn utilisation(&self, Traffic { from, to, bytes_per_s }: Traffic) -> f64 {
+        let bandwidth = self.point.way(from, to).bandwidth.filter(|_| from != to);
+        bandwidth.map_or(0.0, |bandwidth| bytes_per_s / bandwidth as f64)
+    }
+}
+
+impl Traffic {
+    fn at_most(self, bytes_per_s: f64) -> Self {
+        Self { bytes_per_s: self.bytes_per_s.min(bytes_per_s), ..self }
+    }
+}

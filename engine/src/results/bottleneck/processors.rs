@@ -1,0 +1,92 @@
+//! The utilisation of CPUs, cores and disks.
+
+use super::{Bottleneck, Evidence, MIN_BUSY, Resource, Used, commands_text, percent};
+use crate::cluster::{NodeRole, NodeUse};
+use crate::spec::Placement;
+use crate::text::{bytes_text, time_text};
+
+impl Evidence<'_> {
+    /// Returns the time that a quorum's disks spend on bytes. With group commit, even a light load keeps them syncing.
+    pub(super) fn disk(&self) -> Option<Used> {
+        let sync_ns = self.disk.map(|disk| disk.together.mean()).into_iter();
+        let sync_ns = sync_ns.chain(self.commit_ns().map(|[_, min_ns]| min_ns)).reduce(f64::min).unwrap_or_default();
+        let (_, share) =
+            self.needed(0, |_, node| node.unstored.writing - node.unstored.writes_per_s * sync_ns / 1e9)?;
+        let used = |evidence, remedy: &str| Used {
+            share,
+            limit: Bottleneck::new(Resource::Disk, "the disk", evidence, &self.or_fewer_bytes(remedy)),
+        };
+        if self.point.is_virtual() {
+            let bandwidth = bytes_text(self.point.cost.disk_bandwidth? as f64);
+            let evidence = format!("it wrote at its {bandwidth}/s for {} of the time", percent(share));
+            return Some(used(evidence, "Raise cost.disk_bandwidth"));
+        }
+        let outcome = &self.measured.outcome;
+        let bytes = outcome.replicas.counters.file_bytes as f64 / outcome.log_writes.len().max(1) as f64;
+        let [write, sync] = [outcome.log_writes.mean(), sync_ns].map(time_text);
+        let evidence = format!("a log's write of {} took {write}, and a small one {sync}", bytes_text(bytes));
+        (bytes >= MIN_LARGE_WRITE).then(|| used(evidence, "Set storage.path to a faster disk"))
+    }
+
+    pub(super) fn client(&self) -> Option<Used> {
+        let share = self.measured.nodes.client_busy?;
+        Some(Used { share, limit: self.generator(format!("a client was {} busy", percent(share))) })
+    }
+
+    /// Returns the busiest replica that clients or a quorum need. A system's member has many threads, and no known limit.
+    pub(super) fn replica(&self) -> Option<Used> {
+        let busy = |node: &NodeUse| node.busy.unwrap_or_default();
+        let serving = self.serving().map(|(id, node)| (id, busy(node)));
+        let needed = self.needed(0, |_, node| busy(node)).into_iter().chain(serving);
+        let (id, share) =
+            needed.max_by(|a, b| a.1.total_cmp(&b.1)).filter(|_| !self.point.cluster.protocol.is_system())?;
+        let name = match self.measured.nodes.each[id].role {
+            NodeRole::Leader => "the leader's CPU".into(),
+            role => format!("a {}'s CPU", role.name()),
+        };
+        let commands = self.result.cost.commands_per_slot;
+        let batches =
+            if commands.is_finite() { format!(", with {} a batch", commands_text(commands)) } else { String::new() };
+        let faster = if self.point.is_virtual() { "Lower the times in [cost]" } else { "Use faster cores" };
+        let remedy = self.or_larger_batches(faster, commands < MAX_SMALL_BATCH);
+        let limit = Bottleneck::new(
+            Resource::Cpu,
+            &name,
+            format!("replica {id} was {} busy{batches}", percent(share)),
+            &remedy,
+        );
+        Some(Used { share, limit })
+    }
+
+    pub(super) fn cores(&self) -> Option<Bottleneck> {
+        let outcome = &self.measured.outcome;
+        let is_system = self.point.cluster.protocol.is_system();
+        let is_shared = self.point.nodes() > outcome.cores || is_system && !self.point.is_attached();
+        let polling_ns = outcome.replicas.counters.polling_cpu_ns + outcome.clients.counters.polling_cpu_ns;
+        let busy =
+            outcome.process_cpu_ns.saturating_sub(polling_ns) as f64 / outcome.window_ns as f64 / outcome.cores as f64;
+        let needed = self.nodes().filter(|(_, node)| node.role != NodeRole::Follower && !is_system);
+        let runnable = needed.map(|(_, node)| node.unstored.runnable).fold(0.0, f64::max);
+        // Threads that poll for long have time to spare, although others wait for their cores meanwhile.
+        let is_scarce = 4 * polling_ns < outcome.process_cpu_ns || outcome.shared_threads(self.point).is_some();
+        let is_placed = self.point.cluster.placement == Placement::Hosts;
+        let evidence = match () {
+            () if !is_shared || self.point.cluster.wait.polls() => return None,
+            () if busy >= MIN_CORES_BUSY && !is_placed => {
+                format!("{} nodes kept them {} busy", self.point.nodes(), percent(busy))
+            }
+            () if runnable >= MIN_BUSY && is_scarce => {
+                format!("a thread ran or waited for one {} of the time", percent(runnable))
+            }
+            () => return None,
+        };
+        let name = if is_placed { "the hosts' cores" } else { "this machine's cores" };
+        Some(Bottleneck::new(Resource::Cores, name, evidence, "Use more cores, or more machines with --hosts"))
+    }
+}
+
+/// Bytes of a write from which their number, and not the spread of syncs, explains its time.
+const MIN_LARGE_WRITE: f64 = 32_768.0;
+/// Commands from which a batch's own cost no longer matters.
+const MAX_SMALL_BATCH: f64 = 32.0;
+const MIN_CORES_BUSY: f64 = 0.75;
