@@ -144,6 +144,11 @@ fn a_result_looks_the_same_as_with_threads() {
         expected.extend([".hosts", ".hosts.replicas", ".hosts.clients", ".hosts.clock_error_ns"].map(String::from));
         expected.extend([".chosen.leader_host", ".chosen.client_host"].map(String::from));
     }
+    // A line has these only if its nodes fell behind or stood still.
+    let is_of_any_run =
+        |name: &String| ![".limit", ".saturated", ".stalls", ".other_outage"].iter().any(|part| name.starts_with(part));
+    found.retain(is_of_any_run);
+    expected.retain(is_of_any_run);
     assert_eq!(found, expected);
     assert!(threads["memory"]["replica_rss_bytes"].is_null(), "one process holds all: {threads}");
     let is_slow = processes["warnings"].to_string().contains("slow_floor: echo ");

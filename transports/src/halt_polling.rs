@@ -5,7 +5,8 @@
 //! once, and takes no CPU time for nothing.
 //!
 //! Between two looks others may have the core, which costs the node nothing. So a node that yields reads its CPU time from the
-//! kernel. It does so before a yield, when it has nothing else to do, and not in the many waits that one yield ends.
+//! kernel. It does so before a yield, when it has nothing else to do, and not in the many waits that one yield ends. Like the
+//! other readings of a clock, these count as no system calls.
 
 use std::sync::LazyLock;
 use std::{env, hint, mem, thread};
@@ -47,8 +48,6 @@ pub(crate) struct HaltPolling {
     last_cpu_ns: Option<u64>,
     /// The least CPU time between two looks so far.
     min_look_ns: Option<u64>,
-    /// System calls that read the CPU time, which no transport counts.
-    clock_reads: u64,
     /// The cost of all polling; other counters stay zero.
     cost: Counters,
 }
@@ -95,7 +94,6 @@ impl HaltPolling {
     fn count_look(&mut self, now: Nanos, read_cpu_ns: impl Fn() -> u64) {
         let Some(last_look) = self.last_look.replace(now) else { return };
         let cpu_ns = read_cpu_ns();
-        self.clock_reads += 1;
         let used_ns = self.last_cpu_ns.replace(cpu_ns).map(|last_ns| cpu_ns - last_ns);
         self.min_look_ns = used_ns.into_iter().chain(self.min_look_ns).min();
         self.count(now.saturating_since(last_look), used_ns.or(self.min_look_ns).unwrap_or_default());
@@ -127,8 +125,7 @@ impl HaltPolling {
     /// Moves the cost of polling to counters of its own, from a node's `counters` with all its system calls.
     pub(crate) fn split(&self, counters: Counters) -> Counters {
         let syscalls = counters.syscalls - self.cost.polling_syscalls;
-        let all = counters.plus(self.cost);
-        Counters { syscalls, polling_syscalls: all.polling_syscalls + self.clock_reads, ..all }
+        Counters { syscalls, ..counters.plus(self.cost) }
     }
 }
 
@@ -176,7 +173,7 @@ mod tests {
             polling.end(now);
         }
         let counters = polling.split(Counters { syscalls: 10, ..Counters::default() });
-        assert_eq!((counters.syscalls, counters.polling_syscalls), (6, 4 + 4), "a sleep is one, too");
+        assert_eq!((counters.syscalls, counters.polling_syscalls), (6, 4), "a sleep is one, too");
         assert_eq!(counters.polling_cpu_ns, 3 * LOOK_NS, "the very first look is unknown");
         assert_eq!(counters.polling_core_wait_ns, 19 * LOOK_NS);
     }

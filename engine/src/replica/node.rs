@@ -29,6 +29,7 @@ mod members;
 mod memory_log;
 mod probes;
 mod reads;
+mod sampling;
 mod service;
 mod snapshots;
 mod stages;

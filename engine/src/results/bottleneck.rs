@@ -1,24 +1,10 @@
-//! Names the resource that limits the throughput of a point.
-//!
-//! A busy resource is not yet the limit. One that gets more than a later one can take is saturated in vain, a leader that batches
-//! is busy long before its top, and any slow follower fills the window. So the rules go against the way of a batch, and the first
-//! that applies decides.
+//! The bottleneck of a point, as it is stored and told.
 
-use quorumbench_protocols::Head;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
-use super::point::PointResult;
-use super::shortfall::Shortfall;
-use crate::cluster::{Measured, NodeRole, NodeUse};
-use crate::host::disk::Disk;
-use crate::spec::{Batch, Point, ProtocolName};
-use crate::text::{thousands, time_text};
-
-mod in_flight;
-mod links;
-mod processors;
+mod rules;
 
 /// The resource that limited an overloaded point or a closed loop.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -51,26 +37,7 @@ pub(crate) enum Resource {
     Unknown,
 }
 
-/// The measurements of a point.
-struct Evidence<'a> {
-    point: &'a Point,
-    measured: &'a Measured,
-    result: &'a PointResult,
-    disk: Option<&'a Disk>,
-}
-
-/// A resource with its utilisation.
-struct Used {
-    share: f64,
-    limit: Bottleneck,
-}
-
 impl Bottleneck {
-    /// Returns the resource that would limit a point, even if it kept up; `None` with faults.
-    pub(crate) fn find(point: &Point, measured: &Measured, result: &PointResult, disk: Option<&Disk>) -> Option<Self> {
-        result.faults.is_empty().then(|| Evidence { point, measured, result, disk }.bottleneck())
-    }
-
     pub(crate) fn in_line(line: &Json) -> Option<Self> {
         Self::deserialize(line.get("limit")?).ok()
     }
@@ -93,151 +60,3 @@ impl Bottleneck {
         Self { resource, name: name.into(), evidence, remedy: remedy.into() }
     }
 }
-
-impl<'a> Evidence<'a> {
-    fn bottleneck(&self) -> Bottleneck {
-        let [disk, replica, client] = [self.disk(), self.replica(), self.client()];
-        let [commits, peers, requests] =
-            [self.link_with_commits(), self.link_between_replicas(), self.link_from_clients()];
-        let above = |used: &Option<Used>, min: f64| {
-            used.as_ref().filter(|used| used.share >= min).map(|used| used.limit.clone())
-        };
-        let is_client_busier = client.as_ref().map(|used| used.share) >= replica.as_ref().map(|used| used.share);
-        above(&disk, MIN_SATURATED)
-            .or_else(|| above(&commits, MIN_SATURATED))
-            .or_else(|| self.forwarder())
-            .or_else(|| self.behind_delays())
-            .or_else(|| above(&replica, MIN_BUSY).filter(|_| !is_client_busier))
-            .or_else(|| self.late_generator(above(&client, MIN_BUSY)))
-            .or_else(|| above(&replica, MIN_BUSY))
-            .or_else(|| self.cores())
-            .or_else(|| above(&peers, MIN_SATURATED))
-            .or_else(|| above(&disk, MIN_WRITING))
-            .or_else(|| {
-                above(&requests, MIN_SATURATED).or_else(|| above(&client, MIN_BUSY)).filter(|_| !self.is_window_full())
-            })
-            .or_else(|| self.convoy([&disk, &replica, &peers], [&client, &requests]))
-            .or_else(|| self.in_flight())
-            .or_else(|| above(&replica, MIN_NEARLY_BUSY))
-            .unwrap_or_else(|| self.unknown())
-    }
-
-    fn forwarder(&self) -> Option<Bottleneck> {
-        let evidence = "it could not keep up with the emulated links".into();
-        let limit =
-            Bottleneck::new(Resource::Generator, "the packet forwarder", evidence, "Set network.mover to \"netem\"");
-        self.result.is_warned("link_limited").then_some(limit)
-    }
-
-    /// Finds a generator in which commands queue, or the `saturated` client of a closed loop.
-    fn late_generator(&self, saturated: Option<Bottleneck>) -> Option<Bottleneck> {
-        if !self.point.load.arrival.is_open() {
-            return saturated;
-        }
-        let late = self
-            .generator(format!("a tenth of the commands left {} late", time_text(self.result.send_lag_ns.p90 as f64)));
-        (self.result.shortfall() == Some(Shortfall::Generator)).then(|| saturated.unwrap_or(late))
-    }
-
-    fn generator(&self, evidence: String) -> Bottleneck {
-        let remedy = if self.point.is_virtual() {
-            "Raise load.clients"
-        } else {
-            "Raise load.clients, with cores or hosts for them"
-        };
-        Bottleneck::new(Resource::Generator, "the load generator", evidence, remedy)
-    }
-
-    fn unknown(&self) -> Bottleneck {
-        let stages = self.measured.stages.filter(|stages| stages.mean.other_ns < stages.mean.sum() / 10.0);
-        let longest = stages.into_iter().flat_map(|stages| stages.mean.named()).max_by(|a, b| a.1.total_cmp(&b.1));
-        let evidence = match longest {
-            _ if self.point.load.timeout.is_some() && self.result.errors > 0 => {
-                "commands were given up after load.timeout".into()
-            }
-            Some((stage, ns)) => format!("the longest stage is {stage}, with {}", time_text(ns)),
-            None => "no resource that is measured was saturated".into(),
-        };
-        Bottleneck::new(Resource::Unknown, "none found", evidence, "")
-    }
-
-    /// Adds to a remedy the key that would save bytes.
-    fn or_fewer_bytes(&self, remedy: &str) -> String {
-        match self.point.load.payload {
-            _ if self.point.has_transactions() => remedy.into(),
-            ..Head::BYTES => self.or_larger_batches(remedy, true),
-            _ => format!("{remedy}, or lower load.payload"),
-        }
-    }
-
-    fn or_larger_batches(&self, remedy: &str, would_help: bool) -> String {
-        self.batch_key().filter(|_| would_help).map_or_else(|| remedy.into(), |key| format!("{remedy}, or raise {key}"))
-    }
-
-    /// Returns the key that kept batches from growing, if they were full.
-    fn batch_key(&self) -> Option<&'static str> {
-        let Batch { commands, bytes, .. } = self.point.batch;
-        let fitting = (bytes.saturating_sub(Batch::HEADER_BYTES) / self.point.command_bytes()).max(1);
-        let is_full = self.result.cost.commands_per_slot >= 0.75 * commands.min(fitting) as f64;
-        is_full.then_some(if fitting < commands { "batch.bytes" } else { "batch.commands" })
-    }
-
-    /// Returns whether an answer waits for other replicas.
-    fn waits_for_peers(&self) -> bool {
-        let protocol = self.point.cluster.protocol;
-        protocol != ProtocolName::Echo && (!protocol.merges() || protocol.is_coordinated())
-    }
-
-    /// Returns the mean commit and the shortest, of the slowest leader.
-    fn commit_ns(&self) -> Option<[f64; 2]> {
-        let (mean_ns, min_ns) = self.nodes().filter_map(|(_, node)| node.unstored.commit_ns).max()?;
-        Some([mean_ns as f64, min_ns as f64])
-    }
-
-    /// Returns the voter with the highest `utilisation` in the least utilised quorum of a group, with that utilisation.
-    fn needed(&self, group: u16, utilisation: impl Fn(usize, &NodeUse) -> f64) -> Option<(usize, f64)> {
-        let voters = self.point.voters_of(group).iter().map(|id| id.0 as usize);
-        let mut all: Vec<_> = voters.map(|id| (id, utilisation(id, &self.measured.nodes.each[id]))).collect();
-        all.sort_by(|a, b| a.1.total_cmp(&b.1));
-        let quorum =
-            if self.point.cluster.protocol == ProtocolName::Echo { all.len() } else { self.point.quorums().phase2() };
-        all.get(quorum.checked_sub(1)?).copied()
-    }
-
-    /// Returns the replicas that clients send to.
-    fn serving(&self) -> impl Iterator<Item = (usize, &'a NodeUse)> {
-        self.nodes().filter(|&(id, node)| {
-            node.role == NodeRole::Leader || node.role != NodeRole::Client && self.point.is_entry(id)
-        })
-    }
-
-    fn nodes(&self) -> impl Iterator<Item = (usize, &'a NodeUse)> + use<'a> {
-        self.measured.nodes.each.iter().enumerate()
-    }
-
-    /// Returns the bytes a second of the batches that one consensus group has committed.
-    fn committed_bytes_per_s(&self) -> f64 {
-        let Self { point, measured: Measured { outcome, .. }, .. } = self;
-        let reads = if point.reads_apart().is_some() { 0.0 } else { point.load.reads };
-        let command_bytes = point.command_bytes() as f64 - reads * point.load.payload as f64;
-        let bytes = outcome.busiest.commands as f64 * command_bytes
-            + outcome.busiest.slots as f64 * (Head::BYTES + Batch::HEADER_BYTES) as f64;
-        let groups = (usize::from(point.cluster.groups) * point.copies()).div_ceil(point.voters());
-        bytes * 1e9 / outcome.window_ns as f64 / groups as f64
-    }
-}
-
-fn percent(share: f64) -> String {
-    format!("{:.0} %", 100.0 * share.min(1.0))
-}
-
-fn commands_text(count: f64) -> String {
-    if count < 1.5 { "one command".into() } else { format!("{} commands", thousands(count)) }
-}
-
-/// The utilisation from which a link or a disk is saturated.
-const MIN_SATURATED: f64 = 0.85;
-/// The share of its time on bytes from which a disk gains more from speed than from larger writes.
-const MIN_WRITING: f64 = 0.6;
-const MIN_BUSY: f64 = 0.9;
-const MIN_NEARLY_BUSY: f64 = 0.8;
