@@ -32,7 +32,7 @@ pub(crate) struct StageTimes {
     pub(crate) queue_ns: Option<f64>,
     /// From there until the turn that applied it.
     pub(crate) commit_ns: Option<f64>,
-    /// That turn, until its answers left.
+    /// The turn that applied it, until its answers left.
     pub(crate) apply_ns: Option<f64>,
     /// The links to the leader and back, and the waits for its thread and the client's.
     pub(crate) way_ns: Option<f64>,

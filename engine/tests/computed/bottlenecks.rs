@@ -264,7 +264,7 @@ impl Drawn {
     }
 }
 
-/// One point in virtual time.
+/// A run of one point in virtual time.
 struct Run {
     line: Json,
     answer: String,
