@@ -77,6 +77,7 @@ fn planted_lies_are_found() {
         (&calm, "2.12 ms  ", "2.52 ms  "),
         (&calm, "p50: raft", "p50: a tie of raft and paxos"),
         (&calm, "Lowest p50", "Overloaded: 100 of 150 commands/s were answered. "),
+        (&calm, "Lowest p50", "Overloaded: 150 of 150 commands/s were answered. "),
         (&dead, "No majority", "All is well"),
         (&dead, "No service for ", "No service for 1"),
         (&dead, "Commands that were never answered: ", "Commands that were never answered: 1"),
@@ -303,6 +304,9 @@ impl Oracle {
         } else if let Some(rate) = sentence.strip_prefix("Overloaded: ") {
             if sentence.contains("before the first fault") {
                 return Ok(());
+            }
+            if amount(rate) >= rate.split_once(" of ").and_then(|(_, offered)| amount(offered)) {
+                return Err(format!("{sentence}: no answer is missing"));
             }
             let behind = all().filter(|line| lacks_answers(line, 0.995));
             (Vec::from_iter(amount(rate)), behind.map(|line| number(&line["completed_per_s"])).collect())

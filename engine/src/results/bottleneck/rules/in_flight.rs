@@ -87,7 +87,7 @@ impl Evidence<'_> {
         let service_ns = self.result.service_ns.mean;
         let batches = Some(self.result.cost.commands_per_slot).filter(|commands| commands.is_finite());
         let batches = batches.map(|commands| format!(" with {} a batch", commands_text(commands))).unwrap_or_default();
-        let evidence = format!("an answer took {}{batches}, and nothing had a queue", time_text(service_ns));
+        let evidence = format!("an answer took {}{batches}, and nothing was saturated", time_text(service_ns));
         (self.has_all_in_flight() && is_known && self.result.errors == 0)
             .then(|| Bottleneck::new(Resource::Outstanding, key, evidence, &format!("Raise {key}")))
     }
