@@ -93,12 +93,11 @@ fn the_program_chooses_alike_for_all_transports_machines_and_logs() {
     let (said, points) = sweep(&["transport=[mem,tokio-tcp]", "machine=[null,kv]", "durability=[none,page-cache]"]);
     assert_eq!(points.len(), 8);
     for point in &points {
-        assert_eq!(
-            Json::from(point.chosen.clone()),
-            serde_json::json!({"pin": "off", "window": 512, "commit_notice": "piggyback"}),
-            "{:?}",
-            point.axes
-        );
+        let mut expected = serde_json::json!({"pin": "off", "window": 512, "commit_notice": "piggyback"});
+        if point.axes["machine"] == "kv" {
+            expected["preload"] = "off".into();
+        }
+        assert_eq!(Json::from(point.chosen.clone()), expected, "{:?}", point.axes);
         assert_eq!(point.axes["threads"], "own");
     }
     assert!(!said.out.contains(" window  "), "{}", said.out);

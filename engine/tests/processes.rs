@@ -107,6 +107,12 @@ fn every_protocol(transport: &str) {
 }
 
 #[test]
+fn the_check_gets_the_commands_that_a_client_chose_from_its_answers() {
+    let line = &points(&set_arguments(&["cas=0.2", "rmw=0.2", "inserts=0.1", "keys=latest:5", "groups=2"]))[0];
+    assert!(line["checked"] == true && line["operations"]["conflicts"].as_f64() > Some(0.0), "{line}");
+}
+
+#[test]
 #[ignore = "long"]
 fn every_protocol_on_tokio_tcp() {
     every_protocol("transport=tokio-tcp");

@@ -431,6 +431,7 @@ fn bundled_configs_are_valid_and_ask_a_question() {
         ("wan-three-regions", 9, 63_000),
         ("wan", 12, 336_000),
         ("window-sweep", 21, 126_000),
+        ("ycsb", 45, 162_000),
         ("zookeeper-2010", 5, 60_000),
     ];
     assert_eq!(counts, expected.map(|(name, points, ms)| (name.to_owned(), points, ms)));

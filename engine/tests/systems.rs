@@ -273,6 +273,11 @@ fn a_run_stops_at_half_of_a_small_quota_and_the_cluster_still_takes_writes() {
     let endpoints = format!("etcd.endpoints={}", server.address);
     let said = run(&server.desk, &[&endpoints, "etcd.quota=4MiB", "payload=3KiB", "rate=1000", "until_answered=0"]);
     assert_ends_with(&said, "half of its quota of 4MiB");
+    let large = [&endpoints, "etcd.quota=8MiB", "payload=1MB"];
+    assert_ends_with(
+        &run(&server.desk, &large),
+        "of 20 keys fit within half of the quota of 8MiB, so none was written",
+    );
     let status: Json =
         serde_json::from_str(&server.etcdctl("endpoint status --write-out json").expect("a status")).expect("JSON");
     assert!(number(&status, "/0/Status/dbSize") < 2.2e6, "{status}");
@@ -287,11 +292,29 @@ fn a_users_zookeeper_keeps_no_node() {
         return;
     }
     let server = OwnServer::zookeeper();
-    let said = run(&server.desk, &["protocol=zookeeper", &format!("zookeeper.endpoints={}", server.address)]);
+    let own = ["protocol=zookeeper", &format!("zookeeper.endpoints={}", server.address)];
+    let said = run(&server.desk, &[&own[..], &["inserts=0.2"]].concat());
     assert_eq!(said.code, Some(0), "{said:?}");
+    assert_ends_with(
+        &run(&server.desk, &[&own[..], &["keys=uniform:100", "payload=1MB"]].concat()),
+        "only 33 of 100 keys fit",
+    );
     let listed =
         Said::from(Command::new(ZK_CLI).args(["-server", &server.address, "ls", "/"]).output().expect("it starts"));
     assert_eq!(listed.out.lines().last(), Some("[zookeeper]"), "{listed:?}");
+}
+
+#[test]
+#[ignore = "long"]
+fn both_systems_find_preloaded_keys_and_take_every_kind_of_operation() {
+    if !is_installed() {
+        return;
+    }
+    let mix = ["reads=0.2", "inserts=0.05", "cas=0.3", "rmw=0.3", "keys=latest:5:2", "clients=2", "until_answered=300"];
+    for line in Story::of_text(CONFIG, &[&mix[..], &["protocol=etcd,zookeeper"]].concat()).lines {
+        assert!(line["checked"] == true && line["operations"]["empty_reads"] == 0.0, "{line}");
+        assert!((0.01..0.9).contains(&number(&line, "/operations/conflicts")), "{line}");
+    }
 }
 
 /// The resumed leader answers reads only until it notices that it is deposed, so the test takes either outcome of that race.

@@ -99,6 +99,8 @@ mutants! {
         found as "log matching" | "committed slots never change" | "leader completeness";
     R12a: "a resent command is applied twice", seen in "ratis #915",
         found as "applied at most once" | "replies do not contradict";
+    K1: "a compare-and-swap tests only that its key exists, and so loses an update", seen in "Berenson et al. 1995, P4",
+        found as "replies do not contradict";
     // Without the client's session, the leader waits for a batch that was applied long ago.
     R12b: "sessions are lost in a snapshot", seen in "atomix #982",
         found as "applied at most once" | "replies do not contradict" | "liveness";

@@ -10,8 +10,9 @@ use serde_json::Value as Json;
 
 use super::lists::distinct;
 use crate::results::{Coordinates, StoredRun, THREADS, setting_of};
+use crate::spec::keys::PRELOAD;
 use crate::spec::value::AUTO;
-use crate::spec::{Key, Spec};
+use crate::spec::{Key, PreloadName, Spec};
 use crate::text::json_text;
 
 /// A default that differs between an older and a newer run.
@@ -89,6 +90,10 @@ fn default_in(run: &StoredRun, key: &Key) -> Option<String> {
 
 /// Returns the way in which a line's protocol worked before that became a setting.
 fn unrecorded_choice(line: &Json, name: &str) -> Option<&'static Json> {
+    static EMPTY_STORE: LazyLock<Json> = LazyLock::new(|| PreloadName::Off.name().into());
+    if name == PRELOAD.coordinate {
+        return Some(&EMPTY_STORE);
+    }
     UNRECORDED["chosen"][name].get(line["axes"]["protocol"].as_str()?)
 }
 

@@ -76,7 +76,7 @@ impl Point {
     /// Returns the commands that a percentile has behind it and those that it needs, if they are too few.
     pub(super) fn too_few(&self, figure: Figure) -> Option<[u64; 2]> {
         let quantile = figure.quantile().filter(|&quantile| quantile > 0.5)?;
-        let count = self.results.iter().map(|result| result.response_ns.count).min()?;
+        let count = self.lines.iter().filter_map(|line| figure.commands(line)).min()?;
         Some([count, commands_beyond(quantile, MIN_TAIL)]).filter(|[count, needed]| count < needed)
     }
 }

@@ -11,7 +11,7 @@ use super::points::{BadLine, Group, LED_BY, Point, RATE, contenders, groups};
 use crate::figures::{COMMANDS, Combine, Figure, Scale};
 use crate::results::warnings::commands_beyond;
 use crate::results::{StoredRun, WORLD};
-use crate::spec::{Spec, duration_ns, figure_help, size_bytes};
+use crate::spec::{OperationKind, Spec, duration_ns, figure_help, size_bytes};
 use crate::text::terminal::visible;
 use crate::text::{folded, joined, thousands};
 
@@ -72,8 +72,12 @@ impl Limit {
         let needs = self.figure.needs();
         let why = || format!("{} needs {}, which {} does not have", self.figure.name, needs.text(), spec.name());
         spec.has(needs).then_some(()).ok_or_else(why)?;
-        let Some(region) = self.figure.region() else { return Ok(()) };
         let points = spec.points();
+        if let Some(kind) = self.figure.operation().and_then(|(kind, _)| OperationKind::named(kind)) {
+            let why = || format!("{} needs {}, which {} does not have", self.figure.name, kind.purpose(), spec.name());
+            return points.iter().any(|point| point.shares().of(kind) > 0.0).then_some(()).ok_or_else(why);
+        }
+        let Some(region) = self.figure.region() else { return Ok(()) };
         let names = distinct(points.iter().flat_map(|point| point.region_names().split_off(point.cluster.replicas)));
         let why = || format!("no client is in {region}, only in {}", joined(&names, "and"));
         names.iter().any(|name| folded(name) == folded(region)).then_some(()).ok_or_else(why)
@@ -85,7 +89,9 @@ impl Limit {
         let Figure { name, combine, .. } = self.figure;
         let values: Vec<f64> = point.lines.iter().filter_map(|line| self.figure.limited_value(line)).collect();
         let all = point.lines.len();
-        if values.iter().any(|value| value.is_infinite()) {
+        if point.lines.iter().all(|line| self.figure.is_of_absent_operation(line)) {
+            return None;
+        } else if values.iter().any(|value| value.is_infinite()) {
             return Some((f64::INFINITY, format!("{name} never reached a finite value")));
         } else if point.lines.iter().any(|line| self.figure.is_unfinished(line)) {
             return Some((f64::INFINITY, format!("{name} was not reached in every trial")));
@@ -223,7 +229,8 @@ impl Limits {
     /// Returns the settings that keep all limits, if some do and others do not.
     fn kept(&self, group: &Group) -> Option<(String, Vec<Map<String, Json>>)> {
         let (limited, axes) = (self.figures().collect::<Vec<_>>(), group.axes_but(&[WORLD]));
-        let all = contenders(group.points.iter().filter(|point| !point.is_scouted), |point| point);
+        let is_limited = |point: &&Point| limited.iter().any(|figure| !figure.is_of_absent_operation(&point.lines[0]));
+        let all = contenders(group.points.iter().filter(|point| !point.is_scouted).filter(is_limited), |point| point);
         let keeps = |point: &&Point| self.limits.iter().all(|limit| limit.missed_by(point, &limited).is_none());
         let kept: Vec<&Point> = all.iter().copied().filter(keeps).collect();
         let [some, every] = [&kept, &all].map(|points| points.iter().map(|point| &point.at).collect::<Vec<_>>());

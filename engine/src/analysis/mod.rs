@@ -2,6 +2,7 @@
 
 pub(crate) mod answer;
 mod bottlenecks;
+mod breakdowns;
 pub mod compare;
 mod curves;
 mod defaults;
@@ -13,7 +14,6 @@ pub mod history;
 pub(crate) mod limits;
 mod lists;
 mod points;
-mod regions;
 pub mod report;
 mod rows;
 pub mod summary;

@@ -63,9 +63,10 @@ impl Row<'_> {
         )
     }
 
-    /// Returns true if some line has a number above zero at a place.
+    /// Returns true if some line has a flag, or a number above zero, at a place.
     pub(super) fn has_any(&self, place: &str) -> bool {
-        let is_any = |line: &Json, place: &str| line.pointer(place).and_then(Json::as_f64) > Some(0.0);
+        let is_any =
+            |line: &Json, place: &str| line.pointer(place).is_some_and(|it| *it == true || it.as_f64() > Some(0.0));
         self.point.lines.iter().any(|line| is_any(line, place))
             || self.occurrences.iter().any(|(line, fault)| is_any(line, &place.replace('*', &fault.to_string())))
     }

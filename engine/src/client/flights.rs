@@ -90,8 +90,7 @@ impl Flight {
     fn has_any(&self, read: bool) -> bool {
         let Some(head) = BatchHead::read(&self.body) else { return false };
         let mut commands = Commands::new(&head, &self.body);
-        let is_read = |command: &[u8]| matches!(KvCommand::read(command), Some(KvCommand::Get(_)));
-        std::iter::from_fn(|| commands.next_command().map(is_read)).any(|is_read| is_read == read)
+        std::iter::from_fn(|| commands.next_command().map(KvCommand::is_get)).any(|is_read| is_read == read)
     }
 }
 
@@ -128,6 +127,12 @@ impl Flights {
     /// The sequence of the next batch.
     pub(super) fn next_sequence(&self) -> u64 {
         self.settled + self.batches.len() as u64
+    }
+
+    /// The batch of a sequence that is sent and not settled.
+    #[inline]
+    pub(super) fn get(&self, sequence: u64) -> &Flight {
+        &self.batches[(sequence - self.settled) as usize]
     }
 
     /// The batch of this sequence, unless it is settled or was never sent.
@@ -170,7 +175,7 @@ impl Flights {
     /// Returns the times of a batch that ends now.
     #[inline(never)]
     pub(super) fn times(&self, sequence: u64, now: Nanos) -> ClientTimes {
-        let Flight { commands, reads, sent, copies, redirects, .. } = self.batches[(sequence - self.settled) as usize];
+        let Flight { commands, reads, sent, copies, redirects, .. } = *self.get(sequence);
         let mut lag_ns = 0;
         self.each_intended(sequence, |intended, commands| lag_ns += sent.saturating_since(intended) * commands);
         ClientTimes {
@@ -185,7 +190,7 @@ impl Flights {
     /// Calls `show` with each intended time in a batch and the number of its commands. In a closed loop, commands are
     /// intended when they are sent.
     pub(super) fn each_intended(&self, sequence: u64, mut show: impl FnMut(Nanos, u64)) {
-        let flight = &self.batches[(sequence - self.settled) as usize];
+        let flight = self.get(sequence);
         let first = (flight.first_command - self.intended_from) as usize;
         let last = first + flight.commands as usize;
         if self.intended.len() < last {

@@ -15,12 +15,19 @@ use super::{ClientOptions, PROBE_PAUSE_NS, Shared, Stage};
 use crate::check::witness::{Asked, ClientTrace, Served, digest};
 use crate::load::CommandStream;
 use crate::load::batch::{BatchHead, Writer};
+use crate::load::planner::Planner;
 use crate::load::probe::{LeaderProbe, PING};
 use crate::load::request::{Request, WindowLoad};
 use crate::load::samples::BatchId;
 use crate::measure::{Recorder, Stream, Wait, WaitTimer};
+use crate::spec::OperationKind;
 
+mod kinds;
+mod planned;
 mod resending;
+
+use kinds::EndedBatch;
+use planned::Planned;
 
 /// A client's session with one consensus group. Batches are numbered from 0.
 #[derive(Debug)]
@@ -51,6 +58,7 @@ pub(crate) struct Lane {
     read_progress: Vec<Option<(u64, Nanos)>>,
     /// Intended times of an open loop's commands for the next batch.
     due: VecDeque<Nanos>,
+    planned: Planned,
     /// The time at which the first of these commands was assigned to this group.
     due_since: Nanos,
     /// The time at which the last batch was sent.
@@ -113,6 +121,7 @@ impl Lane {
             progress: None,
             read_progress: vec![None; options.replicas],
             due: VecDeque::new(),
+            planned: Planned::default(),
             due_since: Nanos::ZERO,
             left_at: Nanos::ZERO,
             spacing: None,
@@ -173,8 +182,10 @@ impl Lane {
     }
 
     /// Spaces batches from now on. `arrival_ns` is the mean time between two commands.
-    pub(super) fn keep_distance(&mut self, limits: &Limits, arrival_ns: f64, is_even: bool) {
-        let logged = self.commands.logged_share();
+    pub(super) fn keep_distance(&mut self, limits: &Limits, arrival_ns: f64, is_even: bool, shared: &Shared) {
+        // Planned reads and writes leave together.
+        let has_writes = |planner: &Planner| f64::from(planner.mix().shares.of(OperationKind::Read) < 1.0);
+        let logged = shared.planner.as_deref().map_or(0.0, has_writes).max(self.commands.logged_share());
         let spacing = limits.spacing(arrival_ns, logged);
         self.spacing = Some(if is_even && logged >= 1.0 { spacing.without_chance(arrival_ns) } else { spacing });
     }
@@ -310,7 +321,6 @@ impl Lane {
     pub(super) fn on_frame(&mut self, now: Nanos, frame: &Frame, shared: &mut Shared) {
         match Request::read(&frame.head) {
             Some(Request::Applied { first, batches, slot }) => {
-                let told = self.told(frame);
                 self.on_slot(frame.head.from, slot);
                 if self.leaves_at(shared) >= now {
                     self.load_changed_at = now;
@@ -320,19 +330,18 @@ impl Lane {
                     self.window_load = load;
                 }
                 let to = first.saturating_add(batches).min(self.flights.next_sequence());
-                self.on_answers(now, first.max(self.flights.settled())..to, told, None, shared);
+                self.on_answers(now, first.max(self.flights.settled())..to, &frame.body, None, shared);
                 self.route.on_answer(frame.head.from);
                 if !self.route.may_forward(frame.head.from) {
                     self.on_leader(now, frame.head.from, shared);
                 }
             }
             Some(Request::Served { sequence, slot }) => {
-                let told = self.told(frame);
                 self.on_slot(frame.head.from, slot);
                 if let Some(progress) = self.read_progress.get_mut(frame.head.from.0 as usize) {
                     *progress = Some((progress.map_or(sequence, |(last, _)| last.max(sequence)), now));
                 }
-                self.on_answers(now, sequence..sequence.saturating_add(1), told, Some(slot), shared);
+                self.on_answers(now, sequence..sequence.saturating_add(1), &frame.body, Some(slot), shared);
             }
             Some(Request::Redirect { sequence, leader }) => {
                 if leader.is_some() {
@@ -359,14 +368,21 @@ impl Lane {
         }
     }
 
-    /// Hashes an answer's results, if the run is checked.
-    fn told(&self, frame: &Frame) -> u64 {
-        if self.trace.is_some() { digest(&frame.body) } else { 0 }
+    fn id_of(&self, sequence: u64, options: &ClientOptions) -> BatchId {
+        BatchId { group: self.group, client: options.id.0, sequence }
     }
 
     /// Handles the answer to some batches. `slot` is the last slot delivered by a replica that answered without the log. An
     /// answer of the wrong kind is ignored.
-    fn on_answers(&mut self, now: Nanos, sequences: Range<u64>, told: u64, slot: Option<Slot>, shared: &mut Shared) {
+    fn on_answers(
+        &mut self,
+        now: Nanos,
+        sequences: Range<u64>,
+        results: &Payload,
+        slot: Option<Slot>,
+        shared: &mut Shared,
+    ) {
+        let told = if self.trace.is_some() { digest(results) } else { 0 };
         let next = self.flights.next_sequence();
         let is_open = self.flights.has_intended();
         let mut run = Answered::default();
@@ -391,21 +407,31 @@ impl Lane {
                 Stage::Searching => self.answered = true,
                 // The empty batches of the search were sent before the recorder existed; a workload records its own.
                 Stage::Loading { .. } if flight.commands == 0 => {}
+                Stage::Loading { .. } if shared.planner.is_some() => {
+                    self.backoff_ns = 2 * now.saturating_since(flight.sent);
+                    self.on_planned_answer(now, sequence, results, shared);
+                }
                 Stage::Loading { recorder, window, .. } => {
                     let Flight { sent, held_ns, commands, .. } = *flight;
                     self.backoff_ns = 2 * now.saturating_since(sent);
                     if shared.keeps_fates {
                         recorder.ended(now, shared.options.id, sent, commands, flight.ending());
                     }
-                    let id = BatchId { group: self.group, client: shared.options.id.0, sequence };
+                    if let Some(value_bytes) = shared.value_bytes {
+                        let (flights, group, results) = (&self.flights, self.group, Some(results));
+                        EndedBatch { flights, group, sequence, value_bytes, results }.record(now, recorder);
+                    }
+                    let id = self.id_of(sequence, &shared.options);
                     if recorder.samples.takes(id) {
                         recorder.samples.add_within(*window, now, id, self.flights.times(sequence, now));
                     }
                     if is_open {
                         recorder.answered(now, sent, commands.into());
+                        let mut counted = 0;
                         self.flights.each_intended(sequence, |intended, commands| {
-                            recorder.took_held(now, intended, sent, held_ns, commands);
+                            counted += recorder.responded(now, intended, sent, held_ns, commands);
                         });
+                        recorder.served(now, sent, counted);
                     } else if run.sent == sent {
                         run.commands += u64::from(commands);
                     } else {

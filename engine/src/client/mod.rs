@@ -1,8 +1,8 @@
 //! A client of the cluster, which stands for many users. It sends batches on schedule, finds the leader, resends unanswered
 //! batches, and measures response times.
 //!
-//! With several consensus groups, each batch belongs to one: the groups take turns, and commands use their group's own keys.
-//! Rates and limits apply to all groups together.
+//! With several consensus groups, each batch belongs to one. If all keys are equally likely, the groups take turns, and commands
+//! use their group's own keys; otherwise keys pick the group. Rates and limits apply to all groups together.
 //!
 //! Like [`crate::replica::node::Node`], a client is a state machine: time and frames are passed in, frames are handed out.
 
@@ -16,17 +16,19 @@ use quorumbench_transports::pool::Pool;
 
 use crate::check::witness::ClientTrace;
 use crate::load::batch::BatchHead;
+use crate::load::planner::Planner;
 use crate::load::surge::Surge;
 use crate::load::{Arrivals, CommandStream};
 use crate::measure::live::Slot;
-use crate::measure::{Answers, Past, Recorder, Recording, Window, histogram};
-use crate::spec::FaultKind;
+use crate::measure::{Answers, OperationRecording, Past, Recorder, Recording, Window, histogram};
+use crate::spec::{FaultKind, OperationKind, Shares};
 
 mod flights;
 mod lane;
 mod liveness;
 mod retries;
 mod route;
+mod sending;
 mod shared;
 mod spacing;
 mod workload;
@@ -60,8 +62,8 @@ pub struct Client {
     free_since: Option<Nanos>,
     /// Open loop: set if the last turn reached the limit in flight. Commands that have come due since then are late.
     full: bool,
-    /// The time after which a command is given up, if there is a limit.
-    timeout: Option<Duration>,
+    /// The recording of kinds of operations, until the load begins.
+    operations: Option<Box<OperationRecording>>,
     /// Keep a timeline of the window.
     timeline: bool,
     /// Live counters of this client, if the run displays them.
@@ -137,7 +139,7 @@ impl Client {
             lanes,
             next: 0,
             shared: Shared::new(options, full_batch),
-            timeout: None,
+            operations: None,
             pool: Pool::new(chunk_bytes, CHUNKS),
             chunk: None,
             due: VecDeque::new(),
@@ -176,8 +178,22 @@ impl Client {
     /// Gives up a batch once `timeout` has passed since its first command was meant to be sent. Its commands count as
     /// unanswered, and whether they were executed stays unknown.
     #[must_use]
-    pub fn with_timeout(self, timeout: Option<Duration>) -> Self {
-        Self { timeout, ..self }
+    pub fn with_timeout(mut self, timeout: Option<Duration>) -> Self {
+        self.shared.timeout = timeout;
+        self
+    }
+
+    /// Takes all commands from a planner, whose batches are full with `full_batch` of them.
+    pub(crate) fn plan_with(&mut self, planner: Planner, full_batch: usize) {
+        self.shared.full_batch = full_batch;
+        self.shared.planner = Some(Box::new(planner));
+    }
+
+    /// Records each kind of operation apart. Without a planner, all values have `value_bytes`.
+    pub(crate) fn record_kinds(&mut self, shares: Shares, value_bytes: usize) {
+        let groups = self.shared.options.groups;
+        self.operations = Some(Box::new(OperationRecording::new(shares, groups, &histogram())));
+        self.shared.value_bytes = Some(value_bytes).filter(|_| groups > 1 || shares.of(OperationKind::Read) > 0.0);
     }
 
     /// Probes for a new leader when an answer takes longer than these round trips explain, whatever `resend` is.
@@ -337,7 +353,8 @@ impl Client {
     /// Starts the load. Commands intended inside `window` are recorded; those not answered by `give_up_at` are given up.
     pub fn start(&mut self, pace: Pace, window: Window, give_up_at: Nanos) {
         self.lanes.iter_mut().for_each(|lane| lane.route.go_home());
-        let recorder = Recorder::new(window).showing(self.slot.take());
+        let mut recorder = Recorder::new(window).showing(self.slot.take());
+        recorder.operations = self.operations.take();
         let recorder = if matches!(pace, Pace::Closed { .. }) { recorder.of_closed_loop() } else { recorder };
         let recorder = Box::new(if self.timeline { recorder.with_timeline() } else { recorder });
         self.shared.stage = Stage::Loading { pace, recorder, window, give_up_at };
@@ -402,9 +419,8 @@ impl Client {
         self.give_up(now);
         self.lanes.iter().for_each(|lane| lane.end_waits(now, &mut self.shared));
         let Stage::Loading { pace, mut recorder, window, .. } = self.shared.stage else { return None };
-        for &intended in self.lanes.iter().flat_map(Lane::due).chain(&self.due) {
-            recorder.gave_up(now, intended, now, 1);
-        }
+        self.lanes.iter().for_each(|lane| lane.give_up_due(now, &mut recorder));
+        self.due.iter().for_each(|&intended| recorder.gave_up_undrawn(now, intended, 1));
         if let Pace::Open(arrivals) = pace {
             give_up_unsent(&mut recorder, arrivals, window, now);
         }
@@ -416,7 +432,7 @@ impl Client {
         if let (Stage::Loading { pace: Pace::Open(arrivals), .. }, Some(limits)) = (&self.shared.stage, &self.limits) {
             let arrival_ns = arrivals.mean_gap_ns() * self.lanes.len() as f64;
             let is_even = arrivals.is_constant() && self.lanes.len() == 1;
-            self.lanes.iter_mut().for_each(|lane| lane.keep_distance(limits, arrival_ns, is_even));
+            self.lanes.iter_mut().for_each(|lane| lane.keep_distance(limits, arrival_ns, is_even, &self.shared));
         }
     }
 
@@ -431,7 +447,7 @@ impl Client {
     /// The time limit of a batch. The search for the cluster has none, and a workload has its own for users.
     fn timeout_ns(&self) -> Option<u64> {
         let is_loading = matches!(self.shared.stage, Stage::Loading { .. }) && self.workload.is_none();
-        self.timeout.filter(|_| is_loading).map(|timeout| timeout.as_nanos() as u64)
+        self.shared.timeout.filter(|_| is_loading).map(|timeout| timeout.as_nanos() as u64)
     }
 
     /// The number of further commands that may be in flight.
@@ -465,92 +481,12 @@ impl Client {
         match pace {
             Pace::Closed { outstanding } if now < window.until => {
                 let full = (*outstanding).min(self.shared.options.batch_commands);
+                self.continue_planned(now);
                 self.send_freed(now, full);
             }
-            Pace::Closed { .. } => {}
+            Pace::Closed { .. } => self.continue_planned(now),
             Pace::Open(_) => self.send_due(now),
         }
-    }
-
-    /// Keeps a closed loop full with batches of `full` commands. Smaller ones linger for more commands.
-    fn send_freed(&mut self, now: Nanos, full: usize) {
-        let linger = self.shared.options.linger.as_nanos() as u64;
-        while self.room() > 0 {
-            let since = *self.free_since.get_or_insert(now);
-            if self.room() < full && now < since + linger {
-                return;
-            }
-            if !self.send_next(now, self.room().min(full)) {
-                return;
-            }
-            self.free_since = None;
-        }
-    }
-
-    /// Sends an open loop's due commands, each with its own intended time.
-    fn send_due(&mut self, now: Nanos) {
-        let room = self.room();
-        let Stage::Loading { pace: Pace::Open(arrivals), window, recorder, .. } = &mut self.shared.stage else {
-            return;
-        };
-        let last = now.min(Nanos(window.until.0 - 1));
-        let most = room.min(TURN_COMMANDS.max(self.shared.options.batch_commands));
-        for intended in std::iter::from_fn(|| arrivals.take_due(last)).take(most) {
-            if self.full {
-                recorder.late(intended, 1);
-            }
-            self.due.push_back(intended);
-        }
-        self.full = self.room() == 0;
-        let linger = self.shared.options.linger.as_nanos() as u64;
-        while let Some(&first) = self.due.front() {
-            let batch = self.due.len().min(self.shared.options.batch_commands);
-            if batch < self.shared.options.batch_commands && first + linger > now {
-                break;
-            }
-            self.shared.in_flight += batch;
-            self.lanes[self.next].take_due(now, self.due.drain(..batch));
-            self.next = (self.next + 1) % self.lanes.len();
-        }
-        for lane in 0..self.lanes.len() {
-            while self.lanes[lane].leaves_at(&self.shared) <= now && !self.is_far_ahead(lane) {
-                let commands = self.lanes[lane].due().len().min(self.shared.options.batch_commands);
-                if !self.send_batch(now, lane, commands) {
-                    return;
-                }
-            }
-        }
-    }
-
-    /// Sends a batch of at most `commands` commands to the next group in turn.
-    #[inline(always)]
-    pub(crate) fn send_next(&mut self, now: Nanos, commands: usize) -> bool {
-        let sent = !self.is_far_ahead(self.next) && self.send_batch(now, self.next, commands);
-        if sent && self.lanes.len() > 1 {
-            self.next = (self.next + 1) % self.lanes.len();
-        }
-        sent
-    }
-
-    /// Builds and sends a batch of at most `commands` commands. Without a free chunk, nothing is sent and the commands stay
-    /// due.
-    #[inline(always)]
-    fn send_batch(&mut self, now: Nanos, lane: usize, commands: usize) -> bool {
-        let Self { lanes, shared, pool, .. } = self;
-        if self.chunk.is_none() {
-            self.chunk = pool.take();
-        }
-        let Some(chunk) = &mut self.chunk else { return false };
-        let lane = &mut lanes[lane];
-        let (body, commands, reads) = lane.build(chunk, commands, &shared.options);
-        if let Some(full) = self.chunk.take_if(|chunk| chunk.capacity() < self.reserve) {
-            pool.give(full);
-        }
-        lane.send(now, (body, commands, reads), shared);
-        if let Stage::Loading { recorder, .. } = &mut shared.stage {
-            recorder.sent(now, commands.into());
-        }
-        true
     }
 }
 
@@ -564,6 +500,6 @@ fn give_up_unsent(recorder: &mut Recorder, mut arrivals: Arrivals, window: Windo
         let intended = arrivals.next();
         let shortest = waits.lowest_equivalent(now.saturating_since(intended));
         let commands = arrivals.skip_due(last.min(Nanos(now.0 - shortest)));
-        recorder.gave_up(now, intended, now, commands);
+        recorder.gave_up_undrawn(now, intended, commands);
     }
 }

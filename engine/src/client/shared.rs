@@ -1,9 +1,12 @@
 //! The state that a client's sessions with all consensus groups share.
 
+use std::time::Duration;
+
 use quorumbench_protocols::{Nanos, Payload, Transmit};
 
 use super::flights::Flight;
 use super::{ClientOptions, Pace, SEARCH_PAUSE_NS};
+use crate::load::planner::Planner;
 use crate::measure::{Recorder, Window};
 
 /// The state that all consensus groups share.
@@ -28,6 +31,12 @@ pub(crate) struct Shared {
     pub(super) probe_at: Nanos,
     /// Batches of a workload that met a setback since the last turn.
     pub(crate) setbacks: Vec<(Setback, Payload)>,
+    /// The time after which a command is given up, if there is a limit.
+    pub(super) timeout: Option<Duration>,
+    /// The source of all commands, in place of the lanes' streams.
+    pub(super) planner: Option<Box<Planner>>,
+    /// The bytes of each value, if the kinds of the streams' commands are recorded.
+    pub(super) value_bytes: Option<usize>,
 }
 
 #[derive(Debug)]
@@ -57,6 +66,9 @@ impl Shared {
             bandwidth: None,
             probe_at: Nanos::NEVER,
             setbacks: Vec::new(),
+            timeout: None,
+            planner: None,
+            value_bytes: None,
         }
     }
 

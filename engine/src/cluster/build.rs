@@ -6,12 +6,14 @@ use quorumbench_protocols::twins::{LIAR, Twins};
 use quorumbench_protocols::{Config, Malformed, Nanos, NodeId, Prng, Protocol, Record, SettingError};
 use serde::{Deserialize, Serialize};
 
+use super::control::Control;
 use super::groups::{self, Groups};
 use super::log::{Log, LogPlace};
 use super::orders::AppliedSlots;
 use super::replica::{MeasuredStore, Replica};
 use super::setup::NodeSetup;
 use super::work::Prices;
+use crate::load::preload::Preload;
 use crate::replica::machine::{Bank, Kv, Machine, Null};
 use crate::replica::node::{MemoryLog, Node, SnapshotPolicy, StorageMode};
 use crate::spec::liar::LiarName;
@@ -129,6 +131,18 @@ fn restart_as<P: Protocol + Send + 'static>(
         let nodes = point.groups_of(id).into_iter().zip(logs).map(make).collect::<Result<_, Malformed>>();
         Ok(replica_of(point, id, nodes?))
     })
+}
+
+/// Writes the point's first keys into a replica that has taken no turn. Its log has only the writes after these, so each
+/// incarnation needs them. `goes_on` gets the number of keys in each step.
+pub(super) fn preload(point: &Point, id: NodeId, replica: &mut dyn Replica, goes_on: &mut dyn FnMut(u64) -> bool) {
+    let Some(preload) = Preload::of(point) else { return };
+    for group in point.groups_of(id) {
+        preload.each_batch(group, |head, body| {
+            replica.preload(group, head, body);
+            goes_on(head.commands.into())
+        });
+    }
 }
 
 /// Makes a new replica keep its records in memory, so that it can restart.
@@ -301,7 +315,13 @@ impl ReplicaWithLog {
     /// # Errors
     /// The log cannot be created or read, or a replica is to restart without a log. Having forgotten its promises, it would
     /// be another node under the same name.
-    pub(super) fn make(setup: NodeSetup, point: &Point, run: u64, incarnations: &Incarnations) -> io::Result<Self> {
+    pub(super) fn make(
+        setup: NodeSetup,
+        point: &Point,
+        run: u64,
+        incarnations: &Incarnations,
+        control: &Control,
+    ) -> io::Result<Self> {
         let place = LogPlace::of(point, run, setup.id(), || Builder::at(point).snapshot_record);
         let (mut replica, log) = match (place, &incarnations.reached) {
             (None, _) if incarnations.count == 0 => {
@@ -327,6 +347,7 @@ impl ReplicaWithLog {
                 (replica, Some(log))
             }
         };
+        preload(point, setup.id(), &mut *replica, &mut |keys| control.preloaded(keys));
         // A replica that restarts must not keep the others waiting.
         if let Some(footprint) = setup.footprint.filter(|_| incarnations.count == 0) {
             replica.reserve(footprint);
@@ -358,7 +379,8 @@ mod tests {
         let make = |earlier: &[Option<&AppliedSlots>]| {
             let mut incarnations = Incarnations::default();
             earlier.iter().for_each(|&incarnation| incarnations.add(incarnation));
-            ReplicaWithLog::make(setup, point, 7, &incarnations).map(drop)
+            ReplicaWithLog::make(setup, point, 7, &incarnations, &Control::new(quorumbench_transports::Clock::start()))
+                .map(drop)
         };
         let began = AppliedSlots::default();
         assert!(make(&[Some(&began), None]).is_err(), "it had one, and it is gone");

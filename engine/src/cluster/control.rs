@@ -1,7 +1,7 @@
 //! State that the nodes of a point share with its conductor: phases, events, and how many clients are ready or finished.
 
 use super::event::{Event, EventKind};
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
@@ -56,6 +56,8 @@ pub(super) trait Conductor: std::fmt::Debug + Send + Sync {
 pub(super) enum Notice {
     /// A client has had its first answer.
     Ready,
+    /// A replica or a system has so many more of its first keys.
+    Preloaded(u64),
     /// A client has all its answers, or has given up on them.
     Finished,
     /// A client has had more answers in the window, for a point that waits for them.
@@ -83,6 +85,7 @@ struct Shared {
     /// Answers to the commands that were sent from some time on.
     answers: Mutex<Answers>,
     replicas_built: AtomicUsize,
+    preloaded_keys: AtomicU64,
     clients_ready: AtomicUsize,
     clients_finished: AtomicUsize,
     /// Finished intervals, of all clients together.
@@ -164,6 +167,17 @@ impl Control {
         self.begun().map(|begun| begun.window)
     }
 
+    /// Counts keys that were written before the load. Returns whether the point goes on.
+    pub(super) fn preloaded(&self, keys: u64) -> bool {
+        self.tell(Notice::Preloaded(keys));
+        !self.stopped()
+    }
+
+    /// Returns the number of those keys, over all replicas.
+    pub(super) fn preloaded_keys(&self) -> u64 {
+        self.shared.preloaded_keys.load(Ordering::Relaxed)
+    }
+
     pub(super) fn client_is_ready(&self) {
         self.tell(Notice::Ready);
     }
@@ -212,6 +226,10 @@ impl Control {
     pub(super) fn hear(&self, notice: Notice) {
         match notice {
             Notice::Ready => drop(self.shared.clients_ready.fetch_add(1, Ordering::Relaxed)),
+            Notice::Preloaded(keys) => {
+                self.shared.preloaded_keys.fetch_add(keys, Ordering::Relaxed);
+                self.live.iter().for_each(|live| live.preloaded(keys));
+            }
             Notice::Finished => drop(self.shared.clients_finished.fetch_add(1, Ordering::Relaxed)),
             Notice::Answered(more) => {
                 let mut answers = self.shared.answers.lock();

@@ -177,7 +177,7 @@ impl Task {
             if !clients.is_empty() {
                 transport = Box::new(Cork::new(transport, clients.to_vec()));
             }
-            let body = ReplicaWithLog::make(setup, point, run, &Incarnations::default())?;
+            let body = ReplicaWithLog::make(setup, point, run, &Incarnations::default(), &shared.control)?;
             Box::new(RunningReplica::new(point, body, Meter::default(), false, setup.id(), shared))
         } else {
             Box::new(RunningClient::new(point, setup, shared))

@@ -137,7 +137,7 @@ fn counted_run(point: &Point, run: Run) -> Result<Counted, DriveError> {
     let failed = DriveError::at("the hardware counter");
     let hardware = (point.counter == CounterName::Hardware).then(HardwareCounter::of_thread).transpose();
     let control = Control::new(Clock::start());
-    let mut world = Box::new(World::new(point, SEED, &[], RecordOptions::default(), &control));
+    let mut world = Box::new(World::new(point, SEED, &[], RecordOptions::default(), &control, &mut || true));
     world.counter = Some(RoleCounter::new(hardware.map_err(failed)?));
     let Conducted { plan, .. } = conduct(&mut *world, point, run, SEED, &[], &AtomicBool::new(false), &mut |_| ())?;
     let roles = world.counter.take().expect("the counter was set before the run").into_counts().map_err(failed)?;

@@ -206,7 +206,7 @@ fn longest_answer(point: &Point) -> usize {
 /// their answers. A frame that a link drops arrives only after a resend, or never with the floor protocols.
 fn bytes_on_the_way(point: &Point) -> usize {
     let value = if point.has_transactions() { Transactions::MAX_COMMAND_BYTES } else { point.load.payload };
-    let command = Batch::PREFIX_BYTES + CommandStream::KV_OVERHEAD + value;
+    let command = point.command_overhead().max(Batch::PREFIX_BYTES + CommandStream::KV_OVERHEAD) + value;
     let frame = Head::BYTES + Batch::HEADER_BYTES;
     let batch = point.batch.bytes.min(Batch::HEADER_BYTES + point.batch.commands * command);
     let slots = slots_on_the_way(point);

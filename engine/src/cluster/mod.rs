@@ -16,13 +16,13 @@ use quorumbench_transports::{Clock, socket};
 use crate::check::witness::Trace;
 use crate::host::{self, CoreTimes, Root};
 use crate::load::footprint::Footprint;
-use crate::measure::Window;
 use crate::measure::live::Live;
+use crate::measure::{OperationRecording, Window};
 use crate::packets::Network;
 use crate::registry;
 use crate::remote::{self, HostsReport};
 use crate::spec::{Placement, Point, ProtocolName, Run};
-use crate::text::program;
+use crate::text::{program, thousands};
 
 pub use crate::spec::{Fault, FaultKind, Target};
 
@@ -163,6 +163,8 @@ pub(crate) struct Measured {
     /// The work of each replica, with its CPU time without polling.
     pub(crate) work: Vec<(Work, u64)>,
     pub(crate) regions: Vec<RegionTimes>,
+    /// `None` for a load without keys.
+    pub(crate) operations: Option<OperationRecording>,
     /// The longest outage that no fault began.
     pub(crate) other_outage: Option<crate::measure::Outage>,
     /// The measurements of each node that only its family reads.
@@ -193,6 +195,7 @@ pub(crate) fn measure_placed(
     tcp_congestion(point)?;
     let mut control = Control::new(Clock::start());
     control.live = live;
+    begin_preloading(point, &control)?;
     if restarts && !point.remembers() {
         return Err(DriveError::Blank);
     }
@@ -206,7 +209,7 @@ pub(crate) fn measure_placed(
     };
     let mut cluster: Box<dyn Cluster> = match point.cluster.protocol.card().system {
         Some(card) => Box::new(SystemCluster::start(point, card, &setups, &control, network, goes_on)?),
-        None if point.is_virtual() => Box::new(World::new(point, seed, faults, record, &control)),
+        None if point.is_virtual() => Box::new(World::new(point, seed, faults, record, &control, goes_on)),
         None if point.cluster.placement == Placement::Threads => {
             Box::new(Threads::start(point, &setups, &control, network)?)
         }
@@ -231,33 +234,56 @@ pub(crate) fn measure_placed(
     let regions = RegionTimes::all(point, &report.nodes);
     let work =
         report.nodes.iter().take(point.cluster.replicas).map(|node| (Work::of(node), node.usage.cpu_ns)).collect();
-    let (outcome, trace) = report.outcome(point, plan, &control).ok_or(DriveError::Interrupted)?;
+    let mut recordings = report.nodes.iter_mut().filter_map(|node| node.operations.take());
+    let mut operations = recordings.next().map(|first| *first);
+    recordings.for_each(|more| operations.iter_mut().for_each(|all| all.merge(&more)));
+    let (mut outcome, trace) = report.outcome(point, plan, &control).ok_or(DriveError::Interrupted)?;
     let has_election = outcome.events.iter().any(|event| event.kind == EventKind::Leader && event.at_ns >= 0);
     let stages = Stages::of(&report.nodes, &outcome.recording, faults.is_empty() && !has_election);
     let nodes = Nodes::of(point, &report.nodes, outcome.window_ns);
     let other_outage = outcome.other_outage(point, longest_wait);
-    if point.is_virtual() {
-        return Ok(Measured {
-            outcome,
-            trace,
-            hosts: None,
-            stalls,
-            stages,
-            nodes,
-            work,
-            regions,
-            other_outage,
-            notes,
-            system,
-        });
+    if !point.is_virtual() {
+        let mover_cpu_ns =
+            outcome.packets.as_ref().and_then(|packets| packets.effort).map_or(0, |effort| effort.cpu_ns);
+        let (interference, cores) = match &hosts {
+            Some(hosts) => (hosts.interference, hosts.cores),
+            None => (core_times[1].since(&core_times[0], process_cpu_ns + mover_cpu_ns), host::core_ids().len()),
+        };
+        outcome = Outcome { process_cpu_ns, interference, cores, window_closed, ..outcome };
     }
-    let mover_cpu_ns = outcome.packets.as_ref().and_then(|packets| packets.effort).map_or(0, |effort| effort.cpu_ns);
-    let (interference, cores) = match &hosts {
-        Some(hosts) => (hosts.interference, hosts.cores),
-        None => (core_times[1].since(&core_times[0], process_cpu_ns + mover_cpu_ns), host::core_ids().len()),
-    };
-    let outcome = Outcome { process_cpu_ns, interference, cores, window_closed, ..outcome };
-    Ok(Measured { outcome, trace, hosts, stalls, stages, nodes, work, regions, other_outage, notes, system })
+    Ok(Measured {
+        outcome,
+        trace,
+        hosts,
+        stalls,
+        stages,
+        nodes,
+        work,
+        regions,
+        operations,
+        other_outage,
+        notes,
+        system,
+    })
+}
+
+/// Tells the display how many keys are to be written, unless this machine has no memory for them.
+fn begin_preloading(point: &Point, control: &Control) -> Result<(), DriveError> {
+    let (keys, is_system) = (point.preloaded_keys(), point.cluster.protocol.is_system());
+    control
+        .live
+        .iter()
+        .for_each(|live| live.begin_preloading(keys * if is_system { 1 } else { point.holders() as u64 }));
+    let is_here = keys > 0 && !is_system && point.cluster.placement != Placement::Hosts;
+    let Some(free) = is_here.then(host::doctor::available_bytes).flatten() else { return Ok(()) };
+    let fit = free / point.bytes_per_preloaded_key() as u64;
+    if fit >= keys {
+        return Ok(());
+    }
+    let [fit, keys] = [fit, keys].map(|count| thousands(count as f64));
+    Err(DriveError::at("load.preload")(std::io::Error::other(format!(
+        "only {fit} of {keys} keys fit into this machine's free memory; lower `load.keys` or `load.preload_limit`"
+    ))))
 }
 
 /// Adds the causes that only a protocol from elsewhere has to a lack of answers.
@@ -325,11 +351,17 @@ fn conduct(
     };
 
     // The time before the nodes started does not count: hosts may be far away, or have been busy with another point.
-    let limit = cluster.now() + PATIENCE.as_nanos() as u64;
-    wait(cluster, Phase::Starting, &mut |cluster| match cluster.now() >= limit {
-        true if point.is_virtual() => Err(DriveError::NoVirtualAnswer { waited: PATIENCE }),
-        true => Err(DriveError::NoAnswer { waited: PATIENCE }),
-        false => Ok((cluster.control().clients_ready() < clients).then_some(limit)),
+    let (mut limit, mut preloaded) = (Nanos::ZERO, None);
+    wait(cluster, Phase::Starting, &mut |cluster| {
+        let keys = cluster.control().preloaded_keys();
+        if preloaded.replace(keys) != Some(keys) {
+            limit = cluster.now() + PATIENCE.as_nanos() as u64;
+        }
+        match cluster.now() >= limit {
+            true if point.is_virtual() => Err(DriveError::NoVirtualAnswer { waited: PATIENCE }),
+            true => Err(DriveError::NoAnswer { waited: PATIENCE }),
+            false => Ok((cluster.control().clients_ready() < clients).then_some(limit)),
+        }
     })?;
 
     let load_from = cluster.now() + cluster.lead_ns();

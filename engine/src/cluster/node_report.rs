@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::stalls::Stalls;
 use crate::check::witness::{ClientTrace, ReplicaTrace};
 use crate::load::samples::Samples;
-use crate::measure::{ClientTimes, Recording, Staleness, histogram};
+use crate::measure::{ClientTimes, OperationRecording, Recording, Staleness, histogram};
 use crate::replica::node::{Leading, NodeStats};
 
 /// Resources that threads used between two moments.
@@ -84,6 +84,7 @@ pub(super) struct NodeReport {
     pub(super) writes: Vec<u64>,
     /// Recording of a client that began, without its finished intervals.
     pub(super) recording: Option<Recording>,
+    pub(super) operations: Option<Box<OperationRecording>>,
     /// Traces of a replica, for each group and incarnation. Processes send traces in pieces instead.
     #[serde(skip)]
     pub(super) applied: Vec<ReplicaTrace>,

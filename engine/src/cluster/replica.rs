@@ -1,10 +1,13 @@
 //! A replica of any protocol, as its thread drives it.
 
+use bytes::BytesMut;
+use quorumbench_protocols::crdt::Stamp;
 use quorumbench_protocols::deltas::Propagation;
-use quorumbench_protocols::{Config, Frame, LogSize, Lsn, Nanos, NodeId, PeerSet, Protocol, Record, Transmit};
+use quorumbench_protocols::{Config, Frame, LogSize, Lsn, Nanos, NodeId, Payload, PeerSet, Protocol, Record, Transmit};
 
 use super::orders::{AppliedSlots, ReplicaStatus};
 use crate::check::witness::ReplicaTrace;
+use crate::load::batch::{BatchHead, Commands};
 use crate::load::footprint::Footprint;
 use crate::measure::{Staleness, Window, histogram};
 use crate::registry;
@@ -34,6 +37,8 @@ pub(super) trait Replica: Send {
     fn applied_slots(&self) -> AppliedSlots;
     fn count_from(&mut self, applied_slots: &AppliedSlots);
     fn reserve(&mut self, footprint: Footprint);
+    /// Applies a batch of a group's first writes, before the first turn.
+    fn preload(&mut self, group: u16, head: &BatchHead, body: &Payload);
     fn keep_trace(&mut self);
     fn take_traces(&mut self) -> Vec<ReplicaTrace>;
 
@@ -170,6 +175,10 @@ impl<P: Protocol + Send, M: Machine> Replica for Node<P, M> {
 
     fn reserve(&mut self, footprint: Footprint) {
         self.machine_mut().reserve(footprint.keys, footprint.entry_bytes);
+    }
+
+    fn preload(&mut self, _: u16, head: &BatchHead, body: &Payload) {
+        self.machine_mut().apply(head, Commands::new(head, body), &mut BytesMut::new());
     }
 
     fn keep_trace(&mut self) {
@@ -315,6 +324,12 @@ impl Replica for MeasuredStore {
     fn reserve(&mut self, footprint: Footprint) {
         if let Some(registers) = &mut self.store.contents.registers {
             registers.reserve(footprint.keys, footprint.entry_bytes);
+        }
+    }
+
+    fn preload(&mut self, _: u16, head: &BatchHead, body: &Payload) {
+        if let Some(registers) = &mut self.store.contents.registers {
+            registers.apply(Some(Stamp { time: 0, node: NodeId(0) }), head, body, &mut BytesMut::new());
         }
     }
 

@@ -11,7 +11,7 @@ use crate::virtual_time::cards::{OVERHEAD_BYTES, PACKET_BYTES};
 pub(super) fn resources_of(point: &Point, client: usize) -> Vec<Resource> {
     let Some(leader) = point.first_leader(0).filter(|_| point.has_links()) else { return Vec::new() };
     let batch_bytes = (Head::BYTES + Batch::HEADER_BYTES) as f64;
-    let command_bytes = point.command_bytes() as f64 - point.load.reads * point.load.payload as f64;
+    let command_bytes = point.command_bytes() as f64 - point.load.reads * point.payloads().mean() as f64;
     let resource = |sharers: f64, frame_ns: f64, byte_ns: f64, round_ns: f64| Resource {
         batch_ns: sharers * (frame_ns + batch_bytes * byte_ns),
         command_ns: sharers * command_bytes * byte_ns,

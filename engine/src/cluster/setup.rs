@@ -7,6 +7,8 @@ use super::resources::resources_of;
 use crate::client::{Client, ClientOptions, Pace};
 use crate::host;
 use crate::load::footprint::Footprint;
+use crate::load::planner::Planner;
+use crate::load::preload::Preload;
 use crate::load::{Arrivals, CommandStream, Mix, Schedule};
 use crate::registry;
 use crate::spec::{Arrival, MachineName, PARTIAL_BATCHES, Point, Transactions};
@@ -101,9 +103,22 @@ pub(super) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions
         MachineName::Null => Mix::Opaque { payload: load.payload },
         MachineName::Text => Mix::Opaque { payload: 0 },
         MachineName::Bank => Mix::Opaque { payload: Transactions::MAX_COMMAND_BYTES },
-        MachineName::Kv => Mix::Kv { payload: load.payload, reads: load.reads, keys: load.keys },
+        MachineName::Kv => {
+            // A swap is as long as a put whose value also has the expected version.
+            let payload = load.payload + if point.swaps() { size_of::<u64>() } else { 0 };
+            Mix::Kv { payload, reads: load.reads, keys: load.keys }
+        }
     };
-    let mut client = Client::new(options, CommandStream::new(mix, seed)).with_timeout(load.timeout);
+    let mut commands = CommandStream::new(mix, seed);
+    commands.preload = Preload::of(point);
+    let mut client = Client::new(options, commands).with_timeout(load.timeout);
+    let index = id.0 as usize - point.cluster.replicas;
+    if let Some(planner) = Planner::of(point, index, seed) {
+        client.plan_with(planner, point.full_batch());
+    }
+    if point.cluster.machine == MachineName::Kv {
+        client.record_kinds(point.shares(), load.payload);
+    }
     if let Some(workload) = registry::families().find_map(|family| (family.workload)(point, id, seed, record.trace)) {
         client.run(workload);
     }
@@ -126,7 +141,6 @@ pub(super) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions
         let bandwidth = bandwidths.chain(point.card()).min().filter(|_| point.has_links());
         client.probe_after(4 * point.longest_way() + registry::wait_for_blocks(point), bandwidth);
     }
-    let index = id.0 as usize - point.cluster.replicas;
     if let Some(distances) = point.distances(index, point.cluster.replicas - point.cluster.spares) {
         client.prefer_near(&distances);
     }

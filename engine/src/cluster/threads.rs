@@ -129,8 +129,13 @@ impl Threads {
             (self.point.clone(), self.run, incarnations.clone(), self.shared[index].clone());
         let thread = self.spawn(setup, move || {
             let (replica, led) = match memory {
-                Some((replica, led)) => (ReplicaWithLog { replica, log: None }, led),
-                None => (ReplicaWithLog::make(setup, &point, run, &incarnations)?, false),
+                Some((mut replica, led)) => {
+                    if !point.cluster.protocol.lives_in_memory() {
+                        build::preload(&point, setup.id(), &mut *replica, &mut |keys| shared.control.preloaded(keys));
+                    }
+                    (ReplicaWithLog { replica, log: None }, led)
+                }
+                None => (ReplicaWithLog::make(setup, &point, run, &incarnations, &shared.control)?, false),
             };
             shared.control.await_replicas(1, point.cluster.replicas);
             let node = RunningReplica::new(&point, replica, meter, led, setup.id(), shared.clone());

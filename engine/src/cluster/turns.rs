@@ -229,6 +229,7 @@ impl RunningClient {
         self.results.asked = client.take_traces();
         if let Some(mut recorder) = client.end(now) {
             self.results.samples = std::mem::take(&mut recorder.samples);
+            self.results.operations = recorder.operations.take();
             let (recording, past) = recorder.end();
             self.results.recording = Some(recording);
             self.shared.control.add_past(past);
@@ -296,8 +297,8 @@ impl RunningNode for RunningClient {
 
     fn report(mut self: Box<Self>) -> NodeReport {
         self.finish(self.shared.control.clock().now());
-        let NodeReport { recording, asked, samples, .. } = self.results;
+        let NodeReport { recording, asked, samples, operations, .. } = self.results;
         let counted = self.meter.report(NodeStats::default());
-        NodeReport { timings: Some(self.meter.timings), recording, asked, samples, ..counted }
+        NodeReport { timings: Some(self.meter.timings), recording, asked, samples, operations, ..counted }
     }
 }

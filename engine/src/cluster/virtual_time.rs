@@ -76,11 +76,21 @@ enum What {
 }
 
 impl World {
-    pub(super) fn new(point: &Point, seed: u64, faults: &[Fault], record: RecordOptions, control: &Control) -> Self {
+    /// Builds all nodes. Preloading ends early unless the run `goes_on`.
+    pub(super) fn new(
+        point: &Point,
+        seed: u64,
+        faults: &[Fault],
+        record: RecordOptions,
+        control: &Control,
+        goes_on: &mut dyn FnMut() -> bool,
+    ) -> Self {
+        let goes_on = &mut |keys| control.preloaded(keys) && goes_on();
         let mut prng = Prng::new(seed);
         let nodes = point.nodes();
-        let members =
-            (0..nodes).map(|index| Member::new(point, NodeId(index as u32), prng.next_u64(), record)).collect();
+        let members = (0..nodes)
+            .map(|index| Member::new(point, NodeId(index as u32), prng.next_u64(), record, goes_on))
+            .collect();
         let links = point.link_states(prng.next_u64());
         let is_unsteady =
             point.has_unsteady_links() || faults.iter().any(|fault| matches!(fault.kind, FaultKind::Loss { .. }));
@@ -435,6 +445,7 @@ impl Cluster for World {
                     node.asked = client.take_traces();
                     let mut recorder = client.end(self.now).expect("every client was started");
                     node.samples = std::mem::take(&mut recorder.samples);
+                    node.operations = recorder.operations.take();
                     let (recording, past) = recorder.end();
                     node.recording = Some(recording);
                     self.control.add_past(past);

@@ -5,6 +5,7 @@ use serde_json::Value as Json;
 use super::figure::Scale::{Bytes, Number, PerSecond, Percent, Share, Time, Times};
 use super::figure::{Figure, ON_REQUEST, less, more};
 use super::kind::{Needs, ResultKind, Table};
+use super::operations;
 use crate::registry::{self, flattened};
 
 /// The version of a line of `points.jsonl`.
@@ -37,6 +38,7 @@ const FIRST_TABLES: &[Table] = &[
         figures: STAGES,
     },
     Table { section: "costs", title: "Utilisation", legend: "", needs: Needs::Commands, figures: UTILISATION },
+    operations::TABLE,
     Table {
         section: "costs",
         title: "Latency in the worst region",

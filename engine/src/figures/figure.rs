@@ -293,11 +293,8 @@ impl Figure {
 
     /// Returns the quantile, if the figure is a percentile of response times.
     pub(crate) fn quantile(self) -> Option<f64> {
-        let key = self
-            .place
-            .split_once("/response_ns/p")
-            .filter(|(before, _)| before.is_empty() || before.starts_with("/regions/"))?
-            .1;
+        let is_of_commands = |before: &str| before.is_empty() || before.contains("/each/");
+        let (_, key) = self.place.split_once("/response_ns/p").filter(|(before, _)| is_of_commands(before))?;
         format!("0.{}", key.replace('_', "")).parse().ok()
     }
 

@@ -74,6 +74,7 @@ pub(crate) struct Table {
 pub(crate) enum Needs {
     Commands,
     Counting,
+    Keys,
     Regions,
     Faults,
     Split,
@@ -87,6 +88,7 @@ impl Needs {
         match self {
             Self::Commands => "a protocol that answers commands",
             Self::Counting => "run.instructions",
+            Self::Keys => "cluster.machine \"kv\"",
             Self::Regions => "clients in several regions",
             Self::Faults => "[[faults]]",
             Self::Split => "a fault of the kind \"split\"",

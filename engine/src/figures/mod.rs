@@ -11,6 +11,7 @@ use crate::text::table_cell;
 mod commands;
 mod figure;
 mod kind;
+mod operations;
 
 pub(crate) use commands::COMMANDS;
 pub use commands::POINT_SCHEMA;

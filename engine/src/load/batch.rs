@@ -217,13 +217,13 @@ impl<'a> Commands<'a> {
 
 /// Reads a payload across its pieces.
 #[derive(Clone, Debug)]
-struct Reader<'a> {
+pub(super) struct Reader<'a> {
     piece: &'a [u8],
     rest: &'a [Bytes],
 }
 
 impl<'a> Reader<'a> {
-    fn new(body: &'a Payload) -> Self {
+    pub(super) fn new(body: &'a Payload) -> Self {
         Self { piece: &[], rest: body.pieces() }
     }
 
@@ -240,7 +240,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Passes the next `len` bytes to `sink` in contiguous runs, each with its offset. Returns false if there are fewer.
-    fn read(&mut self, len: usize, mut sink: impl FnMut(usize, &[u8])) -> bool {
+    pub(super) fn read(&mut self, len: usize, mut sink: impl FnMut(usize, &[u8])) -> bool {
         let mut from = 0;
         while from < len {
             self.turn_over();

@@ -1,10 +1,14 @@
 //! Random commands of the clients.
 
+use std::collections::VecDeque;
+
 use bytes::{BufMut, Bytes, BytesMut};
 use quorumbench_protocols::Prng;
 
 use super::batch::{BatchHead, Writer};
+use super::command::{DrawnCommand, FILLER};
 use super::kv::KvCommand;
+use super::preload::Preload;
 use super::zipf::Zipf;
 use crate::spec::{Batch, Keys};
 
@@ -42,6 +46,10 @@ pub struct CommandStream {
     reading: bool,
     /// Small opaque commands with their prefixes, to be copied into batches; otherwise empty.
     template: Bytes,
+    /// Commands that [`write`](Self::write) gives first. A trace keeps those of a planner here, since no seed repeats them.
+    pub(crate) script: VecDeque<DrawnCommand>,
+    /// The contents of the store before the first command.
+    pub(crate) preload: Option<Preload>,
 }
 
 const _: () = assert!(CommandStream::KV_OVERHEAD == Batch::KEY_BYTES, "configs are validated against this size");
@@ -64,6 +72,8 @@ impl CommandStream {
             apart: false,
             reading: false,
             template: template(mix),
+            script: VecDeque::new(),
+            preload: None,
         }
     }
 
@@ -151,6 +161,9 @@ impl CommandStream {
 
     /// Appends the next command to `chunk`.
     pub fn write(&mut self, chunk: &mut BytesMut) {
+        if let Some(command) = self.script.pop_front() {
+            return command.write(chunk);
+        }
         let start = chunk.len();
         chunk.resize(start + self.max_bytes(), FILLER);
         let len = self.write_over(&mut chunk[start..]);
@@ -194,8 +207,6 @@ impl CommandStream {
     }
 }
 
-/// The bytes of a payload that are not random.
-const FILLER: u8 = 0x5a;
 const TEMPLATE_COMMANDS: usize = 64;
 /// The largest command in a template, which must stay in the first-level cache.
 const MAX_TEMPLATE_PAYLOAD: usize = 256;

@@ -2,9 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::spec::{Arrival, Keys, MachineName, Point, Run};
+use crate::spec::{Arrival, Keys, MachineName, OperationKind, Point, Run};
 
-/// The expected contents of a key-value machine.
+/// The keys that a key-value machine is expected to gain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Footprint {
     /// Keys in each consensus group.
@@ -14,17 +14,19 @@ pub(crate) struct Footprint {
 }
 
 impl Footprint {
-    /// Returns the contents at the end of a run, within a limit on memory; `None` unless the machine is `kv`.
+    /// Returns the new keys at the end of a run, within a limit on memory; `None` unless the machine is `kv`.
     pub(crate) fn of(point: &Point, run: Run) -> Option<Self> {
         let load = &point.load;
         let rate = match load.arrival {
             Arrival::Poisson { rate } | Arrival::Constant { rate } => rate,
             Arrival::Closed { outstanding } => (outstanding as f64 / CLOSED_RESPONSE_S).min(MAX_CLOSED_RATE),
         };
-        let writes = rate * (1.0 - load.reads) * (run.warmup + run.duration).as_secs_f64();
-        let entry_bytes = size_of::<u64>() + load.payload;
+        let commands = rate * (run.warmup + run.duration).as_secs_f64();
+        let inserts = commands * point.shares().of(OperationKind::Insert);
+        let writes = if point.preloads() { 0.0 } else { commands * (1.0 - load.reads) - inserts };
+        let entry_bytes = size_of::<u64>() + point.payloads().mean();
         let max_keys = MAX_BYTES / point.cluster.replicas / (entry_bytes + BYTES_PER_KEY);
-        let keys = max_keys.min(distinct(load.keys, writes) as usize) / usize::from(point.cluster.groups);
+        let keys = max_keys.min((distinct(load.keys, writes) + inserts) as usize) / usize::from(point.cluster.groups);
         (point.cluster.machine == MachineName::Kv).then_some(Self { keys, entry_bytes })
     }
 }
@@ -78,7 +80,8 @@ mod tests {
             let spec = Spec::parse("name = 'x'", "x.toml", &set).expect("a config");
             Footprint::of(&spec.points()[0], spec.run()).expect("the machine is kv").keys
         };
-        assert_eq!(keys("rate=1000 keys=uniform:1e9 load.reads=0.5"), 4999);
+        assert_eq!(keys("rate=1000 keys=uniform:1e9 load.reads=0.5 preload=off"), 4999);
+        assert_eq!(keys("rate=1000 load.reads=0.5 inserts=0.25"), 2500);
         assert_eq!(keys("rate=1000 load.reads=1.0"), 0);
         assert_eq!(keys("rate=1e6 keys=uniform:1000 groups=4"), 250);
         assert!(3 * 1000 * keys("arrival=closed outstanding=1024 payload=1000B") < MAX_BYTES);

@@ -1,4 +1,4 @@
-//! Binary format of the commands of a key-value store.
+//! Binary format of the commands of a key-value store, and of their results.
 
 use bytes::{BufMut, BytesMut};
 
@@ -11,6 +11,61 @@ pub enum KvCommand<'a> {
     Put(&'a [u8], &'a [u8]),
     /// Removes a key.
     Delete(&'a [u8]),
+}
+
+/// A compare-and-swap, which [`KvCommand`] has no variant for: an opcode, the key's length, the key, the expected version and the
+/// value. The version of a value is its first eight bytes, and 0 for an absent key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Swap<'a> {
+    pub(crate) key: &'a [u8],
+    pub(crate) expected: u64,
+    pub(crate) value: &'a [u8],
+}
+
+/// Status of one command. Its result is the status, the value's length and the value.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[repr(u8)]
+pub(crate) enum Status {
+    /// Done; for a get, the key exists.
+    #[default]
+    Found = 0,
+    /// Done; the key did not exist.
+    Absent = 1,
+    /// Not a valid command here; nothing changed.
+    Refused = 2,
+    /// The key of a swap has another version; nothing changed. The result has the key's value.
+    Conflict = 3,
+}
+
+/// Bytes of a result in addition to the value.
+pub(crate) const RESULT_OVERHEAD: usize = 5;
+
+impl Status {
+    /// Returns the bytes of a result before its value.
+    #[inline(always)]
+    pub(crate) fn head(self, value_bytes: usize) -> [u8; RESULT_OVERHEAD] {
+        let mut head = [self as u8; RESULT_OVERHEAD];
+        head[1..].copy_from_slice(&(value_bytes as u32).to_le_bytes());
+        head
+    }
+}
+
+impl<'a> Swap<'a> {
+    const OP: u8 = 3;
+
+    pub(crate) fn write(self, chunk: &mut BytesMut) {
+        write_op(chunk, Self::OP, self.key);
+        chunk.put_u64_le(self.expected);
+        chunk.put_slice(self.value);
+    }
+
+    /// Parses a swap; `None` if `bytes` is not a valid one.
+    pub(crate) fn read(bytes: &'a [u8]) -> Option<Self> {
+        let (&[Self::OP, low, high], rest) = bytes.split_first_chunk::<3>()? else { return None };
+        let (key, rest) = rest.split_at_checked(u16::from_le_bytes([low, high]).into())?;
+        let (expected, value) = rest.split_first_chunk()?;
+        Some(Self { key, expected: u64::from_le_bytes(*expected), value })
+    }
 }
 
 impl<'a> KvCommand<'a> {
@@ -65,6 +120,11 @@ impl<'a> KvCommand<'a> {
         head[0] = op;
         head[1..Self::OVERHEAD].copy_from_slice(&(self.key().len() as u16).to_le_bytes());
         head[Self::OVERHEAD..].copy_from_slice(self.key());
+    }
+
+    #[inline(always)]
+    pub(crate) fn is_get(bytes: &[u8]) -> bool {
+        bytes.first() == Some(&Self::GET)
     }
 
     /// Returns the key in the bytes of a command, and any bytes if that is not valid.

@@ -5,9 +5,14 @@
 
 mod arrivals;
 pub mod batch;
+pub(crate) mod command;
 mod commands;
 pub(crate) mod footprint;
-mod kv;
+pub(crate) mod keys;
+pub(crate) mod kv;
+pub(crate) mod outcomes;
+pub(crate) mod planner;
+pub(crate) mod preload;
 pub(crate) mod probe;
 pub mod request;
 pub(crate) mod samples;

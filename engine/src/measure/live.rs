@@ -15,6 +15,9 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Default)]
 pub struct Live {
     slots: Mutex<Vec<Arc<Slot>>>,
+    /// Keys that are written before the load: so far, and in all.
+    preloaded: AtomicU64,
+    to_preload: AtomicU64,
 }
 
 impl Live {
@@ -31,8 +34,24 @@ impl Live {
         slots.iter().fold(Snapshot::default(), |sum, slot| sum.plus(&slot.read()))
     }
 
+    pub(crate) fn begin_preloading(&self, keys: u64) {
+        self.preloaded.store(0, Ordering::Relaxed);
+        self.to_preload.store(keys, Ordering::Relaxed);
+    }
+
+    pub(crate) fn preloaded(&self, keys: u64) {
+        self.preloaded.fetch_add(keys, Ordering::Relaxed);
+    }
+
+    /// Returns the share of keys that are written, while any are not.
+    pub(crate) fn preloaded_share(&self) -> Option<f64> {
+        let [done, all] = [&self.preloaded, &self.to_preload].map(|keys| keys.load(Ordering::Relaxed));
+        (done < all).then(|| done as f64 / all as f64)
+    }
+
     /// Removes all slots before the next point.
     pub fn clear(&self) {
+        self.begin_preloading(0);
         self.slots.lock().unwrap_or_else(PoisonError::into_inner).clear();
     }
 }

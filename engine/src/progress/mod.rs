@@ -163,7 +163,9 @@ impl<'a> Progress<'a> {
 
     /// Updates the displays; `at_once` skips the pause since the last update.
     fn show(&mut self, at_once: bool) {
-        let Some((_, gauge)) = self.live.as_mut().filter(|_| at_once || self.shown.elapsed() >= PAUSE) else { return };
+        let Some((live, gauge)) = self.live.as_mut().filter(|_| at_once || self.shown.elapsed() >= PAUSE) else {
+            return;
+        };
         let now = Instant::now();
         self.shown = now;
         self.status.figures = gauge.look(now, self.status.phase.is_some_and(Phase::is_measured));
@@ -173,7 +175,8 @@ impl<'a> Progress<'a> {
         }
         match &mut self.view {
             View::Bar(bar) => {
-                bar.set_message(shown(&line(&self.status)));
+                let preloading = live.preloaded_share().map(|share| preloading_line(share, &self.status.label));
+                bar.set_message(shown(&preloading.unwrap_or_else(|| line(&self.status))));
                 bar.tick();
             }
             View::Lines | View::Quiet => {}
@@ -210,6 +213,15 @@ fn left_text(left: Duration) -> String {
 fn line(status: &Status) -> String {
     let left = status.left.map(|left| format!("{}  ", left_text(left))).unwrap_or_default();
     format!("{left}{}", status.text())
+}
+
+/// Returns a second bar, for the keys that are written before a point's load.
+fn preloading_line(share: f64, label: &str) -> String {
+    format!(
+        "preloading keys [{:<20}] {:.0} %  {label}",
+        "=".repeat((20.0 * share) as usize) + ">",
+        (100.0 * share).floor()
+    )
 }
 
 /// Returns the doctor's findings, with a hint at the command if there are any.

@@ -52,6 +52,8 @@ pub(crate) struct SystemCard {
     pub(crate) max_value_bytes: usize,
     /// True if a key must be created before it is written.
     pub(crate) needs_keys: bool,
+    /// True if its replies have versions, and it takes writes on the condition of one.
+    pub(crate) has_versions: bool,
     /// Writes that started members need before they run at their usual speed.
     pub(crate) warm_up_writes: usize,
     /// The document that lets a deposed leader answer reads with old values.
@@ -66,6 +68,7 @@ impl SystemCard {
             usual_quota: None,
             max_value_bytes: usize::MAX,
             needs_keys: false,
+            has_versions: false,
             warm_up_writes: 0,
             stale_reads: None,
         }

@@ -9,6 +9,7 @@ use serde_json::{Map, Value as Json};
 
 use super::PointResult;
 use super::bottleneck::Bottleneck;
+use super::operations::ByOperation;
 use super::regions::ByRegion;
 use crate::cluster::{Nodes, Stages, Stall};
 use crate::host::instructions::Instructions;
@@ -45,6 +46,9 @@ pub(crate) struct PointLine<'a> {
     /// Response times by region; absent unless clients are in several.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) regions: Option<ByRegion>,
+    /// Response times and outcomes by the kind of operation; absent for a load without keys.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) operations: Option<ByOperation>,
     /// The bottleneck; absent with faults, and for an open loop that kept up.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) limit: Option<Bottleneck>,
@@ -98,6 +102,7 @@ impl<'a> PointLine<'a> {
             stages: None,
             nodes: None,
             regions: None,
+            operations: None,
             limit: None,
             saturated: None,
             effects: timeline.map(|timeline| timeline.effects.clone()).unwrap_or_default(),

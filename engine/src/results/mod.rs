@@ -8,6 +8,7 @@ mod encode;
 mod latest;
 mod line;
 mod machines;
+mod operations;
 mod percentiles;
 mod point;
 mod regions;
@@ -24,6 +25,7 @@ pub(crate) use encode::{log_head, log_line};
 pub(crate) use latest::{RESULTS, latest_runs};
 pub(crate) use line::{FamilyParts, HostsLine, PointLine, Steps};
 pub(crate) use machines::Machines;
+pub(crate) use operations::ByOperation;
 pub use percentiles::Percentiles;
 pub(crate) use percentiles::number_or_nan;
 pub use point::{

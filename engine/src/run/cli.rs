@@ -257,7 +257,7 @@ impl RunArgs {
         };
         let only_merges = |spec: &Spec| spec.points().iter().all(has_no_check);
         let has_short_values =
-            |point: &Point| point.cluster.protocol.is_system() && point.load.payload < size_of::<u64>();
+            |point: &Point| point.cluster.protocol.is_system() && point.payloads().smallest() < size_of::<u64>();
         if self.check && specs.iter().flat_map(Spec::points).any(|point| !point.cluster.protocol.orders()) {
             Some("--check verifies answers to commands, and gossip and replicas that reconcile have none: leave it out")
         } else if self.check && specs.iter().any(only_merges) {

@@ -10,7 +10,7 @@ use crate::host;
 use crate::host::instructions::Instructions;
 use crate::registry::{self, Findings};
 use crate::results::warnings::{NOT_LINEARIZABLE, OVERLOADED, UNCHECKED, Warning, early_overload, warnings};
-use crate::results::{Bottleneck, ByRegion, FamilyParts, PointLine, PointResult, Resource, code_of};
+use crate::results::{Bottleneck, ByOperation, ByRegion, FamilyParts, PointLine, PointResult, Resource, code_of};
 use crate::run::figures;
 use crate::run::finished::{Finished, RunError};
 use crate::run::job::Job;
@@ -33,12 +33,13 @@ impl Runner for Commands {
         let instructions = count(&mut job)?;
         let (result, measured, parts) = measure(&mut job)?;
         let limit = Bottleneck::find(job.point, &measured, &result, job.references.disk_under(job.point)?.as_ref());
-        let Measured { outcome, hosts, stalls, stages, nodes, regions, other_outage, .. } = measured;
+        let Measured { outcome, hosts, stalls, stages, nodes, regions, operations, other_outage, .. } = measured;
         let hosts = hosts.map(|hosts| placed::line(job.point, &hosts));
         let mut line = PointLine::of(&result, &outcome.recording, hosts);
         line.instructions = instructions;
         line.stalls = stalls;
         line.regions = ByRegion::of(&regions);
+        line.operations = operations.map(|operations| ByOperation::of(job.point, &operations, &outcome.recording));
         (line.stages, line.nodes) = (stages, Some(nodes));
         if !job.point.load.arrival.is_open() || result.is_behind() && result.commands > 0 {
             line.limit = limit;

@@ -11,7 +11,8 @@ use crate::results::{
     CommandCost, EventLine, FaultLine, Histograms, Leaders, LinkStats, POINT_SCHEMA, Packets, Percentiles, PointResult,
     Polling, StorageStats, TransactionResult, encode_histogram,
 };
-use crate::spec::{Emulation, FaultKind, Mover, Point};
+use crate::spec::keys::PRELOAD;
+use crate::spec::{Emulation, FaultKind, Mover, Point, PreloadName, Value};
 
 /// Returns a point's result line. The caller adds the reference measurements.
 pub(super) fn result(
@@ -110,10 +111,13 @@ fn warning_text(warning: &Warning, outcome: &Outcome, effects: &[Effect]) -> Str
 
 /// Returns the settings that the program or the protocol chose, unless they are axes, and the number of threads that nodes shared.
 fn chosen(point: &Point, outcome: &Outcome) -> Map<String, Json> {
+    let preload = if point.preloads() { PreloadName::On } else { PreloadName::Off };
+    let is_open = point.coordinate(&PRELOAD) == Some(&Value::Choice(PreloadName::Auto.name()));
+    let mut chosen = Map::from_iter(is_open.then(|| (PRELOAD.coordinate.into(), preload.name().into())));
     if point.cluster.protocol.is_system() {
-        return Map::new();
+        return chosen;
     }
-    let mut chosen = Map::from_iter([("window".into(), point.batch.window.into())]);
+    chosen.insert("window".into(), point.batch.window.into());
     chosen.extend(
         (!point.is_virtual()).then(|| ("pin".into(), point.pin_on(outcome.cores, point.nodes()).name().into())),
     );

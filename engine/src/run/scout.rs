@@ -79,7 +79,7 @@ impl Scout<'_> {
         if self.round_trip < MIN_CLOSED_ROUND_TRIP {
             return Ok(ladder::step(MIN_FINAL_COMMANDS));
         }
-        let most = point.load.in_flight_limit.min(MAX_CLOSED_BYTES / point.load.payload.max(1));
+        let most = point.load.in_flight_limit.min(MAX_CLOSED_BYTES / point.payloads().mean().max(1));
         let outstanding = (CLOSED_BATCHES * point.batch.commands).min(most).max(point.load.clients);
         point.load.arrival = Arrival::Closed { outstanding };
         point.until_answered = Some(u64::from(MIN_ROUND_TRIPS) * outstanding as u64);

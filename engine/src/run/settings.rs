@@ -16,7 +16,17 @@ pub(super) fn warnings(point: &Point, outcome: &Outcome, result: &PointResult) -
     let window = has_distances.then(|| slow_recovery(point, outcome).or_else(|| far_follower(point, outcome)));
     let proposers = more_proposers(point, outcome, result);
     let resend = resend_limited(point, outcome);
-    [window.flatten(), proposers, resend, idle_cpu(point)].into_iter().flatten()
+    [window.flatten(), proposers, resend, idle_cpu(point), partly_preloaded(point)].into_iter().flatten()
+}
+
+fn partly_preloaded(point: &Point) -> Option<String> {
+    let [loaded, all] = [point.preloaded_keys(), point.load.keys.count()];
+    (point.preloads() && loaded < all).then(|| {
+        let [loaded, all] = [loaded, all].map(|keys| thousands(keys as f64));
+        format!(
+            "partly_preloaded: only {loaded} of {all} keys fit into load.preload_limit; raise it, or lower load.keys"
+        )
+    })
 }
 
 /// Warns if CPU time tells only how many threads there are.

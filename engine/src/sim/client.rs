@@ -7,15 +7,19 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use quorumbench_protocols::{Frame, Nanos, NodeId, Prng, Recipients, Transmit};
+use quorumbench_protocols::{Frame, Nanos, NodeId, Payload, Prng, Recipients, Transmit};
 
 use super::checks::{Checks, Read, Violation};
 use crate::client::{self, Pace};
 use crate::load::batch::{BatchHead, Commands};
+use crate::load::keys::KeyChooser;
+use crate::load::kv::{Status, Swap};
+use crate::load::outcomes::outcomes;
+use crate::load::planner::{PlannedMix, Planner};
 use crate::load::request::Request;
 use crate::load::{CommandStream, KvCommand, Mix};
 use crate::measure::Window;
-use crate::spec::{Keys, ReadsMode};
+use crate::spec::{KeyPattern, Keys, OnConflict, Payloads, ReadsMode, Shares};
 
 // Former names.
 #[doc(hidden)]
@@ -176,6 +180,25 @@ impl Client {
         Self { gives_up, give_up_prng, ..self }
     }
 
+    /// Makes half of the writes conditional, in place of removing any key.
+    pub(super) fn swapping(mut self, seed: u64) -> Self {
+        let reads = self.options.reads as f64 / 100.0;
+        let mix = PlannedMix {
+            shares: Shares::new(reads, 0.0, (1.0 - reads) / 4.0, (1.0 - reads) / 4.0),
+            payloads: Payloads::constant(self.options.payload.max(size_of::<u64>())),
+            // Retries would let more operations overlap than a history can be checked with.
+            on_conflict: OnConflict::Fail,
+            has_keys: true,
+            preloaded_keys: 0,
+            groups: 1,
+            reads_apart: self.options.mode != ReadsMode::Log,
+            batch_bytes: u32::MAX as usize,
+        };
+        let keys = KeyChooser::new(KeyPattern::Plain(Keys::Uniform { count: self.options.keys }), 0, 1, 1);
+        self.measured.plan_with(Planner::new(mix, keys, seed), self.options.commands as usize);
+        self
+    }
+
     /// Sets the replica that the client prefers, for protocols without a leader.
     pub(super) fn at_home_at(self, home: NodeId) -> Self {
         Self { measured: self.measured.at_home_at(home), ..self }
@@ -317,13 +340,13 @@ impl Client {
             Some(Request::Applied { first, batches, .. }) => (first..first + batches).try_for_each(|sequence| {
                 let results = frame.body.pieces().concat();
                 checks.on_reply(self.id.0, sequence, &results, now)?;
-                self.on_return(now, sequence, &results);
+                self.on_return(now, sequence, &frame.body);
                 Ok(())
             }),
             Some(Request::Served { sequence, slot }) => {
                 let results = frame.body.pieces().concat();
                 checks.on_served(self.id.0, sequence, &results, slot, now)?;
-                self.on_return(now, sequence, &results);
+                self.on_return(now, sequence, &frame.body);
                 Ok(())
             }
             _ => Ok(()),
@@ -331,36 +354,30 @@ impl Client {
     }
 
     /// Records the results of a batch, unless it was answered before or given up.
-    fn on_return(&mut self, now: Nanos, sequence: u64, mut results: &[u8]) {
+    fn on_return(&mut self, now: Nanos, sequence: u64, results: &Payload) {
         if sequence < self.given_up_below || self.is_answered(sequence) {
             return;
         }
+        let mut outcomes = outcomes(results);
         for operation in &mut self.operations[self.batches[sequence as usize].clone()] {
             operation.returned = Some(now);
-            let value = read(&mut results);
-            if let Command::Get(found) = &mut operation.command {
-                *found = value;
+            // The checkers have already compared every byte.
+            let outcome = outcomes.next().unwrap_or_default();
+            if matches!(operation.command, Command::Get(_)) || outcome.status == Status::Conflict {
+                operation.command = Command::Get(outcome.version);
             }
         }
     }
 }
 
-/// Returns the key and the command that a client has encoded.
+/// Returns the key and the command that a client has encoded. In a history, a swap is a put, or a get once it has failed.
 fn parse(command: &[u8]) -> (u8, Command) {
-    match KvCommand::read(command).expect("simulated clients send only key-value commands") {
+    let swap = || Swap::read(command).map(|swap| KvCommand::Put(swap.key, swap.value));
+    match KvCommand::read(command).or_else(swap).expect("simulated clients send only key-value commands") {
         KvCommand::Get(key) => (key[0], Command::Get(None)),
         KvCommand::Put(key, value) => (key[0], Command::Put(number(value).expect("values have eight bytes or more"))),
         KvCommand::Delete(key) => (key[0], Command::Delete),
     }
-}
-
-/// Reads the next result, and returns the number at the start of its value. The checkers have already compared every byte.
-fn read(results: &mut &[u8]) -> Option<u64> {
-    let (head, rest) = results.split_first_chunk::<5>()?;
-    let len = u32::from_le_bytes([head[1], head[2], head[3], head[4]]) as usize;
-    let (value, rest) = rest.split_at_checked(len)?;
-    *results = rest;
-    number(value)
 }
 
 fn number(value: &[u8]) -> Option<u64> {

@@ -157,6 +157,7 @@ impl<P: CheckedProtocol> Replica<P> {
         }
         let mut node: Node<_, Watched> =
             Node::with_storage(self.config.id, protocol, StorageMode::Deferred).with_snapshots(self.snapshots);
+        node.machine_mut().kv.mutant = self.config.mutant;
         if self.has_small_steps {
             node.machine_mut().kv.step_bytes = SMALL_STEP_BYTES;
             node.max_commands_before_output = Some(1);

@@ -198,6 +198,11 @@ impl Scenario {
         SimFault::ALL.iter().filter(|&&fault| self.strengths[fault] > 0).map(|fault| fault.name()).collect()
     }
 
+    /// Returns whether clients send compare-and-swaps and read-modify-writes, as in one of six scenarios.
+    pub(super) fn has_swaps(&self) -> bool {
+        Prng::new(self.seed).fork(1).fork(25).below(6) == 0
+    }
+
     /// Returns the percentage of its turns in which a client gives up its batches.
     pub(super) fn gives_up(&self) -> u64 {
         [0, 1, 5, 20][self.strengths[SimFault::ClientGivesUp] as usize]

@@ -117,6 +117,8 @@ impl<P: CheckedProtocol> World<P> {
             let id = NodeId((count + at) as u32);
             let client = Client::new(id, count, anywhere, scenario.clients.clone(), root.fork(300 + at as u64))
                 .giving_up(scenario.gives_up(), root.fork(400 + at as u64));
+            let client =
+                if scenario.has_swaps() { client.swapping(root.fork(500 + at as u64).next_u64()) } else { client };
             // Without a leader every replica may propose, so clients start at different ones and make them compete.
             let own = NodeId((at % count) as u32);
             if P::LEADERLESS {

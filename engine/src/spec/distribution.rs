@@ -28,23 +28,74 @@ impl Keys {
             Self::Uniform { count } | Self::Zipf { count, .. } => count,
         }
     }
+}
 
+/// Any distribution of keys, including those that [`Keys`], which is released, has no variant for.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) enum KeyPattern {
+    Plain(Keys),
+    /// Zipf's distribution over the age of keys: the last one that was inserted is the most likely.
+    Latest {
+        count: u64,
+        exponent: f64,
+    },
+    /// The share `hot_keys` of the keys gets the share `hot_commands` of the commands.
+    Hotspot {
+        count: u64,
+        hot_keys: f64,
+        hot_commands: f64,
+    },
+    /// YCSB's `zipfian`: Zipf's distribution over ten billion items, hashed to the keys and to so many `inserted` ones.
+    Scrambled {
+        count: u64,
+        inserted: u64,
+    },
+}
+
+impl KeyPattern {
     /// Parses a distribution. The error completes "cannot be ...: ".
     pub(super) fn parse(text: &str) -> Result<Self, BadKeys> {
-        let mut parts = text.split(':');
-        let (name, count, exponent) = (parts.next().unwrap_or(""), parts.next(), parts.next());
-        let count = || whole(count.unwrap_or("")).ok_or(BadKeys::Count);
-        let keys = match (&*name.to_lowercase(), exponent) {
-            ("uniform", Some(_)) => return Err(BadKeys::Parts),
-            ("uniform", None) => Self::Uniform { count: count()? },
-            ("zipf", text) => {
-                let exponent = text.map_or(Ok(EXPONENT), |text| text.parse().map_err(|_| BadKeys::Exponent));
-                let exponent = exponent.ok().filter(|exponent| EXPONENTS.contains(exponent));
-                Self::Zipf { count: count()?, exponent: exponent.ok_or(BadKeys::Exponent)? }
+        let text = text.to_lowercase();
+        let mut parts = text.split(':').map(str::trim);
+        let name = parts.next().unwrap_or_default();
+        let count = parts.next().and_then(whole).ok_or(BadKeys::Count);
+        let pattern = match name {
+            "uniform" => Self::Plain(Keys::Uniform { count: count? }),
+            "zipf" => Self::Plain(Keys::Zipf { count: count?, exponent: exponent(parts.next())? }),
+            "latest" => Self::Latest { count: count?, exponent: exponent(parts.next())? },
+            "hotspot" => Self::Hotspot {
+                count: count?,
+                hot_keys: parts.next().map_or(Ok(HOT_KEYS), share)?,
+                hot_commands: parts.next().map_or(Ok(HOT_COMMANDS), share)?,
+            },
+            "scrambled" => {
+                Self::Scrambled { count: count?, inserted: parts.next().map_or(Some(0), whole).ok_or(BadKeys::Count)? }
             }
             _ => return Err(BadKeys::Name),
         };
-        if parts.next().is_some() { Err(BadKeys::Parts) } else { Ok(keys) }
+        if parts.next().is_some() { Err(BadKeys::Parts) } else { Ok(pattern) }
+    }
+
+    /// Returns the nearest distribution that has the same number of keys, and is uniform only if this one is.
+    pub(crate) fn nearest(self) -> Keys {
+        match self {
+            Self::Plain(keys) => keys,
+            Self::Latest { count, exponent } => Keys::Zipf { count, exponent },
+            Self::Hotspot { count, .. } | Self::Scrambled { count, .. } => Keys::Zipf { count, exponent: 0.0 },
+        }
+    }
+}
+
+impl fmt::Display for KeyPattern {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let count = whole_text(self.nearest().count());
+        match *self {
+            Self::Plain(keys) => keys.fmt(f),
+            Self::Latest { exponent, .. } => write!(f, "latest:{count}:{exponent}"),
+            Self::Hotspot { hot_keys, hot_commands, .. } => write!(f, "hotspot:{count}:{hot_keys}:{hot_commands}"),
+            Self::Scrambled { inserted: 0, .. } => write!(f, "scrambled:{count}"),
+            Self::Scrambled { inserted, .. } => write!(f, "scrambled:{count}:{}", whole_text(inserted)),
+        }
     }
 }
 
@@ -62,12 +113,24 @@ impl fmt::Display for Keys {
 pub(super) enum BadKeys {
     #[error("no such distribution")]
     Name,
-    #[error("the number of keys must be a whole number from 1 to {}", whole_text(COUNTS.1))]
+    #[error("the number of keys must be a whole number from 1 to {}", whole_text(MAX_KEYS))]
     Count,
     #[error("the exponent must be a number from {} to {}", EXPONENTS.start(), EXPONENTS.end())]
     Exponent,
+    #[error("the shares of hot keys and of their commands must be from 0 to 1, or in percent")]
+    Share,
     #[error("it has a part too many")]
     Parts,
+}
+
+fn exponent(text: Option<&str>) -> Result<f64, BadKeys> {
+    let exponent = text.map_or(Some(EXPONENT), |text| text.parse().ok());
+    exponent.filter(|exponent| EXPONENTS.contains(exponent)).ok_or(BadKeys::Exponent)
+}
+
+fn share(text: &str) -> Result<f64, BadKeys> {
+    let text = text.strip_suffix('%').map_or(text.into(), |percent| format!("{}e-2", percent.trim_end()));
+    text.parse().ok().filter(|share| (0.0..=1.0).contains(share)).ok_or(BadKeys::Share)
 }
 
 /// Parses a whole number in range, which may be written `1e6` or `1_000_000`.
@@ -80,7 +143,7 @@ fn whole(text: &str) -> Option<u64> {
     }
     let scale = 10_u64.checked_pow(power.parse().ok()?)?;
     let number = digits.parse::<u64>().ok()?.checked_mul(scale)?;
-    (COUNTS.0..=COUNTS.1).contains(&number).then_some(number)
+    (1..=MAX_KEYS).contains(&number).then_some(number)
 }
 
 /// Formats a number in the shorter form: `1e6`, but `1500000`.
@@ -90,14 +153,16 @@ fn whole_text(number: u64) -> String {
     if zeros >= 3 && text.len() == zeros + 1 { format!("{}e{zeros}", &text[..1]) } else { text }
 }
 
-/// The default exponent, as in YCSB.
-const EXPONENT: f64 = 0.99;
+/// The defaults of YCSB.
+pub(super) const EXPONENT: f64 = 0.99;
+const HOT_KEYS: f64 = 0.2;
+const HOT_COMMANDS: f64 = 0.8;
 
 /// Useful exponents, from nearly uniform to nearly always the same key.
 const EXPONENTS: std::ops::RangeInclusive<f64> = 0.01..=10.0;
 
-/// Fewest and most keys. Ids of 32 bits suffice for these.
-const COUNTS: (u64, u64) = (1, 1_000_000_000);
+/// Ids of 32 bits suffice for so many keys.
+pub(super) const MAX_KEYS: u64 = 1_000_000_000;
 
 #[cfg(test)]
 mod tests {
@@ -112,9 +177,17 @@ mod tests {
             ("zipf:15e2", Keys::Zipf { count: 1500, exponent: 0.99 }, "zipf:1500:0.99"),
             ("zipf:1000:1", Keys::Zipf { count: 1000, exponent: 1.0 }, "zipf:1e3:1"),
         ] {
-            let keys = Keys::parse(text).expect(text);
-            assert_eq!((keys, keys.to_string().as_str()), (expected, written));
-            assert_eq!(Keys::parse(written), Ok(expected));
+            let keys = KeyPattern::parse(text).expect(text);
+            assert_eq!((keys, keys.to_string().as_str()), (KeyPattern::Plain(expected), written));
+            assert_eq!(KeyPattern::parse(written), Ok(keys));
+        }
+        for (text, written) in [
+            ("Latest:1000", "latest:1e3:0.99"),
+            ("hotspot:50", "hotspot:50:0.2:0.8"),
+            ("hotspot: 50: 1 %: 90%", "hotspot:50:0.01:0.9"),
+            ("scrambled:50:7", "scrambled:50:7"),
+        ] {
+            assert_eq!(KeyPattern::parse(text).expect(text).to_string(), written);
         }
     }
 
@@ -135,9 +208,10 @@ mod tests {
             ("zipf:5:nan", BadKeys::Exponent),
             ("zipf:5:inf", BadKeys::Exponent),
             ("zipf:5:-1", BadKeys::Exponent),
+            ("hotspot:5:20:80", BadKeys::Share),
             ("zipf:5:", BadKeys::Exponent),
         ] {
-            assert_eq!(Keys::parse(text), Err(expected), "{text}");
+            assert_eq!(KeyPattern::parse(text), Err(expected), "{text}");
         }
     }
 }

@@ -17,6 +17,7 @@ use super::keys::{
 };
 use super::leader;
 use super::links::lost_from_streams;
+use super::load;
 use super::names::{Durability, Emulation, MachineName, Placement, ProtocolName, ReadsMode, TransportName};
 use super::netem;
 use super::places;
@@ -26,6 +27,7 @@ use super::systems;
 use super::tcp;
 use super::units::{duration_text, size_text};
 use super::value::Value;
+use super::workloads;
 use crate::registry;
 use crate::text::joined;
 
@@ -38,7 +40,7 @@ pub(super) fn expand(settings: &[Vec<Value>]) -> Option<Vec<Draft>> {
     for (&key, values) in point_keys().iter().zip(tcp::settled(settings).iter()) {
         let default = key.default_value();
         let branches = drafts.into_iter().flat_map(|mut draft| {
-            let is_decided = systems::decide(&mut draft, key, settings);
+            let is_decided = systems::decide(&mut draft, key, settings) || workloads::decide(&mut draft, key);
             let (decided, open) = if is_decided { (Some(draft), None) } else { (None, Some(draft)) };
             open.into_iter().flat_map(|draft| branch(draft, key, values, default.as_ref())).chain(decided)
         });
@@ -79,6 +81,7 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
         .find_map(|family| (family.conflict)(point))
         .or_else(|| places::conflict(point))
         .or_else(|| copies::conflict(point))
+        .or_else(|| load::conflict(point))
         .or_else(|| payload_fits(point))
         .or_else(|| heartbeat_in_time(point))
         .or_else(|| ports_exist(point))
@@ -101,11 +104,8 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
 
 fn payload_fits(point: &Point) -> Option<Conflict> {
     let (payload, bytes) = (point.load.payload, point.batch.bytes);
-    let (key, what) = match point.cluster.machine {
-        MachineName::Null | MachineName::Bank | MachineName::Text => (0, "length"),
-        MachineName::Kv => (Batch::KEY_BYTES, "length and key"),
-    };
-    let before = Batch::PREFIX_BYTES + key;
+    let what = if point.cluster.machine == MachineName::Kv { "length and key" } else { "length" };
+    let before = point.command_overhead();
     let needed = Batch::HEADER_BYTES + before + payload;
     let most = BATCH_BYTES as usize;
     let help = format!("{PAYLOAD} can be at most \"{}\"", size_text((most - Batch::HEADER_BYTES - before) as u64));

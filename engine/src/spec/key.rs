@@ -59,6 +59,10 @@ pub(crate) enum Syntax {
     SyncTimes,
     /// `auto` or regions in an order, whose list is one value.
     Places,
+    /// Also a mix of sizes.
+    Payloads,
+    /// `off` or a workload of YCSB, by its name or file.
+    Ycsb,
 }
 
 impl Key {
@@ -88,6 +92,12 @@ impl Key {
                 return format!("{}, percentiles such as `p50 1ms, p99 8ms`, or a file of fio's JSON", self.kind);
             }
             Syntax::Places => return format!("`auto` or up to {MAX_PLACES} regions, as a list or as `a+a+b`"),
+            Syntax::Payloads => return format!("{}, or a mix such as `99% 200B + 1% 1MB`", self.kind),
+            Syntax::Ycsb => {
+                return "`off`, `workloada` to `workloadd`, `workloadf` or a file's path; properties such as \
+                        `recordcount=100000` may follow"
+                    .into();
+            }
         }
         let several = if self.takes_several_nodes() { "; or a list of ids, or a region" } else { "" };
         let auto = if self.takes_auto { "`auto` or " } else { "" };
@@ -150,6 +160,10 @@ impl Key {
 
     pub(super) const fn or_auto(self) -> Self {
         Self { takes_auto: true, ..self }
+    }
+
+    pub(super) const fn written_as(self, syntax: Syntax) -> Self {
+        Self { syntax, ..self }
     }
 
     pub(super) const fn required(self) -> Self {

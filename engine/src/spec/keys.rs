@@ -16,7 +16,7 @@ use super::conditions::{
     WITH_TRIALS, WITH_URING, WITH_VIRTUAL_LINKS, WITH_VIRTUAL_TIME,
 };
 use super::key::{
-    BATCH_BYTES, DAY, HOUR, Key, MINUTE, SECOND, axis, count, duration, key, places, size, sync_times, table,
+    BATCH_BYTES, DAY, HOUR, Key, MINUTE, SECOND, Syntax, axis, count, duration, key, places, size, sync_times, table,
 };
 use super::liar::LiarName;
 use super::names::{
@@ -24,7 +24,9 @@ use super::names::{
     Placement, ProtocolName, QuicCongestion, QuicStreams, ReadsMode, SnapshotBasis, TCP, TRANSPORTS, ThreadsName, Wait,
 };
 use super::notice::NoticeName;
+use super::operations::{OnConflict, PreloadName};
 use super::own_keys::own_key;
+use super::payloads::Payloads;
 use super::point::{Arrival, MAX_HOSTS, Point};
 use super::sync_times::SyncTimes;
 use super::value::{Kind, Value};
@@ -49,9 +51,12 @@ fn is_left_open(coordinate: &str, value: &Value) -> bool {
     let is = |key: &Key, name| coordinate == key.coordinate && *value == Value::Choice(name);
     coordinate == WINDOW.coordinate && *value == Value::Count(0)
         || is(&PIN, Pin::Auto.name())
+        || is(&PRELOAD, PreloadName::Auto.name())
         || is(&TRANSPORT, TCP.name)
         || is(&COMMIT_NOTICE, NoticeName::Auto.name())
 }
+
+const SHARE: Kind = Kind::Number { min: 0.0, max: 1.0 };
 
 /// Most commands in flight. Each takes a slot of memory in its client.
 const IN_FLIGHT: u64 = 1 << 24;
@@ -180,12 +185,34 @@ table! {
             .applied_by(|to, value| to.point.load.arrival.set_outstanding(value.count()));
         /// client threads
         CLIENTS = axis("clients", count(1, 64), "1") => load.clients;
+        /// a workload of YCSB, which decides the payload, the keys and the share of each operation
+        YCSB = axis("ycsb", Kind::Folder, "off").written_as(Syntax::Ycsb).only(WITH_KV)
+            .applied_by(|to, value| to.point.operations.is_ycsb = *value != Value::Off);
         /// bytes of a command's value
-        PAYLOAD = axis("payload", size(0, BATCH_BYTES), "16B") => load.payload;
+        PAYLOAD = axis("payload", size(0, BATCH_BYTES), "16B").written_as(Syntax::Payloads).applied_by(|to, value| {
+            let mix: Payloads = value.get();
+            to.point.load.payload = mix.largest();
+            to.point.operations.payloads = Some(mix).filter(|mix| !mix.is_constant());
+        });
         /// the share of commands that read
-        READS = axis("reads", Kind::Number { min: 0.0, max: 1.0 }, "0.0").only(WITH_KV) => load.reads;
+        READS = axis("reads", SHARE, "0.0").only(WITH_KV) => load.reads;
+        /// the share of commands that write a new key
+        INSERTS = axis("inserts", SHARE, "0.0").only(WITH_KV) => operations.inserts;
+        /// the share of compare-and-swaps: writes on the condition that the key is as their client last saw it
+        CAS = axis("cas", SHARE, "0.0").only(WITH_KV) => operations.cas;
+        /// the share of read-modify-writes: a read, and then a compare-and-swap of what it found
+        RMW = axis("rmw", SHARE, "0.0").only(WITH_KV) => operations.rmw;
+        /// what a read-modify-write does if its key has changed since the read
+        ON_CONFLICT = axis("on_conflict", Kind::Choice(OnConflict::CHOICES), "auto").only(WITH_KV) => operations.on_conflict;
         /// the keys that commands touch
-        KEYS = axis("keys", Kind::Keys, "uniform:1e6").only(WITH_KV) => load.keys;
+        KEYS = axis("keys", Kind::Keys, "uniform:1e6").only(WITH_KV).applied_by(|to, value| {
+            to.point.operations.keys = value.get();
+            to.point.load.keys = to.point.operations.keys.nearest();
+        });
+        /// whether all keys are written before the warm-up
+        PRELOAD = axis("preload", Kind::Choice(PreloadName::CHOICES), "auto").only(WITH_KV) => operations.preload;
+        /// most bytes that preloading may take in all replicas together; auto for 4 GiB, and for less in a system
+        PRELOAD_LIMIT = key("preload_limit", size(1, 1 << 50), "auto").or_auto().only(WITH_KV) => operations.preload_limit;
         /// time without an answer after which a client sends a command again
         RESEND = axis("resend", duration(Duration::from_millis(1), HOUR), "1s") => load.resend;
         /// time after which a client gives a command up, and its user sees an error; 0us for never

@@ -15,7 +15,7 @@
 //! - With `rate = "auto"`, a point stands for a whole curve, whose rates [`run`](crate::run::run) finds.
 //! - Each `[[links]]` is a [`Link`]: it overrides `[network]` for one or several directed links.
 //! - Each `[[disks]]` gives one replica another virtual disk than `[cost]` does.
-//! - A file that `cost.sync` or `network.round_trips` names is read once, and its content becomes the value.
+//! - A file that `cost.sync`, `load.ycsb` or `network.round_trips` names is read once, and its content becomes the value.
 //! - Each `[[faults]]` is one or several [`Fault`]s, injected into the cluster while each point is measured. Its lists and cases
 //!   are axes too.
 //! - `tune = ["batch.commands"]`, at the top, names the axes that [`tune`](crate::tune) may change.
@@ -60,13 +60,17 @@ mod fio;
 mod matrix;
 pub(crate) mod names;
 mod network;
+mod operations;
+mod payloads;
 mod point;
+mod properties;
 mod protocol;
 pub(crate) mod reference;
 mod regions;
 mod sync_times;
 mod units;
 pub(crate) mod value;
+mod ycsb;
 
 // The type of a key, and the parsing of its values.
 pub(crate) mod condition;
@@ -93,10 +97,12 @@ mod fault;
 mod leader;
 pub(crate) mod liar;
 mod links;
+mod load;
 mod netem;
 mod places;
 mod systems;
 mod threads;
+mod workloads;
 
 // Whole configs: expansion, parsing and schema.
 mod document;
@@ -122,6 +128,7 @@ use keys::point_keys;
 use tables::{List, Row};
 
 pub(crate) use auto_rate::{CurveRates, curve_id, sets_auto_rate, without_auto_rate};
+pub(crate) use distribution::KeyPattern;
 pub use distribution::Keys;
 pub use error::SpecError;
 pub(crate) use error::nearest;
@@ -137,7 +144,9 @@ pub use names::{
 };
 pub(crate) use names::{CounterName, TRANSPORTS, ThreadsName};
 pub use network::{Link, LinkEnd, Network, Way};
+pub(crate) use operations::{OnConflict, OperationKind, PreloadName, Shares};
 pub(crate) use own_keys::kind_of;
+pub(crate) use payloads::Payloads;
 pub(crate) use point::VirtualDisk;
 pub use point::{Arrival, Batch, Cluster, Cost, FirstLeader, Load, Point, Reads, Run, Storage, TransportOptions};
 pub use protocol::RegisteredProtocol;
@@ -149,6 +158,7 @@ pub(crate) use units::{duration_ns, size_bytes};
 pub use units::{duration_text, size_text};
 pub use value::{Kind, Value};
 pub(crate) use window::PARTIAL_BATCHES;
+pub(crate) use ycsb::is_ycsb_property;
 
 pub use crate::released::spec::*;
 
@@ -310,6 +320,7 @@ impl Spec {
                 Needs::Commands => kind == ExperimentKind::Commands,
                 Needs::Counting => point.counter != CounterName::Off,
                 Needs::Regions => point.has_clients_in_several_regions(),
+                Needs::Keys => kind == ExperimentKind::Commands && point.cluster.machine == MachineName::Kv,
                 Needs::Faults => !faults.is_empty(),
                 Needs::Split => faults.iter().any(|fault| matches!(fault.kind, FaultKind::Split { .. })),
                 Needs::Own(requirement) => (requirement.is_met)(point),

@@ -11,9 +11,11 @@ use super::document::{Document, read_document};
 use super::error::{Complaint, Mistakes, Source, SpecError};
 use super::expand;
 use super::fault;
+use super::files;
 use super::key::{Draft, Key, MAX_POINTS};
 use super::keys::{self, point_keys};
 use super::links;
+use super::load;
 use super::names::CounterName;
 use super::overrides;
 use super::placing;
@@ -24,6 +26,8 @@ use super::tables::{self, Written};
 use super::threads;
 use super::tune;
 use super::value::Value;
+use super::workloads;
+use super::ycsb::YcsbWorkload;
 
 /// Valid values of a key, with the place of each.
 #[derive(Debug)]
@@ -107,23 +111,35 @@ fn settings(
     for key in systems::assume(&mut settings, |key| given[keys::position(key)].is_some()) {
         expand::reset_if_idle(key, &mut settings);
     }
+    let given_as = |key: &Key| given[keys::position(key)].as_ref();
+    let is_overridden = |key: &Key| given_as(key).is_some_and(|given| !std::ptr::eq(given.source, document));
+    let mut notes = workloads::assume(&mut settings, |key| given_as(key).is_some(), is_overridden)
+        .map_err(|conflict| conflicting(conflict, None, given, document))?;
+    notes.extend(workloads::pass_over_modes(&mut settings, is_overridden));
+    notes.extend(given_as(&keys::YCSB).filter(|_| !is_resolved).and_then(hidden_file));
     let counter = keys::position(&keys::INSTRUCTIONS);
     if given[counter].is_none() && question.figures.iter().any(|figure| figure.is_counted()) {
         settings[counter] = vec![Value::Choice(CounterName::Auto.name())];
         expand::reset_if_idle(&keys::INSTRUCTIONS, &mut settings);
     }
-    let given_as = |key: &Key| given[keys::position(key)].as_ref();
-    let mut notes = placing::read_tables(&mut settings, is_resolved).map_err(|(index, complaint)| {
+    notes.extend(placing::read_tables(&mut settings, is_resolved).map_err(|(index, complaint)| {
         let given = given_as(&keys::ROUND_TRIPS).expect("the default is no table");
         given.source.error_of(&keys::ROUND_TRIPS, &given.places[index], complaint)
-    })?;
+    })?);
     placing::assume_clients(&mut settings, |key| given_as(key).is_some());
-    let is_overridden = |key: &Key| given_as(key).is_some_and(|given| !std::ptr::eq(given.source, document));
     notes.extend(expand::pass_over_logs(&mut settings, is_overridden));
     if is_resolved {
         reset_idle(&mut settings);
     }
     Ok((settings, notes))
+}
+
+/// Returns a note if the name of a built-in workload is also that of a file.
+fn hidden_file(Given { source, places, .. }: &Given<'_>) -> Option<String> {
+    let names = places.iter().map(|at| YcsbWorkload::split(source.text[at.clone()].trim_matches(['"', '\''])).0);
+    let mut names = names.filter(|name| YcsbWorkload::built_in(name).is_some());
+    let name = names.find(|name| files::named(name, source).is_some())?;
+    Some(format!("\"{name}\" is the built-in workload; write \"./{name}\" for the file of that name"))
 }
 
 /// Parses the overrides. Those with a name that several keys have come last, when it is known which keys have an effect.
@@ -209,7 +225,8 @@ fn validate(
     }
     links::check(links, &drafts, is_overridden)?;
     let is_set = |key: &Key| key.default_value().is_none_or(|default| settings[keys::position(key)] != [default]);
-    if let Some(conflict) = links::idle(&drafts, is_set).or_else(|| auto_rate::conflict(&drafts)) {
+    let idle = links::idle(&drafts, is_set).or_else(|| load::idle(&drafts.iter().map(|draft| &draft.point)));
+    if let Some(conflict) = idle.or_else(|| auto_rate::conflict(&drafts)) {
         return Err(conflicting(conflict, None, given, document));
     }
     Ok(drafts)

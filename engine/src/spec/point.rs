@@ -16,6 +16,8 @@ use super::names::{
     ProtocolName, QuicCongestion, QuicStreams, ReadsMode, SnapshotBasis, ThreadsName, TransportName, Wait,
 };
 use super::network::Network;
+use super::operations::{OnConflict, Operations, Shares};
+use super::payloads::Payloads;
 use super::sync_times::SyncTimes;
 use super::value::{FromValue, Value};
 use crate::released::spec::{Crdt, Database, Gossip, Replication, Swim, Transactions};
@@ -83,6 +85,9 @@ pub struct Point {
     /// The disks of `[[disks]]`, each with the id of its replica.
     #[serde(default)]
     pub(super) disks: Vec<(usize, VirtualDisk)>,
+    /// The rest of `[load]`.
+    #[serde(default = "blank")]
+    pub(super) operations: Operations,
     /// Only the conductor needs them.
     #[serde(skip)]
     pub(super) faults: Vec<Fault>,
@@ -110,6 +115,28 @@ impl Point {
     /// Returns whether clients run transactions instead of single commands.
     pub fn has_transactions(&self) -> bool {
         self.cluster.machine == MachineName::Bank
+    }
+
+    pub(crate) fn shares(&self) -> Shares {
+        Shares::new(self.load.reads, self.operations.inserts, self.operations.cas, self.operations.rmw)
+    }
+
+    pub(crate) fn payloads(&self) -> Payloads {
+        self.operations.payloads.clone().unwrap_or_else(|| Payloads::constant(self.load.payload))
+    }
+
+    /// Returns the rule of a read-modify-write, with [`OnConflict::Auto`] resolved.
+    pub(crate) fn on_conflict(&self) -> OnConflict {
+        match self.operations.on_conflict {
+            OnConflict::Auto if self.operations.is_ycsb => OnConflict::Overwrite,
+            OnConflict::Auto => OnConflict::Retry,
+            chosen => chosen,
+        }
+    }
+
+    /// Returns whether any write has a condition.
+    pub(crate) fn swaps(&self) -> bool {
+        self.operations.cas > 0.0 || self.operations.rmw > 0.0 && self.on_conflict() != OnConflict::Overwrite
     }
 
     /// The basis of a replica's next snapshot, with [`SnapshotBasis::Auto`] resolved.
@@ -294,11 +321,11 @@ pub struct Load {
     pub arrival: Arrival,
     /// Client threads.
     pub clients: usize,
-    /// Bytes of one command's value.
+    /// Bytes of one command's value; of a mix, the largest.
     pub payload: usize,
     /// Share of commands that are reads, 0 to 1.
     pub reads: f64,
-    /// Distribution of the keys that commands access.
+    /// Distribution of the keys that commands access, or the nearest one that has a variant.
     pub keys: Keys,
     /// Time without an answer after which a client resends.
     pub resend: Duration,

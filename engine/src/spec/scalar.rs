@@ -10,14 +10,16 @@ use quorumbench_protocols::PeerSet;
 use quorumbench_protocols::names::Choice;
 use toml::de::DeValue;
 
-use super::distribution::Keys;
+use super::distribution::KeyPattern;
 use super::error::{Complaint, brief, nearest};
 use super::key::{Key, Syntax};
+use super::payloads::Payloads;
 use super::point::Point;
 use super::regions::{EVERY_REGION, MAX_PLACES, Regions, name_of, typed_name};
 use super::sync_times::SyncTimes;
 use super::units::{self, BadAmount, Unit};
 use super::value::{AUTO, EXACT, FromValue, Kind, MAJORITY, MAX_PATH, OFF, UNLIMITED, Value};
+use super::ycsb::YcsbWorkload;
 
 impl Key {
     /// Returns the default; `None` for a required key.
@@ -49,6 +51,20 @@ impl Value {
             return Ok(Self::Label(times.to_string()));
         }
         let value = match (kind, written) {
+            (_, DeValue::String(text)) if key.syntax == Syntax::Ycsb => {
+                let (name, further) = YcsbWorkload::split(text);
+                let Some(file) = YcsbWorkload::built_in(name) else {
+                    return is_word(text, OFF).then_some(Self::Off).ok_or_else(refused);
+                };
+                let workload = YcsbWorkload::parse(&file, further);
+                let unfit = |why| Complaint::new(format!("cannot be {}: {why}", described(written)));
+                return workload.map(|workload| Self::Label(workload.to_string())).map_err(unfit);
+            }
+            (Kind::Size { max, .. }, DeValue::String(text)) if key.syntax == Syntax::Payloads && text.contains('%') => {
+                let mix = Payloads::parse(text, max).map_err(|problem| unfit(written, key, &problem))?;
+                Some(Self::of_payloads(&mix))
+            }
+            (Kind::Choice(choices), DeValue::Boolean(is_on)) => chosen(if *is_on { "on" } else { OFF }, choices),
             _ if key.syntax == Syntax::Places => places(written),
             (_, DeValue::String(text)) if key.takes_auto && is_word(text, AUTO) => Some(Self::Auto),
             (Kind::Label { max }, DeValue::String(text)) => label(text, max),
@@ -106,7 +122,7 @@ impl Value {
             }
             (Kind::Address, DeValue::String(text)) => text.parse().ok().map(Self::Address),
             (Kind::Keys, DeValue::String(text)) => {
-                return Keys::parse(text).map(Self::Keys).map_err(|problem| unfit(written, key, &problem));
+                return KeyPattern::parse(text).map(Self::of_keys).map_err(|problem| unfit(written, key, &problem));
             }
             (Kind::Regions, DeValue::String(text)) => {
                 return Regions::parse(text).map(Self::Regions).map_err(|problem| unfit(written, key, &problem));
@@ -308,9 +324,9 @@ fn no_unit(written: &DeValue<'_>, units: &[Unit], key: &Key) -> Complaint {
             key.name
         ));
     }
-    let bytes = format!("{}B", found.trim_matches('"'));
-    let example =
-        Value::read(&DeValue::String(bytes.into()), key).map_or_else(|_| default.to_owned(), |value| value.to_string());
+    let number = Some(found.trim_matches('"')).filter(|number| number.replace('_', "").parse::<f64>().is_ok());
+    let bytes = number.and_then(|number| Value::read(&DeValue::String(format!("{number}B").into()), key).ok());
+    let example = bytes.map_or_else(|| default.to_owned(), |value| value.to_string());
     complaint.help(format!("for example `{} = \"{example}\"`", key.name))
 }
 

@@ -49,6 +49,8 @@ fn property(key: &Key) -> Json {
     let scalar = if key.takes_several_nodes() { several } else { scalar(key.values()) };
     let scalar = if key.syntax == Syntax::SyncTimes {
         json!({"anyOf": [{"type": ["string", "object"]}, {"const": 0}]})
+    } else if key.syntax == Syntax::Payloads {
+        json!({"anyOf": [scalar, {"type": "string", "pattern": "%"}]})
     } else {
         scalar
     };
@@ -93,7 +95,7 @@ fn scalar(kind: Kind) -> Json {
         Kind::Target(names) => json!({"anyOf": [{"enum": names}, {"type": "integer", "minimum": 0}]}),
         Kind::Leader => json!({"anyOf": [{"type": "string"}, {"type": "integer", "minimum": 0}]}),
         Kind::Switch => json!({"type": "boolean"}),
-        Kind::Keys => json!({"type": "string", "pattern": "^(uniform|zipf):"}),
+        Kind::Keys => json!({"type": "string", "pattern": "^(uniform|zipf|latest|hotspot|scrambled):"}),
         Kind::Address | Kind::Regions | Kind::Folder => json!({"type": "string"}),
     }
 }

@@ -4,8 +4,8 @@ use super::conflict::Conflict;
 use super::key::{Draft, Key};
 use super::keys::{
     self, BASE_PORT, BIND, BYTES, COMMANDS, DIRECT, DURABILITY, ELECTION_TIMEOUT, EMULATION, GROUPS, HEARTBEAT, KEYS,
-    LEADER, LIAR, LINGER, MACHINE, MAX_BATCH, MODE, PATH, PIN, PLACEMENT, PROTOCOL, RATE, READS, REPLICAS, SEGMENT,
-    SNAPSHOT_BASIS, SNAPSHOT_BYTES, SNAPSHOT_SLOTS, STORAGE_LINGER, THREADS, TRANSPORT, WAIT, WINDOW, WRITES,
+    LEADER, LIAR, LINGER, MACHINE, MAX_BATCH, MODE, PATH, PIN, PLACEMENT, PROTOCOL, RATE, READS, REPLICAS, RMW,
+    SEGMENT, SNAPSHOT_BASIS, SNAPSHOT_BYTES, SNAPSHOT_SLOTS, STORAGE_LINGER, THREADS, TRANSPORT, WAIT, WINDOW, WRITES,
     point_keys,
 };
 use super::names::{Pin, Placement, ProtocolName, TCP, TransportName, transport_named};
@@ -14,6 +14,7 @@ use super::rules::listed;
 use super::scalar::scalar;
 use super::value::{AUTO, Value};
 use super::window::MAX_SLOTS;
+use super::workloads;
 use crate::text::joined;
 
 impl Point {
@@ -79,7 +80,9 @@ pub(super) fn assume(settings: &mut [Vec<Value>], is_given: impl Fn(&Key) -> boo
     if !protocols(settings).any(ProtocolName::is_system) {
         return Vec::new();
     }
-    let has_reads = settings[keys::position(&READS)] != [Value::Number(0.0)];
+    let has_reads = settings[keys::position(&READS)] != [Value::Number(0.0)]
+        || settings[keys::position(&RMW)] != [Value::Number(0.0)]
+        || workloads::is_named(settings);
     let has_timeouts = is_given(&ELECTION_TIMEOUT) || is_given(&HEARTBEAT);
     let assumed = [
         (&MACHINE, "kv", true),

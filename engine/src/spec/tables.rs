@@ -13,6 +13,7 @@ use super::regions::EVERY_REGION;
 use super::scalar::described;
 use super::sync_times::SyncTimes;
 use super::value::{AUTO, FromValue, Kind, Value};
+use super::ycsb::YcsbWorkload;
 use super::{files, fio};
 
 /// Value of a key as written: a scalar, or a list of scalars.
@@ -68,10 +69,11 @@ impl<'a> Written<'a> {
         items.iter().map(read).collect()
     }
 
-    /// Returns the items of a list that are single regions, or single percentiles, and so make one value.
+    /// Returns the items of a list that are single regions, percentiles or shares of a mix, and so make one value.
     fn parts_of_one_value(&self) -> Option<Vec<&str>> {
         let is_part = |text: &&str| match self.key.syntax {
-            Syntax::Plain => false,
+            Syntax::Plain | Syntax::Ycsb => false,
+            Syntax::Payloads => text.matches('%').count() == 1 && !text.starts_with("100"),
             Syntax::SyncTimes => SyncTimes::is_meant(text) && !text.contains([',', ';']),
             Syntax::Places => !text.contains([',', '+']) && ![AUTO, EVERY_REGION].contains(text),
         };
@@ -83,6 +85,14 @@ impl<'a> Written<'a> {
         let Self { key, source, .. } = self;
         let takes_files = key.kind == Kind::Regions || key.syntax == Syntax::SyncTimes;
         let (value, text) = (Value::read(item, key), item.as_str());
+        if let Some(text) = text.filter(|_| value.is_err() && key.syntax == Syntax::Ycsb) {
+            let (name, further) = YcsbWorkload::split(text);
+            let Some(path) = files::named(name, source).filter(|_| YcsbWorkload::built_in(name).is_none()) else {
+                return value;
+            };
+            let workload = files::read(&path, |file| YcsbWorkload::parse(file, further))?;
+            return Ok(Value::Label(workload.to_string()));
+        }
         let Some(text) = text.filter(|_| value.is_err() && takes_files) else { return value };
         match (files::named(text, source), key.kind) {
             (Some(path), Kind::Regions) => Ok(Value::Folder(path.to_string_lossy().into_owned())),

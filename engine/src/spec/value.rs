@@ -10,7 +10,8 @@ use quorumbench_protocols::Setting;
 use quorumbench_protocols::names::Choice;
 use serde_json::Value as Json;
 
-use super::distribution::Keys;
+use super::distribution::{KeyPattern, Keys};
+use super::payloads::Payloads;
 use super::regions::Regions;
 use super::units::{duration_text, limit_text, size_text};
 
@@ -106,7 +107,11 @@ impl fmt::Display for Kind {
             Self::Limit { min, max } => write!(f, "`unlimited` or a whole number from {min} to {max}"),
             Self::SizeOrOff { min, max } => write!(f, "`off` or a size {}", sizes(min, max)),
             Self::Address => write!(f, "an IP address such as 127.0.0.1"),
-            Self::Keys => write!(f, "`uniform:KEYS` or `zipf:KEYS:EXPONENT`"),
+            Self::Keys => write!(
+                f,
+                "`uniform:KEYS`, `zipf:KEYS:EXPONENT`, `latest:KEYS:EXPONENT`, `hotspot:KEYS:HOT_KEYS:HOT_COMMANDS` or \
+                 `scrambled:KEYS`"
+            ),
             Self::Regions => {
                 write!(f, "`off`, round-trip times such as `a-b 68ms, a-c 145ms, b-c 205ms`, or a file with a table")
             }
@@ -124,7 +129,8 @@ impl fmt::Display for Kind {
 #[derive(Clone, Debug, PartialEq)]
 pub enum Value {
     /// A [`Kind::Label`], the region's name of a [`Kind::Leader`], a fault's [`Kind::Target`] of several nodes, the
-    /// percentiles of a disk's syncs, or the regions of nodes.
+    /// percentiles of a disk's syncs, the regions of nodes, a mix of payloads, a workload of YCSB, or a distribution that
+    /// [`Keys`] lacks.
     Label(String),
     /// A name from a [`Kind::Choice`] or [`Kind::Target`].
     Choice(&'static str),
@@ -200,6 +206,14 @@ impl Value {
         }
     }
 
+    pub(super) fn of_keys(pattern: KeyPattern) -> Self {
+        if let KeyPattern::Plain(keys) = pattern { Self::Keys(keys) } else { Self::Label(pattern.to_string()) }
+    }
+
+    pub(super) fn of_payloads(mix: &Payloads) -> Self {
+        if mix.is_constant() { Self::Size(mix.largest() as u64) } else { Self::Label(mix.to_string()) }
+    }
+
     /// Converts the value of a protocol's own key.
     pub(crate) fn to_setting(&self) -> Setting {
         match *self {
@@ -254,8 +268,17 @@ from_value! {
     String: Value::Label(text) => text.clone();
     PathBuf: Value::Folder(path) => path.into();
     IpAddr: Value::Address(address) => *address;
-    Keys: Value::Keys(keys) => *keys;
+    KeyPattern: value @ (Value::Keys(_) | Value::Label(_)) => Self::parse(&value.to_string()).ok()?;
     Regions: Value::Regions(regions) => regions.clone();
+}
+
+impl FromValue for Payloads {
+    fn from_value(value: &Value) -> Option<Self> {
+        match value {
+            Value::Label(text) => Self::parse(text, u64::MAX).ok(),
+            _ => usize::from_value(value).map(Self::constant),
+        }
+    }
 }
 
 impl<T: FromValue> FromValue for Option<T> {

@@ -15,13 +15,13 @@ impl Point {
     /// Chooses the window if the config leaves it open: it has room for all that the clients may have in flight.
     /// A command that is larger than `batch.bytes` travels alone.
     pub(super) fn settle_window(&mut self) {
-        self.batch.bytes = self.batch.bytes.max((Batch::HEADER_BYTES + self.command_bytes()).min(BATCH_BYTES as usize));
+        let largest = Batch::HEADER_BYTES + self.command_overhead() + self.load.payload;
+        self.batch.bytes = self.batch.bytes.max(largest.min(BATCH_BYTES as usize));
         if self.batch.window > 0 {
             return;
         }
         let (clients, groups) = (self.load.clients, usize::from(self.cluster.groups));
-        let fit = self.batch.bytes.saturating_sub(Batch::HEADER_BYTES) / self.command_bytes();
-        let full_batch = fit.clamp(1, self.batch.commands);
+        let full_batch = self.full_batch();
         let slots_for = |commands: usize| clients * commands.div_ceil(clients * groups * full_batch);
         let needed = match self.load.arrival {
             Arrival::Closed { outstanding } => slots_for(outstanding),
@@ -34,10 +34,20 @@ impl Point {
         self.has_auto_window = true;
     }
 
-    /// Returns the bytes of a write in a batch.
+    /// Returns the number of writes of the mean size that fill a batch.
+    pub(crate) fn full_batch(&self) -> usize {
+        (self.batch.bytes.saturating_sub(Batch::HEADER_BYTES) / self.command_bytes()).clamp(1, self.batch.commands)
+    }
+
+    /// Returns the mean bytes of a write in a batch.
     pub(crate) fn command_bytes(&self) -> usize {
+        self.command_overhead() + self.payloads().mean()
+    }
+
+    /// Returns the bytes of a write in a batch, besides its value.
+    pub(crate) fn command_overhead(&self) -> usize {
         let key = if self.cluster.machine == MachineName::Kv { Batch::KEY_BYTES } else { 0 };
-        Batch::PREFIX_BYTES + key + self.load.payload
+        Batch::PREFIX_BYTES + key + if self.swaps() { size_of::<u64>() } else { 0 }
     }
 }
 

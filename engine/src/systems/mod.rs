@@ -99,6 +99,12 @@ pub enum SystemRequest<'a> {
     /// Creates a key without a value.
     #[doc(hidden)]
     Create(&'a str),
+    /// Creates a key with a value.
+    #[doc(hidden)]
+    Insert(&'a str, &'a [u8]),
+    /// Writes a value to a key if that has this version.
+    #[doc(hidden)]
+    Swap(&'a str, &'a [u8], u64),
     /// Removes a key, unless it has children.
     #[doc(hidden)]
     Delete(&'a str),
@@ -126,6 +132,27 @@ pub enum SystemReply {
     /// The key that was to be created is there already.
     #[doc(hidden)]
     Exists,
+    /// Like `Done`, with the key's new version.
+    #[doc(hidden)]
+    DoneAt(u64),
+    /// Like `Value`, with the key's version.
+    #[doc(hidden)]
+    ValueAt(Option<Bytes>, u64),
+    /// The key of a swap has this other value and version.
+    #[doc(hidden)]
+    Conflict(Option<Bytes>, u64),
+}
+
+impl SystemReply {
+    /// Returns the reply as a system without versions gives it, and the version.
+    pub(crate) fn split(self) -> (Self, Option<u64>) {
+        match self {
+            Self::DoneAt(version) => (Self::Done, Some(version)),
+            Self::ValueAt(value, version) => (Self::Value(value), Some(version)),
+            Self::Conflict(_, version) => (self, Some(version)),
+            _ => (self, None),
+        }
+    }
 }
 
 /// A member's own view of its role.

@@ -33,3 +33,4 @@ mod verdicts;
 mod virtual_faults;
 mod virtual_time;
 mod window;
+mod workloads;

@@ -49,7 +49,7 @@ fn waiting_commands_are_answered_within_a_few_round_trips_of_a_new_leader() {
 
 #[test]
 fn clients_leave_a_silent_reader_or_proposer_long_before_they_would_resend() {
-    let reads = ["protocol=zab", "leader=2", "machine=kv", "load.reads=0.5", "mode=[index,stale]"];
+    let reads = ["protocol=zab", "leader=2", "machine=kv", "load.reads=0.5", "keys=uniform:1000", "mode=[index,stale]"];
     for set in [&reads[..], &["protocol=paxos"]] {
         for point in through("{ at = '1s', kind = ['pause', 'partition'], target = 0, for = '1500ms' }", set).points {
             assert!(point.errors == 0 && point.response_ns.max < 250 * MS, "{:?}: {:?}", point.axes, point.response_ns);
@@ -117,7 +117,7 @@ fn a_restarted_leader_is_a_follower() {
 
 #[test]
 fn no_acknowledged_write_is_lost_when_all_replicas_lose_power() {
-    let set = [LEADERS, "machine=kv", "load.reads=0.5", "cost.sync=5ms", "snapshot_slots=100"];
+    let set = [LEADERS, "machine=kv", "load.reads=0.5", "keys=uniform:1000", "cost.sync=5ms", "snapshot_slots=100"];
     for point in through("{ at = '1s', kind = 'power-off', target = [0, 1, 2], for = '300ms' }", &set).points {
         assert!(point.checked && point.errors == 0 && gap_ms(&point) >= 295, "{:?}: {:?}", point.axes, point.faults);
     }

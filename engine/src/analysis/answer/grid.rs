@@ -7,6 +7,7 @@ use super::winner::{Ranked, Ranking};
 use crate::analysis::doubts::Severity;
 use crate::analysis::lists::distinct;
 use crate::analysis::points::value_text;
+use crate::spec::is_ycsb_property;
 use crate::text::terminal::{Column, fits, table, visible, wrap};
 use crate::text::{NONE, joined};
 
@@ -140,5 +141,9 @@ fn text(cells: &Cells<'_>, cell: &Cell<'_>, best: Option<&Cell<'_>>) -> String {
 
 /// Returns the name of a cell without the names of its axes, such as `2pc before`.
 fn short(name: &str) -> String {
-    name.split(' ').filter_map(|word| word.rsplit('=').next()).collect::<Vec<_>>().join(" ")
+    let value = |word| match str::rsplit_once(word, '=') {
+        Some((axis, value)) if !is_ycsb_property(axis) => value,
+        _ => word,
+    };
+    name.split(' ').map(value).collect::<Vec<_>>().join(" ")
 }

@@ -17,6 +17,7 @@ use crate::spec::Question;
 use crate::text::joined;
 use crate::text::terminal::USUAL_WIDTH;
 
+mod breakdowns;
 mod causes;
 mod cells;
 mod curves;
@@ -24,7 +25,6 @@ mod difference;
 mod grid;
 mod growth;
 mod reference;
-mod regions;
 mod remarks;
 mod sentences;
 mod troubles;
@@ -81,7 +81,7 @@ impl Answer {
             let curves = Curves::of(group, &question);
             troubles.extend(troubles::sentences(group, &curves.all));
             troubles.extend(causes::of_points(group, &curves, false));
-            details.extend(regions::sentences(group, &curves, &question.figures));
+            details.extend(breakdowns::sentences(group, &curves, &question.figures));
             limits.extend(causes::of_curves(&curves).into_iter().chain(causes::of_points(group, &curves, true)));
             of_curves.extend(curves.tops().into_iter().map(|top| (top, curves.all.len() > 1)));
             of_curves.extend(curves.conclusion().into_iter().chain(curves.caveat()).map(|text| (text, false)));

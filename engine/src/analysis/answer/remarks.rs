@@ -10,7 +10,7 @@ use crate::figures::Figure;
 use crate::results::{Resource, warning_of};
 
 pub(super) fn sentences(group: &Group, parts: &[Vec<Cells<'_>>]) -> Vec<String> {
-    let mut said = Vec::from_iter(without_cards(group).or_else(|| certainty(group)));
+    let mut said: Vec<String> = without_cards(group).into_iter().chain(certainty(group)).collect();
     if group.results().next().is_some() && group.points.iter().all(is_served) {
         let has_faults = group.results().any(|result| !result.faults.is_empty());
         let has_gaps = parts.iter().flatten().any(|cells| cells.figure.name == "no-service");

@@ -18,7 +18,7 @@ pub(super) struct Parts<'a> {
     /// Sentences about curves. A terminal has a table for those with a flag.
     pub(super) curves: Vec<(String, bool)>,
     pub(super) cells: &'a [Vec<Cells<'a>>],
-    /// References and latencies by region. A terminal always has the first.
+    /// References and latencies by region and by operation. A terminal always has the first.
     pub(super) details: Vec<String>,
     /// The bottlenecks of curves and closed loops. Those of other overloaded points are among the troubles.
     pub(super) limits: Vec<Told>,

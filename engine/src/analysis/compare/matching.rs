@@ -53,7 +53,8 @@ impl<'a> Pair<'a> {
             (!base.is_empty() && !new.is_empty()).then_some(Sample { pair: self, metric, base, new })
         };
         let compares = |metric: &&Metric| !metric.is_counted() || self.other_counters().is_none();
-        metrics.iter().filter(compares).filter_map(sample).collect()
+        let repeats = |metric: &&Metric| self.new.iter().all(|line| metric.repeats_any(metrics, line));
+        metrics.iter().filter(compares).filter(|metric| !repeats(metric)).filter_map(sample).collect()
     }
 
     /// Returns two sources of counts of instructions, if the repetitions of both runs have several.

@@ -88,6 +88,9 @@ const SERVICE: &[Trouble] = &[
     warning("replica_behind", "a replica without a fault fell far behind, so the metrics are those of a smaller cluster",
         "lower the load, or check that replica's links and host")
         .marks(Failing, "ran without a replica").told("").of_overload(),
+    warning("partly_preloaded", "not all keys were written before the load, so reads of the others found nothing",
+        "raise load.preload_limit, or lower load.keys")
+        .marks(Doubtful, "on a partly empty store").unless_shared().told("The store was partly empty: "),
     warning("shared_hosts", "replicas shared a host, without a network between them", "give each replica a host")
         .marks(Doubtful, "with replicas that share a host").unless_shared().told(""),
     warning("local_client", "a replica served a client on its own host", "add a host for the clients")
@@ -198,15 +201,15 @@ fn late_generator(line: &Json) -> Option<Found> {
 
 fn is_late(line: &Json, figure: Figure) -> bool {
     let is_lag = |key: &str| {
-        let [response, lag] = ["response_ns", "send_lag_ns"].map(|times| line[times][key].as_u64().unwrap_or(0));
-        is_mostly_lag(response, lag)
+        is_mostly_lag(figure.of(line).unwrap_or(0.0) as u64, line["send_lag_ns"][key].as_u64().unwrap_or(0))
     };
-    line["axes"]["arrival"] == "closed" || figure.percentile().is_some_and(is_lag)
+    let overall = figure.operation().map_or(figure, |(_, overall)| Figure::known(overall));
+    line["axes"]["arrival"] == "closed" || overall.percentile().is_some_and(is_lag)
 }
 
 /// Returns true if so many commands were never answered that a percentile only tells when they were given up.
 fn is_given_up(line: &Json, figure: Figure) -> bool {
-    let all = if figure.region().is_some() { figure.commands(line) } else { line["commands"].as_u64() };
+    let all = if figure.percentile().is_none() { figure.commands(line) } else { line["commands"].as_u64() };
     let beyond = figure.quantile().zip(all).map(|(quantile, all)| (1.0 - quantile) * all as f64);
     beyond.zip(figure.errors(line)).is_some_and(|(beyond, errors)| errors as f64 > beyond)
 }

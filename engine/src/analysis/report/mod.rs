@@ -15,6 +15,7 @@ use crate::spec::Question;
 mod answer;
 mod axis;
 mod bars;
+mod breakdowns;
 mod capacity;
 pub mod cli;
 pub mod document;
@@ -29,7 +30,6 @@ mod page;
 mod percentiles;
 mod plot;
 mod quantity;
-mod regions;
 mod setup;
 mod signs;
 mod stages;
@@ -41,6 +41,7 @@ mod timeline;
 mod trials;
 
 use super::answer::{Cells, parts};
+use super::breakdowns::BREAKDOWNS;
 pub use super::points::BadLine;
 use super::points::{RUN, groups, run_names};
 use document::{ReportDocument, Section};
@@ -50,8 +51,17 @@ use sweep::Sweep;
 use tables::Precedence;
 
 /// First parts of the ids of figures: the ids of sections that have figures, except those of trials.
-const FIGURES: [&str; 8] =
-    [stages::STAGES, regions::REGIONS, "answer", "latency", "capacity", "sweep", "percentiles", "timeline"];
+const FIGURES: [&str; 9] = [
+    stages::STAGES,
+    BREAKDOWNS[0].id,
+    BREAKDOWNS[1].id,
+    "answer",
+    "latency",
+    "capacity",
+    "sweep",
+    "percentiles",
+    "timeline",
+];
 
 /// Report of one or several runs, as a page and as SVGs.
 #[derive(Clone, Debug)]
@@ -92,15 +102,9 @@ impl Report {
         // A sweep shows one rate at a time, and so says less than the highest rates.
         let leading = latency.iter().chain(capacity.as_ref().or(sweep.as_ref())).chain(answering);
         layout.leading = leading.map(|section| section.id).collect();
-        let mut sections = vec![
-            bars::section(&cells, &Overloads::of(commands)),
-            results,
-            regions::section(commands),
-            course_of_fault,
-            latency,
-            percentiles::section(commands, &mut layout),
-            course,
-        ];
+        let mut sections = vec![bars::section(&cells, &Overloads::of(commands)), results];
+        sections.extend(BREAKDOWNS.iter().map(|breakdown| breakdowns::section(breakdown, commands)));
+        sections.extend([course_of_fault, latency, percentiles::section(commands, &mut layout), course]);
         sections.extend(of_trials.iter().map(|group| trials::coverage(group, &mut layout)));
         sections.extend([capacity, sweep].into_iter().chain(growths.into_iter().map(Some)));
         sections.extend([stages::section(commands), stages::limits(commands)]);

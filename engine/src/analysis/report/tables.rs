@@ -62,6 +62,10 @@ fn filled(group: &Group, precedence: &Precedence, table: &figures::Table) -> Opt
     // A figure that some point has a theory of comes twice: as measured, and in theory.
     let has_theory = |figure: Figure| rows.iter().any(|row| row.point.theory(figure).is_some());
     let mut figures = columns(table, &rows, asked, IN_REPORTS);
+    figures.retain(|figure| {
+        asked.contains(figure) || !rows.iter().all(|row| figure.repeats_any(&Figure::ALL, &row.point.lines[0]))
+    });
+    figures.first()?;
     figures.sort_by_key(|figure| asked.iter().position(|each| each == figure).unwrap_or(usize::MAX));
     let figures: Vec<(Figure, bool)> = figures
         .into_iter()

@@ -35,7 +35,8 @@
 //! consistent, but the whole may not be.
 //!
 //! Commands are not kept but generated again: a client's [`CommandStream`] is seeded, so its batches can be written a second
-//! time, each with its number of commands. Results and applied commands are kept as 64-bit digests.
+//! time, each with its number of commands. Commands that depend on answers are kept in the stream, without their filler. Results
+//! and applied commands are kept as 64-bit digests.
 
 use bytes::BytesMut;
 use quorumbench_protocols::{Feature, NodeId, Payload, PeerSet, quorum};
@@ -443,6 +444,15 @@ impl GroupTrace<'_> {
     fn replay<M: Machine>(&self, whole: &[Step], rewrite: bool) -> Result<(), WitnessViolation> {
         let mut machine = M::default();
         let mut results = BytesMut::new();
+        if let Some((Some(preload), group)) =
+            self.clients.first().map(|client| (&client.commands.preload, client.group))
+        {
+            preload.each_batch(group, |head, body| {
+                machine.apply(head, Commands::new(head, body), &mut results);
+                results.clear();
+                true
+            });
+        }
         let mut writers: Vec<Rewriter<'_>> = self.clients.iter().map(|client| Rewriter::new(client)).collect();
         for Step { batch, kind } in whole {
             let client = self.index(batch.client).expect("the client of every sent batch has an index");

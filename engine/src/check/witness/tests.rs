@@ -2,6 +2,8 @@
 
 use super::*;
 use crate::load::Mix;
+use crate::load::command::{DrawnCommand, Verb};
+use crate::load::kv::Status;
 use crate::spec::Keys;
 use bytes::Bytes;
 use quorumbench_protocols::Prng;
@@ -53,6 +55,35 @@ fn honest<M: Machine>(seed: u64, batches: usize, mix: Mix) -> Trace {
     let behind = log[..log.len() - 3].to_vec();
     apply(&mut trace, [behind, log, Vec::new()]);
     trace
+}
+
+#[test]
+fn a_swap_that_writes_over_another_version_is_found_as_a_lost_update() {
+    let verdict = |second: Status| {
+        let (mut client, mut log) = (idle(3, CommandStream::new(KV, 1)), Vec::new());
+        for (sequence, status) in (0..).zip([Status::Found, second]) {
+            let command = DrawnCommand { verb: Verb::Swap(0), key: 1, value_bytes: 8, version: 7 + sequence };
+            let mut chunk = BytesMut::new();
+            let mut writer = Writer::new(&mut chunk, BatchHead::default());
+            writer.command(|chunk| command.write(chunk));
+            log.push(Applied {
+                slot: sequence + 1,
+                sequence,
+                client: 3,
+                commands: 1,
+                content: content(&writer.finish().into()),
+            });
+            let value = if status == Status::Conflict { &7_u64.to_le_bytes()[..] } else { &[] };
+            let told = digest(&Bytes::from([&status.head(value.len()), value].concat()).into());
+            client.asked.push(Asked { sent_ns: sequence, answered_ns: sequence, told, commands: 1, overlapping: 1 });
+            client.commands.script.push_back(command);
+        }
+        let mut trace = Trace { clients: vec![client], replicas: Vec::new() };
+        apply(&mut trace, [log, Vec::new(), Vec::new()]);
+        trace.verify(MachineName::Kv)
+    };
+    assert!(verdict(Status::Conflict).is_ok());
+    assert!(matches!(verdict(Status::Found), Err(WitnessViolation::ToldOtherwise { .. })));
 }
 
 /// Replaces the replicas' traces by these.

@@ -3,10 +3,10 @@
 use quorumbench_protocols::{Head, Nanos, NodeId, Payload, PeerSet, ReadMode, Recipients, Slot, Transmit};
 
 use super::Lane;
+use super::kinds::EndedBatch;
 use crate::client::flights::{Copies, Flight};
 use crate::client::{MAX_REDIRECTS, PROBE_PAUSE_NS, SEARCH_PAUSE_NS, Setback, Shared, Stage};
 use crate::load::probe::{LeaderProbe, PING};
-use crate::load::samples::BatchId;
 
 /// The most rounds of pings in the time after which a batch is sent again.
 const PINGS_PER_RESEND: u64 = 10;
@@ -300,20 +300,29 @@ impl Lane {
         shared.in_flight -= flight.commands as usize;
         self.waits[usize::from(flight.reads)].gave_up(now);
         if let Stage::Loading { recorder, window, .. } = &mut shared.stage {
-            let id = BatchId { group: self.group, client: shared.options.id.0, sequence: self.flights.settled() };
+            let sequence = self.flights.settled();
+            let id = self.id_of(sequence, &shared.options);
             if recorder.samples.takes(id) && flight.commands > 0 {
-                recorder.samples.add_within(*window, now, id, self.flights.times(id.sequence, now));
+                recorder.samples.add_within(*window, now, id, self.flights.times(sequence, now));
             }
-            recorder.abandoned(now, flight.commands.into());
             if flight.copies != Copies::Unknown {
                 recorder.unknown(now, flight.commands);
             }
             if shared.keeps_fates {
                 recorder.ended(now, shared.options.id, flight.sent, flight.commands, flight.ending());
             }
-            self.flights.each_intended(self.flights.settled(), |intended, commands| {
-                recorder.gave_up(now, intended, flight.sent, commands);
-            });
+            if shared.planner.is_some() {
+                self.give_up_planned(now, sequence, recorder);
+            } else {
+                recorder.abandoned(now, flight.commands.into());
+                self.flights.each_intended(sequence, |intended, commands| {
+                    recorder.gave_up(now, intended, flight.sent, commands);
+                });
+                if let Some(value_bytes) = shared.value_bytes {
+                    let (flights, group) = (&self.flights, self.group);
+                    EndedBatch { flights, group, sequence, value_bytes, results: None }.record(now, recorder);
+                }
+            }
         }
         self.flights.give_up_oldest();
     }

@@ -230,7 +230,7 @@ impl Evidence<'_> {
     /// Names what sets these streams apart from all others, such as `writes of group 1`.
     fn names(&self, streams: &[Stream]) -> String {
         let Point { cluster, load, .. } = self.point;
-        let has_reads = self.point.reads_apart().is_some() && load.reads > 0.0;
+        let has_reads = self.point.reads_apart().is_some() && self.point.read_share() > 0.0;
         let mut names = vec![match streams.iter().filter(|stream| stream.reads).count() {
             0 if has_reads => "writes".to_owned(),
             reads if reads == streams.len() => "reads".to_owned(),

@@ -4,11 +4,12 @@
 //! a turn, and combines their output: one `send` carries the frames of all groups, and one sync makes the records of all
 //! groups durable. An idle group costs only a check of its deadline.
 
-use quorumbench_protocols::{Frame, Lsn, Nanos, NodeId, Protocol, Record, Transmit};
+use quorumbench_protocols::{Frame, Lsn, Nanos, NodeId, Payload, Protocol, Record, Transmit};
 
 use super::orders::{AppliedSlots, ReplicaStatus};
 use super::replica::Replica;
 use crate::check::witness::ReplicaTrace;
+use crate::load::batch::BatchHead;
 use crate::load::footprint::Footprint;
 use crate::measure::Window;
 use crate::replica::machine::Machine;
@@ -195,6 +196,11 @@ impl<P: Protocol + Send, M: Machine> Replica for Groups<P, M> {
 
     fn reserve(&mut self, footprint: Footprint) {
         self.nodes.iter_mut().for_each(|node| node.reserve(footprint));
+    }
+
+    fn preload(&mut self, group: u16, head: &BatchHead, body: &Payload) {
+        let index = self.indices[usize::from(group)].expect("the replica has this group");
+        self.nodes[index].preload(group, head, body);
     }
 
     fn sample_during(&mut self, window: Window) {

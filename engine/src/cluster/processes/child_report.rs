@@ -1,6 +1,6 @@
 //! Collects the messages of a node's process into a report.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,6 +14,7 @@ use crate::cluster::control::Control;
 use crate::cluster::node_report::NodeReport;
 use crate::cluster::orders::{AppliedSlots, ReplicaStatus};
 use crate::cluster::setup::NodeSetup;
+use crate::load::command::DrawnCommand;
 use crate::measure::live::Slot;
 use crate::process::channel::Inlet;
 use crate::remote::HeldMessages;
@@ -50,6 +51,8 @@ pub(super) struct ChildReport {
     applied: Vec<ReplicaTrace>,
     /// Commands and reads of a client, with their outcomes, by group.
     asked: BTreeMap<u16, (Vec<Asked>, Vec<Served>)>,
+    /// The commands of a client that its seed does not determine, by group.
+    scripts: BTreeMap<u16, VecDeque<DrawnCommand>>,
 }
 
 impl ChildReport {
@@ -104,6 +107,7 @@ impl ChildReport {
             }
             ToConductor::Asked(group, piece) => self.asked.entry(group).or_default().0.extend_from_slice(&piece),
             ToConductor::Served(group, piece) => self.asked.entry(group).or_default().1.extend_from_slice(&piece),
+            ToConductor::Script(group, piece) => self.scripts.entry(group).or_default().extend(&*piece),
             ToConductor::NodeReport(report) => (self.report, self.is_final) = (*report, true),
         }
     }
@@ -121,6 +125,7 @@ impl ChildReport {
             report.asked = setup.client(point).take_traces();
             for trace in &mut report.asked {
                 (trace.asked, trace.served) = self.asked.remove(&trace.group).unwrap_or_default();
+                trace.commands.script = self.scripts.remove(&trace.group).unwrap_or_default();
             }
         } else if setup.record.trace {
             // Groups in which the replica applied nothing have an empty trace.

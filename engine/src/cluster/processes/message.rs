@@ -13,6 +13,7 @@ use crate::cluster::endpoint::EndpointConfig;
 use crate::cluster::node_report::NodeReport;
 use crate::cluster::orders::{Order, PartialStats, ReplicaStatus};
 use crate::cluster::setup::NodeSetup;
+use crate::load::command::DrawnCommand;
 use crate::measure::Past;
 use crate::measure::live::Snapshot;
 use crate::process::channel::Outlet;
@@ -77,6 +78,7 @@ pub(super) enum ToConductor<'a> {
     Stored(u16, Cow<'a, [Stored]>),
     Asked(u16, Cow<'a, [Asked]>),
     Served(u16, Cow<'a, [Served]>),
+    Script(u16, Cow<'a, [DrawnCommand]>),
     /// A piece of a replica's notes for its family.
     Notes(Cow<'a, [u8]>),
     /// The last message of a node that did not fail.

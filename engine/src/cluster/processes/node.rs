@@ -54,14 +54,18 @@ fn serve(assignment: Assignment<'_>, outlet: &Outlet, mut inlet: Inlet) -> Resul
     let Assignment { point, setup, endpoint: config, incarnations, epoch_ns, address } = assignment;
     let point = point.into_owned();
     let listener = address.map(if incarnations.count == 0 { ports::bind } else { ports::bind_again }).transpose()?;
+    let clock = Clock::since(epoch_ns);
+    let mut control = Control::remote(clock, outlet.clone());
+    control.live = setup.record.live.then(Arc::default);
+    // All replicas have their keys before any joins, or the quickest would begin an election.
+    let is_early = setup.is_replica(&point) && incarnations.count == 0 && point.preloads();
+    let early =
+        is_early.then(|| ReplicaWithLog::make(setup, &point, config.run, &incarnations, &control)).transpose()?;
     if listener.is_some() {
         outlet.send(&ToConductor::Listening)?;
     }
     let Some(ToNode::Join) = inlet.receive()? else { leave() };
-    let clock = Clock::since(epoch_ns);
     let endpoint = config.endpoint(&point, clock, listener);
-    let mut control = Control::remote(clock, outlet.clone());
-    control.live = setup.record.live.then(Arc::default);
     let shared = Shared::new(&point, setup, control);
     obey(inlet, shared.clone())?;
     let name = setup.name(&point);
@@ -72,7 +76,8 @@ fn serve(assignment: Assignment<'_>, outlet: &Outlet, mut inlet: Inlet) -> Resul
         let meter = if incarnations.count == 0 { Meter::default() } else { Meter::born(clock.now()) };
         let (outlet, shared) = (outlet.clone(), shared.clone());
         let body = move || {
-            let replica = ReplicaWithLog::make(setup, &point, config.run, &incarnations)?;
+            let make = || ReplicaWithLog::make(setup, &point, config.run, &incarnations, &shared.control);
+            let replica = early.map_or_else(make, Ok)?;
             outlet.send(&ToConductor::Begins)?;
             let node = RunningReplica::new(&point, replica, meter, false, setup.id(), shared.clone());
             loops::run_replica(node, endpoint, setup.id(), &shared)
@@ -152,7 +157,10 @@ fn send_report(outlet: &Outlet, mut report: NodeReport) -> io::Result<()> {
     report.peak_rss_bytes = Some(host::peak_rss_bytes());
     send_applied(outlet, &report.applied)?;
     send_pieces(outlet, &report.notes, ToConductor::Notes)?;
-    for &ClientTrace { group, ref asked, ref served, .. } in &report.asked {
+    for &ClientTrace { group, ref asked, ref served, ref commands, .. } in &report.asked {
+        for script in <[_; 2]>::from(commands.script.as_slices()) {
+            send_pieces(outlet, script, |piece| ToConductor::Script(group, piece))?;
+        }
         send_pieces(outlet, asked, |piece| ToConductor::Asked(group, piece))?;
         send_pieces(outlet, served, |piece| ToConductor::Served(group, piece))?;
     }

@@ -8,15 +8,18 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use bytes::Bytes;
 use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, ReadMode, Recipients, Slot, Transmit};
 use quorumbench_transports::storage::{FileWrite, FileWritten};
 use quorumbench_transports::{Clock, ConnectionChange, Counters, Transport};
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::report::{RecordedOperation, hash_of};
 use super::service::Service;
 use crate::load::KvCommand;
 use crate::load::batch::{BatchHead, Commands};
+use crate::load::kv::{Status, Swap};
+use crate::load::preload::Preload;
 use crate::load::probe::{LeaderProbe, PING};
 use crate::load::request::Request;
 use crate::spec::EntryName;
@@ -37,6 +40,8 @@ pub(super) struct Gateway {
     history: Option<Vec<RecordedOperation>>,
     /// The election after which the last witness reads were sent, and the number of writes that still get some.
     witnessed: (u64, usize),
+    /// The keys that the client has inserted, if the system needs to create them.
+    inserted: FxHashSet<u64>,
     next_id: u64,
     /// Buffer for the path of a key.
     path: String,
@@ -66,6 +71,15 @@ struct OpenRequest {
     bytes: u64,
 }
 
+/// What a request does with its key.
+#[derive(Clone, Copy)]
+enum Access<'a> {
+    Get,
+    StaleGet,
+    /// Writes a value, if the key has this version or in any case.
+    Put(&'a [u8], Option<u64>),
+}
+
 #[derive(Clone, Copy)]
 enum RequestPurpose {
     /// The command of the client's batch with this sequence.
@@ -88,6 +102,7 @@ impl Gateway {
             changes: Vec::new(),
             history: is_checked.then(Vec::new),
             witnessed: (service.entry().1, 0),
+            inserted: FxHashSet::default(),
             next_id: 0,
             path: service.prefix.clone(),
             counters: Counters::default(),
@@ -104,7 +119,7 @@ impl Gateway {
         let (entry, elections) = self.service.entry();
         let is_open = |sequence| self.links[member].batches.get(&sequence) == Some(&elections);
         if head.kind == PING {
-            return self.request(member, RequestPurpose::Ping, 0, None, true);
+            return self.request(member, RequestPurpose::Ping, 0, Access::StaleGet);
         }
         if let Some(probe) = LeaderProbe::read(LeaderProbe::QUESTION, head) {
             self.service.hurry();
@@ -125,11 +140,15 @@ impl Gateway {
             return Ok(());
         }
         let mut commands = Commands::new(&batch, body);
-        let (key, value) = match commands.next_command().and_then(KvCommand::read) {
-            Some(KvCommand::Put(key, value)) => (key, Some(value)),
-            Some(KvCommand::Get(key) | KvCommand::Delete(key)) => (key, None),
+        let command = commands.next_command().unwrap_or_default();
+        let (key, access) = match (KvCommand::read(command), Swap::read(command)) {
+            (Some(KvCommand::Put(key, value)), _) => (key, Access::Put(value, None)),
+            (Some(KvCommand::Get(key) | KvCommand::Delete(key)), _) => {
+                (key, if mode == Some(ReadMode::Stale) { Access::StaleGet } else { Access::Get })
+            }
+            (None, Some(Swap { key, expected, value })) => (key, Access::Put(value, Some(expected))),
             // The search for the cluster is over once all connections are open.
-            None => {
+            (None, None) => {
                 if self.links.iter().all(|link| link.is_up) {
                     self.tell(Request::Applied { first: sequence, batches: 1, slot: Slot::ZERO }.head(from));
                 }
@@ -138,25 +157,36 @@ impl Gateway {
         };
         self.links[member].batches.insert(sequence, elections);
         let key = key.first_chunk().copied().map_or(0, u64::from_le_bytes);
-        self.request(member, RequestPurpose::Batch(sequence), key, value, mode == Some(ReadMode::Stale))
+        self.request(member, RequestPurpose::Batch(sequence), key, access)
     }
 
-    /// Writes a value over a link that is up, or else reads the key.
-    fn request(
-        &mut self,
-        link: usize,
-        purpose: RequestPurpose,
-        key: u64,
-        value: Option<&[u8]>,
-        is_stale: bool,
-    ) -> io::Result<()> {
+    /// Returns the system's version for one that the client expects. Until an answer tells it another, the client knows only
+    /// that a key is absent, or has its first value.
+    fn version(&self, key: u64, expected: u64) -> u64 {
+        let is_first = expected == 0 || expected == Preload::version_of(key);
+        if is_first { self.service.first_versions.lock().get(&key).copied().unwrap_or(0) } else { expected }
+    }
+
+    /// Sends a request over a link that is up.
+    fn request(&mut self, link: usize, purpose: RequestPurpose, key: u64, access: Access<'_>) -> io::Result<()> {
         self.path.truncate(self.service.prefix.len());
         let _ = write!(self.path, "{key}");
-        let bytes = value.map_or(0, |value| RECORD_BYTES + 2 * (self.path.len() + value.len()) as u64);
-        let request = match value {
-            Some(value) => self.service.reserve(bytes).map(|()| SystemRequest::Put(&self.path, value))?,
-            None if is_stale => SystemRequest::StaleGet(&self.path),
-            None => SystemRequest::Get(&self.path),
+        let (value, expected) = match access {
+            Access::Put(value, expected) => (Some(value), expected.map(|expected| self.version(key, expected))),
+            Access::Get | Access::StaleGet => (None, None),
+        };
+        let bytes = value.map_or(0, |value| self.service.growth(value.len()));
+        value.map_or(Ok(()), |_| self.service.reserve(bytes))?;
+        let is_stale = matches!(access, Access::StaleGet);
+        let request = match (value, expected) {
+            (Some(value), Some(version)) => SystemRequest::Swap(&self.path, value, version),
+            (Some(value), None) if self.must_create(key) => {
+                self.service.inserted_until.fetch_max(key + 1, Ordering::Relaxed);
+                SystemRequest::Insert(&self.path, value)
+            }
+            (Some(value), None) => SystemRequest::Put(&self.path, value),
+            (None, _) if is_stale => SystemRequest::StaleGet(&self.path),
+            (None, _) => SystemRequest::Get(&self.path),
         };
         let (link, now) = (&mut self.links[link], self.clock.now());
         let operation = (!is_stale).then(|| RecordedOperation {
@@ -167,12 +197,18 @@ impl Gateway {
             member: link.member as u32,
             sent_ns: now.0,
             answered_ns: None,
+            version: None,
+            expected,
         });
         self.next_id += 1;
         link.connection.iter_mut().for_each(|connection| connection.request(self.next_id, request));
         link.open.insert(self.next_id, OpenRequest { purpose, operation, bytes });
         (link.is_due, link.used_at) = (true, now);
         Ok(())
+    }
+
+    fn must_create(&self, key: u64) -> bool {
+        self.service.card.needs_keys && key >= self.service.point.load.keys.count() && !self.inserted.contains(&key)
     }
 
     /// Gives a link a turn, and handles its replies.
@@ -209,30 +245,34 @@ impl Gateway {
             link.batches.remove(&sequence);
         }
         self.service.settle(bytes);
+        // Only an earlier copy of an insert can have created its key.
+        let (reply, version) = if reply == SystemReply::Exists { (SystemReply::Done, None) } else { reply.split() };
+        let applied = |first| Request::Applied { first, batches: 1, slot: Slot::ZERO };
         let answer = match (purpose, &reply) {
             (_, SystemReply::Failed(why)) => return Err(io::Error::other(why.clone())),
-            (RequestPurpose::Batch(first), SystemReply::Done) => {
-                Some(Request::Applied { first, batches: 1, slot: Slot::ZERO })
-            }
+            (RequestPurpose::Batch(first), SystemReply::Done | SystemReply::Conflict(..)) => Some(applied(first)),
             (RequestPurpose::Batch(sequence), SystemReply::Value(_)) => {
                 Some(Request::Served { sequence, slot: Slot::ZERO })
             }
             (RequestPurpose::Batch(sequence), SystemReply::Refused(_)) => Some(Request::Busy { sequence }),
             _ => None,
         };
-        answer.into_iter().for_each(|answer| self.tell(answer.head(from)));
+        self.frames.extend(
+            answer.map(|answer| Frame { head: answer.head(from), body: result(&self.service, &reply, version) }),
+        );
         if let (RequestPurpose::Ping, SystemReply::Value(_)) = (purpose, &reply) {
             self.tell(Head { kind: PING, from, ..Head::default() });
         }
         let Some(operation) = operation else { return Ok(()) };
-        let answered = RecordedOperation { answered_ns: Some(now.0), ..operation };
+        let answered = RecordedOperation { answered_ns: Some(now.0), version, ..operation };
         match reply {
             SystemReply::Done => {
+                self.inserted.extend(Some(operation.key).filter(|&key| self.must_create(key)));
                 self.record(answered);
                 return self.witness(answered);
             }
-            SystemReply::Value(value) if self.history.is_some() => {
-                self.record(RecordedOperation { value: value.as_deref().map(hash_of), ..answered });
+            SystemReply::Value(value) | SystemReply::Conflict(value, _) if self.history.is_some() => {
+                self.record(RecordedOperation { is_write: false, value: value.as_deref().map(hash_of), ..answered });
             }
             SystemReply::Unknown(_) if operation.is_write => self.record(operation),
             _ => {}
@@ -252,7 +292,7 @@ impl Gateway {
         self.witnessed = (elections, left.saturating_sub(1));
         for index in witnesses.filter(|_| left > 0) {
             if self.links[index].is_up && self.links[index].member != write.member as usize {
-                self.request(index, RequestPurpose::Own, write.key, None, false)?;
+                self.request(index, RequestPurpose::Own, write.key, Access::Get)?;
             }
         }
         Ok(())
@@ -284,7 +324,7 @@ impl Gateway {
             let link = &mut self.links[index];
             let idle_ns = now.saturating_since(link.used_at);
             if link.is_up && link.open.is_empty() && idle_ns > KEEP_ALIVE_NS {
-                self.request(index, RequestPurpose::Own, 0, None, true)?;
+                self.request(index, RequestPurpose::Own, 0, Access::StaleGet)?;
             } else if !link.is_up && idle_ns > if link.connection.is_some() { DIAL_PATIENCE_NS } else { DIAL_PAUSE_NS }
             {
                 (link.connection, link.used_at) = (self.service.connect(link.member).ok(), now);
@@ -364,8 +404,21 @@ impl Drop for Gateway {
     }
 }
 
-/// Bytes that a database takes for a write, besides key and value. These count twice, since pages may be half empty.
-const RECORD_BYTES: u64 = 64;
+/// Returns a reply as the result of a key-value machine. If the load compares versions, the system's stands for the value.
+fn result(service: &Service, reply: &SystemReply, version: Option<u64>) -> Payload {
+    // Where keys are created, an empty value reads like none.
+    let is_empty_value = service.card.needs_keys && service.point.load.payload == 0;
+    let (status, value) = match reply {
+        SystemReply::Done => (Status::Found, Bytes::new()),
+        SystemReply::Value(None) if !is_empty_value => (Status::Absent, Bytes::new()),
+        SystemReply::Value(value) => (Status::Found, value.clone().unwrap_or_default()),
+        SystemReply::Conflict(..) => (Status::Conflict, Bytes::new()),
+        _ => return Payload::EMPTY,
+    };
+    let value = if service.point.swaps() { version.unwrap_or(0).to_le_bytes().to_vec().into() } else { value };
+    [status.head(value.len()).to_vec().into(), value].into_iter().collect()
+}
+
 const WITNESSED_WRITES: usize = 8;
 const DIAL_PAUSE_NS: u64 = 20_000_000;
 const DIAL_PATIENCE_NS: u64 = 5_000_000_000;

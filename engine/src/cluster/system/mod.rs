@@ -22,6 +22,7 @@ use super::orders::{Order, ReplicaStatus, Shared};
 use super::outcome::ClusterReport;
 use super::running::Cluster;
 use super::setup::{NodeSetup, RecordOptions};
+use crate::load::preload::Preload;
 use crate::packets::{LinkFault, LinkLoss, Network};
 use crate::process::error::DriveError;
 use crate::registry::SystemCard;
@@ -114,6 +115,7 @@ impl SystemCluster {
         }
         self.wait_until(&Self::serves, goes_on)?;
         service.reserve(1)?;
+        service.admit_preload()?;
         let Self { members, network, has_root, .. } = self;
         let look = &mut || look(members, goes_on);
         let mut upkeep = Upkeep::new(&service, network, look);
@@ -315,6 +317,9 @@ impl Cluster for SystemCluster {
             lost_endpoints,
             command: self.members.as_ref().map(|members| members.command.clone()).unwrap_or_default(),
             is_forwarded: self.members.is_none() && self.readings.iter().all(|reading| reading.leader.is_none()),
+            first_writes: Preload::of(&self.service.point)
+                .map(|it| report::first_writes(&it, &history))
+                .unwrap_or_default(),
             history,
             last_reads,
         });

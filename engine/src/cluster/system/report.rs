@@ -2,6 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use bytes::BytesMut;
+
+use crate::load::preload::Preload;
+
 /// The results of a run of a system, besides its outcome.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SystemReport {
@@ -15,12 +19,14 @@ pub(crate) struct SystemReport {
     pub(crate) is_forwarded: bool,
     /// The operations of all clients, if the run is checked.
     pub(crate) history: Vec<RecordedOperation>,
+    /// The preloaded value of each key in the history, as a write before all those operations.
+    pub(crate) first_writes: Vec<RecordedOperation>,
     /// A read of each written key, after all those operations.
     pub(crate) last_reads: Vec<RecordedOperation>,
 }
 
 /// A request that a member got, unless it certainly had no effect. Systems do not recognize copies, so each copy is one.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct RecordedOperation {
     pub(crate) key: u64,
     pub(crate) is_write: bool,
@@ -31,6 +37,30 @@ pub(crate) struct RecordedOperation {
     pub(crate) sent_ns: u64,
     /// `None` for a write whose outcome is unknown.
     pub(crate) answered_ns: Option<u64>,
+    /// The version that the reply had, if the system tells it.
+    pub(crate) version: Option<u64>,
+    /// The version that a compare-and-swap expected. One that found another is a read.
+    pub(crate) expected: Option<u64>,
+}
+
+/// Returns the writes of those preloaded keys that a history has.
+pub(super) fn first_writes(preload: &Preload, history: &[RecordedOperation]) -> Vec<RecordedOperation> {
+    let keys: BTreeSet<u64> = history.iter().map(|operation| operation.key).filter(|&key| key < preload.keys).collect();
+    let mut bytes = BytesMut::new();
+    let write = |key| {
+        bytes.clear();
+        preload.command(key).write_value(&mut bytes);
+        let value = Some(hash_of(&bytes));
+        RecordedOperation {
+            key,
+            is_write: true,
+            value,
+            sent_ns: 1,
+            answered_ns: Some(1),
+            ..RecordedOperation::default()
+        }
+    };
+    keys.into_iter().map(write).collect()
 }
 
 /// Returns the hash that stands for a value in a history. Written values differ in their first eight bytes.

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
 use quorumbench_protocols::NodeId;
+use rustc_hash::FxHashMap;
 
 use super::report::RecordedOperation;
 use crate::cluster::control::Control;
@@ -15,6 +16,7 @@ use crate::spec::{Point, size_text};
 use crate::systems::address::MemberAddress;
 use crate::systems::connection::MemberConnection;
 use crate::systems::{MemberStatus, SystemReply, SystemRequest, SystemSettings};
+use crate::text::{bytes_text, thousands};
 
 /// A running system. A thread for each member [watches](Self::watch) its status.
 #[derive(Debug)]
@@ -30,6 +32,10 @@ pub(super) struct Service {
     changed: Condvar,
     /// Set once the system may hold a key of the run.
     pub(super) has_keys: AtomicBool,
+    /// The end of the keys that clients have tried to insert; 0 without any.
+    pub(super) inserted_until: AtomicU64,
+    /// The version of each key that was written before the load, if the load compares versions.
+    pub(super) first_versions: Mutex<FxHashMap<u64, u64>>,
     /// Estimated growth of the database by all writes that were sent, and by those that are over.
     sent_bytes: AtomicU64,
     settled_bytes: AtomicU64,
@@ -84,6 +90,8 @@ impl Service {
             board: Mutex::new(board),
             changed: Condvar::new(),
             has_keys: AtomicBool::new(false),
+            inserted_until: AtomicU64::new(0),
+            first_versions: Mutex::default(),
             sent_bytes: AtomicU64::new(0),
             settled_bytes: AtomicU64::new(0),
             history: Mutex::default(),
@@ -119,6 +127,37 @@ impl Service {
     pub(super) fn close(&self) {
         self.board.lock().is_closed = true;
         self.changed.notify_all();
+    }
+
+    /// Estimates the growth of a database by a write. Key and value count twice, since pages may be half empty.
+    pub(super) fn growth(&self, value_bytes: usize) -> u64 {
+        RECORD_BYTES + 2 * (self.prefix.len() + KEY_DIGITS + value_bytes) as u64
+    }
+
+    /// Refuses, before the first write, to preload more keys than fit. They leave a tenth of a quota's room to the load.
+    pub(super) fn admit_preload(&self) -> io::Result<()> {
+        let (point, protocol) = (&self.point, self.point.cluster.protocol);
+        let value_bytes = point.payloads().mean();
+        let by_quota =
+            self.board.lock().members.iter().filter_map(|member| member.allowance).min().map(|(room, quota)| {
+                let limit = format!("half of the quota of {}", size_text(quota));
+                (room / 10 * 9 / self.growth(value_bytes), limit, format!("correct `{protocol}.quota`"))
+            });
+        let guessed = if point.is_attached() { MAX_GUESSED_BYTES * self.addresses.len() } else { MAX_STARTED_BYTES };
+        let by_key = point.preload_limit().or(by_quota.is_none().then_some(guessed)).map(|bytes| {
+            let limit = format!("{} on all members", bytes_text(bytes as f64));
+            let key_bytes = self.addresses.len() * (NODE_BYTES + value_bytes);
+            ((bytes / key_bytes) as u64, limit, "raise `load.preload_limit`".to_owned())
+        });
+        let keys = point.preloaded_keys();
+        let Some((fit, limit, remedy)) = by_quota.into_iter().chain(by_key).min().filter(|(fit, ..)| *fit < keys)
+        else {
+            return Ok(());
+        };
+        let [fit, keys] = [fit, keys].map(|count| thousands(count as f64));
+        Err(io::Error::other(format!(
+            "only {fit} of {keys} keys fit within {limit}, so none was written; use fewer keys or smaller values, or {remedy}"
+        )))
     }
 
     /// Counts a write that is about to be sent.
@@ -225,6 +264,14 @@ impl StatusBoard {
 
 /// The parent of the keys of all runs.
 pub(super) const ROOT: &str = "/quorumbench";
+/// Bytes that a database takes for a write, besides key and value.
+const RECORD_BYTES: u64 = 64;
+const KEY_DIGITS: usize = 6;
+/// Bytes that a member keeps in memory for a key, besides its value.
+const NODE_BYTES: usize = 512;
+/// The most that is preloaded without a quota: into each member of a user's cluster, and into all members that the run starts.
+const MAX_GUESSED_BYTES: usize = 32 << 20;
+const MAX_STARTED_BYTES: usize = 4 << 30;
 /// Pauses between two questions to a member, each of which costs it about as much as a read.
 const SLOW_PAUSE: Duration = Duration::from_millis(250);
 const FAST_PAUSE: Duration = Duration::from_millis(10);

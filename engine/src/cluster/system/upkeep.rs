@@ -1,14 +1,17 @@
-//! The conductor's own requests to a system: it creates the keys, warms the members up, reads the keys back and removes them.
+//! The conductor's own requests to a system: it creates the keys, warms the members up, preloads the keys, reads
+//! the keys back and removes them.
 
 use std::io::{self, ErrorKind};
 use std::sync::atomic::Ordering;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use bytes::BytesMut;
 use quorumbench_protocols::NodeId;
 
 use super::report::{RecordedOperation, hash_of};
 use super::service::{ROOT, Service};
+use crate::load::preload::Preload;
 use crate::packets::Network;
 use crate::systems::connection::MemberConnection;
 use crate::systems::{SystemReply, SystemRequest};
@@ -32,7 +35,7 @@ impl<'a> Upkeep<'a> {
         Ok(self.service.card.needs_keys && self.ask(&[SystemRequest::Create(ROOT)])? == [SystemReply::Done])
     }
 
-    /// Creates the keys if the system needs that, and warms started members up. All keys stay without a value.
+    /// Creates the keys if the system needs that, and warms started members up, and preloads the keys.
     pub(super) fn prepare(&mut self) -> io::Result<()> {
         let Service { point, card, prefix, has_keys, .. } = self.service;
         if card.needs_keys {
@@ -40,11 +43,32 @@ impl<'a> Upkeep<'a> {
             self.ask(&[SystemRequest::Create(prefix.trim_end_matches('/'))])?;
             self.for_keys(0..point.load.keys.count(), |key| SystemRequest::Create(key))?;
         }
-        if point.is_attached() {
-            return Ok(());
+        let warm_up_writes = if point.is_attached() { 0 } else { card.warm_up_writes };
+        self.for_keys((0..point.load.keys.count()).cycle().take(warm_up_writes), |key| SystemRequest::Put(key, &[]))?;
+        Preload::of(point).map_or(Ok(()), |preload| self.preload(&preload))
+    }
+
+    fn preload(&mut self, preload: &Preload) -> io::Result<()> {
+        let service = self.service;
+        service.has_keys.store(true, Ordering::Relaxed);
+        let mut chunk = BytesMut::new();
+        for first in (0..preload.keys).step_by(self.at_once()) {
+            let keys: Vec<u64> = (first..preload.keys).take(self.at_once()).collect();
+            let write = |&key: &u64| {
+                preload.command(key).write_value(&mut chunk);
+                (format!("{}{key}", service.prefix), chunk.split())
+            };
+            let writes: Vec<_> = keys.iter().map(write).collect();
+            let bytes = writes.iter().map(|(_, value)| service.growth(value.len())).sum();
+            service.reserve(bytes)?;
+            self.ask_for(
+                &keys,
+                &writes.iter().map(|(path, value)| SystemRequest::Put(path, value)).collect::<Vec<_>>(),
+            )?;
+            service.settle(bytes);
+            service.control.preloaded(keys.len() as u64);
         }
-        let keys = (0..point.load.keys.count()).cycle().take(card.warm_up_writes);
-        self.for_keys(keys, |key| SystemRequest::Put(key, &[])).map(drop)
+        Ok(())
     }
 
     /// Reads each key that the history has written.
@@ -57,8 +81,17 @@ impl<'a> Upkeep<'a> {
         let replies = self.for_keys(keys.iter().copied(), |key| SystemRequest::Get(key))?;
         let (client, answered_ns) = (self.service.point.nodes() as u32, Some(clock.now().0));
         let member = self.service.entry().0.unwrap_or_default() as u32;
-        let read =
-            |(key, value)| RecordedOperation { key, is_write: false, value, client, member, sent_ns, answered_ns };
+        let read = |(key, value)| RecordedOperation {
+            key,
+            is_write: false,
+            value,
+            client,
+            member,
+            sent_ns,
+            answered_ns,
+            version: None,
+            expected: None,
+        };
         Ok(keys.into_iter().zip(replies).map(read).collect())
     }
 
@@ -67,7 +100,8 @@ impl<'a> Upkeep<'a> {
         let Service { point, card, prefix, has_keys, .. } = self.service;
         if has_keys.swap(false, Ordering::Relaxed) {
             let last = if card.needs_keys {
-                self.for_keys(0..point.load.keys.count(), |key| SystemRequest::Delete(key))?;
+                let end = point.load.keys.count().max(self.service.inserted_until.load(Ordering::Relaxed));
+                self.for_keys(0..end, |key| SystemRequest::Delete(key))?;
                 SystemRequest::Delete(prefix.trim_end_matches('/'))
             } else {
                 SystemRequest::DeleteAll(prefix)
@@ -85,16 +119,29 @@ impl<'a> Upkeep<'a> {
     ) -> io::Result<Vec<Option<u64>>> {
         let mut keys = keys.peekable();
         let mut values = Vec::new();
-        let at_once = (MAX_OPEN_BYTES / self.service.point.load.payload.max(1)).clamp(1, MAX_OPEN);
         while keys.peek().is_some() {
-            let paths: Vec<String> =
-                keys.by_ref().take(at_once).map(|key| format!("{}{key}", self.service.prefix)).collect();
-            let replies = self.ask(&paths.iter().map(|path| request(path)).collect::<Vec<_>>())?;
-            let value =
-                |reply| if let SystemReply::Value(value) = reply { value.as_deref().map(hash_of) } else { None };
-            values.extend(replies.into_iter().map(value));
+            let keys: Vec<u64> = keys.by_ref().take(self.at_once()).collect();
+            let paths: Vec<String> = keys.iter().map(|key| format!("{}{key}", self.service.prefix)).collect();
+            values.extend(self.ask_for(&keys, &paths.iter().map(|path| request(path)).collect::<Vec<_>>())?);
         }
         Ok(values)
+    }
+
+    /// Sends a request for each of these keys, and notes their versions. Returns the hash of each value that was read.
+    fn ask_for(&mut self, keys: &[u64], requests: &[SystemRequest<'_>]) -> io::Result<Vec<Option<u64>>> {
+        let mut values = Vec::new();
+        for (&key, (reply, version)) in keys.iter().zip(self.ask(requests)?.into_iter().map(SystemReply::split)) {
+            self.service
+                .first_versions
+                .lock()
+                .extend(version.filter(|_| self.service.point.swaps()).map(|it| (key, it)));
+            values.push(if let SystemReply::Value(value) = reply { value.as_deref().map(hash_of) } else { None });
+        }
+        Ok(values)
+    }
+
+    fn at_once(&self) -> usize {
+        (MAX_OPEN_BYTES / self.service.point.payloads().mean().max(1)).clamp(1, MAX_OPEN)
     }
 
     /// Sends requests that may be repeated, until all of them succeed together.

@@ -52,10 +52,17 @@ pub(super) enum Actor {
 }
 
 impl Member {
-    pub(super) fn new(point: &Point, id: NodeId, seed: u64, record: RecordOptions) -> Self {
+    pub(super) fn new(
+        point: &Point,
+        id: NodeId,
+        seed: u64,
+        record: RecordOptions,
+        goes_on: &mut dyn FnMut(u64) -> bool,
+    ) -> Self {
         let disk = disk(point, id, &Prng::new(seed));
         let actor = if (id.0 as usize) < point.cluster.replicas {
             let mut replica = build::build(point, id, seed, storage(disk.as_ref()));
+            build::preload(point, id, &mut *replica, goes_on);
             if record.trace {
                 replica.keep_trace();
             }
@@ -100,6 +107,7 @@ impl Member {
             &mut self.incarnations,
         )?;
         let Some(mut next) = next else { return Ok(()) };
+        build::preload(point, id, &mut *next, &mut |_| true);
         if record.trace {
             next.keep_trace();
         }

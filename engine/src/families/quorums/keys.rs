@@ -40,7 +40,7 @@ pub(super) fn rules(point: &Point) -> Option<NwrRules> {
 
 /// Returns whether these replicas can answer all commands of the load.
 pub(super) fn is_quorum(point: &Point, replicas: PeerSet) -> bool {
-    let has_reads = point.load.reads > 0.0;
+    let has_reads = point.read_share() > 0.0;
     rules(point).is_some_and(|rules| replicas.len() >= rules.write.max(if has_reads { rules.read } else { 1 }))
 }
 

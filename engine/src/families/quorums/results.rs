@@ -17,7 +17,7 @@ use crate::check::{History, Op, Operation, OperationOutcome};
 use crate::cluster::Measured;
 use crate::registry::{Findings, LinePart};
 use crate::results::warnings::NOT_LINEARIZABLE;
-use crate::spec::{Keys, Point};
+use crate::spec::{Keys, OperationKind, Point};
 use crate::text::{thousands, time_text};
 
 pub(super) const PART: LinePart =
@@ -220,7 +220,8 @@ fn stale_in_theory(point: &Point, NwrRules { write, read, .. }: NwrRules) -> Opt
         && point.card().is_none()
         && (usual.jitter.is_zero() && usual.loss + usual.reorder == 0.0 && usual.bandwidth.is_none());
     let is_even = point.load.clients.is_multiple_of(replicas) && point.faults().is_empty();
-    let writes_per_s = point.load.arrival.rate()? * (1.0 - point.load.reads) / count as f64;
+    let writes_per_s =
+        point.load.arrival.rate()? * (1.0 - point.load.reads - point.shares().of(OperationKind::Insert)) / count as f64;
     (write + read == 2 && point.is_virtual() && has_one_delay && is_even)
         .then(|| (1.0 - 1.0 / replicas as f64) * (1.0 - (-writes_per_s * usual.delay.as_secs_f64()).exp()))
 }

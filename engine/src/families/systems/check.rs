@@ -1,4 +1,4 @@
-//! The check of a system's history: lost writes, stale reads, and linearizability.
+//! The check of a system's history: lost writes, lost updates, stale reads, and linearizability.
 
 use bytes::Bytes;
 
@@ -11,6 +11,8 @@ use crate::cluster::RecordedOperation;
 pub(super) struct HistoryFindings {
     /// Acknowledged writes that the last read of their key missed, although its value was older than theirs.
     pub(super) lost_writes: u64,
+    /// Compare-and-swaps that wrote although their key had changed, or failed although it had not.
+    pub(super) wrong_swaps: Vec<RecordedOperation>,
     /// Earlier reads that missed an acknowledged write in the same way.
     pub(super) stale_reads: Vec<RecordedOperation>,
     /// Reads, the last ones included, that found a value.
@@ -30,6 +32,7 @@ pub(super) fn examine(history: &[RecordedOperation], last_reads: &[RecordedOpera
         let mut rest = History::new();
         for &(operation, is_last) in of_key {
             findings.reads_of_writes += u64::from(!operation.is_write && operation.value.is_some());
+            findings.wrong_swaps.extend(writes.refutes(operation).then_some(operation));
             match writes.missed_by(operation) {
                 None => rest.push(operation_of(operation)),
                 Some(since_ns) if is_last => findings.lost_writes += writes.values_since(since_ns),
@@ -48,6 +51,8 @@ struct KeyWrites<'a> {
     by_value: Vec<&'a RecordedOperation>,
     /// The times at which writes were acknowledged, in order, each with the latest sending among the writes so far.
     acknowledged: Vec<(u64, u64)>,
+    /// The versions that their replies had, in order.
+    versions: Vec<u64>,
 }
 
 impl<'a> KeyWrites<'a> {
@@ -60,7 +65,17 @@ impl<'a> KeyWrites<'a> {
         for index in 1..acknowledged.len() {
             acknowledged[index].1 = acknowledged[index].1.max(acknowledged[index - 1].1);
         }
-        Self { by_value, acknowledged }
+        let mut versions: Vec<u64> = by_value.iter().filter_map(|write| write.version).collect();
+        versions.sort_unstable();
+        Self { by_value, acknowledged, versions }
+    }
+
+    /// Returns whether a compare-and-swap wrote although another write came between the version that it expected and its own, or
+    /// failed although it found the expected one.
+    fn refutes(&self, swap: &RecordedOperation) -> bool {
+        let Some((expected, version)) = swap.expected.zip(swap.version) else { return false };
+        let up_to = |last: u64| self.versions.partition_point(|&version| version <= last);
+        if swap.is_write { up_to(version) != up_to(expected) + 1 } else { version == expected }
     }
 
     /// Returns the time by which a read's value was written, if a later write was acknowledged before the read was sent.
@@ -101,7 +116,14 @@ mod tests {
     use super::*;
 
     fn write(value: u64, sent_ns: u64, answered_ns: Option<u64>) -> RecordedOperation {
-        RecordedOperation { key: 1, is_write: true, value: Some(value), client: 3, member: 0, sent_ns, answered_ns }
+        RecordedOperation {
+            key: 1,
+            is_write: true,
+            value: Some(value),
+            sent_ns,
+            answered_ns,
+            ..RecordedOperation::default()
+        }
     }
 
     fn read(value: Option<u64>, sent_ns: u64) -> RecordedOperation {
@@ -113,6 +135,20 @@ mod tests {
         let history = [write(7, 1, Some(2)), write(8, 3, Some(4)), write(8, 5, Some(6)), write(9, 7, Some(8))];
         let lost = |value| examine(&history, &[read(value, 20)]).lost_writes;
         assert_eq!([Some(9), Some(8), Some(7), None].map(lost), [0, 1, 2, 3]);
+    }
+
+    #[test]
+    fn an_update_is_lost_if_a_swap_writes_over_a_version_that_it_did_not_expect() {
+        let swap = |value, expected, version| RecordedOperation {
+            expected: Some(expected),
+            version: Some(version),
+            ..write(value, value, Some(value + 1))
+        };
+        let wrong = |second| examine(&[swap(2, 0, 5), second], &[]).wrong_swaps;
+        assert_eq!(wrong(swap(4, 5, 9)), []);
+        assert_eq!(wrong(swap(4, 0, 9)), [swap(4, 0, 9)]);
+        let conflict = |expected| RecordedOperation { expected: Some(expected), version: Some(5), ..read(Some(2), 4) };
+        assert_eq!([wrong(conflict(0)), wrong(conflict(5))], [vec![], vec![conflict(5)]]);
     }
 
     #[test]

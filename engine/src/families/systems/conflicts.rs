@@ -48,7 +48,7 @@ fn unlike(point: &Point, card: SystemCard) -> Option<Conflict> {
         () if point.storage.durability != Durability::Fsync && !point.is_attached() => {
             refused(&DURABILITY, "which syncs its log", "set it to \"fsync\"")
         }
-        () if load.reads > 0.0 && point.reads.mode == ReadsMode::Log => {
+        () if point.read_share() > 0.0 && point.reads.mode == ReadsMode::Log => {
             refused(&MODE, "which reads beside its log", "set it to \"index\" or \"stale\"")
         }
         () if load.payload > card.max_value_bytes => {

@@ -61,7 +61,8 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
     if !report.lost_endpoints.is_empty() {
         warnings.push(format!("endpoint_lost: no answer at the end from {}", report.lost_endpoints.join(" and ")));
     }
-    let found = check.then(|| check::examine(&report.history, &report.last_reads));
+    let found =
+        check.then(|| check::examine(&[&report.first_writes[..], &report.history].concat(), &report.last_reads));
     if let Some(found) = &found {
         warnings.extend(judge(point, measured, found)?);
     }
@@ -88,6 +89,14 @@ fn judge(point: &Point, measured: &Measured, found: &HistoryFindings) -> Result<
     let violated = |property, detail| Err(WitnessViolation::OfFamily { property, detail });
     if found.lost_writes > 0 {
         return violated("durability", format!("{system} has lost {} acknowledged writes", found.lost_writes));
+    }
+    if let Some(first) = found.wrong_swaps.first() {
+        let (count, key) = (found.wrong_swaps.len(), first.key);
+        let what = if first.is_write { "lost an update" } else { "failed without a cause" };
+        return violated(
+            "compare-and-swap",
+            format!("{system} judged {count} of them wrongly; one of key {key} {what}"),
+        );
     }
     match &found.verdict {
         None => {}

@@ -54,6 +54,13 @@ fn available(root: &Root) -> Finding {
         .todo("stop the programs that use the memory")
 }
 
+/// Returns the memory that this process can still take, if the kernel tells.
+pub(crate) fn available_bytes() -> Option<u64> {
+    let root = Root::default();
+    let left = limits(&root).into_iter().map(|(_, left)| left);
+    left.chain(root.kib(MEMINFO, "MemAvailable")).min().map(|kib| kib << 10)
+}
+
 /// Returns the memory limits of this process's control groups, in KiB: the limit, and what is left of it. The page
 /// cache, which the kernel reclaims first, counts as left.
 fn limits(root: &Root) -> Vec<(u64, u64)> {

@@ -28,6 +28,7 @@ pub use cli::DOCTOR_SCHEMA;
 pub use deltas::{Counts, Deltas};
 pub(crate) use disk::OTHER_FOLDER;
 pub use finding::{Finding, Severity, Touches};
+pub(crate) use memory::available_bytes;
 pub(crate) use watch::{Watch, doubts, findings_of};
 
 // Former name.

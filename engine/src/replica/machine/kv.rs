@@ -1,15 +1,17 @@
-//! A key-value map with put, get and delete. Reads can go through the log too.
+//! A key-value map with put, get, delete and compare-and-swap. Reads can go through the log too.
 
 use std::collections::VecDeque;
 use std::task::Poll;
 
 use bytes::{Bytes, BytesMut};
 use quorumbench_protocols::Payload;
+use quorumbench_protocols::mutant::{Mutant, Switch};
 
-use super::table::Table;
+use super::table::{Lookup, Table};
 use super::{Machine, lookahead};
 use crate::load::KvCommand;
 use crate::load::batch::{BatchHead, Commands};
+use crate::load::kv::{RESULT_OVERHEAD, Status, Swap};
 
 /// A map from bytes to bytes. Keys and values are copied: a value of a few bytes must not pin the whole chunk it arrived in.
 ///
@@ -22,32 +24,28 @@ pub struct Kv {
     /// The rest of a snapshot that is being restored: the beginning of an entry, and the pieces after it.
     partial: Vec<u8>,
     pieces: VecDeque<Bytes>,
-}
-
-/// Status of one command. Its result is the status, the value's length and the value.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[repr(u8)]
-pub(super) enum Status {
-    /// Done; for a get, the key exists.
-    Found = 0,
-    /// Done; the key did not exist.
-    Absent = 1,
-    /// Not a valid command here; nothing changed.
-    Refused = 2,
+    /// The planted bug, if any.
+    pub(crate) mutant: Switch,
 }
 
 impl Default for Kv {
     fn default() -> Self {
-        Self { table: Table::default(), step_bytes: STEP_BYTES, partial: Vec::new(), pieces: VecDeque::new() }
+        Self {
+            table: Table::default(),
+            step_bytes: STEP_BYTES,
+            partial: Vec::new(),
+            pieces: VecDeque::new(),
+            mutant: Switch::default(),
+        }
     }
 }
 
 impl Kv {
     /// Bytes of a result in addition to the value.
-    pub const RESULT_OVERHEAD: usize = 5;
+    pub const RESULT_OVERHEAD: usize = RESULT_OVERHEAD;
 
     fn clear(&mut self) {
-        *self = Self { step_bytes: self.step_bytes, ..Self::default() };
+        *self = Self { step_bytes: self.step_bytes, mutant: self.mutant, ..Self::default() };
     }
 
     /// Adds the entries at the front of a snapshot's bytes, and returns the rest.
@@ -77,7 +75,7 @@ impl Machine for Kv {
             &mut self.table,
             commands,
             #[inline(always)]
-            |table, command, lookup| match command {
+            |table, command, lookup| match KvCommand::read(command) {
                 Some(KvCommand::Get(key)) => push_value(results, table.get(key, lookup)),
                 Some(KvCommand::Put(key, value)) => {
                     table.put(key, lookup, &[], value);
@@ -86,14 +84,14 @@ impl Machine for Kv {
                 Some(KvCommand::Delete(key)) => {
                     push_status(results, if table.remove(key, lookup) { Status::Found } else { Status::Absent });
                 }
-                None => push_status(results, Status::Refused),
+                None => swap(table, command, lookup, self.mutant, results),
             },
         );
     }
 
     fn read(&self, head: &BatchHead, commands: Commands<'_>, results: &mut BytesMut) {
         make_room(results, head);
-        lookahead::for_each(&self.table, commands, |table, command, lookup| match command {
+        lookahead::for_each(&self.table, commands, |table, command, lookup| match KvCommand::read(command) {
             Some(KvCommand::Get(key)) => push_value(results, table.get(key, lookup)),
             Some(KvCommand::Put(..) | KvCommand::Delete(_)) | None => push_status(results, Status::Refused),
         });
@@ -145,6 +143,20 @@ impl Machine for Kv {
     }
 }
 
+/// Applies a compare-and-swap, and refuses any other command.
+#[inline(never)]
+fn swap(table: &mut Table, command: &[u8], lookup: Lookup, mutant: Switch, results: &mut BytesMut) {
+    let Some(Swap { key, expected, value }) = Swap::read(command) else { return push_status(results, Status::Refused) };
+    let old = table.get(key, lookup).unwrap_or_default();
+    let version = old.first_chunk().map_or(0, |&bytes| u64::from_le_bytes(bytes));
+    if version == expected || mutant.is(Mutant::K1) && (version == 0) == (expected == 0) {
+        table.put(key, lookup, &[], value);
+        return push_status(results, Status::Found);
+    }
+    results.extend_from_slice(&Status::Conflict.head(old.len()));
+    results.extend_from_slice(old);
+}
+
 /// Makes room for the results of a batch without their values. One allocation serves many batches.
 #[inline(always)]
 pub(super) fn make_room(results: &mut BytesMut, head: &BatchHead) {
@@ -164,9 +176,7 @@ pub(super) fn push_status(results: &mut BytesMut, status: Status) {
 #[inline(always)]
 pub(super) fn push_value(results: &mut BytesMut, value: Option<&[u8]>) {
     let Some(value) = value else { return push_status(results, Status::Absent) };
-    let mut head = [Status::Found as u8; Kv::RESULT_OVERHEAD];
-    head[1..].copy_from_slice(&(value.len() as u32).to_le_bytes());
-    results.extend_from_slice(&head);
+    results.extend_from_slice(&Status::Found.head(value.len()));
     results.extend_from_slice(value);
 }
 
@@ -241,6 +251,20 @@ mod tests {
         let results = apply(&mut kv, &commands);
         let values: Vec<(u8, &[u8])> = results.iter().map(|(status, value)| (*status, &value[..])).collect();
         assert_eq!(values, [(1, &b""[..]), (0, b""), (0, b"1"), (0, b""), (0, b"22"), (0, b""), (1, b""), (1, b"")]);
+    }
+
+    #[test]
+    fn a_swap_writes_only_over_the_version_that_it_expects_and_a_conflict_returns_the_value() {
+        let mut chunk = BytesMut::new();
+        let mut writer = Writer::new(&mut chunk, BatchHead::default());
+        for (expected, version) in [(5, 1_u64), (0, 2), (0, 3), (2, 4), (2, 5)] {
+            writer.command(|chunk| Swap { key: b"a", expected, value: &version.to_le_bytes() }.write(chunk));
+        }
+        let (body, mut results) = (Payload::from(writer.finish()), BytesMut::new());
+        let head = BatchHead::read(&body).expect("a batch");
+        Kv::default().apply(&head, Commands::new(&head, &body), &mut results);
+        let found = |version: u64| (3, version.to_le_bytes().to_vec());
+        assert_eq!(parse(results), [(3, vec![]), (0, vec![]), found(2), (0, vec![]), found(4)]);
     }
 
     #[test]

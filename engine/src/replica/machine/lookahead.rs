@@ -6,7 +6,7 @@ use super::table::{Lookup, Table};
 use crate::load::KvCommand;
 use crate::load::batch::Commands;
 
-/// Passes each command of a batch to `apply`, with the lookup of its key. An invalid command is `None`.
+/// Passes each command of a batch to `apply`, with the lookup of its key.
 ///
 /// Commands go in groups through three loops: one asks for their slots, one for their entries, and one applies them. The
 /// loops are short, so that the processor has many cache misses under way.
@@ -14,7 +14,7 @@ use crate::load::batch::Commands;
 pub(super) fn for_each<T: Borrow<Table>>(
     mut table: T,
     mut commands: Commands<'_>,
-    mut apply: impl FnMut(&mut T, Option<KvCommand<'_>>, Lookup),
+    mut apply: impl FnMut(&mut T, &[u8], Lookup),
 ) {
     let mut group = [(&[][..], Lookup::default()); GROUP_COMMANDS];
     loop {
@@ -27,12 +27,12 @@ pub(super) fn for_each<T: Borrow<Table>>(
         }
         group[..len].iter_mut().for_each(|(_, lookup)| table.borrow().fetch_entry(lookup));
         for &(command, lookup) in &group[..len] {
-            apply(&mut table, KvCommand::read(command), lookup);
+            apply(&mut table, command, lookup);
         }
         if len < GROUP_COMMANDS {
             let Some(command) = commands.next_command() else { return };
             let lookup = fetch_slot(table.borrow(), command);
-            apply(&mut table, KvCommand::read(command), lookup);
+            apply(&mut table, command, lookup);
         }
     }
 }

@@ -8,11 +8,12 @@ use quorumbench_protocols::crdt::Stamp;
 use quorumbench_protocols::{NodeId, Payload, PeerSet};
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
-use super::kv::{Status, make_room, push_status, push_value};
+use super::kv::{make_room, push_status, push_value};
 use super::lookahead;
 use super::table::{Lookup, Table};
 use crate::load::KvCommand;
 use crate::load::batch::{BatchHead, Commands};
+use crate::load::kv::Status;
 
 /// A last-writer-wins register for each key (Shapiro et al. 2011, section 3.2): the same batches leave the same state in any
 /// order. It has the table of [`Kv`](super::Kv), so that a comparison of the two measures replication and not maps.
@@ -111,7 +112,7 @@ impl Registers {
             &mut self.table,
             commands,
             #[inline(always)]
-            |table, command, lookup| match (command, stamp) {
+            |table, command, lookup| match (KvCommand::read(command), stamp) {
                 (Some(KvCommand::Get(key)), _) => push_value(results, get(table, key, lookup)),
                 (Some(KvCommand::Put(key, value)), Some(stamp)) => {
                     write(table, key, lookup, stamp, Some(value), self.split.as_mut());
@@ -140,7 +141,7 @@ impl Registers {
     pub(crate) fn versions(&self, head: &BatchHead, body: &Payload, out: &mut BytesMut) {
         make_room(out, head);
         lookahead::for_each(&self.table, Commands::new(head, body), |table, command, lookup| {
-            let Some(KvCommand::Get(key)) = command else { return };
+            let Some(KvCommand::Get(key)) = KvCommand::read(command) else { return };
             let (header, value) = register(table, key, lookup).unwrap_or((Header::UNWRITTEN, &[]));
             out.extend_from_slice(&(key.len() as u32).to_le_bytes());
             out.extend_from_slice(&(value.len() as u32).to_le_bytes());

@@ -11,7 +11,7 @@ use crate::cluster::{Measured, NodeRole, NodeUse};
 use crate::host::disk::Disk;
 use crate::results::point::PointResult;
 use crate::results::shortfall::Shortfall;
-use crate::spec::{Batch, Point, ProtocolName};
+use crate::spec::{Batch, OperationKind, Point, ProtocolName};
 use crate::text::{thousands, time_text};
 
 mod cards;
@@ -172,8 +172,9 @@ impl<'a> Evidence<'a> {
     /// Returns the bytes a second of the batches that one consensus group has committed.
     fn committed_bytes_per_s(&self) -> f64 {
         let Self { point, measured: Measured { outcome, .. }, .. } = self;
-        let reads = if point.reads_apart().is_some() { 0.0 } else { point.load.reads };
-        let command_bytes = point.command_bytes() as f64 - reads * point.load.payload as f64;
+        let commands = 1.0 + point.shares().of(OperationKind::Rmw);
+        let reads = if point.reads_apart().is_some() { 0.0 } else { point.read_share() / commands };
+        let command_bytes = point.command_bytes() as f64 - reads * point.payloads().mean() as f64;
         let bytes = outcome.busiest.commands as f64 * command_bytes
             + outcome.busiest.slots as f64 * (Head::BYTES + Batch::HEADER_BYTES) as f64;
         let groups = (usize::from(point.cluster.groups) * point.copies()).div_ceil(point.voters());

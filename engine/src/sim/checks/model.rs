@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::load::batch::Commands;
+use crate::load::kv::Swap;
 use crate::replica::machine::KvCommand;
 
 #[derive(Debug, Default)]
@@ -15,7 +16,7 @@ pub(super) struct Model {
 type Version = (usize, Option<Box<[u8]>>);
 
 impl Model {
-    /// Applies a batch in `slot`. Returns for each command a status (0 found or done, 1 absent, 2 refused), the value's
+    /// Applies a batch in `slot`. Returns for each command a status (0 found or done, 1 absent, 2 refused, 3 conflict), the value's
     /// length, and the value.
     pub(super) fn apply(&mut self, slot: usize, mut commands: Commands<'_>) -> Box<[u8]> {
         let mut results = Vec::new();
@@ -34,7 +35,10 @@ impl Model {
                     self.set(slot, key, None);
                     if was_there { DONE } else { ABSENT }
                 }
-                None => REFUSED,
+                None => {
+                    self.swap(slot, command, &mut results);
+                    continue;
+                }
             };
             push(status, &[], &mut results);
         }
@@ -68,6 +72,17 @@ impl Model {
         bytes
     }
 
+    /// Writes a value if the first eight bytes of the old one are as expected. An absent key has zeros.
+    fn swap(&mut self, slot: usize, command: &[u8], results: &mut Vec<u8>) {
+        let Some(Swap { key, expected, value }) = Swap::read(command) else { return push(REFUSED, &[], results) };
+        let old = self.at(slot, key).unwrap_or_default();
+        if old.get(..8).unwrap_or(&[0; 8]) != expected.to_le_bytes() {
+            return push(CONFLICT, old, results);
+        }
+        self.set(slot, key, Some(value));
+        push(DONE, &[], results);
+    }
+
     fn at(&self, slot: usize, key: &[u8]) -> Option<&[u8]> {
         let versions = self.map.get(key)?;
         let before = versions.partition_point(|&(from, _)| from <= slot);
@@ -82,6 +97,7 @@ impl Model {
 const DONE: u8 = 0;
 const ABSENT: u8 = 1;
 const REFUSED: u8 = 2;
+const CONFLICT: u8 = 3;
 
 fn get(found: Option<&[u8]>, results: &mut Vec<u8>) {
     match found {

@@ -30,8 +30,69 @@ pub(super) struct RangeResponse {
 
 #[derive(Message)]
 pub(super) struct KeyValue {
+    #[prost(uint64, tag = "3")]
+    pub(super) mod_revision: u64,
     #[prost(bytes = "bytes", tag = "5")]
     pub(super) value: Bytes,
+}
+
+#[derive(Message)]
+pub(super) struct PutResponse {
+    #[prost(message, required, tag = "1")]
+    pub(super) header: ResponseHeader,
+}
+
+#[derive(Message)]
+pub(super) struct TxnRequest {
+    #[prost(message, required, tag = "1")]
+    pub(super) compare: Compare,
+    #[prost(message, required, tag = "2")]
+    pub(super) success: PutOp,
+    #[prost(message, required, tag = "3")]
+    pub(super) failure: RangeOp,
+}
+
+/// A test for equality.
+#[derive(Message)]
+pub(super) struct Compare {
+    #[prost(int32, tag = "2")]
+    pub(super) target: i32,
+    #[prost(string, tag = "3")]
+    pub(super) key: String,
+    /// Zero for an absent key.
+    #[prost(uint64, required, tag = "6")]
+    pub(super) mod_revision: u64,
+}
+
+/// The [`Compare::target`] for the revision of a key's last write.
+pub(super) const TARGET_MOD: i32 = 2;
+
+#[derive(Message)]
+pub(super) struct PutOp {
+    #[prost(message, required, tag = "2")]
+    pub(super) request_put: PutRequest,
+}
+
+#[derive(Message)]
+pub(super) struct RangeOp {
+    #[prost(message, required, tag = "1")]
+    pub(super) request_range: RangeRequest,
+}
+
+#[derive(Message)]
+pub(super) struct TxnResponse {
+    #[prost(message, required, tag = "1")]
+    pub(super) header: ResponseHeader,
+    #[prost(bool, tag = "2")]
+    pub(super) succeeded: bool,
+    #[prost(message, required, tag = "3")]
+    pub(super) response: ResponseOp,
+}
+
+#[derive(Message)]
+pub(super) struct ResponseOp {
+    #[prost(message, required, tag = "1")]
+    pub(super) response_range: RangeResponse,
 }
 
 #[derive(Message)]
@@ -59,6 +120,8 @@ pub(super) struct ResponseHeader {
     pub(super) cluster_id: u64,
     #[prost(uint64, tag = "2")]
     pub(super) member_id: u64,
+    #[prost(uint64, tag = "3")]
+    pub(super) revision: u64,
 }
 
 #[derive(Message)]

@@ -30,6 +30,7 @@ pub(super) static CARD: Card = Card {
             usual_quota: Some(2 << 30),
             // A request has at most 1.5 MiB.
             max_value_bytes: 1535 << 10,
+            has_versions: true,
             ..SystemCard::new(&Etcd)
         },
     )

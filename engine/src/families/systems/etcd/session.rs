@@ -8,15 +8,15 @@ use prost::Message;
 
 use super::grpc::{GrpcAnswer, GrpcClient, GrpcStatus, UNIMPLEMENTED};
 use super::messages::{
-    AuthenticateRequest, AuthenticateResponse, MoveLeaderRequest, PutRequest, RangeRequest, RangeResponse,
-    StatusResponse,
+    AuthenticateRequest, AuthenticateResponse, Compare, MoveLeaderRequest, PutOp, PutRequest, PutResponse, RangeOp,
+    RangeRequest, RangeResponse, StatusResponse, TARGET_MOD, TxnRequest, TxnResponse,
 };
 use crate::systems::{MemberStatus, SessionBuffers, SystemReply, SystemRequest, SystemSession};
 
 pub(super) struct EtcdSession {
     grpc: GrpcClient<(u64, EtcdMethod)>,
     /// The address of each method, in their order.
-    methods: [Uri; 6],
+    methods: [Uri; 7],
     login: Option<AuthenticateRequest>,
     token: Option<HeaderValue>,
     is_logging_in: bool,
@@ -29,6 +29,7 @@ pub(super) struct EtcdSession {
 enum EtcdMethod {
     Put,
     Range,
+    Txn,
     DeleteRange,
     Status,
     MoveLeader,
@@ -40,6 +41,7 @@ impl EtcdSession {
         let methods = [
             "http://etcd/etcdserverpb.KV/Put",
             "http://etcd/etcdserverpb.KV/Range",
+            "http://etcd/etcdserverpb.KV/Txn",
             "http://etcd/etcdserverpb.KV/DeleteRange",
             "http://etcd/etcdserverpb.Maintenance/Status",
             "http://etcd/etcdserverpb.Maintenance/MoveLeader",
@@ -91,6 +93,14 @@ impl SystemSession for EtcdSession {
             SystemRequest::Put(key, value) => {
                 self.call(id, EtcdMethod::Put, true, &PutRequest { key: key.into(), value: value.into() });
             }
+            SystemRequest::Swap(key, value, mod_revision) => {
+                let transaction = TxnRequest {
+                    compare: Compare { target: TARGET_MOD, key: key.into(), mod_revision },
+                    success: PutOp { request_put: PutRequest { key: key.into(), value: value.into() } },
+                    failure: RangeOp { request_range: range(key, false) },
+                };
+                self.call(id, EtcdMethod::Txn, true, &transaction);
+            }
             SystemRequest::Get(key) => self.call(id, EtcdMethod::Range, true, &range(key, false)),
             SystemRequest::StaleGet(key) => self.call(id, EtcdMethod::Range, false, &range(key, true)),
             SystemRequest::Status => self.call(id, EtcdMethod::Status, false, &()),
@@ -102,7 +112,7 @@ impl SystemSession for EtcdSession {
             SystemRequest::HandOver(target_id) => {
                 self.call(id, EtcdMethod::MoveLeader, true, &MoveLeaderRequest { target_id });
             }
-            SystemRequest::Create(_) | SystemRequest::Delete(_) => {
+            SystemRequest::Create(_) | SystemRequest::Insert(..) | SystemRequest::Delete(_) => {
                 buffers.replies.push((id, SystemReply::Failed(format!("etcd takes no {request:?}"))));
             }
         }
@@ -140,8 +150,19 @@ impl SystemSession for EtcdSession {
 }
 
 fn reply_to(method: EtcdMethod, message: Bytes) -> Result<SystemReply, prost::DecodeError> {
+    let found =
+        |mut range: RangeResponse| range.kvs.pop().map_or((None, 0), |pair| (Some(pair.value), pair.mod_revision));
     Ok(match method {
-        EtcdMethod::Range => SystemReply::Value(RangeResponse::decode(message)?.kvs.pop().map(|pair| pair.value)),
+        EtcdMethod::Put => SystemReply::DoneAt(PutResponse::decode(message)?.header.revision),
+        EtcdMethod::Range => {
+            let (value, version) = found(RangeResponse::decode(message)?);
+            SystemReply::ValueAt(value, version)
+        }
+        EtcdMethod::Txn => {
+            let TxnResponse { header, succeeded, response } = TxnResponse::decode(message)?;
+            let (value, version) = found(response.response_range);
+            if succeeded { SystemReply::DoneAt(header.revision) } else { SystemReply::Conflict(value, version) }
+        }
         EtcdMethod::Status => {
             let status = StatusResponse::decode(message)?;
             SystemReply::Status(MemberStatus {
@@ -234,7 +255,7 @@ mod tests {
             ]);
             buffers.input.extend((0..len).map(|_| prng.below(256) as u8));
             let _ = session.exchange(&mut buffers);
-            assert!(buffers.replies.iter().all(|(_, reply)| *reply != SystemReply::Done));
+            assert!(buffers.replies.iter().all(|(_, reply)| reply.clone().split().0 != SystemReply::Done));
         }
     }
 }

@@ -28,6 +28,7 @@ pub(super) static CARD: Card = Card {
             // A request has less than 1 MiB (`jute.maxbuffer`).
             max_value_bytes: 1023 << 10,
             needs_keys: true,
+            has_versions: true,
             // The JVM compiles the path of a write meanwhile.
             warm_up_writes: 20_000,
             stale_reads: Some("ZOOKEEPER-1675"),

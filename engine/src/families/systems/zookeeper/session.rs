@@ -1,6 +1,6 @@
 //! A session of `ZooKeeper`: records in its format Jute, each after its length, and answered in order.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, ErrorKind};
 
 use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
@@ -15,6 +15,8 @@ pub(super) struct ZooKeeperSession {
     last_xid: i32,
     /// The open requests: the xid, the operation, and the caller's id.
     open: VecDeque<(i32, OpCode, u64)>,
+    /// The keys of open swaps, by the caller's id. One that fails goes on with a read, since the error has no version.
+    swaps: BTreeMap<u64, String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,7 +42,22 @@ impl ZooKeeperSession {
         });
     }
 
-    fn on_record(&mut self, mut record: Bytes) -> io::Result<Option<(u64, SystemReply)>> {
+    fn get_data(&mut self, id: u64, key: &str, output: &mut BytesMut) {
+        self.send(id, OpCode::GetData, output, |record| {
+            put_buffer(record, key.as_bytes());
+            record.put_u8(NO_WATCH);
+        });
+    }
+
+    fn set_data(&mut self, id: u64, key: &str, value: &[u8], version: i32, output: &mut BytesMut) {
+        self.send(id, OpCode::SetData, output, |record| {
+            put_buffer(record, key.as_bytes());
+            put_buffer(record, value);
+            record.put_i32(version);
+        });
+    }
+
+    fn on_record(&mut self, mut record: Bytes, output: &mut BytesMut) -> io::Result<Option<(u64, SystemReply)>> {
         if !self.is_ready {
             // The version of the protocol comes first. A refused session has no time-out.
             self.is_ready = record.try_get_i32()? == 0 && record.try_get_i32()? > 0;
@@ -49,7 +66,15 @@ impl ZooKeeperSession {
         let (xid, _zxid, error) = (record.try_get_i32()?, record.try_get_i64()?, record.try_get_i32()?);
         let (_, op, id) =
             self.open.pop_front().filter(|open| open.0 == xid).ok_or_else(|| invalid("it answers out of order"))?;
+        let swapped = self.swaps.remove(&id);
         let reply = match (op, error) {
+            (OpCode::SetData, BAD_VERSION) => {
+                let key = swapped.ok_or_else(|| invalid("it refuses a write without a condition"))?;
+                self.get_data(id, &key, output);
+                self.swaps.insert(id, key);
+                return Ok(None);
+            }
+            (OpCode::SetData, 0) => SystemReply::DoneAt(version_in(&record)?),
             (OpCode::Sync | OpCode::Close, 0) => return Ok(None),
             // The read after a failed sync would be stale, so it must not be answered.
             (OpCode::Sync, _) => return Err(io::Error::other(format!("a sync failed with error {error}"))),
@@ -59,7 +84,12 @@ impl ZooKeeperSession {
                     return Err(invalid("a value is cut short"));
                 }
                 // A key is created with an empty value, which stands for none.
-                SystemReply::Value((len > 0).then(|| record.split_to(len)))
+                let (value, version) = ((len > 0).then(|| record.split_to(len)), version_in(&record)?);
+                if swapped.is_some() {
+                    SystemReply::Conflict(value, version)
+                } else {
+                    SystemReply::ValueAt(value, version)
+                }
             }
             (OpCode::GetData, NO_NODE) => SystemReply::Value(None),
             (_, 0) | (OpCode::Delete, NO_NODE | NOT_EMPTY) => SystemReply::Done,
@@ -81,22 +111,20 @@ impl SystemSession for ZooKeeperSession {
     fn request(&mut self, id: u64, request: SystemRequest<'_>, buffers: &mut SessionBuffers) {
         let output = &mut buffers.output;
         match request {
-            SystemRequest::Put(key, value) => self.send(id, OpCode::SetData, output, |record| {
-                put_buffer(record, key.as_bytes());
-                put_buffer(record, value);
-                record.put_i32(ANY_VERSION);
-            }),
+            SystemRequest::Put(key, value) => self.set_data(id, key, value, ANY_VERSION, output),
+            SystemRequest::Swap(key, value, version) => {
+                self.swaps.insert(id, key.into());
+                self.set_data(id, key, value, version as i32, output);
+            }
             SystemRequest::Get(key) => {
                 self.send(id, OpCode::Sync, output, |record| put_buffer(record, key.as_bytes()));
-                self.request(id, SystemRequest::StaleGet(key), buffers);
+                self.get_data(id, key, output);
             }
-            SystemRequest::StaleGet(key) => self.send(id, OpCode::GetData, output, |record| {
+            SystemRequest::StaleGet(key) => self.get_data(id, key, output),
+            SystemRequest::Create(key) => self.request(id, SystemRequest::Insert(key, &[]), buffers),
+            SystemRequest::Insert(key, value) => self.send(id, OpCode::Create, output, |record| {
                 put_buffer(record, key.as_bytes());
-                record.put_u8(NO_WATCH);
-            }),
-            SystemRequest::Create(key) => self.send(id, OpCode::Create, output, |record| {
-                put_buffer(record, key.as_bytes());
-                put_buffer(record, &[]);
+                put_buffer(record, value);
                 // A list of one entry of access control.
                 record.put_i32(1);
                 record.put_i32(ALL_PERMISSIONS);
@@ -132,7 +160,7 @@ impl SystemSession for ZooKeeperSession {
                 break;
             }
             buffers.input.advance(PREFIX_BYTES);
-            buffers.replies.extend(self.on_record(buffers.input.split_to(len).freeze())?);
+            buffers.replies.extend(self.on_record(buffers.input.split_to(len).freeze(), &mut buffers.output)?);
         }
         Ok(())
     }
@@ -159,6 +187,11 @@ fn put_buffer(record: &mut BytesMut, bytes: &[u8]) {
     record.put_slice(bytes);
 }
 
+/// Returns the version in a node's `Stat`, which follows two zxids and two times.
+fn version_in(stat: &[u8]) -> io::Result<u64> {
+    Ok(stat.get(4 * size_of::<i64>()..).unwrap_or_default().try_get_u32()?.into())
+}
+
 fn invalid(why: &str) -> io::Error {
     io::Error::new(ErrorKind::InvalidData, why)
 }
@@ -173,6 +206,7 @@ const ALL_PERMISSIONS: i32 = 31;
 const PERSISTENT: i32 = 0;
 const NO_NODE: i32 = -101;
 const NO_AUTH: i32 = -102;
+const BAD_VERSION: i32 = -103;
 const NODE_EXISTS: i32 = -110;
 const NOT_EMPTY: i32 = -111;
 const NEEDS_SASL: i32 = -124;
@@ -196,6 +230,8 @@ mod tests {
                 record.put_i32(xid);
                 record.put_bytes(0, 8 + 4);
                 put_buffer(record, data);
+                record.put_bytes(0, 4 * 8);
+                record.put_i32(9);
             });
         }
         (session, buffers, answers)
@@ -209,7 +245,7 @@ mod tests {
             buffers.input.put_u8(byte);
             session.exchange(&mut buffers).expect("valid records");
         }
-        assert_eq!(buffers.replies, [(7, SystemReply::Value(Some("value".into())))]);
+        assert_eq!(buffers.replies, [(7, SystemReply::ValueAt(Some("value".into()), 9))]);
     }
 
     #[test]

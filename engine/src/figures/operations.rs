@@ -1,0 +1,74 @@
+//! Figures of the operations on a key-value store.
+
+use serde_json::Value as Json;
+
+use super::figure::Scale::{Share, Time};
+use super::figure::{Figure, ON_REQUEST, less};
+use super::kind::{Needs, Table};
+
+pub(super) const TABLE: Table = Table {
+    section: "costs",
+    title: "By operation",
+    legend: "cas p50, cas p99: of compare-and-swaps. rmw p50, rmw p99: of read-modify-writes, with their retries",
+    needs: Needs::Keys,
+    figures: FIGURES,
+};
+
+/// Lists the latencies of each kind of operation, given its name and its plural, and then further figures.
+macro_rules! figures {
+    ($($kind:literal $words:literal),+; $($further:expr),+) => {
+        &[$(
+            figures!(@ $kind $words, "p50" "p50" "median latency").rank(2).compared(),
+            figures!(@ $kind $words, "p90" "p90" "90th percentile of latencies"),
+            figures!(@ $kind $words, "p99" "p99" "99th percentile of latencies").rank(1).compared(),
+            figures!(@ $kind $words, "p99.9" "p99_9" "99.9th percentile of latencies"),
+            figures!(@ $kind $words, "p99.99" "p99_99" "99.99th percentile of latencies"),
+            figures!(@ $kind $words, "max" "max" "longest latency"),
+            figures!(@ $kind $words, "mean" "mean" "mean latency"),
+        )+ $($further),+]
+    };
+    (@ $kind:literal $words:literal, $name:literal $key:literal $definition:literal) => {
+        less(
+            concat!($kind, "-", $name),
+            concat!("/operations/each/", $kind, "/response_ns/", $key),
+            Time,
+            concat!($definition, " of ", $words),
+        )
+        .rank(ON_REQUEST)
+        .shown_if(MIXED)
+    };
+}
+
+#[rustfmt::skip]
+const FIGURES: &[Figure] = figures! {
+    "read" "reads", "write" "writes", "insert" "inserts", "cas" "compare-and-swaps", "rmw" "read-modify-writes";
+    less("empty-reads", "/operations/empty_reads", Share, "share of reads that found nothing").rank(0).unless_zero(),
+    less("conflicts", "/operations/conflicts", Share, "share of conditional writes that found another version").rank(0),
+    less("hottest-group", "/operations/hottest_group", Share, "share of the operations in the busiest consensus group").rank(0)
+};
+
+const MIXED: &str = "/operations/mixed";
+
+impl Figure {
+    /// Returns this latency of one kind of operation; `None` for any other figure.
+    pub(crate) fn of_operation(self, kind: &str) -> Option<Self> {
+        FIGURES.iter().copied().find(|figure| figure.name.split_once('-') == Some((kind, self.name)))
+    }
+
+    /// Returns the kind of operation that this is a latency of, and the same latency of all operations.
+    pub(crate) fn operation(self) -> Option<(&'static str, &'static str)> {
+        self.name.split_once('-').filter(|_| self.shown_if == Some(MIXED))
+    }
+
+    /// Returns whether this is a latency of a kind of operation that a line's load does not have.
+    pub(crate) fn is_of_absent_operation(self, line: &Json) -> bool {
+        let each = &line["operations"]["each"];
+        self.operation().is_some_and(|(kind, _)| each.is_object() && each[kind].is_null())
+    }
+
+    /// Returns whether the line has only one kind of operation, so that this figure is the same as one of `others`.
+    pub(crate) fn repeats_any(self, others: &[Self], line: &Json) -> bool {
+        let is_among = |(_, overall)| others.iter().any(|other| other.name == overall);
+        self.operation().is_some_and(is_among) && line.pointer(MIXED) != Some(&Json::Bool(true))
+    }
+}

@@ -1,0 +1,62 @@
+//! A command that is drawn and not yet written into a batch.
+
+use bytes::{BufMut, BytesMut};
+use serde::{Deserialize, Serialize};
+
+use super::kv::{KvCommand, Swap};
+
+/// A command on a key. A value is its version followed by filler, so these few bytes determine all of the command's.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct DrawnCommand {
+    pub(crate) verb: Verb,
+    pub(crate) key: u64,
+    pub(crate) value_bytes: u32,
+    /// The first eight bytes of the value, which no other write has.
+    pub(crate) version: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Verb {
+    Get,
+    Put,
+    /// A put on the condition that the key has this version.
+    Swap(u64),
+    /// Bytes without a key, for a state machine that ignores them.
+    Opaque,
+}
+
+impl DrawnCommand {
+    pub(crate) fn bytes(&self) -> usize {
+        let (head, value) = (KvCommand::OVERHEAD + size_of::<u64>(), self.value_bytes as usize);
+        match self.verb {
+            Verb::Get => head,
+            Verb::Put => head + value,
+            Verb::Swap(_) => head + size_of::<u64>() + value,
+            Verb::Opaque => value,
+        }
+    }
+
+    /// Appends the command's bytes.
+    pub(crate) fn write(&self, chunk: &mut BytesMut) {
+        let key = self.key.to_le_bytes();
+        match self.verb {
+            Verb::Get => KvCommand::Get(&key).write(chunk),
+            Verb::Put => KvCommand::write_put(chunk, &key, |chunk| self.write_value(chunk)),
+            Verb::Swap(expected) => {
+                Swap { key: &key, expected, value: &[] }.write(chunk);
+                self.write_value(chunk);
+            }
+            Verb::Opaque => self.write_value(chunk),
+        }
+    }
+
+    pub(crate) fn write_value(&self, chunk: &mut BytesMut) {
+        let version = self.version.to_le_bytes();
+        let version = &version[..version.len().min(self.value_bytes as usize)];
+        chunk.put_slice(version);
+        chunk.put_bytes(FILLER, self.value_bytes as usize - version.len());
+    }
+}
+
+/// The bytes of a payload that are not random.
+pub(super) const FILLER: u8 = 0x5a;

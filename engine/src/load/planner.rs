@@ -1,0 +1,170 @@
+//! Draws the operations of a load whose commands depend on answers, differ in size, or have keys that pick their group.
+
+use std::collections::VecDeque;
+
+use quorumbench_protocols::Prng;
+use rustc_hash::FxHashMap;
+
+use super::batch::BatchHead;
+use super::command::{DrawnCommand, Verb};
+use super::keys::KeyChooser;
+use super::kv::Status;
+use super::outcomes::Outcome;
+use super::preload::Preload;
+use crate::spec::{KeyPattern, Keys, MachineName, OnConflict, OperationKind, Payloads, Point, Shares};
+
+/// A source of operations. They wait in a queue for each consensus group until one queue has a batch. So batches are as full as
+/// with one group, and each group gets the share of its keys.
+#[derive(Debug)]
+pub(crate) struct Planner {
+    mix: PlannedMix,
+    keys: KeyChooser,
+    prng: Prng,
+    /// For each group, the operations that begin in the log, and those that begin beside it.
+    queues: Vec<[Queue; 2]>,
+    /// The last version that the client has seen of each key, if the load has compare-and-swaps.
+    versions: Option<FxHashMap<u64, u64>>,
+}
+
+/// The operations of a [`Planner`], and the batches that they go into.
+#[derive(Clone, Debug)]
+pub(crate) struct PlannedMix {
+    pub(crate) shares: Shares,
+    pub(crate) payloads: Payloads,
+    pub(crate) on_conflict: OnConflict,
+    /// False for a state machine that ignores its commands.
+    pub(crate) has_keys: bool,
+    pub(crate) preloaded_keys: u64,
+    pub(crate) groups: u16,
+    /// True if a batch has only reads or none.
+    pub(crate) reads_apart: bool,
+    pub(crate) batch_bytes: usize,
+}
+
+/// An operation of a user, with its next command.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Operation {
+    pub(crate) kind: OperationKind,
+    pub(crate) command: DrawnCommand,
+}
+
+#[derive(Debug, Default)]
+struct Queue {
+    operations: VecDeque<Operation>,
+    /// Their bytes in a batch.
+    bytes: usize,
+}
+
+impl Planner {
+    pub(crate) fn new(mix: PlannedMix, keys: KeyChooser, seed: u64) -> Self {
+        let queues = (0..mix.groups).map(|_| Default::default()).collect();
+        let versions = (mix.shares.of(OperationKind::Cas) > 0.0).then(FxHashMap::default);
+        Self { mix, keys, prng: Prng::new(seed), queues, versions }
+    }
+
+    /// Returns the planner of a point's client; `None` if a [`CommandStream`](super::CommandStream), which is faster, can draw
+    /// its load.
+    pub(crate) fn of(point: &Point, client: usize, seed: u64) -> Option<Self> {
+        let (has_keys, groups) = (point.cluster.machine == MachineName::Kv, point.cluster.groups);
+        let has_plain_keys = match point.key_pattern() {
+            KeyPattern::Plain(Keys::Uniform { count }) => {
+                count.is_multiple_of(groups.into()) || count >= MIN_EVEN_KEYS * u64::from(groups)
+            }
+            KeyPattern::Plain(_) => groups == 1,
+            _ => false,
+        };
+        if has_plain_keys && point.has_plain_operations() {
+            return None;
+        }
+        let mix = PlannedMix {
+            shares: point.shares(),
+            payloads: point.payloads(),
+            on_conflict: point.on_conflict(),
+            has_keys,
+            preloaded_keys: point.preloaded_keys(),
+            groups,
+            reads_apart: point.reads_apart().is_some(),
+            batch_bytes: point.batch.bytes,
+        };
+        Some(Self::new(mix, KeyChooser::new(point.key_pattern(), client, point.load.clients, groups), seed))
+    }
+
+    pub(crate) fn mix(&self) -> &PlannedMix {
+        &self.mix
+    }
+
+    /// Returns a group, and its next operations: `most`, or fewer if they fill a batch, but at least one.
+    pub(crate) fn next_batch(&mut self, most: usize) -> (usize, impl ExactSizeIterator<Item = Operation>) {
+        let room = self.mix.batch_bytes.saturating_sub(BatchHead::BYTES);
+        let (group, is_apart) = loop {
+            let operation = self.draw();
+            let group = (operation.command.key % u64::from(self.mix.groups)) as usize;
+            let is_apart = usize::from(self.mix.reads_apart && operation.command.verb == Verb::Get);
+            let queue = &mut self.queues[group][is_apart];
+            queue.operations.push_back(operation);
+            queue.bytes += operation.bytes();
+            if queue.operations.len() >= most || queue.bytes >= room {
+                break (group, is_apart);
+            }
+        };
+        let queue = &mut self.queues[group][is_apart];
+        let (mut count, mut bytes) = (0, 0);
+        for operation in queue.operations.iter().take(most) {
+            if count > 0 && bytes + operation.bytes() > room {
+                break;
+            }
+            (count, bytes) = (count + 1, bytes + operation.bytes());
+        }
+        queue.bytes -= bytes;
+        (group, queue.operations.drain(..count))
+    }
+
+    /// Returns the command of an operation that is about to be sent. A compare-and-swap expects the latest version.
+    pub(crate) fn command(&self, Operation { kind, command }: Operation) -> DrawnCommand {
+        let Some(versions) = self.versions.as_ref().filter(|_| kind == OperationKind::Cas) else { return command };
+        let first = if command.key < self.mix.preloaded_keys { Preload::version_of(command.key) } else { 0 };
+        DrawnCommand { verb: Verb::Swap(versions.get(&command.key).copied().unwrap_or(first)), ..command }
+    }
+
+    /// Takes the outcome of an operation's command. Returns the operation with its next command, unless it has ended.
+    pub(crate) fn on_outcome(&mut self, Operation { kind, command }: Operation, outcome: Outcome) -> Option<Operation> {
+        let has_written = command.verb != Verb::Get && outcome.status != Status::Conflict;
+        let version = outcome.version.unwrap_or(if has_written { command.version } else { 0 });
+        if let Some(versions) = &mut self.versions {
+            versions.insert(command.key, version);
+        }
+        if kind == OperationKind::Insert {
+            self.keys.on_inserted(command.key);
+        }
+        let verb = match (command.verb, self.mix.on_conflict) {
+            _ if kind != OperationKind::Rmw || has_written => return None,
+            (Verb::Get, OnConflict::Overwrite) => Verb::Put,
+            (Verb::Get, _) | (_, OnConflict::Retry) => Verb::Swap(version),
+            _ => return None,
+        };
+        Some(Operation { kind, command: DrawnCommand { verb, version: self.prng.next_u64(), ..command } })
+    }
+
+    fn draw(&mut self) -> Operation {
+        let kind = self.mix.shares.at(self.prng.unit());
+        let key = if kind == OperationKind::Insert { self.keys.new_key() } else { self.keys.draw(&mut self.prng) };
+        let verb = match kind {
+            _ if !self.mix.has_keys => Verb::Opaque,
+            OperationKind::Read | OperationKind::Rmw => Verb::Get,
+            OperationKind::Write | OperationKind::Insert => Verb::Put,
+            OperationKind::Cas => Verb::Swap(0),
+        };
+        let value_bytes = self.mix.payloads.at(self.prng.unit()) as u32;
+        Operation { kind, command: DrawnCommand { verb, key, value_bytes, version: self.prng.next_u64() } }
+    }
+}
+
+/// Fewest uniform keys of a group at which one more or less does not matter.
+const MIN_EVEN_KEYS: u64 = 100;
+
+impl Operation {
+    /// Returns the bytes of its command in a batch.
+    pub(crate) fn bytes(&self) -> usize {
+        BatchHead::PREFIX + self.command.bytes()
+    }
+}
