@@ -1,18 +1,25 @@
 name: quorumbench
-description: Measures your benchmark at this commit and at its base in turn, and fails if it got worse
+description: Measures your benchmark against its base or against earlier nights, and fails if it got worse
 inputs:
+  mode:
+    description: "`compare` measures this commit and its base in turn; `nightly` holds it against the results on a branch"
+    default: compare
   build:
-    description: The command that builds the benchmark. It runs in both checkouts
-    required: true
+    description: The command that builds the benchmark. It runs in each checkout that is measured
   program:
     description: The path of the benchmark within a checkout
-    required: true
+  config:
+    description: Each night, a config of `quorumbench run` in place of a program
   base:
-    description: The commit to compare with; for a pull request, the default is the commit that it is merged into
-    default: HEAD^1
+    description: The commit to compare with [default, the first parent; for a pull request the commit that it is merged into]
   options:
-    description: Options of `quorumbench measure`, separated by spaces
-    default: --repetitions 20
+    description: Options of `quorumbench measure` or `run`, separated by spaces [default for a program, --repetitions 20]
+  branch:
+    description: Each night, the branch that keeps the results [default, results]
+  name:
+    description: Each night, the folder of this job's results on that branch [default, bench]
+  accept:
+    description: Each night, the commit up to which changes are accepted
 runs:
   using: composite
   steps:
@@ -34,9 +41,20 @@ runs:
       run: cargo +stable install --locked --root ~/quorumbench --path "$GITHUB_ACTION_PATH/engine"
     - shell: bash
       env:
+        MODE: ${{ inputs.mode }}
+        CONFIG: ${{ inputs.config }}
+        BRANCH: ${{ inputs.branch }}
+        NAME: ${{ inputs.name }}
+        ACCEPT: ${{ inputs.accept }}
         BUILD: ${{ inputs.build }}
         PROGRAM: ${{ inputs.program }}
         BASE: ${{ inputs.base }}
         OPTIONS: ${{ inputs.options }}
         COMMIT: ${{ github.event.pull_request.head.sha }}
       run: QUORUMBENCH=~/quorumbench/bin/quorumbench "$GITHUB_ACTION_PATH/scripts/action.sh"
+    - if: always() && inputs.mode == 'nightly'
+      uses: actions/upload-artifact@v6
+      with:
+        name: history-${{ inputs.name || 'bench' }}
+        path: results/history.html
+        if-no-files-found: ignore

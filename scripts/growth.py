@@ -128,7 +128,6 @@ ROWS = [
 ]
 # Expected growth of CPU time and of memory, where it is not ten.
 EXPECTED = {
-    "runs, in a short `history`": (100, 10),
     "nodes, `median-counter`": (20, 10),
 }
 

@@ -25,3 +25,22 @@ jobs:
       - env:
           PART: ${{ matrix.part }}
         run: sudo --preserve-env=QUORUMBENCH_SKIP env "PATH=$PATH" "HOME=$HOME" .ci/nightly "$PART"
+  # Counts of instructions, which a shared runner cannot disturb, against those of earlier nights.
+  history:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    permissions:
+      contents: write
+    env:
+      # Otherwise an edit can change what is inlined elsewhere in its crate.
+      CARGO_PROFILE_RELEASE_CODEGEN_UNITS: 1
+    steps:
+      - uses: actions/checkout@v5
+      - run: sudo apt-get update && sudo apt-get install --yes valgrind
+      - uses: ./
+        with:
+          mode: nightly
+          name: instructions
+          config: instructions
+          options: --metric instructions
+          accept: ${{ vars.ACCEPTED_COMMIT }}

@@ -127,7 +127,7 @@ impl Cli {
             Command::Export(arguments) => arguments.execute(),
             Command::Tune(arguments) => arguments.execute(),
             Command::Calibrate(arguments) => arguments.execute(),
-            Command::Report(arguments) => arguments.execute(),
+            Command::Report(arguments) => arguments.execute(crate::tune::cli::report),
             Command::Schema(arguments) => Ok(print(&arguments.text())),
             Command::Doctor(arguments) => examine(&arguments),
             Command::List(arguments) => arguments.execute(),

@@ -1,6 +1,7 @@
 //! The tests that can share a process, because one program is built faster than one for each file. To run those of one file,
 //! with the long ones: `cargo test -p quorumbench --test all FILE:: -- --include-ignored`.
 
+mod action;
 mod any_node;
 mod bundled;
 mod check;

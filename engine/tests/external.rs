@@ -86,12 +86,6 @@ fn a_program_that_prints_no_point_is_told_what_is_wanted() {
         ("silent", "echo 100 ns", 1, "it printed no point"),
         ("wrong", r#"echo '{"window": 5}'"#, 1, "unknown field `window`"),
         ("broken", "exit 7", 1, "exit status: 7"),
-        (
-            "twice",
-            r#"for _ in 1 2; do echo '{"window_ns": 9, "response_ns": [5]}'; done"#,
-            1,
-            "two lines are of one point",
-        ),
     ];
     for (name, body, code, part) in cases {
         desk.script(name, body);

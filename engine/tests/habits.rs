@@ -6,7 +6,7 @@ use std::process::Command;
 use quorumbench::bundled::CONFIGS;
 use quorumbench::spec::Spec;
 
-use crate::support::desk::{Desk, PROGRAM, Said, fails};
+use crate::support::desk::{Desk, Said, fails};
 use crate::support::repository::root;
 
 const CONFIG: &str =
@@ -120,25 +120,4 @@ fn a_dry_run_of_any_bundled_config_fits_a_screen() {
     }
     let said = desk.run(&["run", "wan-three-regions", "--dry-run"]);
     assert!(said.out.contains("s of virtual time") && said.out.contains("; replicas in "), "{}", said.out);
-}
-
-#[test]
-#[ignore = "long"]
-fn the_action_fails_a_commit_that_is_slower_and_writes_the_summary() {
-    let desk = Desk::new("");
-    let script = format!(
-        r##"set -e
-        commit() {{
-            echo "echo '{{\"window_ns\": 1000000000, \"response_ns\": [$1, $1, $1]}}'" >bench.in
-            git add bench.in; git -c user.name=a -c user.email=a@localhost commit --quiet -m "$1"
-        }}
-        git init --quiet project; cd project; commit 1000000; commit 2000000
-        export BUILD='(echo "#!/bin/sh"; cat bench.in) >bench; chmod +x bench' PROGRAM=bench OPTIONS='--repetitions 8'
-        QUORUMBENCH={PROGRAM} GITHUB_STEP_SUMMARY=../summary RUNNER_TEMP=$PWD/.. {}"##,
-        root().join("scripts/action.sh").display()
-    );
-    let said =
-        Said::from(Command::new("bash").args(["-c", &script]).current_dir(desk.path("")).output().expect("bash runs"));
-    assert_eq!(said.code, Some(3), "{said:?}");
-    assert!(fs::read_to_string(desk.path("summary")).expect("a summary").contains("worse"));
 }

@@ -293,3 +293,105 @@ fn a_year_of_nights_blames_the_commit_that_made_it_slower_and_no_other() {
     assert_eq!(blamed.len(), 2, "one for each kind of runner: {text}");
     assert!(blamed[0].contains("commit c250:") && blamed[1].contains("commit c252:"), "{blamed:?}");
 }
+
+/// Returns the exit code and the text of a gate on p99.
+fn gate(folder: &Path, options: &[&str]) -> (i32, String) {
+    let output = history(folder, &[&["--metric", "p99", "--fail-on"], options].concat());
+    (output.status.code().expect("a code"), all_text(&output))
+}
+
+fn steady_nights(at: &Path, nights: std::ops::Range<usize>, level: f64) {
+    nights.for_each(|night| run_folder(at, night, "A", &[level * (1.0 + (night % 3) as f64 / 100.0)]));
+}
+
+#[test]
+fn one_far_worse_run_fails_at_once_and_is_an_outlier_when_the_next_is_steady() {
+    let at = tempfile::tempdir().expect("a folder");
+    steady_nights(at.path(), 0..12, 100.0);
+    assert_eq!(gate(at.path(), &["inconclusive"]).0, 0);
+    steady_nights(at.path(), 12..13, 10_000.0);
+    let (code, text) = gate(at.path(), &["worse"]);
+    assert!(code == 3 && text.contains("outstanding=1 p99 is worse, since commit c12: 101 ns to 10.0 us"), "{text}");
+    assert!(history(at.path(), &[]).status.success(), "only a gate fails");
+    steady_nights(at.path(), 13..14, 100.0);
+    let (code, text) = gate(at.path(), &["inconclusive"]);
+    assert!(code == 0 && text.ends_with("0 of 2 series changed\n"), "{text}");
+}
+
+#[test]
+fn a_small_step_is_suspect_then_worse_and_fails_until_it_is_accepted() {
+    let at = tempfile::tempdir().expect("a folder");
+    steady_nights(at.path(), 0..12, 100.0);
+    steady_nights(at.path(), 12..13, 115.0);
+    assert_eq!(["worse", "inconclusive"].map(|level| gate(at.path(), &[level]).0), [0, 6]);
+    for night in 13..18 {
+        steady_nights(at.path(), night..night + 1, 115.0);
+        let (code, text) = gate(at.path(), &["worse", "--markdown"]);
+        assert!(code == 3 && text.contains("add --accept c12") && text.contains("| worse |"), "{text}");
+    }
+    assert_eq!(
+        ["c11", "c12", "c15", "c99"].map(|commit| gate(at.path(), &["worse", "--accept", commit]).0),
+        [3, 0, 0, 2]
+    );
+    assert_eq!(gate(at.path(), &["worse", "--threshold", "20%"]).0, 0);
+    steady_nights(at.path(), 18..20, 135.0);
+    assert_eq!(gate(at.path(), &["worse", "--accept", "c12"]).0, 3);
+}
+
+#[test]
+fn a_drift_that_no_two_neighbours_show_fails() {
+    let at = tempfile::tempdir().expect("a folder");
+    for night in 0..28 {
+        steady_nights(at.path(), night..night + 1, 1000.0 * 1.01_f64.powf(night.saturating_sub(10) as f64));
+    }
+    let (code, text) = gate(at.path(), &["worse"]);
+    assert!(code == 3 && text.contains("as a drift over") && text.contains("+1.0 % each"), "{text}");
+    assert_eq!(gate(at.path(), &["worse", "--accept", "c27"]).0, 0);
+}
+
+#[test]
+fn compare_history_and_report_take_the_same_folder_and_the_page_fits_its_runs() {
+    let at = tempfile::tempdir().expect("a folder");
+    let page = |paths: &[&Path]| {
+        let output = program().arg("report").args(paths).output().expect("it runs");
+        assert!(output.status.success(), "{}", all_text(&output));
+        fs::read_to_string(paths[0].join("report.html")).expect("a page")
+    };
+    steady_nights(at.path(), 0..12, 100.0);
+    (12..14).for_each(|night| run_folder(at.path(), night, "A", &[200.0, 201.0, 202.0, 203.0, 204.0, 205.0]));
+    let many = page(&[at.path()]);
+    assert!(many.contains("The newest run is worse in 1 of") && many.contains("% at c12"));
+    run_folder(at.path(), 14, "A", &[400.0, 401.0, 402.0, 403.0, 404.0, 405.0]);
+    let output = program().arg("compare").arg(at.path()).output().expect("it runs");
+    assert!(output.status.code() == Some(3) && all_text(&output).contains("c13 in base, c14 in new"), "{output:?}");
+}
+
+#[test]
+fn the_largest_change_is_blamed_and_one_run_that_undoes_it_fails_no_longer() {
+    let at = tempfile::tempdir().expect("a folder");
+    [(0..6, 100.0), (6..11, 200.0), (11..15, 220.0)]
+        .into_iter()
+        .for_each(|(nights, level)| steady_nights(at.path(), nights, level));
+    let text = gate(at.path(), &["worse"]).1;
+    assert!(text.contains("since commit c6 and one smaller change") && text.contains("--accept c11"), "{text}");
+    steady_nights(at.path(), 15..16, 100.0);
+    assert_eq!(gate(at.path(), &["worse"]).0, 0);
+}
+
+#[test]
+fn a_newest_run_that_is_disturbed_lacks_a_point_or_is_damaged_does_not_pass_for_steady() {
+    let at = tempfile::tempdir().expect("a folder");
+    steady_nights(at.path(), 0..8, 100.0);
+    steady_nights(at.path(), 8..9, 150.0);
+    let has = |code: i32, words: &str| {
+        let said = gate(at.path(), &["inconclusive"]);
+        assert!(said.0 == code && said.1.contains(words), "{said:?}");
+    };
+    has(3, "since commit c8");
+    edit_points(at.path(), [8], |line| line["interference"] = json!({"others_share": 0.5, "stolen_share": 0.0}));
+    has(6, "the machine was busy");
+    edit_points(at.path(), [8], |line| line["axes"]["outstanding"] = 64.into());
+    has(6, "outstanding=1 p99 is missing");
+    fs::write(at.path().join("run-8/points.jsonl"), "").expect("written");
+    has(1, "has no results to judge");
+}

@@ -121,6 +121,30 @@ fn measure_counts_a_program_with_its_children() {
 
 #[test]
 #[ignore = "long"]
+fn work_counts_once_however_a_program_starts_others() {
+    if !has_valgrind() {
+        return;
+    }
+    let desk = Desk::new("");
+    // awk starts its commands by `posix_spawn`.
+    let count = |end: &str| {
+        let work = "i=0; while [ $i -lt 9000 ]; do i=$((i + 1)); done";
+        desk.script("bench", &format!("echo '{{\"window_ns\": 1000, \"response_ns\": [5]}}'\n{work}\n{end}"));
+        let out = end.len().to_string();
+        let said =
+            desk.run(&["measure", "-q", "--instructions", "valgrind", "--repetitions", "1", "--out", &out, "./bench"]);
+        assert_eq!(said.code, Some(0), "{said:?}");
+        whole(&std::fs::read_to_string(desk.only_run(&out).join("points.jsonl")).expect("a line"))["instructions"]["all"].as_f64()
+    };
+    let [alone, replaced] = ["", "exec env env env true"].map(|end| count(end).expect("a count"));
+    assert!((1.0..1.05).contains(&(replaced / alone)), "{alone} {replaced}");
+    let awk = |then: &str| format!("awk 'BEGIN {{ for (i = 0; i < 900000; i++); {then} }}'");
+    let [alone, spawning] = ["", r#"system("true"); system("true")"#].map(|then| count(&awk(then)).expect("a count"));
+    assert!((1.0..1.05).contains(&(spawning / alone)), "{alone} {spawning}");
+}
+
+#[test]
+#[ignore = "long"]
 fn a_build_without_a_count_never_passes() {
     if !has_valgrind() {
         return;

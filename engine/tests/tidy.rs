@@ -13,7 +13,7 @@ const MAX_LINES: usize = 600;
 /// Most files that may import each other, directly or through others.
 const MAX_CIRCLE: usize = 5;
 /// The files that may contain `unsafe` code, because they call the kernel directly.
-const KERNEL: [&str; 2] = ["transports/src/tun.rs", "transports/src/uring/ring.rs"];
+const KERNEL: [&str; 3] = ["transports/src/tun.rs", "transports/src/uring/ring.rs", "transports/src/usage.rs"];
 
 fn sources() -> Vec<(String, String)> {
     let in_src = |path: &str| is_rust(path) && path.split('/').any(|part| part == "src");

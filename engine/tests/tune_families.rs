@@ -66,3 +66,44 @@ fn families_with_commands_get_the_settings_that_meet_limits_on_their_own_figures
         assert_eq!(recommended(&format!("{config}\n{COMMANDS}"), "max-throughput", slo), format!("--set {expected}"));
     }
 }
+
+/// Returns the words of a search's outcome, and its page.
+fn searched(config: &str, options: &[&str]) -> (String, String) {
+    let desk = Desk::new(&format!("name = 'x'\n{config}"));
+    let said = desk.run(&[&["tune", "x.toml", "--accept-send-lag", "--goal"], options].concat());
+    assert!(said.code == Some(0) && said.err.lines().count() <= 6, "{said:?}");
+    let folder = desk.only_run("results");
+    std::fs::remove_file(folder.join("report.html")).expect("a search writes its page");
+    assert_eq!(desk.run(&["report", &folder.to_string_lossy()]).code, Some(0));
+    let page = std::fs::read_to_string(folder.join("report.html")).expect("a page");
+    (said.out.split_whitespace().collect::<Vec<_>>().join(" "), page)
+}
+
+#[test]
+#[ignore = "long"]
+fn the_lowest_p99_at_a_light_load_is_without_lingering() {
+    let config =
+        "tune = ['linger']\ncluster.transport = 'sim'\nload.rate = 1000\nbatch.linger = '2ms'\nrun.duration = '1s'";
+    let (said, page) = searched(config, &["min-p99", "--set", "linger=[4ms,2ms,1ms,500us,10us]"]);
+    assert!(said.contains("Recommended: --set batch.linger=10us It has p99 "), "{said}");
+    assert!(said.contains("at 1,000 commands/s") && page.contains("batch.linger=10us (recommended)"), "{said}");
+}
+
+#[test]
+#[ignore = "long"]
+fn a_config_without_keys_to_tune_gets_its_highest_rate() {
+    let (said, _) =
+        searched(&format!("cluster.transport = 'sim'\n{COMMANDS}"), &["max-throughput", "--slo", "p99<50ms"]);
+    assert!(said.contains("x sustains ") && said.contains("commands/s under p99<50ms."), "{said}");
+}
+
+/// With fan-out f, all of n nodes hear a rumor with the chance exp(-n exp(-f)) (Kermarrec et al. 2003): for 100 nodes, 96.7 % with
+/// 8, and 99.8 % with 11. Partners differ, which lowers f a little.
+#[test]
+#[ignore = "long"]
+fn the_least_fanout_that_reaches_everyone_is_near_the_logarithm_of_nodes_and_odds() {
+    let config = "cluster = { protocol = 'gossip', transport = 'population', nodes = 100 }
+        gossip = { style = 'rumor', exchange = 'push', interest = 'blind', stop = 'counter', k = 1, trials = 1000 }";
+    let (said, _) = searched(config, &["min-fanout", "--slo", "reached-all>=99%"]);
+    assert!((9..=10).any(|fanout| said.contains(&format!("It has fanout {fanout} under"))), "{said}");
+}

@@ -66,6 +66,8 @@ pub mod storage;
 pub mod tokio_tcp;
 pub mod tun;
 pub mod uring;
+#[doc(hidden)]
+pub mod usage;
 
 /// Carries a node's frames to the others.
 pub trait Transport {

@@ -83,7 +83,7 @@ impl Defaults {
 }
 
 /// Returns the value of a key in a run, if that was the default of the run's program.
-fn default_in(run: &StoredRun, key: &Key) -> Option<String> {
+pub(super) fn default_in(run: &StoredRun, key: &Key) -> Option<String> {
     let default = run.manifest.get("defaults").unwrap_or(&UNRECORDED)[key.section].get(key.name)?;
     (run.manifest["spec"][key.section][key.name] == *default).then(|| json_text(default))
 }

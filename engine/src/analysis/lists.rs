@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::compare::statistics;
 
 /// Groups items by a key, in the order in which the keys first occur.
-pub(super) fn grouped<T, K: Ord + Clone>(
+pub(crate) fn grouped<T, K: Ord + Clone>(
     items: impl IntoIterator<Item = T>,
     key: impl Fn(&T) -> K,
 ) -> Vec<(K, Vec<T>)> {

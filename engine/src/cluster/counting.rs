@@ -90,7 +90,7 @@ fn count_in_child(point: &Point, run: Run, folder: &Path, interrupted: &AtomicBo
     let answer =
         answer.ok_or_else(|| io::Error::other(format!("the process that counts instructions ended with {status}")))?;
     let Counted { commands, mut roles } = answer.map_err(io::Error::other)?;
-    if let Some(callgrind) = callgrind {
+    if let Some(mut callgrind) = callgrind {
         for (count, symbol) in roles.iter_mut().zip(roles::symbols()) {
             *count = callgrind.count(Some(symbol))?;
         }

@@ -88,7 +88,7 @@ const RESULTS: &[Figure] = &[
     less("mean", "/response_ns/mean", Time, "mean latency").rank(ON_REQUEST),
     more("availability", "/availability", Share, "share of the load answered within load.timeout")
         .rank(1).compared().only_with("load.timeout"),
-    less("errors", "/errors", Number, "commands that were never answered").rank(2).summed().unless_zero(),
+    less("errors", "/errors", Number, "commands that got no answer in time").rank(2).summed().unless_zero(),
     less("cpu", "/cost/cpu_ns_per_command", Time, "CPU time of a command").rank(4).compared(),
     less("replica-cpu", "/cost/replica_cpu_ns_per_command", Time, "replicas' CPU time for a command"),
     less("client-cpu", "/cost/client_cpu_ns_per_command", Time, "clients' CPU time for a command"),

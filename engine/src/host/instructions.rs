@@ -12,6 +12,7 @@ use perf_event::events::Hardware;
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use super::dumps::DumpKeeper;
 use crate::spec::CounterName;
 use crate::text::console::note;
 
@@ -89,6 +90,8 @@ pub(crate) fn available(asked: CounterName) -> io::Result<CounterName> {
 }
 
 const VALGRIND: &str = "valgrind";
+/// Functions of the C library that copy or replace a process. `posix_spawn`, `system` and `popen` call `clone`.
+const STARTS: [&str; 7] = ["fork", "_Fork", "vfork", "clone", "execve", "execveat", "fexecve"];
 
 /// The processor's counter of retired instructions (`perf_event_open(2)`).
 #[derive(Debug)]
@@ -137,6 +140,7 @@ impl HardwareCounter {
 #[derive(Debug)]
 pub(crate) struct Callgrind {
     folder: PathBuf,
+    keeper: Option<DumpKeeper>,
 }
 
 impl Callgrind {
@@ -145,7 +149,14 @@ impl Callgrind {
         let folder = path::absolute(parent)?.join("callgrind");
         // A run that was killed may have left one.
         let _ = fs::remove_dir_all(&folder);
-        fs::create_dir(&folder).map(|()| Self { folder })
+        fs::create_dir(&folder)?;
+        Ok(Self { folder, keeper: None })
+    }
+
+    /// Also counts a process that replaces its program several times.
+    pub(crate) fn keeping_dumps(mut self) -> io::Result<Self> {
+        self.keeper = Some(DumpKeeper::start(&self.folder)?);
+        Ok(self)
     }
 
     /// Returns the command that runs `program`.
@@ -158,7 +169,7 @@ impl Callgrind {
         command.args(["--command-line-only=yes", "--tool=callgrind", "--quiet", "--vgdb=no", "--trace-children=yes"]);
         command.args(["--demangle=no", "--compress-strings=no"]);
         // A child inherits the counts of its parent, and a new program discards them. A dump takes them away before.
-        command.args(["fork", "vfork", "execve"].map(|function| format!("--dump-before={function}")));
+        command.args(STARTS.map(|function| format!("--dump-before={function}")));
         command.arg(in_folder("--callgrind-out-file=", "/%p")).arg(in_folder("--log-file=", "/%p.log"));
         command.arg("--").arg(program);
         command
@@ -169,7 +180,8 @@ impl Callgrind {
     ///
     /// # Errors
     /// A process has left no profile.
-    pub(crate) fn count(&self, name: Option<&str>) -> io::Result<u64> {
+    pub(crate) fn count(&mut self, name: Option<&str>) -> io::Result<u64> {
+        self.keeper.take().map_or(Ok(()), DumpKeeper::finish)?;
         let unfinished = || {
             io::Error::other(
                 "Valgrind wrote no count, because the process got SIGKILL or still runs; end it with SIGTERM, and \

@@ -19,6 +19,7 @@ use crate::text::program;
 mod addresses;
 pub mod disk;
 pub mod doctor;
+mod dumps;
 pub(crate) mod fingerprint;
 pub(crate) mod instructions;
 mod interference;

@@ -1,7 +1,6 @@
 //! Reads the stored results of a run.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -10,7 +9,7 @@ use serde_json::{Map, Value as Json};
 use crate::figures::{POINT_SCHEMA, RESULT_KINDS};
 use crate::host::fingerprint::{KERNEL, differences, fingerprint_of};
 use crate::spec::{Spec, ThreadsName};
-use crate::text::files::{MAX_RECORD, is_absent};
+use crate::text::files::{MAX_RECORD, is_absent, open_regular};
 use crate::text::{json_text, shortened};
 
 /// Stored run: its manifest, and its result lines by point.
@@ -336,7 +335,8 @@ pub(crate) fn named(axes: &Map<String, Json>) -> impl Iterator<Item = (String, S
 /// Reads the manifest of the run in the folder `run`.
 pub(crate) fn read_manifest(run: &Path) -> Result<Json, ReadError> {
     let path = run.join("manifest.json");
-    let text = MAX_RECORD.read(&path).map_err(|source| ReadError::File { path: path.clone(), source })?;
+    let text = open_regular(&path).and_then(|_| MAX_RECORD.read(&path));
+    let text = text.map_err(|source| ReadError::File { path: path.clone(), source })?;
     let manifest = serde_json::from_slice(without_mark(&text)).map(Json::Object);
     manifest.map_err(|error| content(&path, error.line(), no_json(&error)))
 }
@@ -363,7 +363,7 @@ pub(crate) struct StoredLines {
 pub(crate) fn read_lines(path: &Path) -> Result<StoredLines, ReadError> {
     let unreadable = |source| ReadError::File { path: path.to_owned(), source };
     let mut stored = StoredLines::default();
-    for (index, text) in MAX_RECORD.lines(File::open(path).map_err(unreadable)?).enumerate() {
+    for (index, text) in MAX_RECORD.lines(open_regular(path).map_err(unreadable)?).enumerate() {
         let text = text.map_err(|error| match error.kind() {
             io::ErrorKind::FileTooLarge => content(path, index + 1, error.to_string()),
             _ => unreadable(error),

@@ -17,6 +17,7 @@ use super::rates;
 use super::sweep::{LOGS, Sweep, with_logs};
 use super::{Experiment, Finished, StoppedRun, notes};
 use crate::analysis::compare::cli::{FailOn, gate, metric, percent};
+use crate::analysis::compare::judgement::Request;
 use crate::analysis::compare::{
     Design, InterleaveError, Interleaving, Metric, SIDES, end_with_conductor, interleave_rates, least_observations,
 };
@@ -308,7 +309,7 @@ impl RunArgs {
         progress.clear();
         let finished = finished?;
         if finished.count() > 0 && finished.dir.exists() {
-            draw(&finished.dir);
+            draw(&finished.dir, &Request::default());
         }
         Ok(finished)
     }
@@ -368,8 +369,9 @@ impl RunArgs {
                 _ => exit::FAILED,
             },
         })?;
-        let code = gate(sides, self.compared.clone(), self.threshold, self.fail_on, false);
-        draw(&out);
+        let request = Request { metrics: self.compared.clone(), threshold: self.threshold, ..Request::default() };
+        let code = gate(sides, &request, self.fail_on);
+        draw(&out, &request);
         print(&format!("Other metrics: quorumbench compare {} --metric ...\n", out.display()));
         print(&places_text(&out));
         Ok(code)

@@ -8,6 +8,7 @@ use serde_json::{Value as Json, json};
 
 use super::{Finished, RunError};
 use crate::analysis::answer::Answer;
+use crate::analysis::compare::judgement::Request;
 use crate::analysis::limits::{Judgement, Limits};
 use crate::analysis::report::BadLine;
 use crate::analysis::report::cli::{report_in, write};
@@ -114,8 +115,8 @@ fn json_text(finished: &Finished, lines: &[Json], answer: &Answer, judgement: Op
 }
 
 /// Draws the report into the run's folder. The results are valid without it, so a failure is only a note.
-pub(super) fn draw(dir: &Path) {
-    if let Err(failure) = write(&[dir.to_owned()], &report_in(dir)) {
+pub(super) fn draw(dir: &Path, request: &Request) {
+    if let Err(failure) = write(dir, request) {
         note(&format!("note: there is no report: {}", failure.message));
     }
 }

@@ -38,6 +38,14 @@ struct ErrorDetails {
 pub(super) struct Mistakes(Vec<SpecError>);
 
 impl Mistakes {
+    /// Fails with the first few of some errors, if there are any.
+    pub(super) fn all(errors: impl Iterator<Item = SpecError>) -> Result<(), SpecError> {
+        let mut errors = errors.take(MAX_MISTAKES);
+        let Some(mut first) = errors.next() else { return Ok(()) };
+        first.details.further = errors.collect();
+        Err(first)
+    }
+
     /// Returns the value, or keeps the error. Finding an error's place takes a pass over the text, so `read` is skipped once
     /// there are enough.
     pub(super) fn keep<T>(&mut self, read: impl FnOnce() -> Result<T, SpecError>) -> Option<T> {
@@ -66,6 +74,8 @@ impl Mistakes {
 
     /// Returns one error with all mistakes: those of the file in their order, and then those of the overrides.
     pub(super) fn into_error(mut self, file: &str) -> SpecError {
+        let further: Vec<_> = self.0.iter_mut().flat_map(|error| std::mem::take(&mut error.details.further)).collect();
+        self.0.extend(further);
         self.0.sort_by_key(|error| if error.file == file { (error.line, error.column) } else { (usize::MAX, 0) });
         let mut first = self.0.remove(0);
         first.details.further = self.0;

@@ -2,6 +2,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader, ErrorKind, Read};
+use std::os::unix::fs::FileTypeExt as _;
 use std::path::Path;
 
 /// Largest size of a text that is held in memory at once.
@@ -95,6 +96,14 @@ impl Limit {
     pub(crate) const fn bytes(self) -> u64 {
         self.mib << 20
     }
+}
+
+/// Opens a file of stored results. A pipe in its place would wait for a writer for ever.
+pub(crate) fn open_regular(path: &Path) -> io::Result<File> {
+    if fs::metadata(path)?.file_type().is_fifo() {
+        return Err(io::Error::new(ErrorKind::InvalidInput, "it is a pipe; copy its content to a file"));
+    }
+    File::open(path)
 }
 
 /// Returns true if there is certainly nothing at `path`. [`Path::exists`] is also false for what may not be looked at.

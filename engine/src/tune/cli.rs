@@ -10,11 +10,16 @@ use clap::Args;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 
-use super::journal::{Journal, JournalError};
-use super::measured::{Measured, TrialError};
+use super::journal::{Journal, JournalError, read_steps};
+use super::measured::{Measured, Progress, TrialError};
+use super::objective::Aim;
+use super::page::Searched;
+use super::search::search_for;
 use super::space::Space;
-use super::{Goal, Plan, Slo, TuneConclusion, TuneOutcome, bottleneck, search};
+use super::{Goal, Plan, Slo, TuneConclusion, TuneOutcome, bottleneck, text};
 use crate::analysis::compare::cli::percent;
+use crate::analysis::report::Report;
+use crate::analysis::report::cli::{report_in, store};
 use crate::bundled;
 use crate::cluster;
 use crate::host::fingerprint::differences_to;
@@ -25,13 +30,11 @@ use crate::run::{RunError, described, notes};
 use crate::sim;
 use crate::spec::keys::TRANSPORT;
 use crate::spec::protocols_with_trials;
-use crate::spec::{Point, Value};
+use crate::spec::{Point, Spec, Value};
 use crate::text::console::{Failure, exit, note, print, say, stop_on_signals, typed};
 use crate::text::files::MAX_RECORD;
 use crate::text::program;
 use crate::text::shortened;
-
-mod text;
 
 /// Version of `tune.json`, and of the output of `tune --json`.
 pub const TUNE_SCHEMA: &str = "quorumbench.tune/1";
@@ -45,9 +48,9 @@ pub(crate) struct TuneArgs {
     /// The experiment: one point, and `tune = ["batch.commands", ...]` for what may change
     #[arg(value_name = "CONFIG", required_unless_present = "resume", conflicts_with = "resume")]
     config: Option<PathBuf>,
-    #[arg(long, value_name = "GOAL", help = goal_help(), value_parser = goal, required_unless_present = "resume", conflicts_with = "resume")]
-    goal: Option<Goal>,
-    #[arg(long, value_name = "SLO", help = SLO_HELP, required_unless_present = "resume", conflicts_with = "resume")]
+    #[arg(long, value_name = "GOAL", help = goal_help(), value_parser = Aim::parse, required_unless_present = "resume", conflicts_with = "resume")]
+    goal: Option<Aim>,
+    #[arg(long, value_name = "SLO", help = SLO_HELP, conflicts_with = "resume")]
     slo: Option<String>,
     /// Precision of the highest rate, and the gain that is too small to matter
     #[arg(long, value_name = "PERCENT", default_value = "5%", value_parser = tolerance, conflicts_with = "resume")]
@@ -82,29 +85,41 @@ const SLO_HELP: &str =
     "The limits to keep, such as 'p99<5ms,no-service<2s', on any metric of `quorumbench list figures`";
 
 fn goal_help() -> String {
-    format!("The goal: max-throughput, or min-traffic of {}", protocols_with_trials())
+    format!(
+        "The goal: max-throughput; min-traffic of {}; or the lowest value of a metric or a key under the config's load, such \
+         as min-p99 or min-fanout",
+        protocols_with_trials()
+    )
 }
 
 const EXAMPLES: &str = "\
 Examples:
   quorumbench tune tune-raft --goal max-throughput --slo 'p99<5ms'
+  quorumbench tune tune-raft --goal min-p99 --set rate=50000
   quorumbench tune tune-gossip --goal min-traffic --slo 'rounds-p99<12'
+  quorumbench tune CONFIG --goal min-fanout --slo 'reached-all>=99%'
   quorumbench tune tune-raft --goal max-throughput --slo 'p99<5ms' --dry-run
   quorumbench tune CONFIG --goal G --slo S --set 'batch.window=[8,32,128]'
   quorumbench tune --resume results/20261120T101500Z-tune-raft-tune
 
-A key with a list of values is tried at these; any other at powers of two around what the config says.
+A key with a list of values is tried at these; any other at powers of two around what the config says. Without
+keys in `tune`, max-throughput finds the highest rate of the config as it is.
 
 Exit codes: 0 done, with a recommendation or with the default as good as any; 1 it failed or was interrupted; 2 bad usage
 or config; 4 nothing holds the SLO; 5 the generator was the limit, so the result is inconclusive";
 
 /// Request of a search: everything that is needed to resume it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a field of a stored file")]
 struct Request {
     config: PathBuf,
     config_text: String,
     overrides: Vec<String>,
+    /// The goal, or the released one for the same kind of run.
     goal: Goal,
+    /// A goal that is not released, such as `min-p99`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    lowered: Option<String>,
     slo: String,
     tolerance: f64,
     accept_send_lag: bool,
@@ -114,22 +129,33 @@ struct Request {
     /// Absent in searches of older versions, whose default was a window of 32.
     #[serde(default)]
     has_auto_window: bool,
+    /// Absent in searches of older versions, which lowered the rate for a limit on instructions.
+    #[serde(default)]
+    counts_last: bool,
 }
 
 impl Request {
     fn space(&self) -> Result<Space, Failure> {
         let file = self.config.display().to_string();
         let usual_window = Value::Count(if self.has_auto_window { 0 } else { 32 });
-        Space::new(&self.config_text, &file, &self.overrides, self.goal, &usual_window).map_err(Failure::usage)
+        let aim = self.lowered.as_deref().map_or(Ok(Aim::Goal(self.goal)), Aim::parse).map_err(Failure::usage)?;
+        Space::new(&self.config_text, &file, &self.overrides, aim, &usual_window).map_err(Failure::usage)
+    }
+
+    fn slo(&self) -> Result<Slo, Failure> {
+        let is_absent = self.slo.is_empty() && self.lowered.is_some();
+        let slo =
+            if is_absent { Slo::without_limits() } else { Slo::parse(&self.slo, self.goal).map_err(Failure::usage)? };
+        let mut slo = slo.accepting_send_lag(self.accept_send_lag);
+        slo.counts_last = self.counts_last;
+        Ok(if self.has_lowest_rate { slo } else { slo.at_any_rate() })
     }
 }
 
 impl TuneArgs {
     pub(crate) fn execute(&self) -> Result<u8, Failure> {
         let (mut request, before) = self.request()?;
-        let slo = Slo::parse(&request.slo, request.goal).map_err(Failure::usage)?;
-        let slo = slo.accepting_send_lag(request.accept_send_lag);
-        let slo = if request.has_lowest_rate { slo } else { slo.at_any_rate() };
+        let slo = request.slo()?;
         let mut space = request.space()?;
         slo.check(&space.spec).map_err(Failure::usage)?;
         if slo.names("rounds_mean") {
@@ -138,7 +164,7 @@ impl TuneArgs {
                  is a different metric",
             );
         }
-        let mut plan = space.plan(request.goal, slo.clone(), request.tolerance);
+        let mut plan = space.plan(slo.clone(), request.tolerance);
         if self.dry_run {
             return Ok(print(&text::plan(&space, &plan)));
         }
@@ -160,7 +186,7 @@ impl TuneArgs {
         if before.is_none() && settle_tcp(&mut settled) {
             request.overrides.push(settled[0].override_of(&TRANSPORT));
             space = request.space()?;
-            plan = space.plan(request.goal, slo, request.tolerance);
+            plan = space.plan(slo, request.tolerance);
         }
         let spec = &space.spec;
         if let Some(Folder { path, document }) = &before {
@@ -182,6 +208,9 @@ impl TuneArgs {
         folder.document["recommendation"] = json!(outcome.recommended().map(|each| each.settings.to_string()));
         folder.document["limit"] = json!(limit);
         folder.write("complete")?;
+        if let Err(failure) = page(&folder.path).and_then(|report| store(&report, &report_in(&folder.path))) {
+            note(&format!("note: there is no report: {}", failure.message));
+        }
         Ok(self.show(&outcome, &folder, &space, &plan))
     }
 
@@ -190,20 +219,29 @@ impl TuneArgs {
         if let Some(dir) = &self.resume {
             return resumed(dir).map(|(request, document)| (request, Some(Folder { path: dir.clone(), document })));
         }
-        let (Some(config), Some(goal), Some(slo)) = (&self.config, self.goal, &self.slo) else {
-            return Err(Failure::usage("CONFIG, --goal and --slo are needed, or --resume DIR"));
+        let (Some(config), Some(aim)) = (&self.config, self.goal) else {
+            return Err(Failure::usage("CONFIG and --goal are needed, or --resume DIR"));
         };
+        if self.slo.is_none() && !matches!(aim, Aim::Metric(_)) {
+            return Err(Failure::usage(format!("the goal {aim} needs --slo, the limits to keep, as in `tune --help`")));
+        }
         let config_text = bundled::read(config).map_err(Failure::usage)?.into_owned();
+        let overrides = self.hosts.and(&self.overrides);
+        let spec = || Spec::parse(&config_text, &config.display().to_string(), &overrides).map_err(Failure::usage);
+        let (goal, lowered) =
+            if let Aim::Goal(goal) = aim { (goal, None) } else { (aim.kind(&spec()?), Some(aim.to_string())) };
         let request = Request {
             config: config.clone(),
             config_text,
-            overrides: self.hosts.and(&self.overrides),
+            overrides,
             goal,
-            slo: slo.clone(),
+            lowered,
+            slo: self.slo.clone().unwrap_or_default(),
             tolerance: self.tolerance,
             accept_send_lag: self.accept_send_lag,
             has_lowest_rate: true,
             has_auto_window: true,
+            counts_last: true,
         };
         Ok((request, None))
     }
@@ -217,16 +255,16 @@ impl TuneArgs {
         dir: &Path,
         interrupted: &AtomicBool,
     ) -> Result<(TuneOutcome, Option<String>), JournalError<TrialError>> {
-        let (slo, quiet) = (&plan.slo, self.quiet);
-        let path = dir.join("steps.jsonl");
-        let bench = Measured { space, slo, config, dir: dir.to_owned(), next: 0, quiet, interrupted };
+        let (slo, progress) = (&plan.slo, Progress::new(self.quiet));
+        let path = dir.join(STEPS);
+        let bench = Measured { space, slo, config, dir: dir.to_owned(), next: 0, progress, interrupted };
         let mut journal = Journal::open(&path, slo, bench)?;
         let done = journal.steps().len();
         journal.bench().next = done;
         if done > 0 && !self.quiet {
             note(&format!("{done} runs are already finished"));
         }
-        let outcome = search(plan, &mut journal)?;
+        let outcome = search_for(space.objective, plan, &mut journal)?;
         let limit = bottleneck::sentence(&outcome, journal.steps(), dir);
         Ok((outcome, limit))
     }
@@ -259,7 +297,7 @@ impl Folder {
             "schema": TUNE_SCHEMA,
             "name": name,
             "run": path.display().to_string(),
-        "command_line": typed(),
+            "command_line": typed(),
             "started": humantime::format_rfc3339_seconds(started).to_string(),
             "request": request,
             "axes": axes,
@@ -333,9 +371,24 @@ fn resumed(dir: &Path) -> Result<(Request, Json), Failure> {
     Ok((request, document))
 }
 
-fn goal(name: &str) -> Result<Goal, String> {
-    Goal::named(name).ok_or_else(|| format!("the goals are {}", Goal::ALL.map(Goal::name).join(" and ")))
+/// Returns the page of the search in a folder; `None` if the folder has none.
+pub(crate) fn report(dir: &Path) -> Option<Result<Report, Failure>> {
+    dir.join("tune.json").is_file().then(|| page(dir))
 }
+
+fn page(dir: &Path) -> Result<Report, Failure> {
+    let (request, document) = resumed(dir)?;
+    let space = &request.space()?;
+    let plan = &space.plan(request.slo()?, request.tolerance);
+    let path = dir.join(STEPS);
+    let steps =
+        &read_steps(&path).map_err(|error| Failure::failed(format!("cannot read {}: {error}", path.display())))?;
+    let outcome = TuneOutcome::deserialize(&document["outcome"]).ok();
+    Ok(Searched { space, plan, steps, outcome: outcome.as_ref(), limit: document["limit"].as_str() }.report())
+}
+
+/// Name of a search's journal.
+const STEPS: &str = "steps.jsonl";
 
 fn tolerance(text: &str) -> Result<f64, String> {
     let share = percent(text)?;

@@ -3,7 +3,7 @@
 use quorumbench_protocols::Prng;
 use serde::{Deserialize, Serialize};
 
-use super::halving::epidemics;
+use super::objective::Objective;
 use super::rates::{Ceiling, rounded};
 use super::search::Search;
 use super::slo::SloVerdict;
@@ -88,9 +88,9 @@ struct Descent {
 }
 
 impl Descent {
-    fn new(plan: &Plan, finalist: Contender) -> Self {
+    fn new(plan: &Plan, objective: Objective, finalist: Contender) -> Self {
         let load = match &finalist.ceiling {
-            None => Some(epidemics(plan.full)),
+            None => Some(objective.load(plan.full).0),
             Some(ceiling) => ceiling.rate.map(|rate| TrialLoad::Open { rate }),
         };
         Self { finalist, levels: load.into_iter().map(|load| (load, Vec::new())).collect(), gave_up: false }
@@ -116,13 +116,16 @@ impl Descent {
         }
     }
 
-    fn contender(self, &Plan { goal, ref slo, .. }: &Plan) -> Contender {
+    fn contender(self, Plan { slo, .. }: &Plan, objective: Objective) -> Contender {
         let is_refuted = self.levels.iter().flat_map(|(_, runs)| runs).any(|(seen, _)| slo.is_refuted_by(seen));
-        let levels: Vec<LoadLevel> = self.levels.iter().map(|(load, seen)| level(goal, *load, seen)).collect();
-        // A rate needs all runs to hold it; for trials most are enough, unless a limit allows no single case.
-        let holds = |level: &LoadLevel| match goal {
-            Goal::MaxThroughput => level.held == level.values.len(),
-            Goal::MinTraffic => level.held * 2 > level.values.len() && !is_refuted,
+        let levels: Vec<LoadLevel> = self.levels.iter().map(|(load, seen)| level(objective, *load, seen)).collect();
+        // The highest rate needs all runs to hold it; otherwise most are enough, unless a limit allows no single case.
+        let holds = |level: &LoadLevel| {
+            if objective.is_rate() {
+                level.held == level.values.len()
+            } else {
+                level.held * 2 > level.values.len() && !is_refuted
+            }
         };
         let confirmed = levels.len().checked_sub(1).filter(|&last| holds(&levels[last]));
         Contender { levels, confirmed, ..self.finalist }
@@ -135,8 +138,9 @@ pub(super) fn confirm<B: Bench>(
     search: &mut Search<'_, B>,
     finalists: Vec<Contender>,
 ) -> Result<Vec<Contender>, B::Error> {
-    let plan = search.plan;
-    let mut descents: Vec<Descent> = finalists.into_iter().map(|finalist| Descent::new(plan, finalist)).collect();
+    let (plan, objective) = (search.plan, search.objective);
+    let mut descents: Vec<Descent> =
+        finalists.into_iter().map(|finalist| Descent::new(plan, objective, finalist)).collect();
     let mut turns: Vec<usize> = (0..descents.len()).collect();
     let mut order = Prng::new(plan.seed).fork(u64::MAX);
     let mut is_back = false;
@@ -156,7 +160,8 @@ pub(super) fn confirm<B: Bench>(
             }
         }
     }
-    let mut contenders: Vec<Contender> = descents.into_iter().map(|descent| descent.contender(plan)).collect();
+    let mut contenders: Vec<Contender> =
+        descents.into_iter().map(|descent| descent.contender(plan, objective)).collect();
     against_the_default(search, &mut contenders)?;
     Ok(contenders)
 }
@@ -175,8 +180,8 @@ const LOWER: f64 = 0.95;
 /// Lowest rate to try, as a share of the finalist's highest.
 const LOWEST: f64 = 0.5;
 
-fn level(goal: Goal, load: TrialLoad, seen: &[(Observation, SloVerdict)]) -> LoadLevel {
-    let (values, delays): (Vec<f64>, Vec<f64>) = seen.iter().map(|(seen, _)| goal.value_and_delay(seen)).unzip();
+fn level(objective: Objective, load: TrialLoad, seen: &[(Observation, SloVerdict)]) -> LoadLevel {
+    let (values, delays): (Vec<f64>, Vec<f64>) = seen.iter().map(|(seen, _)| objective.value_and_delay(seen)).unzip();
     let count = |is: fn(&SloVerdict) -> bool| seen.iter().filter(|(_, verdict)| is(verdict)).count();
     LoadLevel {
         rate: if let TrialLoad::Open { rate } = load { Some(rate) } else { None },
@@ -196,10 +201,8 @@ fn against_the_default<B: Bench>(search: &mut Search<'_, B>, contenders: &mut [C
     let plan = search.plan;
     let Some(default) = contenders.iter().position(|each| each.is_default) else { return Ok(()) };
     let Some(base) = contenders[default].level().cloned() else { return Ok(()) };
-    let metric = Metric::named(match plan.goal {
-        Goal::MaxThroughput => "throughput",
-        Goal::MinTraffic => "traffic",
-    });
+    // Only the direction of the metric matters.
+    let metric = Metric::named(if search.objective.is_rate() { "throughput" } else { "traffic" });
     let metric = metric.expect("compare knows the metric of each goal");
     let mut challengers: Vec<(usize, LoadLevel)> = (0..contenders.len())
         .filter(|&index| index != default)
@@ -209,12 +212,12 @@ fn against_the_default<B: Bench>(search: &mut Search<'_, B>, contenders: &mut [C
     challengers.sort_by(|(_, a), (_, b)| rate(a).total_cmp(&rate(b)));
     let samples: Vec<_> =
         challengers.iter().map(|(_, level)| (metric, base.values.as_slice(), level.values.as_slice())).collect();
-    let judged = judge(Design::Samples, &samples, plan.tolerance);
+    let judged = judge(Design::Samples, &samples, plan.least_gain(search.objective));
     // If a rate is too high for the default, so is every higher one.
     let mut is_beyond = false;
     for ((index, level), judged) in challengers.iter().zip(judged) {
         let mut versus = Versus::from(judged);
-        if let (true, false, Some(rate)) = (versus.better, is_beyond, level.rate) {
+        if let (true, false, Some(rate)) = (versus.better && search.objective.is_rate(), is_beyond, level.rate) {
             let tried = try_default(search, &contenders[default].settings, rate)?;
             is_beyond = tried.held <= plan.repetitions / LUCKY;
             contenders[default].levels.push(tried);
@@ -242,7 +245,7 @@ fn try_default<B: Bench>(search: &mut Search<'_, B>, settings: &Settings, rate: 
         held += usize::from(verdict == SloVerdict::Held);
         runs.push((seen, verdict));
     }
-    Ok(level(search.plan.goal, load, &runs))
+    Ok(level(search.objective, load, &runs))
 }
 
 impl From<Judged> for Versus {

@@ -1,19 +1,23 @@
 //! Successive halving: short runs of many candidates, then longer ones of the better half, until few are left.
 
+use super::objective::{Aim, Objective};
 use super::rates::How;
 use super::search::{FINALISTS, Search};
 use super::slo::SloVerdict;
-use super::{Bench, Goal, Plan, SearchPhase, Settings, TrialLoad};
+use super::{Bench, Goal, Plan, SearchPhase, Settings};
 
 /// Returns the length of the first runs, in seconds or epidemics.
-pub(super) fn first(plan: &Plan) -> f64 {
+pub(super) fn first(plan: &Plan, objective: Objective) -> f64 {
     let shortest = match plan.goal {
         Goal::MaxThroughput if plan.slo.needs_whole_runs => plan.full,
-        Goal::MaxThroughput => 0.1,
+        Goal::MaxThroughput => objective.rate.map_or(0.0, |rate| MIN_COMMANDS / rate).max(0.1),
         Goal::MinTraffic => 10.0,
     };
     (plan.full / 2_f64.powi(rungs(plan.candidates.len()))).max(shortest).min(plan.full)
 }
+
+/// Fewest commands of a run that ranks candidates by a percentile.
+const MIN_COMMANDS: f64 = 1000.0;
 
 /// Returns how often this number of candidates is halved.
 fn rungs(candidates: usize) -> i32 {
@@ -34,7 +38,7 @@ pub(super) fn by_rate<B: Bench>(
     // The first estimate comes from a closed loop and may be far off, so the ramp begins with a factor of two.
     let mut left: Vec<_> = guesses.into_iter().map(|(settings, guess)| (settings, guess, 1.0)).collect();
     let mut default = left.iter().find(|(settings, ..)| *settings == plan.default).cloned();
-    let (mut seconds, mut tolerance) = (first(plan), COARSE.max(plan.tolerance));
+    let (mut seconds, mut tolerance) = (first(plan, search.objective), COARSE.max(plan.tolerance));
     while left.len() > FINALISTS {
         let mut ranked = Vec::new();
         for (settings, guess, off) in left {
@@ -60,23 +64,29 @@ pub(super) fn by_rate<B: Bench>(
 /// Precision of the highest rates in the first runs, as a share.
 const COARSE: f64 = 0.25;
 
-/// Returns the settings that hold the SLO with the least traffic, and the default.
-pub(super) fn by_traffic<B: Bench>(search: &mut Search<'_, B>) -> Result<Vec<Settings>, B::Error> {
-    let plan = search.plan;
-    let mut trials = first(plan);
+/// Returns the settings that hold the SLO with the lowest values, and the default.
+pub(super) fn by_value<B: Bench>(search: &mut Search<'_, B>) -> Result<Vec<Settings>, B::Error> {
+    let (plan, objective) = (search.plan, search.objective);
+    let mut length = first(plan, objective);
     let mut left = plan.candidates.clone();
     // Dropped candidates, the last ones first. They replace candidates that miss the SLO at full length.
     let mut fallen = Vec::new();
+    // The order of a key's values is known without any run.
+    if let Aim::Key(key) = objective.aim {
+        left.sort_by_key(|settings| settings.number(key).map(f64::to_bits));
+        fallen = std::mem::take(&mut left);
+    }
     while left.len() > FINALISTS {
-        let mut ranked = rank(search, &left, trials)?;
+        let mut ranked = rank(search, &left, length)?;
         let out = ranked.split_off(half(ranked.len()));
         fallen.splice(0..0, out);
         left = ranked;
-        trials = (2.0 * trials).min(plan.full);
+        length = (2.0 * length).min(plan.full);
     }
     let mut finalists = Vec::new();
     for settings in left.into_iter().chain(fallen) {
-        let (_, verdict) = search.run(SearchPhase::Searching, &settings, epidemics(plan.full), 0.0)?;
+        let (load, seconds) = objective.load(plan.full);
+        let (_, verdict) = search.run(SearchPhase::Searching, &settings, load, seconds)?;
         if verdict == SloVerdict::Held {
             finalists.push(settings);
         }
@@ -90,22 +100,18 @@ pub(super) fn by_traffic<B: Bench>(search: &mut Search<'_, B>) -> Result<Vec<Set
     Ok(finalists)
 }
 
-/// Ranks the candidates by a short run: those that hold the SLO by their traffic, then the others by how far they miss it.
-fn rank<B: Bench>(search: &mut Search<'_, B>, candidates: &[Settings], trials: f64) -> Result<Vec<Settings>, B::Error> {
+/// Ranks the candidates by a short run: those that hold the SLO by their values, then the others by how far they miss it.
+fn rank<B: Bench>(search: &mut Search<'_, B>, candidates: &[Settings], length: f64) -> Result<Vec<Settings>, B::Error> {
     let slo = search.plan.slo.clone();
     let mut ranked = Vec::new();
     for settings in candidates {
-        let (seen, verdict) = search.run(SearchPhase::Halving, settings, epidemics(trials), 0.0)?;
+        let (load, seconds) = search.objective.load(length);
+        let (seen, verdict) = search.run(SearchPhase::Halving, settings, load, seconds)?;
         let excess = if verdict == SloVerdict::Held { 0.0 } else { slo.excess(&seen).max(f64::MIN_POSITIVE) };
-        ranked.push(((excess, seen.figure("traffic")), settings.clone()));
+        ranked.push(((excess, search.objective.value_and_delay(&seen).0), settings.clone()));
     }
-    ranked
-        .sort_by(|((excess, traffic), _), ((more, others), _)| excess.total_cmp(more).then(traffic.total_cmp(others)));
+    ranked.sort_by(|((excess, value), _), ((more, others), _)| excess.total_cmp(more).then(value.total_cmp(others)));
     Ok(ranked.into_iter().map(|(_, settings)| settings).collect())
-}
-
-pub(super) fn epidemics(trials: f64) -> TrialLoad {
-    TrialLoad::Epidemics { trials: (trials as usize).max(1) }
 }
 
 #[cfg(test)]
@@ -124,6 +130,7 @@ mod tests {
             repetitions: 5,
             seed: 1,
         };
+        let first = |plan: &Plan| first(plan, Objective::of(plan.goal));
         // 64, 32, 16, 8, 4, 3.
         assert_eq!([1, 3, 4, 8, 64].map(rungs), [0, 0, 1, 2, 5]);
         let ms = |count| (first(&plan(count)) * 1e3).round() as u64;

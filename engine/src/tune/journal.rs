@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::slo::SloVerdict;
 use super::{Bench, Observation, Slo, TuneTrial};
-use crate::text::files::MAX_RECORD;
+use crate::text::files::{MAX_RECORD, open_regular};
 
 /// A line of `steps.jsonl`: one run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -30,6 +30,12 @@ pub struct Step {
 /// Returns the folder of a step's run, relative to that of the search.
 pub(super) fn run_folder(step: usize) -> String {
     format!("runs/{step:04}")
+}
+
+/// Reads the finished steps of a journal, which a search may still be writing.
+pub(super) fn read_steps(path: &Path) -> io::Result<Vec<Step>> {
+    let lines: Vec<Vec<u8>> = MAX_RECORD.lines(open_regular(path)?).collect::<Result<_, _>>()?;
+    lines.iter().filter(|line| line.ends_with(b"\n")).map(|line| Ok(serde_json::from_slice(line)?)).collect()
 }
 
 /// A bench that records its results. After an interruption, trials that it has already measured are answered from the

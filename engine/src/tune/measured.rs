@@ -1,21 +1,24 @@
 //! Bench that measures each trial as an ordinary run, in a folder of its own.
 
 use std::collections::BTreeMap;
+use std::io::{self, IsTerminal as _};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use serde_json::Value as Json;
 
 use super::journal::run_folder;
+use super::objective::Aim;
 use super::slo::{FAILED, OWN_NAMES, Slo, SloVerdict};
 use super::space::Space;
-use super::{Bench, Observation, TrialLoad, TuneTrial};
+use super::{Bench, Observation, SearchPhase, TrialLoad, TuneTrial};
 use crate::analysis::doubts::{failing, warned};
 use crate::figures::{Figure, ResultKind};
 use crate::results::PointResult;
 use crate::run::{self, Experiment, NoObserver, RunError};
 use crate::spec::SpecError;
-use crate::text::console::{note, typed};
+use crate::text::console::{note, shown, typed};
 use crate::text::{thousands, time_text};
 
 /// Bench that stores its runs in the folder of a search.
@@ -27,8 +30,42 @@ pub(super) struct Measured<'a> {
     pub(super) dir: PathBuf,
     /// Step of the next trial.
     pub(super) next: usize,
-    pub(super) quiet: bool,
+    pub(super) progress: Progress,
     pub(super) interrupted: &'a AtomicBool,
+}
+
+/// Progress on standard error.
+#[derive(Debug)]
+pub(super) enum Progress {
+    Quiet,
+    /// One line on a terminal, which each run replaces.
+    Line(ProgressBar),
+    /// Without a terminal, a line for the first run of each phase. This has the last phase.
+    Phases(Option<SearchPhase>),
+}
+
+impl Progress {
+    pub(super) fn new(quiet: bool) -> Self {
+        match (quiet, io::stderr().is_terminal()) {
+            (true, _) => Self::Quiet,
+            (false, false) => Self::Phases(None),
+            (false, true) => {
+                let style = ProgressStyle::with_template("{wide_msg}").expect("a constant template is valid");
+                Self::Line(ProgressBar::with_draw_target(None, ProgressDrawTarget::stderr()).with_style(style))
+            }
+        }
+    }
+
+    fn show(&mut self, phase: SearchPhase, line: &str) {
+        match self {
+            Self::Line(bar) => bar.set_message(shown(line)),
+            Self::Phases(last) if *last != Some(phase) => {
+                *last = Some(phase);
+                note(line);
+            }
+            Self::Quiet | Self::Phases(_) => {}
+        }
+    }
 }
 
 /// Reason why a trial has no result.
@@ -57,15 +94,17 @@ impl Bench for Measured<'_> {
         if let Some(failure) = finished.failure {
             return Err(TrialError::Run(failure));
         }
-        let seen = observed(
+        let mut seen = observed(
             finished.lines().first().expect("a successful run has a point"),
             finished.points.first(),
             self.slo,
+            self.space.objective.aim,
         );
-        self.next += 1;
-        if !self.quiet {
-            note(&line(step, trial, &seen, &self.space.figures(), &self.slo.verdict(&seen)));
+        if let Aim::Key(key) = self.space.objective.aim {
+            seen.figures.extend(trial.settings.number(key).map(|value| (key.coordinate.to_owned(), value)));
         }
+        self.next += 1;
+        self.progress.show(trial.phase, &line(step, trial, &seen, &self.space.figures(), &self.slo.verdict(&seen)));
         Ok(seen)
     }
 }
@@ -94,7 +133,8 @@ fn line(step: usize, trial: &TuneTrial, seen: &Observation, figures: &[Figure; 2
 }
 
 /// Returns every figure of a stored line, and under their names in a search the goal and its delay.
-fn observed(line: &Json, point: Option<&PointResult>, slo: &Slo) -> Observation {
+fn observed(line: &Json, point: Option<&PointResult>, slo: &Slo, aim: Aim) -> Observation {
+    let lowered = if let Aim::Metric(figure) = aim { Some(figure) } else { None };
     let family = ResultKind::of(line);
     let own = OWN_NAMES
         .into_iter()
@@ -103,13 +143,14 @@ fn observed(line: &Json, point: Option<&PointResult>, slo: &Slo) -> Observation 
     let named = family
         .figures()
         .chain(slo.figures())
+        .chain(lowered)
         .map(|figure| (figure.name, figure))
         .chain(own.map(|(own, name)| (own, Figure::known(name))));
     let named = named.filter(|(_, figure)| !figure.is_unfinished(line));
     let value = |figure: Figure| figure.limited_value(line).filter(|value| value.is_finite());
     let mut figures: BTreeMap<_, _> =
         named.filter_map(|(name, figure)| Some((name.to_owned(), value(figure)?))).collect();
-    let limited: Vec<Figure> = slo.figures().collect();
+    let limited: Vec<Figure> = slo.figures().chain(lowered).collect();
     let judged = limited.iter().copied().chain([Figure::known(family.goal)]);
     let failed = judged.filter_map(|figure| failing(std::slice::from_ref(line), figure, &limited));
     figures.extend(failed.map(|doubt| (format!("{FAILED}{}", doubt.trouble.code), 1.0)));

@@ -1,7 +1,8 @@
 //! A search over some keys of a config for a goal under an SLO.
 //!
 //! For protocols that order commands, the goal is the highest rate of an open loop at which the SLO holds; for gossip, the
-//! least traffic at which it does. The search begins with all combinations of the keys' values. Successive halving (Jamieson
+//! least traffic at which it does. The command also lowers any other metric or a key, under the config's own load.
+//! The search begins with all combinations of the keys' values. Successive halving (Jamieson
 //! and Talwalkar, *Non-stochastic best arm identification and hyperparameter optimization*, 2016) gives each a short run,
 //! keeps the better half, and doubles the runs' length until three are left. These are measured more precisely, and then
 //! confirmed in runs that are interleaved with those of the default. A recommendation has to be better than the default by
@@ -50,11 +51,14 @@ mod grid;
 mod halving;
 mod journal;
 mod measured;
+mod objective;
 mod outcome;
+mod page;
 mod rates;
 mod search;
 mod slo;
 mod space;
+mod text;
 mod trial;
 
 pub use confirm::{Contender, LoadLevel, Versus};

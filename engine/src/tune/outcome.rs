@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::confirm::Contender;
+use super::objective::Objective;
 use super::rates::rounded;
 use super::search::Whole;
 use super::slo::SloVerdict;
-use super::{Goal, Plan, Settings, TrialLoad};
+use super::{Plan, Settings, TrialLoad};
 use crate::analysis::compare::statistics::median;
 use crate::host::Interference;
 use crate::text::thousands;
@@ -66,19 +67,23 @@ pub struct Tradeoff {
 }
 
 impl TuneOutcome {
-    pub(super) fn new(plan: &Plan, contenders: Vec<Contender>, whole: &[Whole]) -> Self {
-        let finding = finding(plan, &contenders, whole);
-        let notes = [plainer_note(plan, &finding, &contenders), lowest_rate_note(plan, &contenders), busy_note(whole)]
-            .into_iter()
-            .flatten()
-            .chain(notes(&finding, &contenders))
-            .collect();
+    pub(super) fn new(plan: &Plan, objective: Objective, contenders: Vec<Contender>, whole: &[Whole]) -> Self {
+        let finding = finding(plan, objective, &contenders, whole);
+        let notes = [
+            plainer_note(plan, objective, &finding, &contenders),
+            lowest_rate_note(plan, &contenders),
+            busy_note(whole),
+        ]
+        .into_iter()
+        .flatten()
+        .chain(notes(&finding, &contenders))
+        .collect();
         let is_refuted = |settings: &Settings| {
             let mut runs = whole.iter().filter(|run| run.trial.settings == *settings);
-            plan.goal == Goal::MinTraffic && runs.any(|run| plan.slo.is_refuted_by(&run.seen))
+            !objective.is_rate() && runs.any(|run| plan.slo.is_refuted_by(&run.seen))
         };
         let unrefuted: Vec<_> = whole.iter().filter(|run| !is_refuted(&run.trial.settings)).cloned().collect();
-        Self { finding, contenders, front: front(plan.goal, &unrefuted), notes }
+        Self { finding, contenders, front: front(objective, &unrefuted), notes }
     }
 
     /// Returns the recommended contender; `None` if no settings are recommended.
@@ -90,7 +95,7 @@ impl TuneOutcome {
     }
 }
 
-fn finding(plan: &Plan, contenders: &[Contender], whole: &[Whole]) -> TuneConclusion {
+fn finding(plan: &Plan, objective: Objective, contenders: &[Contender], whole: &[Whole]) -> TuneConclusion {
     let default_holds = contenders.iter().any(|each| each.is_default && each.confirmed.is_some());
     // If the generator kept the default from holding, nobody knows what the default can do.
     let default_fails = contenders.iter().any(|each| each.is_default && generators_reason(each).is_none());
@@ -99,14 +104,13 @@ fn finding(plan: &Plan, contenders: &[Contender], whole: &[Whole]) -> TuneConclu
         None => !default_holds && default_fails,
     };
     let confirmed = contenders.iter().filter(|each| !each.is_default && each.confirmed.is_some());
-    let worth = |each: &Contender| {
-        let value = each.value().unwrap_or_default();
-        if plan.goal == Goal::MaxThroughput { value } else { -value }
-    };
-    let by_worth = |a: &&Contender, b: &&Contender| worth(a).total_cmp(&worth(b));
+    let worth = |each: &Contender| objective.worth(each.value().unwrap_or_default());
+    let delay = |each: &Contender| each.level().map_or(f64::INFINITY, |level| level.delay);
+    let by_worth = |a: &&Contender, b: &&Contender| worth(a).total_cmp(&worth(b)).then(delay(b).total_cmp(&delay(a)));
     let better: Vec<&Contender> = confirmed.filter(is_better).collect();
     if let Some(best) = better.iter().copied().max_by(by_worth) {
-        let is_as_good = |each: &&Contender| worth(best) - worth(each) <= plan.tolerance * worth(best).abs();
+        let tolerance = plan.least_gain(objective);
+        let is_as_good = |each: &&Contender| worth(best) - worth(each) < tolerance * worth(best).abs();
         // Prefers the default of a key that gains nothing.
         let plainer = better.iter().copied().filter(|each| is_plainer(&each.settings, &best.settings, &plan.default));
         let best = plainer.filter(is_as_good).max_by(by_worth).unwrap_or(best);
@@ -156,10 +160,15 @@ fn generators_reason(contender: &Contender) -> Option<String> {
 }
 
 /// Says why the recommendation is not the best finalist, if it is not.
-fn plainer_note(plan: &Plan, finding: &TuneConclusion, contenders: &[Contender]) -> Option<String> {
+fn plainer_note(
+    plan: &Plan,
+    objective: Objective,
+    finding: &TuneConclusion,
+    contenders: &[Contender],
+) -> Option<String> {
     let TuneConclusion::Found { settings } = finding else { return None };
     let own = contenders.iter().find(|each| each.settings == *settings)?.value()?;
-    let is_better = |value: f64| if plan.goal == Goal::MaxThroughput { value > own } else { value < own };
+    let is_better = |value: f64| objective.worth(value) > objective.worth(own);
     let mut others = contenders.iter().filter(|each| is_plainer(settings, &each.settings, &plan.default));
     others.any(|each| each.value().is_some_and(is_better)).then(|| {
         "the recommendation is within --tolerance of the best finalist, and leaves more keys at their defaults".into()
@@ -218,7 +227,7 @@ fn notes(finding: &TuneConclusion, contenders: &[Contender]) -> Vec<String> {
 }
 
 /// Returns the Pareto front of the settings and rates that held in most runs at full length.
-fn front(goal: Goal, whole: &[Whole]) -> Vec<Tradeoff> {
+fn front(objective: Objective, whole: &[Whole]) -> Vec<Tradeoff> {
     let mut groups: BTreeMap<(&Settings, u64), Vec<&Whole>> = BTreeMap::new();
     for run in whole {
         // Positive floats have the same order as their bits.
@@ -228,13 +237,14 @@ fn front(goal: Goal, whole: &[Whole]) -> Vec<Tradeoff> {
     let tradeoff = |((settings, _), runs): (&(&Settings, u64), &Vec<&Whole>)| {
         let held = runs.iter().filter(|run| run.verdict == SloVerdict::Held).count();
         // Runs that missed the SLO count as well: otherwise a rate would look as good as its luckiest run.
-        let (values, delays): (Vec<f64>, Vec<f64>) = runs.iter().map(|run| goal.value_and_delay(&run.seen)).unzip();
+        let (values, delays): (Vec<f64>, Vec<f64>) =
+            runs.iter().map(|run| objective.value_and_delay(&run.seen)).unzip();
         let settings = (*settings).clone();
         let tradeoff = Tradeoff { settings, value: median(&values), delay: median(&delays), runs: runs.len(), held };
         (held * 2 > runs.len()).then_some(tradeoff)
     };
     let all: Vec<Tradeoff> = groups.iter().filter_map(tradeoff).collect();
-    let worth = |each: &Tradeoff| if goal == Goal::MaxThroughput { each.value } else { -each.value };
+    let worth = |each: &Tradeoff| objective.worth(each.value);
     let beats = |a: &Tradeoff, b: &Tradeoff| {
         worth(a) >= worth(b) && a.delay <= b.delay && (worth(a) > worth(b) || a.delay < b.delay)
     };
@@ -248,7 +258,7 @@ fn front(goal: Goal, whole: &[Whole]) -> Vec<Tradeoff> {
 mod tests {
     use super::*;
     use crate::tune::confirm::{LoadLevel, Versus};
-    use crate::tune::{Observation, SearchPhase, Slo, TuneTrial};
+    use crate::tune::{Goal, Observation, SearchPhase, Slo, TuneTrial};
 
     /// Creates runs of one setting at one rate from their p99 in milliseconds.
     fn runs(batch: u32, rate: f64, p99_ms: &[f64]) -> Vec<Whole> {
@@ -305,7 +315,7 @@ mod tests {
             repetitions: 5,
             seed: 1,
         };
-        let found = |contenders: &[Contender]| finding(&plan, contenders, &[]);
+        let found = |contenders: &[Contender]| finding(&plan, Objective::of(plan.goal), contenders, &[]);
         let default = contender(1, "0s", 100.0);
         let best = contender(4, "1ms", 300.0);
         let equal = [default.clone(), best.clone(), contender(4, "0s", 290.0)];
@@ -317,7 +327,7 @@ mod tests {
     #[test]
     fn a_lucky_run_puts_nothing_on_the_front() {
         let lucky = [runs(1, 9000.0, &[24.6, 1.91, 16.1]), runs(2, 8000.0, &[7.0, 4.0])].concat();
-        assert_eq!(front(Goal::MaxThroughput, &lucky), []);
+        assert_eq!(front(Objective::of(Goal::MaxThroughput), &lucky), []);
         let all = [lucky, runs(3, 7000.0, &[3.0, 9.0, 4.0]), runs(4, 6000.0, &[3.5]), runs(5, 5000.0, &[4.5])].concat();
         let of = |batch: u32, value: f64, delay: f64, runs: usize, held: usize| Tradeoff {
             settings: Settings::from([("batch", batch.to_string())]),
@@ -327,7 +337,7 @@ mod tests {
             held,
         };
         assert_eq!(
-            front(Goal::MaxThroughput, &all),
+            front(Objective::of(Goal::MaxThroughput), &all),
             [of(3, 7000.0, 4e6, 3, 2), of(4, 6000.0, 3.5e6, 1, 1)],
             "the median of what held and what did not"
         );

@@ -47,12 +47,13 @@ impl Plan {
 impl<B: Bench> Search<'_, B> {
     pub(super) fn ceiling(&mut self, settings: &Settings, guess: f64, how: How) -> Result<Ceiling, B::Error> {
         let (mut low, mut high): (Option<f64>, Option<(f64, SloVerdict)>) = (None, None);
+        let mut at_low = SloVerdict::Held;
         let lowest = self.plan.lowest_rate();
         let (mut rate, mut stride) = (rounded(guess).max(lowest), how.stride);
         loop {
             match self.decide(settings, rate, how)? {
-                SloVerdict::Held => low = Some(rate),
-                verdict => high = Some((rate, verdict)),
+                (true, verdict) => (low, at_low) = (Some(rate), verdict),
+                (false, verdict) => high = Some((rate, verdict)),
             }
             rate = match (low, &high) {
                 (Some(low), Some((high, _))) if high / low <= 1.0 + how.tolerance => break,
@@ -66,26 +67,31 @@ impl<B: Bench> Search<'_, B> {
             };
             stride = (stride * stride).min(MAX_STRIDE_DOWN);
         }
+        if at_low != SloVerdict::Held {
+            return Ok(Ceiling { rate: None, beyond: low, verdict: Some(at_low) });
+        }
         let (beyond, verdict) = high.unzip();
         Ok(Ceiling { rate: low, beyond, verdict })
     }
 
-    /// Returns the verdict of most runs at this rate. Stops as soon as the majority is clear.
-    fn decide(&mut self, settings: &Settings, rate: f64, how: How) -> Result<SloVerdict, B::Error> {
+    /// Returns whether most runs allow this rate, and their verdict. Stops as soon as the majority is clear.
+    fn decide(&mut self, settings: &Settings, rate: f64, how: How) -> Result<(bool, SloVerdict), B::Error> {
         let majority = how.votes / 2 + 1;
         let (mut held, mut against) = (0, Vec::new());
         loop {
-            match self.run(how.phase, settings, TrialLoad::Open { rate }, how.seconds)?.1 {
-                SloVerdict::Held => held += 1,
-                verdict => against.push(verdict),
-            }
-            if held == majority {
-                return Ok(SloVerdict::Held);
+            let (seen, verdict) = self.run(how.phase, settings, TrialLoad::Open { rate }, how.seconds)?;
+            if self.plan.slo.allows_rate_of(&seen) {
+                held += 1;
+                if held == majority {
+                    return Ok((true, verdict));
+                }
+            } else {
+                against.push(verdict);
             }
             if against.len() == majority {
                 // A single run that missed the SLO is enough to blame the system, not the generator.
                 let missed = against.iter().find(|verdict| matches!(verdict, SloVerdict::Missed(_))).cloned();
-                return Ok(missed.unwrap_or_else(|| against.swap_remove(0)));
+                return Ok((false, missed.unwrap_or_else(|| against.swap_remove(0))));
             }
         }
     }

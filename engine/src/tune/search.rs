@@ -4,6 +4,7 @@ use quorumbench_protocols::Prng;
 
 use super::confirm::{self, Contender};
 use super::halving;
+use super::objective::{Aim, Objective};
 use super::outcome::TuneOutcome;
 use super::rates::How;
 use super::slo::SloVerdict;
@@ -30,6 +31,13 @@ pub struct Plan {
     pub seed: u64,
 }
 
+impl Plan {
+    /// Returns the gain that is too small to matter. The values of a key are exact.
+    pub(super) const fn least_gain(&self, objective: Objective) -> f64 {
+        if matches!(objective.aim, Aim::Key(_)) { 0.0 } else { self.tolerance }
+    }
+}
+
 /// Candidates that are left after halving.
 pub(super) const FINALISTS: usize = 3;
 
@@ -38,15 +46,18 @@ pub(super) const FINALISTS: usize = 3;
 /// # Errors
 /// Returns the error of the bench if a run failed or was interrupted.
 pub fn search<B: Bench>(plan: &Plan, bench: &mut B) -> Result<TuneOutcome, B::Error> {
-    let mut search = Search { plan, bench, runs: 0, whole: Vec::new() };
-    let finalists = match plan.goal {
-        Goal::MaxThroughput => search.fastest()?,
-        Goal::MinTraffic => {
-            halving::by_traffic(&mut search)?.into_iter().map(|settings| Contender::new(plan, settings, None)).collect()
-        }
+    search_for(Objective::of(plan.goal), plan, bench)
+}
+
+pub(super) fn search_for<B: Bench>(objective: Objective, plan: &Plan, bench: &mut B) -> Result<TuneOutcome, B::Error> {
+    let mut search = Search { plan, objective, bench, runs: 0, whole: Vec::new() };
+    let finalists = if objective.is_rate() {
+        search.fastest()?
+    } else {
+        halving::by_value(&mut search)?.into_iter().map(|settings| Contender::new(plan, settings, None)).collect()
     };
     let contenders = confirm::confirm(&mut search, finalists)?;
-    Ok(TuneOutcome::new(plan, contenders, &search.whole))
+    Ok(TuneOutcome::new(plan, objective, contenders, &search.whole))
 }
 
 /// Run at full length: its trial, result and verdict.
@@ -60,6 +71,7 @@ pub(super) struct Whole {
 /// A search in progress.
 pub(super) struct Search<'a, B> {
     pub(super) plan: &'a Plan,
+    pub(super) objective: Objective,
     bench: &'a mut B,
     runs: u64,
     /// Runs at full length.
@@ -108,7 +120,7 @@ impl<B: Bench> Search<'_, B> {
 
     /// Estimates the highest rate of each candidate as a share of its peak in a closed loop.
     fn guesses(&mut self) -> Result<Vec<(Settings, f64)>, B::Error> {
-        let seconds = halving::first(self.plan);
+        let seconds = halving::first(self.plan, self.objective);
         let candidates = &self.plan.candidates;
         let guess = |settings: &Settings| {
             let (seen, _) = self.run(SearchPhase::Guessing, settings, TrialLoad::Closed, seconds)?;

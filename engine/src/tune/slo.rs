@@ -37,14 +37,6 @@ impl Goal {
     pub fn named(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|goal| goal.name() == name)
     }
-
-    /// Returns the figure to optimise in a run, and the delay that comes with it.
-    pub(super) fn value_and_delay(self, seen: &Observation) -> (f64, f64) {
-        match self {
-            Self::MaxThroughput => (seen.throughput, seen.figure("p99")),
-            Self::MinTraffic => (seen.figure("traffic"), seen.figure("rounds_mean")),
-        }
-    }
 }
 
 impl fmt::Display for Goal {
@@ -55,6 +47,7 @@ impl fmt::Display for Goal {
 
 /// Conditions that all have to hold.
 #[derive(Clone, Debug, PartialEq)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct Slo {
     conditions: Vec<Condition>,
     text: String,
@@ -63,6 +56,9 @@ pub struct Slo {
     needs_samples: bool,
     /// Set if runs cannot be shortened, because their faults would not fit.
     pub(super) needs_whole_runs: bool,
+    /// Set if a count of instructions is limited only at the highest rate that keeps the other limits: it does not fall with the
+    /// rate.
+    pub(super) counts_last: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -112,13 +108,31 @@ impl Slo {
     /// `p99<0ms`, `coverage>1`.
     pub fn parse(text: &str, goal: Goal) -> Result<Self, SloError> {
         let conditions = text.split(',').map(|part| condition(part.trim(), goal)).collect::<Result<Vec<_>, _>>()?;
-        Ok(Self {
-            conditions,
-            text: text.to_owned(),
+        Ok(Self { conditions, text: text.to_owned(), ..Self::without_limits() })
+    }
+
+    /// Creates an SLO that any run holds if it carries its load.
+    pub(super) const fn without_limits() -> Self {
+        Self {
+            conditions: Vec::new(),
+            text: String::new(),
             accepts_send_lag: false,
             needs_samples: true,
             needs_whole_runs: false,
-        })
+            counts_last: true,
+        }
+    }
+
+    /// Returns words such as ` under p99<5ms`, or none without limits.
+    pub(super) fn under(&self) -> String {
+        if self.conditions.is_empty() { String::new() } else { format!(" under {self}") }
+    }
+
+    /// Returns true if a run holds the SLO apart from limits that a lower rate does not help to keep.
+    pub(super) fn allows_rate_of(&self, seen: &Observation) -> bool {
+        let mut others = self.clone();
+        others.conditions.retain(|condition| !(self.counts_last && condition.limit.figure.is_counted()));
+        others.verdict(seen) == SloVerdict::Held
     }
 
     /// Sets whether a run counts as held although its generator was late. Response times run from the intended send, so a

@@ -4,10 +4,11 @@ use std::error::Error;
 use std::time::Duration;
 
 use super::grid::grid;
+use super::objective::{Aim, Objective};
 use super::slo::Slo;
 use super::{Goal, Plan, Settings, TrialLoad, TuneTrial};
-use crate::figures::{Figure, RESULT_KINDS};
-use crate::spec::keys::WINDOW;
+use crate::figures::{Figure, RESULT_KINDS, Scale, less};
+use crate::spec::keys::{RATE, WINDOW};
 use crate::spec::{Arrival, FaultName, Key, Kind, Point, Spec, SpecError, Value, duration_text, protocols_with_trials};
 
 /// A config with tuned keys.
@@ -17,6 +18,7 @@ pub(super) struct Space {
     file: String,
     overrides: Vec<String>,
     pub(super) spec: Spec,
+    pub(super) objective: Objective,
     /// Values to try for each key, in order.
     pub(super) axes: Vec<(&'static Key, Vec<Value>)>,
     /// Number of combinations in the whole grid, before it is thinned out.
@@ -27,6 +29,11 @@ pub(super) struct Space {
 
 /// Most combinations to try. In a larger grid, the longest axes are thinned out.
 const MAX_CANDIDATES: usize = 64;
+
+/// Most combinations in a search for the lowest value of a key.
+const MAX_ORDERED: usize = 4096;
+/// Highest value of that key that is tried, unless the config has a higher one.
+const MAX_LOWERED: u64 = 32;
 
 /// Key that has no effect on batches of one command.
 const LINGER: &str = "batch.linger";
@@ -41,26 +48,38 @@ impl Space {
         text: &str,
         file: &str,
         overrides: &[String],
-        goal: Goal,
+        aim: Aim,
         usual_window: &Value,
     ) -> Result<Self, Box<dyn Error>> {
         let spec = Spec::parse(text, file, overrides)?;
-        let tuned = spec.tuned();
-        check(&spec, &tuned, overrides, goal)?;
+        let mut tuned = spec.tuned();
+        let lowered = if let Aim::Key(key) = aim { Some(key) } else { None };
+        let is_lowered = |key: &Key| lowered.is_some_and(|lowered| lowered.coordinate == key.coordinate);
+        if !tuned.iter().any(|key| is_lowered(key)) {
+            tuned.extend(lowered);
+        }
+        check(&spec, &tuned, overrides, aim)?;
+        let objective = Objective { aim, rate: own_rate(&spec, aim)? };
         let mut axes = Vec::new();
         let mut default = Settings::default();
         for key in tuned {
             let own =
                 if key.coordinate == WINDOW.coordinate { Some(usual_window.clone()) } else { key.default_value() };
-            let (usual, values) = axis(key, own, &spec)?;
+            let (usual, values) = axis(key, own, &spec, is_lowered(key))?;
             default = default.with(key.full(), usual.to_string());
             axes.push((key, values, usual));
         }
         let combinations = axes.iter().map(|(_, values, _)| values.len()).product();
-        thin(&mut axes);
+        // Candidates for the lowest value of a key are not all run, and none may be missing.
+        if lowered.is_none() {
+            thin(&mut axes);
+        } else if combinations > MAX_ORDERED {
+            return Err(format!("{aim} has {combinations} candidates, more than {MAX_ORDERED}: tune fewer keys").into());
+        }
         let axes: Vec<_> = axes.into_iter().map(|(key, values, _)| (key, values)).collect();
         let (text, file, overrides) = (text.to_owned(), file.to_owned(), overrides.to_owned());
-        let mut space = Self { text, file, overrides, spec, axes, combinations, default, candidates: Vec::new() };
+        let mut space =
+            Self { text, file, overrides, spec, objective, axes, combinations, default, candidates: Vec::new() };
         // Combinations of values that exclude each other are dropped. Only grids can have them, because lists were checked
         // with the config.
         let fits = |settings: &Settings| {
@@ -91,7 +110,8 @@ impl Space {
         self.axes.iter().any(|(key, values)| key.full() == LINGER && values.len() > 1)
     }
 
-    pub(super) fn plan(&self, goal: Goal, mut slo: Slo, tolerance: f64) -> Plan {
+    pub(super) fn plan(&self, mut slo: Slo, tolerance: f64) -> Plan {
+        let goal = self.objective.aim.kind(&self.spec);
         slo.needs_whole_runs = !self.spec.faults().is_empty();
         let run = self.spec.run();
         Plan {
@@ -167,7 +187,17 @@ impl Space {
     /// Returns the figure that the search optimises, and the delay that it weighs against that.
     pub(super) fn figures(&self) -> [Figure; 2] {
         let kind = RESULT_KINDS.iter().find(|kind| self.spec.has(kind.tables[0].needs)).expect("a point has results");
-        [kind.goal, kind.delay].map(Figure::known)
+        let second = match self.objective.second_name() {
+            "rounds_mean" => kind.delay,
+            "traffic" => kind.goal,
+            name => name,
+        };
+        let first = match self.objective.aim {
+            Aim::Goal(_) => Figure::known(kind.goal),
+            Aim::Metric(figure) => figure,
+            Aim::Key(key) => less(key.coordinate, "", Scale::Number, key.doc),
+        };
+        [first, Figure::known(second)]
     }
 
     fn point(&self) -> Point {
@@ -184,8 +214,8 @@ fn name_of(set: &str) -> &str {
     key.rsplit('.').next().unwrap_or(key)
 }
 
-fn check(spec: &Spec, tuned: &[&'static Key], overrides: &[String], goal: Goal) -> Result<(), String> {
-    if tuned.is_empty() {
+fn check(spec: &Spec, tuned: &[&'static Key], overrides: &[String], aim: Aim) -> Result<(), String> {
+    if tuned.is_empty() && !matches!(aim, Aim::Goal(Goal::MaxThroughput)) {
         return Err(
             "the config names no keys to tune: add a line such as `tune = [\"batch.commands\", \"batch.window\"]` at \
              its top, or --set tune=[batch.commands,batch.window]"
@@ -194,14 +224,14 @@ fn check(spec: &Spec, tuned: &[&'static Key], overrides: &[String], goal: Goal) 
     }
     let points = spec.points();
     let protocol = points[0].cluster.protocol;
-    let (fits, other) = match goal {
+    let (fits, other) = match aim.kind(spec) {
         Goal::MaxThroughput => {
             (protocol.orders(), "commands, which only consensus protocols and baselines have".into())
         }
         Goal::MinTraffic => (!protocol.orders(), format!("trials, which only {} have", protocols_with_trials())),
     };
     if !fits {
-        return Err(format!("the goal {goal} is about {other}: cluster.protocol is \"{protocol}\""));
+        return Err(format!("the goal {aim} is about {other}: cluster.protocol is \"{protocol}\""));
     }
     if let Some(key) = tuned.iter().find(|key| DRIVEN.contains(&key.coordinate)) {
         return Err(format!("{key} is set by the search itself: leave it out of `tune`"));
@@ -222,13 +252,35 @@ fn check(spec: &Spec, tuned: &[&'static Key], overrides: &[String], goal: Goal) 
     Ok(())
 }
 
+/// Returns the rate of the config, if the search keeps it.
+fn own_rate(spec: &Spec, aim: Aim) -> Result<Option<f64>, String> {
+    if matches!(aim, Aim::Goal(_)) || aim.kind(spec) == Goal::MinTraffic {
+        return Ok(None);
+    }
+    if let Aim::Metric(figure) = aim
+        && !spec.has(figure.needs())
+    {
+        return Err(format!("{} needs {}, which {} does not have", figure.name, figure.needs().text(), spec.name()));
+    }
+    let is_one = !spec.varied().contains(&RATE.coordinate)
+        && spec.values(&RATE).iter().all(|rate| matches!(rate, Value::Number(_)));
+    let rate = spec.points()[0].load.arrival.rate().filter(|_| is_one);
+    rate.map(Some).ok_or_else(|| {
+        format!("the goal {aim} needs one rate of an open loop: give it by --set arrival=poisson --set rate=RATE")
+    })
+}
+
 /// Returns the default of a key, and the values to try: those that the config lists, or a grid around its single value.
-/// `own` is its default without a config.
-fn axis(key: &'static Key, own: Option<Value>, spec: &Spec) -> Result<(Value, Vec<Value>), String> {
+/// `own` is its default without a config. A key that `is_lowered` gets every whole number.
+fn axis(key: &'static Key, own: Option<Value>, spec: &Spec, is_lowered: bool) -> Result<(Value, Vec<Value>), String> {
     let listed = spec.values(key);
     if let ([only], false) = (listed, spec.is_list(key)) {
         let usual = own.filter(|_| key.default_value().as_ref() == Some(only)).unwrap_or_else(|| only.clone());
         let grid = match key.kind {
+            Kind::Count { min, max } if is_lowered => {
+                let own = if let Value::Count(own) = usual { own } else { min };
+                (min.max(own.min(1))..=max.min(own.max(MAX_LOWERED))).take(MAX_ORDERED + 1).map(Value::Count).collect()
+            }
             Kind::Quorum { .. } => quorum_sizes(&usual, spec.points()[0].voters() as u64),
             _ => grid(key, &usual).map_err(|why| format!("{key} {why}"))?,
         };
@@ -268,7 +320,7 @@ mod tests {
     fn space(text: &str, set: &[&str]) -> Result<Space, String> {
         let set: Vec<String> = set.iter().map(ToString::to_string).collect();
         let goal = if text.contains("gossip") { Goal::MinTraffic } else { Goal::MaxThroughput };
-        Space::new(&format!("name = 'x'\n{text}"), "x.toml", &set, goal, &Value::Count(0))
+        Space::new(&format!("name = 'x'\n{text}"), "x.toml", &set, Aim::Goal(goal), &Value::Count(0))
             .map_err(|error| error.to_string())
     }
 
@@ -300,7 +352,7 @@ mod tests {
             let error = space(text, set).expect_err(text);
             assert!(error.contains(says), "{text}: {error}");
         };
-        refused("", &[], "add a line such as `tune = ");
+        refused("cluster.protocol = 'gossip'", &[], "add a line such as `tune = ");
         refused("tune = ['load.rate']", &[], "is set by the search itself");
         refused("tune = ['commands']\n[cluster]\nreplicas = [3, 5]", &[], "`replicas` has several values");
         refused("tune = ['commands']", &["protocol=[raft,zab]"], "`protocol` has several values");

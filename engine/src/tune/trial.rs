@@ -5,6 +5,8 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::spec::Key;
+
 /// A value for each tuned key, by its full name, as `--set` takes it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(transparent)]
@@ -14,6 +16,11 @@ impl Settings {
     /// Returns the value of a key, if it is tuned.
     pub fn get(&self, key: &str) -> Option<&str> {
         self.0.get(key).map(String::as_str)
+    }
+
+    /// Returns the value of a tuned key, if it is a number.
+    pub(super) fn number(&self, key: &Key) -> Option<f64> {
+        self.get(&key.full())?.parse().ok()
     }
 
     /// Returns each setting as an override: `batch.commands=64`.

@@ -46,7 +46,7 @@ fn a_dead_shard_is_named_and_is_no_overload() {
 fn a_percentile_of_commands_that_were_given_up_says_so() {
     let ran = Answered::of_cluster(FOLLOWERS_DIE, &["machine=bank", "groups=2", "rate=200"]);
     ran.begins("No majority");
-    ran.says("Commands that were never answered: ");
+    ran.says("Commands that got no answer in time: ");
     ran.says("counts commands that were given up");
 }
 

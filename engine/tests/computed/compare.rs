@@ -373,11 +373,16 @@ fn incomparable_runs_are_refused() {
 }
 
 #[test]
-fn runs_without_a_common_point_say_which_key_differs() {
+fn runs_that_differ_in_a_key_compare_with_that_first_and_a_gate_refuses_them() {
     let at = tempfile::tempdir().expect("a folder");
     let runs = ["one", "two"].map(|name| run_folder(at.path(), name, "A", "real", &BEFORE));
     edit_points(&runs[1], |_, line| line["axes"]["outstanding"] = 64.into());
-    let output = compare(&runs[0], &runs[1], &[]);
+    for options in [&[][..], &["--fail-on", "worse", "--across-settings"], &["--markdown"]] {
+        let output = compare(&runs[0], &runs[1], options);
+        let first = b"The runs differ: outstanding is 16 in base and 64 in new\n";
+        assert!(output.status.success() && output.stdout.starts_with(first), "{}", said(&output));
+    }
+    let output = compare(&runs[0], &runs[1], &["--fail-on", "worse"]);
     assert_eq!(output.status.code(), Some(2), "{}", said(&output));
     let why = "no point is in both runs: outstanding is 16 in base and 64 in new; run both from one config";
     assert!(said(&output).contains(why), "{}", said(&output));
@@ -436,7 +441,7 @@ fn differences_between_experiments_are_reported() {
         });
     }
     let text = said(&compare(&runs[0], &runs[1], &[]));
-    assert!(text.contains("not the same experiment: run.duration is \"1s\" in base and \"10s\" in new"), "{text}");
+    assert!(text.contains("The runs differ: run.duration is 1s in base and 10s in new"), "{text}");
     assert!(text.contains("the new run is not complete: interrupted"), "{text}");
 }
 
@@ -484,7 +489,7 @@ fn the_folder_of_logs_is_no_axis_unless_it_is_a_list() {
     assert_eq!(compare(&runs[0], &runs[1], &[]).status.code(), Some(0));
     let folders = json!({"storage": {"path": ["first", "second"]}});
     runs.iter().for_each(|run| edit_manifest(run, |manifest| manifest["spec"] = folders.clone()));
-    assert_eq!(compare(&runs[0], &runs[1], &[]).status.code(), Some(2));
+    assert_eq!(compare(&runs[0], &runs[1], &["--fail-on", "worse"]).status.code(), Some(2));
 }
 
 #[test]

@@ -158,7 +158,7 @@ fn a_fault_that_costs_answers_at_every_rate_is_told_and_leaves_the_top_to_the_pr
     let (curve, answer) = (&document["curves"][0], document["answer"].to_string());
     assert!(curve["highest_rate"] == 56_000.0 && curve["limit"] == "cluster", "{curve}");
     assert!(
-        answer.contains("Commands that were never answered") && answer.contains("is that without them"),
+        answer.contains("Commands that got no answer in time") && answer.contains("is that without them"),
         "{answer}"
     );
 }

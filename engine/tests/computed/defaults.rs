@@ -98,7 +98,12 @@ fn a_value_that_a_config_sets_is_no_default() {
     let desk = measured(CONFIG);
     night(&desk, 1, 1);
     set_resend(&night(&desk, 2, 1));
-    fails(&compare(&desk), 2, &["resend is 1s in base and 3s in new"]);
+    fails(
+        &desk.run(&["compare", "nights/1", "nights/2", "--fail-on", "worse"]),
+        2,
+        &["resend is 1s in base and 3s in new"],
+    );
+    assert_eq!(whole(&compare(&desk).out)["differences"][0]["name"], "load.resend");
 }
 
 #[test]

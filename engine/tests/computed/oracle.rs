@@ -80,7 +80,7 @@ fn planted_lies_are_found() {
         (&calm, "Lowest p50", "Overloaded: 150 of 150 commands/s were answered. "),
         (&dead, "No majority", "All is well"),
         (&dead, "No service for ", "No service for 1"),
-        (&dead, "Commands that were never answered: ", "Commands that were never answered: 1"),
+        (&dead, "Commands that got no answer in time: ", "Commands that got no answer in time: 1"),
         (&slow, "Overloaded", "Loaded"),
     ];
     for (truth, said, lie) in lies {
@@ -218,7 +218,7 @@ impl Oracle {
             (
                 "errors",
                 has(&|line| number(&line["errors"]) > 0.0 && !self.is_past_top(line)),
-                &["Commands that were never answered"],
+                &["Commands that got no answer in time"],
             ),
             (
                 "overload",
@@ -297,7 +297,7 @@ impl Oracle {
                 outages.chain(gaps).chain([number(&line["other_outage"]["length_ns"])]).collect::<Vec<_>>()
             };
             (sentence.split(" for ").skip(1).filter_map(amount).collect(), all().flat_map(lengths).collect())
-        } else if let Some(count) = sentence.strip_prefix("Commands that were never answered: ") {
+        } else if let Some(count) = sentence.strip_prefix("Commands that got no answer in time: ") {
             let points = self.points.values().filter(|lines| !self.is_past_top(&lines[0]));
             let sums = points.map(|lines| lines.iter().map(|line| number(&line["errors"])).sum());
             (Vec::from_iter(amount(count)), vec![sums.fold(0.0, f64::max)])

@@ -214,13 +214,13 @@ fn replicas_that_reconcile_have_a_table_of_bytes() {
 }
 
 #[test]
-fn without_a_question_the_title_asks_about_the_axes() {
+fn without_a_question_the_title_names_the_axes() {
     let ran = reconciliation();
     edit_manifest(&ran.finished.dir, |manifest| {
         manifest["name"] = "merging".into();
         manifest["question"] = Json::Null;
     });
-    assert_eq!(report(&[&ran.finished.dir]).document().title, "How do the results of merging depend on crdt_sync?");
+    assert_eq!(report(&[&ran.finished.dir]).document().title, "Results of \u{201c}merging\u{201d}, by crdt_sync");
 }
 
 #[test]

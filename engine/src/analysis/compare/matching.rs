@@ -6,6 +6,7 @@ use serde::Deserialize;
 use serde_json::Value as Json;
 
 use super::interleave::INTERLEAVED;
+use super::settings::disjoint;
 use super::{Design, Disturbance, DisturbanceKind, Incomparable, Judged, Metric, Unit};
 use crate::analysis::defaults::ChangedDefault;
 use crate::analysis::doubts::doubts;
@@ -203,7 +204,7 @@ pub(super) fn lost(base: &StoredRun, new: &StoredRun, pairs: &[Pair<'_>], metric
     lost
 }
 
-/// Returns notes on runs that did not complete, and on settings that differ and are no axes.
+/// Returns notes on runs that did not complete, and on kernels and disks that differ.
 pub(super) fn circumstances(base: &StoredRun, new: &StoredRun) -> Vec<String> {
     let mut notes = Vec::new();
     for (name, run) in [("base", base), ("new", new)] {
@@ -215,16 +216,6 @@ pub(super) fn circumstances(base: &StoredRun, new: &StoredRun) -> Vec<String> {
     }
     if base.is_copy_of(new) && !(base.manifest.get(INTERLEAVED).is_some() && base.is_computed()) {
         notes.push("base and new are the same run: this says nothing about a change".into());
-    }
-    if let (Some(of_base), Some(of_new)) = (base.conditions(), new.conditions()) {
-        for (name, of_base) in of_base {
-            let of_new = &of_new[name];
-            let text = |value: &Json| if value.is_null() { "none".to_owned() } else { value.to_string() };
-            if of_base != *of_new {
-                let (of_base, of_new) = (text(&of_base), text(of_new));
-                notes.push(format!("not the same experiment: {name} is {of_base} in base and {of_new} in new"));
-            }
-        }
     }
     if let (Some(of_base), Some(of_new)) = (base.kernel(), new.kernel())
         && of_base != of_new
@@ -304,11 +295,4 @@ const MAX_VALUES: usize = 4;
 pub(super) fn only(point: &Coordinates, axes: &BTreeSet<&str>) -> Coordinates {
     let kept = point.iter().filter(|(axis, _)| axes.contains(axis.as_str()));
     kept.map(|(axis, value)| (axis.clone(), value.clone())).collect()
-}
-
-/// Returns the values of both runs on an axis, if each has some and they share none.
-pub(super) fn disjoint<'a>(runs: [&'a StoredRun; 2], axis: &str) -> Option<[Vec<&'a str>; 2]> {
-    let values = |run: &'a StoredRun| run.points.keys().filter_map(|point| Some(point.get(axis)?.as_str())).collect();
-    let [ours, theirs]: [BTreeSet<&str>; 2] = runs.map(values);
-    (ours.is_disjoint(&theirs) && !ours.is_empty() && !theirs.is_empty()).then(|| [ours, theirs].map(Vec::from_iter))
 }

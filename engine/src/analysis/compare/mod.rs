@@ -38,9 +38,12 @@ mod curves;
 mod disturbance;
 mod failures;
 mod interleave;
+pub(crate) mod judgement;
 mod markdown;
 mod matching;
+mod settings;
 pub mod statistics;
+pub(super) mod words;
 
 pub use crate::figures::{Figure as Metric, Unit};
 use curves::{CurvePair, at_shared_rates};
@@ -48,9 +51,8 @@ pub use disturbance::{Disturbance, DisturbanceKind};
 pub(crate) use failures::{CRASHED, failed_share};
 pub(crate) use interleave::{INTERLEAVED, interleave_rates, wait};
 pub use interleave::{InterleaveError, Interleaving, SIDES, end_with_conductor, interleave};
-use matching::{
-    Axes, Sample, apart, circumstances, design, disjoint, lost, only, other_defaults, other_leaders, pairs, voids,
-};
+use matching::{Axes, Sample, apart, circumstances, design, lost, only, other_defaults, other_leaders, pairs, voids};
+use settings::{Difference, disjoint};
 use statistics::{ALPHA, benjamini_hochberg, detectable_change, median, observations_needed};
 pub use statistics::{Design, least_observations};
 
@@ -209,15 +211,19 @@ impl Comparison {
     /// # Errors
     /// [`Incomparable`] if the runs do not compare on these terms.
     pub fn of(base: &StoredRun, new: &StoredRun, terms: &Terms) -> Result<Self, Incomparable> {
-        Self::with_counted_threshold(base, new, terms, terms.threshold.min(COUNTED_THRESHOLD))
+        let mut comparison = Self::under(base, new, terms, terms.threshold.min(COUNTED_THRESHOLD), false)?;
+        comparison.notes.splice(0..0, settings::differences([base, new]).iter().map(Difference::note));
+        Ok(comparison)
     }
 
-    /// Compares as [`of`](Self::of) does, with this threshold for counts of instructions.
-    fn with_counted_threshold(
+    /// Compares as [`of`](Self::of) does, with this threshold for counts of instructions. If `is_one_program`, no
+    /// default can have changed.
+    fn under(
         base: &StoredRun,
         new: &StoredRun,
         terms: &Terms,
         counted_threshold: f64,
+        is_one_program: bool,
     ) -> Result<Self, Incomparable> {
         let metrics = &terms.metrics;
         let mut notes = circumstances(base, new);
@@ -294,7 +300,9 @@ impl Comparison {
             }
         };
         let mut rows: Vec<ComparisonRow> = samples.iter().map(row).collect();
-        notes.extend(doubt_by_defaults(&mut rows, &samples, &defaults, [base, new]));
+        if !is_one_program {
+            notes.extend(doubt_by_defaults(&mut rows, &samples, &defaults, [base, new]));
+        }
         if beyond_doubt > 0 {
             let all = rows.len();
             notes.push(format!(
@@ -351,6 +359,8 @@ fn disturbed(rows: &[ComparisonRow]) -> Vec<String> {
     DisturbanceKind::ALL.into_iter().filter_map(say).collect()
 }
 
+/// Threshold of measured figures, unless another is given.
+pub(super) const THRESHOLD: f64 = 0.05;
 /// Threshold of counts of instructions, unless another is given.
 pub(crate) const COUNTED_THRESHOLD: f64 = 0.01;
 

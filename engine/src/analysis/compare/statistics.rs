@@ -97,7 +97,7 @@ fn beyond(deviations: f64) -> f64 {
 
 /// Returns the number of standard deviations that a normal variable exceeds, on either side, with this chance: the
 /// inverse of [`beyond`].
-fn deviations(chance: f64) -> f64 {
+pub(crate) fn deviations(chance: f64) -> f64 {
     bisect([0.0, 40.0], |deviations| beyond(deviations) > chance)
 }
 

@@ -1,4 +1,4 @@
-//! Change points of a series, by e-divisive means.
+//! Change points of any series, by e-divisive means, and of one without noise.
 //!
 //! Matteson and James, *A nonparametric approach for multiple change point analysis of multivariate data* (Journal of
 //! the American Statistical Association, 2014), with alpha = 1: a series is divided where the energy distance of both

@@ -1,4 +1,4 @@
-//! Command `quorumbench history`: shows a metric over commits.
+//! Command `quorumbench history`: shows a metric over commits, and judges the newest run.
 
 use std::fmt::Write as _;
 use std::path::PathBuf;
@@ -6,93 +6,192 @@ use std::path::PathBuf;
 use clap::Args;
 use serde_json::{Value as Json, json};
 
-use super::{RunHistory, Series, runs};
+use super::markdown::markdown;
+use super::series::Series;
+use super::tracking::{Criteria, Tracking};
+use super::verdict::{Change, Tracked, Verdict};
 use crate::analysis::compare::Metric;
-use crate::analysis::compare::cli::metric;
+use crate::analysis::compare::cli::{FailOn, metric, percent};
+use crate::analysis::compare::judgement::is_harm;
 use crate::analysis::compare::statistics::median;
-use crate::analysis::lists::bounds;
+use crate::analysis::lists::{bounds, listed};
+use crate::analysis::runs;
 use crate::figures::RESULT_KINDS;
-use crate::text::console::{Failure, print};
-use crate::text::joined;
+use crate::results::{RESULTS, StoredRun};
+use crate::text::console::{Failure, exit, print};
+use crate::text::{joined, shortened};
 
 /// The version of `history --json`.
 pub const HISTORY_SCHEMA: &str = "quorumbench.history/1";
 
-/// Draws metrics over the runs in a folder, from the oldest to the newest, and says where they changed.
+/// Draws metrics over many runs, says where they changed, and judges the newest run.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct HistoryArgs {
-    /// The folder that contains the runs' folders
-    #[arg(value_name = "DIR", default_value = "results")]
-    folder: PathBuf,
+    /// Runs, or folders that contain them
+    #[arg(value_name = "DIR", default_value = RESULTS)]
+    folders: Vec<PathBuf>,
     #[arg(long = "metric", value_name = "METRIC", value_parser = metric, help = metric_help())]
     metrics: Vec<Metric>,
-    /// Significance level: the probability that one test mistakes noise for a change
-    #[arg(long, value_name = "P", default_value_t = 0.01, value_parser = chance)]
-    significance: f64,
+    /// Tolerated change [default: 5%, 1% for instructions, or twice the noise of a series if that is more]
+    #[arg(long, value_name = "PERCENT", value_parser = percent)]
+    threshold: Option<f64>,
+    #[command(flatten)]
+    options: TrackingArgs,
+    /// Which verdict on the newest run fails: `worse` with exit code 3; `inconclusive` also with 6 [default: none]
+    #[arg(long, value_name = "RESULT")]
+    fail_on: Option<FailOn>,
     /// Prints one JSON document instead
-    #[arg(long)]
+    #[arg(long, conflicts_with = "markdown")]
     json: bool,
+    /// Prints a summary for a job's page
+    #[arg(long)]
+    markdown: bool,
     /// Puts runs of different machines or builds into one series
     #[arg(long)]
     across_hosts: bool,
 }
 
+/// Options that apply only to many runs.
+#[derive(Debug, Default, Args)]
+pub(crate) struct TrackingArgs {
+    /// Accepts all changes up to a run, named by its commit or its start time: later runs are held against its level
+    #[arg(long, value_name = "COMMIT", value_delimiter = ',')]
+    accept: Vec<String>,
+    /// The chance that noise alone makes the next run of an experiment worse, in any of its series [default: 0.01]
+    #[arg(long, value_name = "P", value_parser = chance)]
+    significance: Option<f64>,
+}
+
 const EXAMPLES: &str = "\
 Examples:
   quorumbench history results
-  quorumbench history results --metric p99.9 --metric cpu
+  quorumbench history results --fail-on worse
+  quorumbench history results --fail-on worse --accept 3f9c2e1
+  quorumbench history results --metric p99.9 --metric cpu --markdown
   quorumbench history results --json | jq '.series[].changes'
+  quorumbench report results
 
-A run is one value: the median over its repetitions, or the sum of a count such as errors. Changes are found by e-divisive means (Matteson and James 2014):
-it splits the series where the two parts differ most, and tests that split against 1,000 random permutations. Where
-repetitions agree on a count of instructions, each step of more than 1 % is a change.";
+A run is one value: the median over its repetitions, or the sum of a count such as errors. Each series is divided into
+levels and drifts, apart from outliers. The newest run is worse if its level is worse than the best steady one, and stays
+so until the change is undone or accepted. Where repetitions agree on a count of instructions, each step of more than 1 %
+is a change.
+
+Exit codes: 0 done, 1 no run can be read, or with --fail-on the newest, 2 bad usage; with --fail-on, 3 the newest run is worse, 6 it is inconclusive";
 
 fn metric_help() -> String {
     let defaults = RESULT_KINDS.iter().map(|kind| format!("{} for {}", joined(kind.history, "and"), kind.subject));
-    format!("A metric to draw; may be given several times [default: {}]", defaults.collect::<Vec<_>>().join("; "))
+    let defaults = defaults.collect::<Vec<_>>().join("; ");
+    format!("A metric to draw; may be given several times [default: {defaults}; and counts of harm that a run has]")
 }
 
 impl HistoryArgs {
     pub(crate) fn execute(&self) -> Result<u8, Failure> {
-        let by_default =
-            || RESULT_KINDS.iter().flat_map(|kind| kind.history).filter_map(|name| Metric::named(name)).collect();
-        let metrics = if self.metrics.is_empty() { by_default() } else { self.metrics.clone() };
-        let metrics = Metric::with_roles(&metrics);
-        let folder = self.folder.display();
         let mut notes = Vec::new();
-        let remedy = "name the folder that contains the runs";
-        let runs = runs(&self.folder, &mut notes)
-            .map_err(|error| Failure::failed(format!("cannot read {folder}: {error}; {remedy}")))?;
-        if runs.is_empty() && !self.json {
-            notes.insert(0, format!("there are no runs in {folder}: {remedy}"));
+        let runs = runs::read(&self.folders, &mut notes)?;
+        if runs.is_empty() && (!self.json || self.fail_on.is_some()) {
+            let folders = listed(&self.folders, |folder| folder.display().to_string(), ", ");
+            notes.insert(0, format!("there are no runs in {folders}: {}", runs::REMEDY));
             return Err(Failure::failed(notes.join("\nnote: ")));
         }
-        let history = RunHistory::of(runs, &metrics, self.significance, self.across_hosts, notes);
-        Ok(print(&if self.json { format!("{}\n", document(&history)) } else { text(&history) }))
+        if let Some(newest) = self.fail_on.and_then(|_| runs::unread_later(&self.folders, &runs)) {
+            notes.insert(0, format!("the newest run, {}, has no results to judge; measure again", newest.display()));
+            return Err(Failure::failed(notes.join("\nnote: ")));
+        }
+        let criteria = self.options.criteria(&runs, &self.metrics, self.threshold, self.across_hosts)?;
+        let tracking = Tracking::of(runs, &criteria, notes);
+        if self.fail_on.is_some() && tracking.series.is_empty() && tracking.begun == 0 {
+            let metrics = listed(&criteria.metrics, |metric| metric.name.to_owned(), ", ");
+            return Err(Failure::usage(format!("the newest run has none of {metrics}: choose others by --metric")));
+        }
+        let text = match (self.json, self.markdown) {
+            (true, _) => format!("{}\n", document(&tracking)),
+            (_, true) => markdown(&tracking),
+            _ => text(&tracking),
+        };
+        Ok(match (print(&text), self.fail_on) {
+            (0, Some(_)) if tracking.has_regressed() => exit::REGRESSION,
+            (0, Some(FailOn::Inconclusive)) if tracking.is_inconclusive() => exit::INCONCLUSIVE,
+            (code, _) => code,
+        })
     }
 }
 
+impl TrackingArgs {
+    pub(crate) fn is_given(&self) -> bool {
+        !self.accept.is_empty() || self.significance.is_some()
+    }
+
+    /// Returns the criteria for some runs. Without `metrics`, the usual ones are tracked.
+    pub(crate) fn criteria(
+        &self,
+        runs: &[StoredRun],
+        metrics: &[Metric],
+        threshold: Option<f64>,
+        across_hosts: bool,
+    ) -> Result<Criteria, Failure> {
+        let mut metrics = metrics.to_vec();
+        if metrics.is_empty() {
+            metrics.extend(RESULT_KINDS.iter().flat_map(|kind| kind.history).filter_map(|name| Metric::named(name)));
+            let harms: Vec<Metric> = Metric::all().filter(|it| !metrics.contains(it) && is_harm(*it, runs)).collect();
+            metrics.extend(harms);
+        }
+        let names = self.accept.iter().map(|name| name.trim()).filter(|name| !name.is_empty());
+        let accepted: Vec<&str> = names.map(|name| started(runs, name)).collect::<Result<_, _>>()?;
+        Ok(Criteria {
+            metrics: Metric::with_roles(&metrics),
+            significance: self.significance.unwrap_or(SIGNIFICANCE),
+            threshold,
+            across_hosts,
+            accepted: accepted.into_iter().max().map(str::to_owned),
+        })
+    }
+}
+
+const SIGNIFICANCE: f64 = 0.01;
+
+/// Returns the start time of the first run that has this commit or time.
+fn started<'a>(runs: &'a [StoredRun], name: &str) -> Result<&'a str, Failure> {
+    let begins = |long: &str, short: &str| {
+        short.len() >= MIN_ABBREVIATION && long.get(..short.len()).is_some_and(|it| it.eq_ignore_ascii_case(short))
+    };
+    let is_named = |run: &&StoredRun| {
+        run.commit == name || begins(&run.commit, name) || begins(name, &run.commit) || begins(run.started(), name)
+    };
+    let exact = runs.iter().find(|run| run.commit == name);
+    exact.or_else(|| runs.iter().find(is_named)).map(StoredRun::started).ok_or_else(|| {
+        let name = shortened(&name);
+        Failure::usage(format!("--accept {name}: no run has this commit or start time; name one that `history` shows"))
+    })
+}
+
+/// Fewest characters that stand for a longer commit, as in git.
+const MIN_ABBREVIATION: usize = 7;
+
 /// Formats the history for a terminal.
-fn text(history: &RunHistory) -> String {
+fn text(tracking: &Tracking) -> String {
     let mut text = String::new();
-    for series in &history.series {
-        let point: Vec<String> = series.point.iter().map(|(axis, value)| format!("{axis}={value}")).collect();
-        let _ = writeln!(text, "\n{} {}  {}", series.name, point.join("/"), series.metric.name);
+    for tracked in &tracking.series {
+        let series = &tracked.series;
+        let _ = writeln!(text, "\n{} {}  {}", series.name, series.point_text(), series.metric.name);
         let runs = series.values.len();
         let (first, last) = (&series.values[0], &series.values[runs - 1]);
         let now = series.metric.text(last.value);
         let _ = writeln!(text, "  {}  {runs} runs, {} to {}, now {now}", spark(series), first.started, last.started);
-        for change in change_texts(series) {
-            let _ = writeln!(text, "  {change}");
+        for change in &tracked.changes {
+            let _ = writeln!(text, "  {}", tracked.change_text(change));
         }
     }
     text.push('\n');
-    for note in &history.notes {
+    for note in &tracking.notes {
         let _ = writeln!(text, "note: {note}");
     }
-    let changed = history.series.iter().filter(|series| !series.changes.is_empty()).count();
-    let _ = writeln!(text, "{changed} of {} series changed", history.series.len());
+    let _ = writeln!(text, "{}", tracking.headline());
+    for finding in tracking.findings() {
+        let _ = writeln!(text, "  {finding}");
+    }
+    let changed = tracking.series.iter().filter(|tracked| !tracked.changes.is_empty()).count();
+    let _ = writeln!(text, "{changed} of {} series changed", tracking.series.len());
     text
 }
 
@@ -112,42 +211,32 @@ fn spark(series: &Series) -> String {
 /// Approximate length of a drawn series in characters.
 const MAX_BARS: usize = 60;
 
-/// Describes each change: its run and commit, both levels, and whether the new one is better.
-fn change_texts(series: &Series) -> impl Iterator<Item = String> {
-    series.shifts().into_iter().map(|shift| {
-        let at = &series.values[shift.at];
-        let commit = if at.commit.is_empty() { String::new() } else { format!(" commit {}", at.commit) };
-        let [from, to] = [shift.from, shift.to].map(|value| series.metric.text(value));
-        let percent = (shift.ratio() - 1.0) * 100.0;
-        let percent = if percent.is_finite() { format!(" ({percent:+.1} %)") } else { String::new() };
-        let verdict = if shift.better { "better" } else { "worse" };
-        let before = &series.values[shift.at - 1].commit;
-        let suspects = if before.is_empty() || *before == at.commit {
-            String::new()
-        } else {
-            format!("; the previous run was of {before}")
+fn document(tracking: &Tracking) -> Json {
+    let series = |tracked: &Tracked| {
+        let Series { name, point, metric, values, .. } = &tracked.series;
+        let change = |&Change { at, until, from, to, is_better }: &Change| {
+            json!({
+                "at": at, "last_commit_before": values[at - 1].commit, "commit": values[at].commit, "drifts_until": until,
+                "from": from, "to": to, "ratio": to / from, "better": is_better,
+            })
         };
-        format!("{verdict} from {}{commit}: {from} to {to}{percent}{suspects}", at.started)
-    })
-}
-
-fn document(history: &RunHistory) -> Json {
-    let series = history.series.iter().map(|series| {
-        let changes = series.shifts().into_iter().map(|shift| {
-            let (at, commit) = (shift.at, &series.values[shift.at].commit);
-            let (from, to, ratio, better) = (shift.from, shift.to, shift.ratio(), shift.better);
-            let last = &series.values[at - 1].commit;
-            json!({"at": at, "last_commit_before": last, "commit": commit, "from": from, "to": to, "ratio": ratio, "better": better})
-        });
         json!({
-            "name": series.name,
-            "point": series.point,
-            "metric": series.metric.name,
-            "values": series.values,
-            "changes": changes.collect::<Vec<_>>(),
+            "name": name,
+            "point": point,
+            "metric": metric.name,
+            "values": values,
+            "changes": tracked.changes.iter().map(change).collect::<Vec<_>>(),
+            "verdict": tracked.verdict.map(Verdict::name),
+            "reference": if let Some(Verdict::Worse { reference }) = tracked.verdict { Some(reference) } else { None },
         })
-    });
-    json!({"schema": HISTORY_SCHEMA, "series": series.collect::<Vec<_>>(), "notes": history.notes})
+    };
+    json!({
+        "schema": HISTORY_SCHEMA,
+        "series": tracking.series.iter().map(series).collect::<Vec<_>>(),
+        "notes": tracking.notes,
+        "regressed": tracking.has_regressed(),
+        "inconclusive": tracking.is_inconclusive(),
+    })
 }
 
 fn chance(text: &str) -> Result<f64, String> {

@@ -28,14 +28,14 @@ pub(super) fn document(
     })
 }
 
-/// Returns the question in the run's config, or else one about the axes that it varies.
+/// Returns the question in the run's config, or else its name with the axes that it varies.
 fn title(run: &StoredRun) -> String {
     if let Some(question) = manifest_text(run, "question") {
         return question.to_owned();
     }
     match &varied(run)[..] {
-        [] => format!("What are the results of {}?", name(run)),
-        axes => format!("How do the results of {} depend on {}?", name(run), joined(axes, "and")),
+        [] => format!("Results of \u{201c}{}\u{201d}", name(run)),
+        axes => format!("Results of \u{201c}{}\u{201d}, by {}", name(run), joined(axes, "and")),
     }
 }
 

@@ -142,7 +142,7 @@ function drawHead() {
 }
 
 function drawNavigation() {
-  const links = distinct([report.sections[0], ...sections]).map(({ id, title }) => {
+  const links = distinct([report.sections[0], ...sections].filter(Boolean)).map(({ id, title }) => {
     const link = element("a", { href: `#at=${id}` }, title);
     link.addEventListener("click", (event) => {
       event.preventDefault();

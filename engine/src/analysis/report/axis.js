@@ -10,8 +10,8 @@ const ZERO_GAP = 0.15;
 
 class Axis {
   /** Applies a choice of `scale` and `range` to an axis of the document. `values` are all that its plot has on it. */
-  constructor(described, { scale, range }, values) {
-    Object.assign(this, described);
+  constructor(described, { scale, range }, values, names) {
+    Object.assign(this, described, { names });
     if (this.canSwitch && ["log", "linear"].includes(scale)) this.log = scale === "log";
     const ends = (range ?? "").split(",").map(Number);
     this.isZoomed = ends.length === 2 && ends[0] >= 0 && ends[0] < ends[1] && ends[1] > MIN_END && ends[1] < MAX_END;
@@ -21,9 +21,14 @@ class Axis {
     } else if (this.log !== described.log) this.span(this.max, values);
   }
 
-  /** Percentiles have no linear scale. */
+  /** Percentiles have no linear scale, and names no logarithmic one. */
   get canSwitch() {
-    return this.unit !== "nines";
+    return this.unit !== "nines" && !this.names;
+  }
+
+  /** Returns the label of a tick: its name, if the values from 1 on have names. */
+  tickText(value) {
+    return this.names ? (this.names[value - 1] ?? "") : tick(this.unit, value);
   }
 
   get caption() {
@@ -93,7 +98,7 @@ class Axis {
   /** Returns the ticks whose labels have room on some `length`. `size` gives the room that a label takes. */
   labelled(length, size) {
     const areApart = (low, high) => {
-      const [one, other] = [low, high].map((value) => tick(this.unit, value));
+      const [one, other] = [low, high].map((value) => this.tickText(value));
       return one !== other && (this.share(high) - this.share(low)) * length >= (size(one) + size(other)) / 2;
     };
     const powers = this.ticks.filter((value) => !value || Math.abs(Math.log10(value) - Math.round(Math.log10(value))) < 1e-9);

@@ -77,6 +77,31 @@ impl Axis {
         }
     }
 
+    /// Creates an axis that need not begin at zero, so that small differences show. It is logarithmic for wide ones.
+    pub(crate) fn around(label: &str, unit: ReportUnit, values: impl IntoIterator<Item = f64>) -> Self {
+        let values: Vec<f64> = values.into_iter().collect();
+        let [least, most] = bounds(values.iter().copied());
+        let is_count = unit == ReportUnit::Number && values.iter().all(|value| value.fract() == 0.0 && *value < 100.0);
+        if is_count || !(least > 0.0 && most < 2.0 * least) {
+            return if least > 0.0 && most > NARROW * least {
+                Self::log(label, unit, values)
+            } else {
+                Self::fitting(label, unit, &values)
+            };
+        }
+        let margin = (0.1 * (most - least)).max(MARGIN * most);
+        let (min, max) = (least - margin, most + margin);
+        let step = Self::linear(label, unit, [max - min]).ticks[1];
+        let ticks = ((min / step).ceil() as u32..=(max / step) as u32).map(|count| f64::from(count) * step).collect();
+        Self { label: label.into(), unit, log: false, min, max, ticks }
+    }
+
+    /// Returns the label of a tick: its name, if the values from 1 on have `names`.
+    pub(super) fn tick_text(&self, value: f64, names: &[String]) -> String {
+        let name = (value as usize).checked_sub(1).and_then(|index| names.get(index));
+        name.cloned().unwrap_or_else(|| self.unit.tick(value))
+    }
+
     /// Creates an axis through the values of a config, on the scale that spaces them more evenly.
     pub(super) fn through(label: &str, unit: ReportUnit, mut values: Vec<f64>) -> Self {
         values.sort_by(f64::total_cmp);
@@ -144,7 +169,7 @@ impl Axis {
 }
 
 impl ReportUnit {
-    pub(super) fn of(figure: Figure) -> Self {
+    pub(crate) fn of(figure: Figure) -> Self {
         match figure.scale {
             Scale::PerSecond => Self::PerSecond,
             Scale::Time => Self::Nanoseconds,

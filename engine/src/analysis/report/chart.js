@@ -44,7 +44,7 @@ class Chart {
       grid: { stroke: colour("grid"), width: 1 }, ticks: { stroke: colour("grid"), width: 1, size: 4 },
       border: { show: true, stroke: colour("soft"), width: 1 },
       splits: () => ticks[name].map((value) => plane[name].share(value)),
-      values: () => ticks[name].map((value) => tick(plane[name].unit, value)),
+      values: () => ticks[name].map((value) => plane[name].tickText(value)),
     });
     const scale = { time: false, auto: false, range: [0, 1] };
     const height = plane.top + plane.height + X_LABELS_HEIGHT + (captions.x ? CAPTION_SIZE : 0);

@@ -8,9 +8,12 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde_json::json;
 
-use super::Report;
-use crate::analysis::lists::listed;
-use crate::results::{self, RESULTS, StoredRun, latest_runs};
+use super::{Report, choice};
+use crate::analysis::compare::Metric;
+use crate::analysis::compare::cli::{metric, percent};
+use crate::analysis::compare::judgement::{AcrossSettings, Request};
+use crate::analysis::history::cli::TrackingArgs;
+use crate::results::{self, RESULTS, StoredRun, latest_runs, runs_in};
 use crate::text::console::{Failure, note, print};
 
 /// The version of `report --json`.
@@ -21,11 +24,11 @@ pub(crate) fn report_in(run: &Path) -> PathBuf {
     run.join("report.html")
 }
 
-/// Draws runs as one HTML file that needs no network: several runs stand side by side.
+/// Draws a run, a comparison of two, the history of many, or a search, as one HTML file that needs no network.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct ReportArgs {
-    /// Folders that `quorumbench run` made [default: the latest in `results`]
+    /// Runs, folders that contain them, or the folder of a search [default: the latest in `results`]
     #[arg(value_name = "RUN")]
     runs: Vec<PathBuf>,
     /// Writes the page here [default: report.html in the first RUN's folder]
@@ -34,6 +37,20 @@ pub(crate) struct ReportArgs {
     /// Also writes each chart as an SVG file into this folder, replacing those of an earlier report
     #[arg(long, value_name = "DIR")]
     svg: Option<PathBuf>,
+    /// A metric to judge, as in `compare` and `history`; may be given several times
+    #[arg(long = "metric", value_name = "METRIC", value_parser = metric)]
+    metrics: Vec<Metric>,
+    /// Tolerated change, as in `compare` and `history`
+    #[arg(long, value_name = "PERCENT", value_parser = percent)]
+    threshold: Option<f64>,
+    /// Judges runs even if their machines or builds differ
+    #[arg(long)]
+    across_hosts: bool,
+    #[command(flatten)]
+    tracking: TrackingArgs,
+    /// Shows several runs side by side with their answers, and judges none
+    #[arg(long, conflicts_with_all = ["metrics", "threshold", "across_hosts", "accept", "significance"])]
+    side_by_side: bool,
     /// Prints what was written as one JSON document
     #[arg(long)]
     json: bool,
@@ -44,15 +61,34 @@ Examples:
   quorumbench report
   quorumbench report results/20261120T101500Z-peak
   quorumbench report BEFORE AFTER --out before-after.html
+  quorumbench report results --out history.html
   quorumbench report results/20261120T101500Z-peak --svg charts
 
-`quorumbench run` writes the report of its own run by itself.";
+`run`, `measure` and `tune` write their own reports.";
 
 impl ReportArgs {
-    pub(crate) fn execute(&self) -> Result<u8, Failure> {
+    /// `of_search` returns the page of a search's folder, and `None` for other folders.
+    pub(crate) fn execute(&self, of_search: fn(&Path) -> Option<Result<Report, Failure>>) -> Result<u8, Failure> {
         let runs = if self.runs.is_empty() { vec![latest()?] } else { self.runs.clone() };
         let page = self.out.clone().unwrap_or_else(|| report_in(&runs[0]));
-        let report = write(&runs, &page)?;
+        let request = Request {
+            metrics: self.metrics.clone(),
+            threshold: self.threshold,
+            across_hosts: self.across_hosts,
+            partial: true,
+            across_settings: AcrossSettings::Related,
+        };
+        let judges =
+            !self.metrics.is_empty() || self.threshold.is_some() || self.across_hosts || self.tracking.is_given();
+        let report = match runs.iter().find_map(|path| of_search(path)) {
+            Some(_) if runs.len() > 1 || judges => {
+                return Err(Failure::usage("a search has a page of its own: name only its folder, --out and --svg"));
+            }
+            Some(report) => report?,
+            None if self.side_by_side => choice::side_by_side(&runs, &StoredRun::read_all(&runs_in(&runs))?)?,
+            None => choice::report(&runs, &request, &self.tracking)?,
+        };
+        store(&report, &page)?;
         let (mut charts, mut removed) = (Vec::new(), Vec::new());
         if let Some(folder) = &self.svg {
             charts = write_charts(&report, folder)?;
@@ -84,17 +120,15 @@ fn latest() -> Result<PathBuf, Failure> {
     latest_runs(Path::new(RESULTS)).next().map(|run| run.path).ok_or_else(none)
 }
 
-/// Writes the report of the runs in these folders to the file `page`.
-pub(crate) fn write(runs: &[PathBuf], page: &Path) -> Result<Report, Failure> {
-    let stored = StoredRun::read_all(&results::runs_in(runs))?;
-    if stored.iter().all(|run| run.points.is_empty()) {
-        let runs = listed(runs, |run| run.display().to_string(), ", ");
-        return Err(Failure::failed(format!("{runs}: no point has finished yet, so there is nothing to draw")));
-    }
-    let report = Report::of(&stored)?;
+/// Writes the report of a run, or of two interleaved ones as `request` compares them, into their folder.
+pub(crate) fn write(folder: &Path, request: &Request) -> Result<(), Failure> {
+    store(&choice::report(&[folder.to_owned()], request, &TrackingArgs::default())?, &report_in(folder))
+}
+
+/// Writes a report to the file `page`, and prints its notes.
+pub(crate) fn store(report: &Report, page: &Path) -> Result<(), Failure> {
     report.notes.iter().for_each(|line| note(&format!("note: {line}")));
-    report.write(page).map_err(failed(page))?;
-    Ok(report)
+    report.write(page).map_err(failed(page))
 }
 
 /// Writes each chart to a file in `folder`, which is created if it is missing.

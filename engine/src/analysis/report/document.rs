@@ -299,7 +299,7 @@ impl Cell {
 }
 
 impl Section {
-    pub(super) fn new(id: &'static str, title: &'static str, text: &[&str]) -> Self {
+    pub(crate) fn new(id: &'static str, title: &'static str, text: &[&str]) -> Self {
         Self { id, title, text: text.iter().map(|&text| text.into()).collect(), ..Self::default() }
     }
 

@@ -54,12 +54,12 @@ function drawAxes(sheet, plane, hasYLabels) {
   for (const value of ticks.x) {
     const [at] = plane.place(value, y.min);
     sheet.line([[at, top], [at, bottom + 4]], { stroke: "grid" });
-    sheet.text([at, bottom + 17], tick(x.unit, value), CENTRED);
+    sheet.text([at, bottom + 17], x.tickText(value), CENTRED);
   }
   for (const value of ticks.y) {
     const [, at] = plane.place(x.min, value);
     sheet.line([[left - 4, at], [left + width, at]], { stroke: "grid" });
-    if (hasYLabels) sheet.text([left - 7, at + 4], tick(y.unit, value), { ...PLAIN, anchor: "end" });
+    if (hasYLabels) sheet.text([left - 7, at + 4], y.tickText(value), { ...PLAIN, anchor: "end" });
   }
   sheet.line([[left, top], [left, bottom], [left + width, bottom]], { stroke: "soft" });
 }

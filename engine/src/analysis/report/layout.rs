@@ -6,21 +6,23 @@ use serde::Serialize;
 
 use super::document::{Chart, ChartGroup, LegendEntry};
 use super::material::{Arrangement, ChartCoordinate, Direction, with_detail};
-use super::plot::Plot;
+use super::plot::{Charts, Plot};
 use super::signs;
 use super::style::Style;
 
 const MAX_COLUMNS: usize = 4;
+/// Width and height of a panel that has no neighbours.
+const ONLY_PANEL: [f64; 2] = [460.0, 260.0];
 
 /// Facts that the page and the SVGs need to arrange a document.
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct PageLayout {
     /// Names of the runs.
-    runs: Vec<String>,
+    pub(super) runs: Vec<String>,
     /// Ids of the sections that the page shows before all others.
     pub(super) leading: Vec<&'static str>,
     /// Id of the section whose first table is shown below the answer.
-    results: Option<&'static str>,
+    pub(super) results: Option<&'static str>,
     /// Layout of each group of charts, by its id.
     pub(super) groups: BTreeMap<String, GroupLayout>,
 }
@@ -51,6 +53,9 @@ pub(super) struct PlotLayout {
     pub(super) title: String,
     /// Explanation of the signs that occur in the plot; may be empty.
     pub(super) signs: String,
+    /// Names of 1, 2, 3 and so on on the horizontal axis, if these have any.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) names: Vec<String>,
 }
 
 impl PageLayout {
@@ -76,6 +81,27 @@ impl PageLayout {
         }
         groups
     }
+
+    /// Records the layout of charts with one panel each.
+    pub(super) fn add_charts(&mut self, id: &str, Charts { coordinates, priority, legend, drawn, .. }: &Charts) {
+        let of_chart = |((chart, names), number): (&(Chart, Vec<String>), usize)| PlotLayout {
+            id: format!("{id}-{number}"),
+            title: chart.title.clone(),
+            signs: signs::of(&Plot { title: String::new(), charts: vec![chart.clone()] }, legend),
+            names: names.clone(),
+        };
+        let layout = GroupLayout {
+            coordinates: coordinates.clone(),
+            priority: *priority,
+            direction: Direction::Columns,
+            columns: 1,
+            panel_size: ONLY_PANEL,
+            panels: vec![String::new()],
+            plots: drawn.iter().zip(1..).map(of_chart).collect(),
+            styles: legend.iter().map(LegendEntry::style).collect(),
+        };
+        self.groups.insert(id.to_owned(), layout);
+    }
 }
 
 impl GroupLayout {
@@ -84,9 +110,10 @@ impl GroupLayout {
             id: if plots.len() > 1 { format!("{id}-{number}") } else { id.to_owned() },
             title: plot.title.clone(),
             signs: signs::of(plot, &arrangement.legend),
+            names: Vec::new(),
         };
         let (columns, panel_size) = match (arrangement.direction, arrangement.panels.len()) {
-            (_, 1) => (1, [460.0, 260.0]),
+            (_, 1) => (1, ONLY_PANEL),
             (Direction::Rows, _) => (1, [560.0, 72.0]),
             (Direction::Columns, count) => (count.div_ceil(count.div_ceil(MAX_COLUMNS)), [260.0, 220.0]),
         };

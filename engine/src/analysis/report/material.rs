@@ -56,7 +56,7 @@ pub(super) struct Line<'a> {
 
 /// Value that all points of a chart have on an axis.
 #[derive(Clone, Debug, Serialize)]
-pub(super) struct ChartCoordinate {
+pub(crate) struct ChartCoordinate {
     pub(super) axis: String,
     /// Empty if the axis does not apply to the points.
     pub(super) value: String,

@@ -17,12 +17,16 @@ mod axis;
 mod bars;
 mod breakdowns;
 mod capacity;
+mod choice;
 pub mod cli;
+mod comparison;
+mod compose;
 pub mod document;
 mod doubts;
 mod events;
 mod extent;
 mod grids;
+mod history;
 mod latency;
 mod layout;
 mod material;
@@ -47,11 +51,17 @@ use super::points::{RUN, groups, run_names};
 use document::{ReportDocument, Section};
 use doubts::Overloads;
 use layout::PageLayout;
+pub(crate) use plot::Charts;
 use sweep::Sweep;
 use tables::Precedence;
 
+/// Id of the charts of a search.
+pub(crate) const SEARCH: &str = "search";
+
 /// First parts of the ids of figures: the ids of sections that have figures, except those of trials.
-const FIGURES: [&str; 9] = [
+const FIGURES: [&str; 11] = [
+    SEARCH,
+    "history",
     stages::STAGES,
     BREAKDOWNS[0].id,
     BREAKDOWNS[1].id,

@@ -46,7 +46,7 @@ class Plot {
     AXES.forEach((name, index) => {
       const choice = { scale: choices.get(`${this.id}.${name}-scale`), range: choices.get(`${this.id}.${name}`) };
       const all = valuesOn(name, dots);
-      this.views.forEach((view, at) => (view[name] = new Axis(described[at][name], choice, all)));
+      this.views.forEach((view, at) => (view[name] = new Axis(described[at][name], choice, all, name === "x" ? this.names : undefined)));
       this.switches[index].hidden = !this.views[0][name].canSwitch;
       this.switches[index].setAttribute("aria-pressed", this.views[0][name].log);
     });

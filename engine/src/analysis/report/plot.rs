@@ -1,6 +1,7 @@
 //! A plot: one figure in each panel of an arrangement, on shared scales.
 
-use super::document::{Axis, Chart, ChartSeries, Dot, Mark};
+use super::document::{Axis, Chart, ChartSeries, Dot, LegendEntry, Mark};
+use super::material::ChartCoordinate;
 use crate::figures::Figure;
 
 /// Charts that are zoomed and saved together.
@@ -8,6 +9,18 @@ pub(super) struct Plot {
     pub(super) title: String,
     /// A chart for each panel.
     pub(super) charts: Vec<Chart>,
+}
+
+/// Charts of one panel each, with a common legend.
+pub(crate) struct Charts {
+    pub(crate) title: String,
+    /// Axes and values by which the page's filters choose these charts.
+    pub(crate) coordinates: Vec<ChartCoordinate>,
+    /// A section opens at the charts with the highest.
+    pub(crate) priority: u64,
+    pub(crate) legend: Vec<LegendEntry>,
+    /// Each chart, with the names of 1, 2, 3 and so on on its horizontal axis, if these have any.
+    pub(crate) drawn: Vec<(Chart, Vec<String>)>,
 }
 
 /// Content of a panel.

@@ -16,13 +16,18 @@ pub(super) struct Style {
 
 impl LegendEntry {
     /// Creates the entry of a compared line. `index` counts these from 0.
-    pub(super) fn rival(name: String, index: usize) -> Self {
+    pub(crate) fn rival(name: String, index: usize) -> Self {
         Self { name, colour: index % COLOURS, dash: OF_RIVALS[index % OF_RIVALS.len()] }
     }
 
     /// Creates the entry of a floor. `index` counts these from 0.
     pub(super) fn floor(name: &str, index: usize) -> Self {
         Self { name: format!("{name} (baseline)"), colour: COLOURS, dash: 1 + index % (THEORY - 1) }
+    }
+
+    /// Creates one entry for many grey lines with markers.
+    pub(crate) fn others(name: &str) -> Self {
+        Self { name: name.into(), colour: COLOURS, dash: 2 }
     }
 
     /// Creates the entry of thin grey lines behind the others.

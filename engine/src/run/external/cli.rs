@@ -10,6 +10,7 @@ use serde_json::json;
 use super::{ExternalError, MeasuredProgram};
 use crate::analysis::answer::Answer;
 use crate::analysis::compare::cli::{FailOn, gate, metric, percent};
+use crate::analysis::compare::judgement::Request;
 use crate::analysis::compare::{INTERLEAVED, Metric, SIDES};
 use crate::analysis::report::BadLine;
 use crate::host::{self, instructions};
@@ -82,9 +83,14 @@ is worse if a larger share of its commands fails:
   {\"window_ns\": 1000000000, \"response_ns\": [211000], \"errors\": 2}
 
 With several points, `axes` names each one. A compressed HdrHistogram in base64
-may replace the list of times:
+may replace the list of times, in the unit of `histogram_unit` (ns unless given):
   {\"axes\": {\"clients\": 64}, \"window_ns\": 1000000000,
-   \"response_histogram\": \"HISTFAAA...\"}
+   \"response_histogram\": \"HISTFAAA...\", \"histogram_unit\": \"us\"}
+
+So may a log of histograms, which has its own length. `log_tag` chooses lines:
+  {\"response_log\": \"out.hlog\", \"histogram_unit\": \"us\"}
+
+Several lines of one point are intervals: their times and lengths add up.
 
 QUORUMBENCH_SEED has the number of the repetition.
 
@@ -112,11 +118,13 @@ impl MeasureArgs {
         let unanswered = self
             .measure(&name, &out, counter, &interrupted)
             .map_err(|error| Failure::failed(format!("{error}\nthe finished points are in {}", out.display())))?;
+        let metrics = if self.base.is_some() { self.metrics.clone() } else { Vec::new() };
+        let request = Request { metrics, threshold: self.threshold, partial: self.partial, ..Request::default() };
         let code = match &self.base {
-            Some(_) => gate(SIDES.map(|side| out.join(side)), self.metrics, self.threshold, self.fail_on, self.partial),
+            Some(_) => gate(SIDES.map(|side| out.join(side)), &request, self.fail_on),
             None => print(&text(StoredRun::read(&out)?, &self.metrics)?),
         };
-        draw(&out);
+        draw(&out, &request);
         print(&places_text(&out));
         if unanswered > 0 && [0, exit::INCONCLUSIVE].contains(&code) {
             let message = format!("invalid: {} answered no command in {unanswered} of its results", self.program[0]);

@@ -9,7 +9,7 @@ use super::setting::{
 };
 use super::{members, network, nodes, shards, systems};
 use crate::registry;
-use crate::spec::error::{Complaint, SpecError};
+use crate::spec::error::{Complaint, Mistakes, SpecError};
 use crate::spec::fault_kinds::{Fault, FaultName, Target};
 use crate::spec::key::{Draft, Key, MAX_POINTS};
 use crate::spec::keys::{self, DURABILITY, DURATION, PLACEMENT, PROTOCOL, SYNC};
@@ -34,33 +34,37 @@ pub(in crate::spec) fn lay(given: &[Given<'_>], drafts: Vec<Draft>) -> Result<Ve
         for (scenario, unfit) in scenarios.iter().zip(&mut unfit) {
             match with_faults(draft, scenario) {
                 Ok(draft) => laid.push(draft),
-                Err((index, wrong)) => unfit.push((index, wrong)),
+                Err(wrongs) => unfit.push(wrongs),
             }
         }
     }
     for unfit in unfit {
         let fits_nowhere = unfit.len() == drafts.len();
         let is_error = |(index, _): &(usize, Wrong)| fits_nowhere || rows[*index].value(&CASE).is_none();
-        if let Some((index, (key, complaint))) = unfit.into_iter().find(is_error) {
-            return Err(given[index].error(key, complaint));
-        }
+        let wrongs = unfit.into_iter().find(|wrongs| is_error(&wrongs[0])).into_iter().flatten();
+        Mistakes::all(wrongs.filter(is_error).map(|(index, (key, complaint))| given[index].error(key, complaint)))?;
     }
     Ok(laid)
 }
 
-/// Validates the faults of a scenario at one point. An error has the index of its fault.
-fn with_faults(draft: &Draft, scenario: &Scenario) -> Result<Draft, (usize, Wrong)> {
+/// Validates the faults of a scenario at one point. Each error has the index of its fault.
+fn with_faults(draft: &Draft, scenario: &Scenario) -> Result<Draft, Vec<(usize, Wrong)>> {
     let settings = scenario.rows.iter().map(|(index, row)| (*index, Setting { row, point: &draft.point }));
     let all: Vec<Fault> = settings.clone().flat_map(|(_, setting)| setting.faults()).collect();
     let spares = members::spares(&all);
+    let mut wrongs = Vec::new();
     for (index, setting) in settings {
         let wrong = misplaced(&setting)
             .or_else(|| by_itself(&setting))
             .or_else(|| network::by_itself(&setting))
             .or_else(|| in_window(&setting, draft.run))
             .or_else(|| at_point(&setting, &draft.point, spares))
-            .or_else(|| members::at_point(&setting, &all, &draft.point));
-        wrong.map_or(Ok(()), |wrong| Err((index, wrong)))?;
+            // This check looks at all faults, and needs those before to be right.
+            .or_else(|| wrongs.is_empty().then(|| members::at_point(&setting, &all, &draft.point))?);
+        wrongs.extend(wrong.map(|wrong| (index, wrong)));
+    }
+    if !wrongs.is_empty() {
+        return Err(wrongs);
     }
     let mut draft = draft.clone();
     draft.point.cluster.spares = spares;

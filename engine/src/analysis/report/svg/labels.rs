@@ -51,10 +51,10 @@ pub(super) fn above(chart: &Chart, width: f64) -> Vec<Label> {
 }
 
 /// Returns the ticks whose labels have room on an axis of some `length`. `size` gives the room that a label takes.
-pub(super) fn ticks(axis: &Axis, length: f64, size: impl Fn(&str) -> f64) -> Vec<f64> {
+pub(super) fn ticks(axis: &Axis, names: &[String], length: f64, size: impl Fn(&str) -> f64) -> Vec<f64> {
     let are_apart = |&low: &f64, &high: &f64| {
         (axis.share(high) - axis.share(low)) * length
-            >= size(&axis.unit.tick(low)).midpoint(size(&axis.unit.tick(high)))
+            >= size(&axis.tick_text(low, names)).midpoint(size(&axis.tick_text(high, names)))
     };
     let is_power = |tick: &f64| *tick == 0.0 || (tick.log10() - tick.log10().round()).abs() < 1e-9;
     let powers: Vec<f64> = axis.ticks.iter().copied().filter(is_power).collect();

@@ -37,7 +37,7 @@ fn image(group: &ChartGroup, layout: &GroupLayout, plot: &PlotLayout, charts: &[
             let font = Font { is_bold: true, ..PLAIN };
             sheet.text([left, baseline], &font.fit(name, width), font);
             let plane = Plane { chart, legend: &group.legend, styles, left, top, width, height };
-            draw_axes(&mut sheet, &plane, column == 0);
+            draw_axes(&mut sheet, &plane, &plot.names, column == 0);
             plane.draw(&mut sheet);
         }
         sheet.bottom = top + height + 20.0;
@@ -76,15 +76,15 @@ fn draw_legend(sheet: &mut Sheet, group: &ChartGroup, layout: &GroupLayout, char
     }
 }
 
-fn draw_axes(sheet: &mut Sheet, plane: &Plane<'_>, has_y_labels: bool) {
+fn draw_axes(sheet: &mut Sheet, plane: &Plane<'_>, names: &[String], has_y_labels: bool) {
     let Plane { chart: Chart { x, y, .. }, left, top, width, height, .. } = *plane;
     let bottom = top + height;
-    for tick in labels::ticks(x, width, |label| DIGIT_WIDTH * (label.len() + 1) as f64) {
+    for tick in labels::ticks(x, names, width, |label| DIGIT_WIDTH * (label.len() + 1) as f64) {
         let [at, _] = plane.place(tick, y.min);
         sheet.line(&[[at, top], [at, bottom + 4.0]], Pen::line(GRID, 1.0));
-        sheet.text([at, bottom + 17.0], &x.unit.tick(tick), CENTRED);
+        sheet.text([at, bottom + 17.0], &x.tick_text(tick, names), CENTRED);
     }
-    for tick in labels::ticks(y, height, |_| 16.0) {
+    for tick in labels::ticks(y, &[], height, |_| 16.0) {
         let [_, at] = plane.place(x.min, tick);
         sheet.line(&[[left - 4.0, at], [left + width, at]], Pen::line(GRID, 1.0));
         if has_y_labels {

@@ -3,8 +3,9 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
-use super::super::space::Space;
-use super::super::{Contender, Goal, LoadLevel, Plan, Tradeoff, TuneConclusion, TuneOutcome};
+use super::space::Space;
+use super::{Contender, Goal, LoadLevel, Plan, Tradeoff, TuneConclusion, TuneOutcome};
+use crate::analysis::report::cli::report_in;
 use crate::figures::{Figure, Scale};
 use crate::spec::Point;
 use crate::text::terminal::{self, Column, width, wrap};
@@ -12,10 +13,13 @@ use crate::text::{digits, thousands};
 
 /// Describes what the search would try.
 pub(super) fn plan(space: &Space, plan: &Plan) -> String {
-    let mut text = format!("{}: {} under {}\n", space.spec.name(), plan.goal, plan.slo);
+    let mut text = format!("{}: {}{}\n", space.spec.name(), space.objective.aim, plan.slo.under());
     for (key, values) in &space.axes {
         let values: Vec<_> = values.iter().map(ToString::to_string).collect();
         let _ = writeln!(text, "  {:20} {}", key.full(), values.join(" "));
+    }
+    if space.axes.is_empty() {
+        return text + &format!("the highest rate of the config as it is, confirmed by {} runs\n", plan.repetitions);
     }
     let _ = writeln!(text, "  {:20} {}", "the default", plan.default.text());
     let (tried, all) = (plan.candidates.len(), space.combinations);
@@ -37,7 +41,7 @@ pub(super) fn outcome(outcome: &TuneOutcome, limit: Option<&str>, space: &Space,
     let figures = &space.figures();
     let mut text =
         format!("\nThe finalists, in turn, {} runs each:\n{}\n", plan.repetitions, contenders(outcome, figures));
-    if !outcome.front.is_empty() {
+    if !outcome.front.is_empty() && !space.axes.is_empty() {
         let [goal, delay] = figures.map(|figure| figure.name);
         let heading =
             wrap(&format!("The Pareto front: no other run was better in both {goal} and {delay}:"), width(), "");
@@ -45,17 +49,24 @@ pub(super) fn outcome(outcome: &TuneOutcome, limit: Option<&str>, space: &Space,
     }
     text.push('\n');
     let notes = outcome.notes.iter().map(|note| format!("note: {note}"));
-    for line in sentence(outcome, space, plan).lines().chain(limit).map(str::to_owned).chain(notes) {
+    for line in answer(outcome, space, plan).into_iter().chain(limit.map(str::to_owned)).chain(notes) {
         // Settings stay on one line, to be pasted.
         let _ = writeln!(text, "{}", if line.starts_with("Recommended") { line } else { wrap(&line, width(), "  ") });
     }
     let _ = writeln!(text, "Results: {}", dir.display());
+    if report_in(dir).exists() {
+        let _ = writeln!(text, "Report: {}", report_in(dir).display());
+    }
     text
 }
 
 /// Formats a value. Plain numbers keep five digits, because finalists differ little.
-fn value_text(figure: Figure, value: f64) -> String {
-    if figure.scale == Scale::Number && value.is_finite() { digits(value) } else { figure.short_text(value) }
+pub(super) fn value_text(figure: Figure, value: f64) -> String {
+    match figure.scale {
+        Scale::Number if value.fract() == 0.0 => thousands(value),
+        Scale::Number if value.is_finite() => digits(value),
+        _ => figure.short_text(value),
+    }
 }
 
 /// Draws rows under these heads, each with its rank. The settings come before the table if they leave it no room.
@@ -82,7 +93,7 @@ fn contenders(outcome: &TuneOutcome, figures: &[Figure; 2]) -> String {
     let mut rows = Vec::new();
     for each in &outcome.contenders {
         let who = if each.is_default { " (default)" } else { "" };
-        let name = format!("{}{who}", each.settings.text());
+        let name = format!("{}{who}", each.settings.text()).trim_start().to_owned();
         if each.levels.is_empty() {
             rows.push([name.as_str(), "", "", "", "", "", "holds at no rate"].map(str::to_owned).to_vec());
         }
@@ -108,7 +119,7 @@ fn level_cells(level: &LoadLevel, &[goal, delay]: &[Figure; 2]) -> [String; 4] {
 }
 
 /// Returns the comparison with the default, for the level that was compared; empty cells for others.
-fn versus_cells(contender: &Contender, level: usize) -> [String; 2] {
+pub(super) fn versus_cells(contender: &Contender, level: usize) -> [String; 2] {
     match (contender.confirmed, &contender.versus_default) {
         (None, _) if level == 0 => [String::new(), "does not hold".into()],
         (Some(confirmed), Some(versus)) if confirmed == level => {
@@ -133,11 +144,16 @@ fn front(outcome: &TuneOutcome, figures: &[Figure; 2]) -> String {
     table(&[("settings", 0), (value, 0), (delay, 0), ("held", 0)], outcome.front.iter().map(row).collect())
 }
 
-fn sentence(outcome: &TuneOutcome, space: &Space, plan: &Plan) -> String {
-    let slo = &plan.slo;
-    match &outcome.finding {
+/// Returns the sentences of the conclusion, with the figure that was found.
+pub(super) fn answer(outcome: &TuneOutcome, space: &Space, plan: &Plan) -> Vec<String> {
+    let (slo, under) = (&plan.slo, plan.slo.under());
+    let default = outcome.contenders.iter().find(|each| each.is_default).and_then(|each| achieved(each, space));
+    let sentence = match &outcome.finding {
         TuneConclusion::Found { .. } => {
-            outcome.recommended().map(|best| recommendation(best, space.figures()[0], plan)).unwrap_or_default()
+            return outcome.recommended().map(|best| recommendation(best, space, plan)).unwrap_or_default();
+        }
+        TuneConclusion::NoBetter if space.axes.is_empty() => {
+            format!("{} {}{under}.", space.spec.name(), default.unwrap_or_default())
         }
         TuneConclusion::NoBetter => {
             let unclear = |each: &Contender| {
@@ -148,11 +164,16 @@ fn sentence(outcome: &TuneOutcome, space: &Space, plan: &Plan) -> String {
             } else {
                 String::new()
             };
-            format!("No better than the default: no candidate was shown to be better under {slo}.{more}")
+            let default = default.unwrap_or_default();
+            format!("No better than the default, which {default}{under}: no candidate was shown to be better.{more}")
         }
         TuneConclusion::NotFound { why } => {
             let remedy = if plan.goal == Goal::MaxThroughput { "lower the load" } else { "list other values" };
-            format!("Not found: no candidate holds {slo} ({why}). Relax the SLO, or {remedy}.")
+            if under.is_empty() {
+                format!("Not found: no candidate carries the load ({why}). Lower it, or list other values.")
+            } else {
+                format!("Not found: no candidate holds {slo} ({why}). Relax the SLO, or {remedy}.")
+            }
         }
         TuneConclusion::GeneratorLimited { why } => {
             let more = if plan.slo.accepts_send_lag() {
@@ -160,12 +181,14 @@ fn sentence(outcome: &TuneOutcome, space: &Space, plan: &Plan) -> String {
             } else {
                 "--accept-send-lag accepts runs that hold the SLO despite the lag"
             };
-            format!(
-                "Generator-limited: the cluster could not be measured under {slo} ({why}). {}; {more}.",
-                relief_of_clients(space)
-            )
+            let held = outcome.contenders.iter().filter_map(|each| Some((each.value()?, achieved(each, space)?)));
+            let best = held.max_by(|a, b| space.objective.worth(a.0).total_cmp(&space.objective.worth(b.0)));
+            let best = best.map(|(_, what)| format!(" The best finalist {what}.")).unwrap_or_default();
+            let relief = relief_of_clients(space);
+            format!("Generator-limited: the cluster could not be measured{under} ({why}).{best} {relief}; {more}.")
         }
-    }
+    };
+    vec![sentence]
 }
 
 /// Returns advice on making the clients faster. In virtual time each has a core of its own, and there is none to pin.
@@ -177,22 +200,31 @@ fn relief_of_clients(space: &Space) -> &'static str {
     }
 }
 
-fn recommendation(best: &Contender, figure: Figure, plan: &Plan) -> String {
-    let value = value_text(figure, best.value().unwrap_or_default());
-    let what = match plan.goal {
-        Goal::MaxThroughput => format!("sustains {value} commands/s"),
-        Goal::MinTraffic => format!("has {} {value}", figure.name),
-    };
+/// Returns words such as `sustains 20,000 commands/s`; `None` for a contender that does not hold the SLO.
+fn achieved(contender: &Contender, space: &Space) -> Option<String> {
+    let figure = space.figures()[0];
+    let value = contender.value()?;
+    let at = space.objective.rate.map(|rate| format!(" at {} commands/s", thousands(rate))).unwrap_or_default();
+    Some(if space.objective.is_rate() {
+        format!("sustains {} commands/s", value_text(figure, value))
+    } else {
+        format!("has {} {}{at}", figure.name, value_text(figure, value))
+    })
+}
+
+fn recommendation(best: &Contender, space: &Space, plan: &Plan) -> Vec<String> {
+    let what = achieved(best, space).unwrap_or_default();
     let beside = match best.versus_default.as_ref().map(|versus| versus.ratio) {
         Some(Some(ratio)) => format!("{ratio:.2} times the default's"),
         _ => "and the default does not hold it".into(),
     };
-    format!("Recommended: {}\nIt {what} under {}, {beside}.", best.settings, plan.slo)
+    vec![format!("Recommended: {}", best.settings), format!("It {what}{}, {beside}.", plan.slo.under())]
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::tune::objective::Aim;
 
     #[test]
     fn clients_in_virtual_time_are_not_told_to_pin_cores() {
@@ -201,7 +233,7 @@ mod tests {
                 "name = 'x'\ntune = ['batch.window']\n[cluster]\ntransport = '{transport}'\n[batch]\nwindow = [1, 2]"
             );
             relief_of_clients(
-                &Space::new(&config, "x.toml", &[], Goal::MaxThroughput, &crate::spec::Value::Count(0))
+                &Space::new(&config, "x.toml", &[], Aim::Goal(Goal::MaxThroughput), &crate::spec::Value::Count(0))
                     .expect("a space"),
             )
         };

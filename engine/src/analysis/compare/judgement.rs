@@ -1,0 +1,81 @@
+//! Compares two runs as a command asks: with the usual metrics, and across a change of settings.
+
+use super::settings::{Difference, differences, set_aside};
+use super::{COUNTED_THRESHOLD, Comparison, Incomparable, Metric, THRESHOLD, Terms};
+use crate::figures::Combine;
+use crate::results::StoredRun;
+use crate::spec::Question;
+
+/// Options of a comparison.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Request {
+    /// Empty for the usual metrics.
+    pub(crate) metrics: Vec<Metric>,
+    pub(crate) threshold: Option<f64>,
+    pub(crate) across_hosts: bool,
+    pub(crate) partial: bool,
+    pub(crate) across_settings: AcrossSettings,
+}
+
+/// Runs that are compared although an axis has another value in each.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum AcrossSettings {
+    #[default]
+    None,
+    /// Those with one name, or with one such axis.
+    Related,
+    All,
+}
+
+/// A comparison, with the settings in which its runs differ.
+#[derive(Clone, Debug)]
+pub(crate) struct Judgement {
+    pub(crate) comparison: Comparison,
+    pub(crate) differences: Vec<Difference>,
+}
+
+impl Request {
+    pub(crate) fn judge(&self, base: &StoredRun, new: &StoredRun) -> Result<Judgement, String> {
+        let given = [base.clone(), new.clone()];
+        let metrics = if self.metrics.is_empty() { usual_metrics(&given) } else { Metric::with_roles(&self.metrics) };
+        let threshold = self.threshold.unwrap_or(THRESHOLD);
+        let terms = Terms { metrics, threshold, across_hosts: self.across_hosts, partial: self.partial };
+        let differences = differences([base, new]);
+        let mut matched = given.clone();
+        let apart = set_aside(&mut matched);
+        let is_allowed = match self.across_settings {
+            AcrossSettings::None => false,
+            AcrossSettings::Related => apart == 1 || base.name() == new.name(),
+            AcrossSettings::All => true,
+        };
+        let [base, new] = if is_allowed { &matched } else { &given };
+        // One program that chooses differently does so because of the settings.
+        let is_one_program = !differences.is_empty() && base.manifest["host"]["build"] == new.manifest["host"]["build"];
+        match Comparison::under(base, new, &terms, self.threshold.unwrap_or(COUNTED_THRESHOLD), is_one_program) {
+            Ok(comparison) => Ok(Judgement { comparison, differences }),
+            Err(error @ Incomparable::NoSharedPoint(_)) if apart > 0 && !is_allowed => {
+                Err(format!("{error}. `compare --across-settings` compares these runs anyway"))
+            }
+            Err(error) => Err(error.to_string()),
+        }
+    }
+}
+
+impl Judgement {
+    /// Returns a sentence for each setting in which the runs differ.
+    pub(crate) fn difference_texts(&self) -> impl Iterator<Item = String> {
+        self.differences.iter().map(|difference| format!("The runs differ: {difference}"))
+    }
+}
+
+/// Returns the figures that are compared by default, that the new run's question asks for, or that count some harm.
+fn usual_metrics(runs: &[StoredRun; 2]) -> Vec<Metric> {
+    let asked = Question::in_resolved(&runs[1].manifest["spec"]).figures;
+    Metric::all().filter(|&metric| metric.by_default || asked.contains(&metric) || is_harm(metric, runs)).collect()
+}
+
+/// Returns true for a count of harm that is above zero in some run.
+pub(crate) fn is_harm(metric: Metric, runs: &[StoredRun]) -> bool {
+    let mut lines = runs.iter().flat_map(|run| run.points.values().flatten());
+    metric.combine == Combine::Sum && !metric.more_is_better && lines.any(|line| metric.of(line) > Some(0.0))
+}

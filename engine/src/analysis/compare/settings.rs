@@ -1,0 +1,110 @@
+//! Settings in which two runs differ: keys of their configs, and the versions of a system.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use serde::Serialize;
+use serde_json::Value as Json;
+
+use crate::analysis::defaults::default_in;
+use crate::analysis::lists::{distinct, listed};
+use crate::results::{Coordinates, StoredRun, THREADS, WORLD};
+use crate::spec::{Key, Spec};
+use crate::text::{json_text, shortened};
+
+/// A setting with its value in the base run and in the new one.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct Difference {
+    name: String,
+    base: String,
+    new: String,
+}
+
+impl Difference {
+    pub(super) fn note(&self) -> String {
+        format!("not the same experiment: {self}")
+    }
+}
+
+impl fmt::Display for Difference {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} is {} in base and {} in new", self.name, shortened(&self.base), shortened(&self.new))
+    }
+}
+
+/// Returns the settings in which the runs differ. A default that changed between two releases is none of them.
+pub(super) fn differences(runs: [&StoredRun; 2]) -> Vec<Difference> {
+    let mut all = Vec::new();
+    let mut add =
+        |name: String, [base, new]: [String; 2]| all.extend((base != new).then_some(Difference { name, base, new }));
+    if let [Some(base), Some(new)] = runs.map(versions) {
+        add("the system's version".into(), [base, new]);
+    }
+    let mut named = BTreeSet::new();
+    for key in Spec::keys().iter().filter(|key| !is_incidental(key)) {
+        let values = runs.map(|run| run.manifest["spec"][key.section].get(key.name));
+        if let ([Some(base), Some(new)], false) = (values, runs.iter().all(|run| default_in(run, key).is_some())) {
+            named.extend((base != new).then_some(key.coordinate));
+            add(key.full(), [base, new].map(text));
+        }
+    }
+    for (axis, values) in single_values(runs).into_iter().filter(|(axis, _)| !named.contains(axis)) {
+        add(axis.into(), values.map(str::to_owned));
+    }
+    if let [Some(base), Some(new)] = runs.map(StoredRun::conditions) {
+        base.iter().for_each(|(&name, value)| add(name.into(), [value, &new[name]].map(text)));
+    }
+    all
+}
+
+/// Removes the axes on which each run has one value of its own, so that their points match. Returns their number.
+pub(super) fn set_aside(runs: &mut [StoredRun; 2]) -> usize {
+    let axes: Vec<String> = single_values(runs.each_ref()).into_iter().map(|(axis, _)| axis.to_owned()).collect();
+    for run in runs {
+        let without = |(mut point, lines): (Coordinates, Vec<Json>)| {
+            point.retain(|axis, _| !axes.contains(axis));
+            (point, lines)
+        };
+        run.points = std::mem::take(&mut run.points).into_iter().map(without).collect();
+    }
+    axes.len()
+}
+
+/// Returns the axes on which each run has one value of its own, except those across which no figure compares.
+fn single_values(runs: [&StoredRun; 2]) -> Vec<(&str, [&str; 2])> {
+    let is_default = |axis: &str| {
+        let mut keys = Spec::keys().iter().filter(|key| key.coordinate == axis);
+        keys.any(|key| runs.iter().all(|run| default_in(run, key).is_some()))
+    };
+    let axes = runs[0].axes().into_iter().filter(|axis| ![WORLD, THREADS].contains(axis) && !is_default(axis));
+    let single = |axis| match disjoint(runs, axis)?.each_ref().map(Vec::as_slice) {
+        [&[base], &[new]] => Some((axis, [base, new])),
+        _ => None,
+    };
+    axes.filter_map(single).collect()
+}
+
+/// Returns the values of both runs on an axis, if each has some and they share none.
+pub(super) fn disjoint<'a>(runs: [&'a StoredRun; 2], axis: &str) -> Option<[Vec<&'a str>; 2]> {
+    let values = |run: &'a StoredRun| run.points.keys().filter_map(|point| Some(point.get(axis)?.as_str())).collect();
+    let [ours, theirs]: [BTreeSet<&str>; 2] = runs.map(values);
+    (ours.is_disjoint(&theirs) && !ours.is_empty() && !theirs.is_empty()).then(|| [ours, theirs].map(Vec::from_iter))
+}
+
+/// Returns true for a key that makes no other experiment, or that [`StoredRun::conditions`] has.
+fn is_incidental(key: &Key) -> bool {
+    ["", "run", "question"].contains(&key.section) && !key.axis || key.full() == "storage.path"
+}
+
+fn versions(run: &StoredRun) -> Option<String> {
+    let told = run.points.values().flatten().filter_map(|line| line["system"]["versions"].as_array()).flatten();
+    Some(distinct(told.map(json_text)).join(" and ")).filter(|versions| !versions.is_empty())
+}
+
+fn text(value: &Json) -> String {
+    match value {
+        Json::Null => "none".into(),
+        Json::Array(values) => listed(values, text, ", "),
+        _ => json_text(value),
+    }
+}

@@ -1,0 +1,110 @@
+//! Reads one value for each point of a run.
+
+use serde::Deserialize;
+use serde_json::Value as Json;
+
+use super::series::RunValue;
+use crate::analysis::compare::statistics::median;
+use crate::analysis::compare::{Metric, failed_share, is_exact};
+use crate::analysis::estimate::Estimate;
+use crate::analysis::lists::grouped;
+use crate::analysis::points::RATE;
+use crate::analysis::tops::{HIGHEST_RATE, Tops};
+use crate::host::Interference;
+use crate::results::warnings::BUSY_MACHINE;
+use crate::results::{Coordinates, StoredRun, WORLD, counter_of, warning_of};
+
+/// Returns the values of a metric in a run, each with its point. The throughput of a scouted curve is its highest rate.
+pub(super) fn readings<'a>(
+    run: &'a StoredRun,
+    number: usize,
+    tops: &'a Tops,
+    metric: Metric,
+) -> Vec<(&'a Coordinates, Reading<'a>)> {
+    let mut readings = Vec::new();
+    let is_of_curves = metric.name == "throughput" && !tops.0.is_empty();
+    for (curve, top) in tops.0.iter().filter(|_| is_of_curves) {
+        readings.push((curve, Reading::new(run, HIGHEST_RATE, &Vec::from_iter(&top.lines), top.rate)));
+    }
+    for (point, lines) in run.points.iter().filter(|(point, _)| !is_of_curves || !point.contains_key(RATE)) {
+        if metric.is_counted() {
+            let sources = grouped(lines, |line| counter_of(line));
+            readings
+                .extend(sources.iter().filter_map(|(_, lines)| Some((point, Reading::counted(run, metric, lines)?))));
+        } else {
+            readings.extend(Reading::measured(run, metric, lines).map(|reading| (point, reading)));
+        }
+    }
+    readings.iter_mut().for_each(|(_, reading)| reading.number = number);
+    readings
+}
+
+/// Value of a series, with its run.
+#[derive(Clone, Copy)]
+pub(super) struct Reading<'a> {
+    pub(super) run: &'a StoredRun,
+    /// Number of the run among all.
+    pub(super) number: usize,
+    pub(super) metric: Metric,
+    /// One of the repetitions.
+    pub(super) line: &'a Json,
+    /// Not finite if the run has no result.
+    pub(super) value: f64,
+    /// If others took much of the cores' time in all repetitions, the greatest ratio to a quiet run that this explains.
+    pub(super) disturbance: Option<f64>,
+    /// True for a count on which the repetitions agree.
+    pub(super) is_exact: bool,
+    /// Share of the commands that failed.
+    pub(super) failed: f64,
+}
+
+impl<'a> Reading<'a> {
+    fn new(run: &'a StoredRun, metric: Metric, lines: &[&'a Json], value: f64) -> Self {
+        let ratios = lines.iter().map(|line| disturbance(line).filter(|_| !metric.is_counted()));
+        let disturbance = ratios.reduce(|one, other| Some(one?.max(other?))).flatten();
+        Self { run, number: 0, metric, line: lines[0], value, disturbance, is_exact: false, failed: failed(run, lines) }
+    }
+
+    fn counted(run: &'a StoredRun, metric: Metric, lines: &[&'a Json]) -> Option<Self> {
+        let values: Vec<f64> = lines.iter().filter_map(|line| metric.of(line)).collect();
+        (!values.is_empty())
+            .then(|| Self { is_exact: is_exact(&values), ..Self::new(run, metric, lines, median(&values)) })
+    }
+
+    /// Takes the repetitions that were not disturbed, if there are any.
+    fn measured(run: &'a StoredRun, metric: Metric, lines: &'a [Json]) -> Option<Self> {
+        let quiet: Vec<&Json> = lines.iter().filter(|line| disturbance(line).is_none()).collect();
+        let lines = if quiet.is_empty() { lines.iter().collect() } else { quiet };
+        let value = Estimate::of(metric, lines.iter().filter_map(|line| metric.rank_value(line)).collect())?.value;
+        Some(Self::new(run, metric, &lines, value))
+    }
+
+    /// Returns true for a figure of a wall clock.
+    pub(super) fn is_timed(&self) -> bool {
+        self.line[WORLD] == "real" && !self.metric.is_counted()
+    }
+
+    pub(super) fn stored(&self) -> RunValue {
+        RunValue { started: self.run.started().into(), commit: self.run.commit.clone(), value: self.value }
+    }
+}
+
+/// Returns the greatest ratio to a quiet run that others explain, if they took much of the cores' time.
+fn disturbance(line: &Json) -> Option<f64> {
+    if warning_of(line, BUSY_MACHINE).is_some() {
+        return Some(MAX_DISTURBANCE);
+    }
+    // Measured programs have no warnings about the machine.
+    let taken = Interference::deserialize(&line["interference"]).ok().filter(Interference::is_much)?;
+    let share = (taken.others_share + taken.stolen_share).min(1.0);
+    Some(((1.0 + share) / (1.0 - share)).min(MAX_DISTURBANCE))
+}
+
+const MAX_DISTURBANCE: f64 = 20.0;
+
+/// Returns the share of commands that a measured program failed; 0 for other runs, which count the time of such commands.
+fn failed(run: &StoredRun, lines: &[&Json]) -> f64 {
+    let lines = lines.iter().filter(|_| run.manifest.get("program").is_some());
+    let shares: Vec<f64> = lines.filter_map(|line| failed_share(line)).collect();
+    shares.iter().sum::<f64>() / shares.len().max(1) as f64
+}

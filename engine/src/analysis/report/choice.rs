@@ -1,0 +1,52 @@
+//! Chooses the page for some runs: that of one run, a comparison of two, or the history of many.
+
+use std::path::PathBuf;
+
+use super::Report;
+use crate::analysis::compare::judgement::Request;
+use crate::analysis::history::Tracking;
+use crate::analysis::history::cli::TrackingArgs;
+use crate::analysis::lists::{distinct, listed};
+use crate::analysis::runs;
+use crate::results::{StoredRun, runs_in};
+use crate::text::console::Failure;
+
+/// Returns the page of the runs in some folders. Runs that neither compare nor form a series stand side by side.
+pub(super) fn report(paths: &[PathBuf], request: &Request, options: &TrackingArgs) -> Result<Report, Failure> {
+    let mut notes = Vec::new();
+    let has_folder = paths.iter().any(|path| runs::holds_many(path));
+    let runs = if has_folder { runs::read(paths, &mut notes)? } else { StoredRun::read_all(&runs_in(paths))? };
+    if runs.len() > 2 && (has_folder || distinct(runs.iter().map(StoredRun::name)).len() == 1) {
+        let mut sorted = runs.clone();
+        sorted.sort_by(|one, other| one.started().cmp(other.started()));
+        let criteria = options.criteria(&sorted, &request.metrics, request.threshold, request.across_hosts)?;
+        let tracking = Tracking::of(sorted, &criteria, notes.clone());
+        if !tracking.series.is_empty() {
+            return Ok(Report::of_history(&tracking));
+        }
+    }
+    if options.is_given() {
+        return Err(Failure::usage("--accept and --significance need a history: three or more runs of one experiment"));
+    }
+    let mut report = side_by_side(paths, &runs)?;
+    report.notes.extend(notes);
+    match &runs[..] {
+        [base, new] => match request.judge(base, new) {
+            Ok(judgement) => report.lead_with(&judgement, base, new),
+            Err(why) => {
+                report.document.answer.insert(0, format!("There is no verdict, because {}.", why.replace('\n', " ")));
+            }
+        },
+        _ if request.metrics.is_empty() && request.threshold.is_none() && !request.across_hosts => {}
+        _ => return Err(Failure::usage("--metric, --threshold and --across-hosts need two runs, or a history")),
+    }
+    Ok(report)
+}
+
+pub(super) fn side_by_side(paths: &[PathBuf], runs: &[StoredRun]) -> Result<Report, Failure> {
+    if runs.iter().all(|run| run.points.is_empty()) {
+        let paths = listed(paths, |path| path.display().to_string(), ", ");
+        return Err(Failure::failed(format!("{paths}: no point has finished yet, so there is nothing to draw")));
+    }
+    Ok(Report::of(runs)?)
+}

@@ -1,0 +1,34 @@
+//! Pages whose charts are not those of a run's points: of a history, and of a search.
+
+use super::Report;
+use super::document::{Badge, ChartGroup, REPORT_SCHEMA, ReportDocument, Section, Table};
+use super::layout::PageLayout;
+use super::plot::Charts;
+
+impl Report {
+    /// Creates a report without sections. `subject` names what it is of.
+    pub(crate) fn new(title: String, subject: String, answer: Vec<String>, badges: Vec<Badge>) -> Self {
+        let document =
+            ReportDocument { schema: REPORT_SCHEMA, title, asked: Vec::new(), answer, badges, sections: Vec::new() };
+        Self { document, layout: PageLayout::new(vec![subject], None), notes: Vec::new() }
+    }
+
+    pub(crate) fn add_charts(&mut self, section: Section, all: Vec<Charts>) {
+        let group = |(charts, number): (Charts, usize)| {
+            let id = format!("{}-{number}", section.id);
+            self.layout.add_charts(&id, &charts);
+            let Charts { title, legend, drawn, .. } = charts;
+            ChartGroup { id, title, legend, charts: drawn.into_iter().map(|(chart, _)| chart).collect() }
+        };
+        let figures = all.into_iter().filter(|charts| !charts.drawn.is_empty()).zip(1..).map(group).collect();
+        self.document.sections.extend(Section { figures, ..section }.unless_empty());
+    }
+
+    /// Adds a section with a table. The first is shown, and later ones are folded.
+    pub(crate) fn add_table(&mut self, section: Section, table: Table) {
+        if !table.rows.is_empty() {
+            self.layout.results.get_or_insert(section.id);
+            self.document.sections.push(Section { tables: vec![table], ..section });
+        }
+    }
+}

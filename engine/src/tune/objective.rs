@@ -1,0 +1,123 @@
+//! The figure that a search optimises: that of a released [`Goal`], or the lowest value of a metric or a key.
+
+use std::fmt;
+
+use super::{Goal, Observation, TrialLoad};
+use crate::figures::{COMMANDS, Figure};
+use crate::spec::{Key, Kind, Spec, figure_help};
+
+/// A value of `--goal`.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Aim {
+    Goal(Goal),
+    Metric(Figure),
+    /// A key with whole numbers.
+    Key(&'static Key),
+}
+
+impl Aim {
+    pub(super) fn parse(text: &str) -> Result<Self, String> {
+        let text = text.trim().to_lowercase();
+        if let Some(goal) = Goal::named(&text) {
+            return Ok(Self::Goal(goal));
+        }
+        let Some(name) = text.strip_prefix("min-") else {
+            return Err(
+                "the goals are max-throughput and min-traffic, or min- with a metric or a key, as in min-p99".into()
+            );
+        };
+        let is_named = |key: &&&Key| key.axis && (key.coordinate == name.replace('-', "_") || key.full() == name);
+        let key = Spec::keys().iter().find(is_named).filter(|key| matches!(key.kind, Kind::Count { .. }));
+        match (Figure::named(name), key) {
+            (Some(figure), _) if figure.more_is_better => Err(format!("more is better for {name}: limit it by --slo")),
+            (Some(figure), _) => Ok(Self::Metric(figure)),
+            (None, Some(key)) => Ok(Self::Key(key)),
+            (None, None) => Err(format!("{name} is no key with whole numbers, and as a metric: {}", figure_help(name))),
+        }
+    }
+
+    /// Returns the released goal for the same kind of run: commands, or trials.
+    pub(super) fn kind(self, spec: &Spec) -> Goal {
+        let has_commands = match self {
+            Self::Goal(goal) => return goal,
+            Self::Metric(figure) => COMMANDS.figures().any(|each| each == figure.overall()),
+            Self::Key(_) => spec.points()[0].cluster.protocol.orders(),
+        };
+        if has_commands { Goal::MaxThroughput } else { Goal::MinTraffic }
+    }
+
+    /// Returns words such as `the lowest p99`.
+    pub(super) fn words(self) -> String {
+        match self {
+            Self::Goal(Goal::MaxThroughput) => "the highest throughput".into(),
+            Self::Goal(Goal::MinTraffic) => "the least traffic".into(),
+            Self::Metric(figure) => format!("the lowest {}", figure.name),
+            Self::Key(key) => format!("the lowest {}", key.full()),
+        }
+    }
+}
+
+impl fmt::Display for Aim {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Goal(goal) => goal.fmt(f),
+            Self::Metric(figure) => write!(f, "min-{}", figure.name),
+            Self::Key(key) => write!(f, "min-{}", key.full()),
+        }
+    }
+}
+
+/// An aim with the load under which it is measured.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Objective {
+    pub(super) aim: Aim,
+    /// Commands offered per second in every run; `None` if the search sets the rate, or runs trials.
+    pub(super) rate: Option<f64>,
+}
+
+impl Objective {
+    pub(super) const fn of(goal: Goal) -> Self {
+        Self { aim: Aim::Goal(goal), rate: None }
+    }
+
+    /// Returns true if the search raises the rate. All others lower a figure.
+    pub(super) const fn is_rate(self) -> bool {
+        matches!(self.aim, Aim::Goal(Goal::MaxThroughput))
+    }
+
+    /// Returns the name of the optimised figure in an [`Observation`].
+    pub(super) const fn name(self) -> &'static str {
+        match self.aim {
+            Aim::Goal(Goal::MaxThroughput) => "throughput",
+            Aim::Goal(Goal::MinTraffic) => "traffic",
+            Aim::Metric(figure) => figure.name,
+            Aim::Key(key) => key.coordinate,
+        }
+    }
+
+    /// Returns the name of the figure that is weighed against it.
+    pub(super) fn second_name(self) -> &'static str {
+        match (self.is_rate() || self.rate.is_some(), self.name()) {
+            (true, "p99") => "p50",
+            (true, _) => "p99",
+            (false, "traffic") => "rounds_mean",
+            (false, _) => "traffic",
+        }
+    }
+
+    /// Returns the optimised figure of a run, and that which is weighed against it.
+    pub(super) fn value_and_delay(self, seen: &Observation) -> (f64, f64) {
+        (if self.is_rate() { seen.throughput } else { seen.figure(self.name()) }, seen.figure(self.second_name()))
+    }
+
+    /// Returns a number that is higher for a better value.
+    pub(super) fn worth(self, value: f64) -> f64 {
+        if self.is_rate() { value } else { -value }
+    }
+
+    /// Returns the load and the seconds of a run whose `length` is in seconds or trials.
+    pub(super) fn load(self, length: f64) -> (TrialLoad, f64) {
+        let trials = (length as usize).max(1);
+        self.rate.map_or((TrialLoad::Epidemics { trials }, 0.0), |rate| (TrialLoad::Open { rate }, length))
+    }
+}

@@ -1,0 +1,77 @@
+//! The script of the GitHub action, against local repositories.
+
+use std::fs;
+use std::process::Command;
+
+use crate::support::desk::{Desk, PROGRAM, Said};
+use crate::support::repository::root;
+
+/// Shell functions for a project with a remote. Its benchmark prints the time in a file, which may be in a submodule.
+const PROJECT: &str = r##"
+set -e
+export GIT_CONFIG_COUNT=3 GIT_CONFIG_KEY_0=protocol.file.allow GIT_CONFIG_VALUE_0=always GIT_CONFIG_KEY_1=user.name \
+    GIT_CONFIG_VALUE_1=a GIT_CONFIG_KEY_2=user.email GIT_CONFIG_VALUE_2=a@localhost
+export RUNNER_TEMP=$PWD GITHUB_STEP_SUMMARY=$PWD/summary PROGRAM=bench OPTIONS='--repetitions 1'
+export BUILD='(echo "#!/bin/sh"; cat $(find . -name bench.in)) >bench; chmod +x bench'
+commit() {
+    echo "echo '{\"window_ns\": 1000000000, \"response_ns\": [$1, $1, $1]}'" >bench.in
+    git add bench.in; git commit --quiet --allow-empty -m "$1"
+}
+night() {
+    rm -rf "$RUNNER_TEMP/$1"; git clone --quiet --depth=1 --branch main "file://$RUNNER_TEMP/remote" "$RUNNER_TEMP/$1"
+    (cd "$RUNNER_TEMP/$1"; MODE=nightly "$ACTION" >&2) && echo -n 0 || echo -n $?
+}
+git init --quiet --bare remote; git init --quiet --initial-branch main project; cd project; git remote add origin ../remote
+"##;
+
+fn in_project(desk: &Desk, script: &str) -> Said {
+    let mut bash = Command::new("bash");
+    bash.args(["-c", &format!("{PROJECT}{script}")]).current_dir(desk.path(""));
+    Said::from(
+        bash.env("QUORUMBENCH", PROGRAM).env("ACTION", root().join("scripts/action.sh")).output().expect("bash runs"),
+    )
+}
+
+#[test]
+#[ignore = "long"]
+fn a_commit_whose_submodule_is_slower_fails_and_has_a_summary() {
+    let desk = Desk::new("");
+    let script = r#"
+        git init --quiet ../library; (cd ../library; commit 1000000)
+        git submodule --quiet add "$PWD/../library"; git commit --quiet -m old
+        (cd ../library; commit 2000000); git submodule --quiet update --remote; git commit --quiet -am new
+        git clone --quiet . ../job; cd ../job; OPTIONS='--repetitions 8' "$ACTION""#;
+    let said = in_project(&desk, script);
+    assert_eq!(said.code, Some(3), "{said:?}");
+    assert!(fs::read_to_string(desk.path("summary")).expect("a summary").contains("| worse"));
+}
+
+#[test]
+#[ignore = "long"]
+fn nights_fail_from_a_slower_commit_until_it_is_accepted() {
+    let desk = Desk::new("");
+    let script = r#"
+        for number in 1 2 3 4 5 6 7 8; do
+            commit $((number < 6 ? 1000000 + number % 3 * 1000 : 100000000)); git push --quiet origin main
+            [ $number != 6 ] || culprit=$(git rev-parse HEAD)
+            [ $number != 8 ] || export ACCEPT=${culprit:0:7}
+            night job
+        done
+        grep -q "is worse, since commit $culprit" ../summary; git -C ../remote show results:bench/history.html | grep -q Over.commits"#;
+    let said = in_project(&desk, script);
+    assert_eq!((said.code, said.out.as_str()), (Some(0), "00000330"), "{said:?}");
+}
+
+#[test]
+#[ignore = "long"]
+fn two_jobs_that_push_at_once_keep_both_runs() {
+    let desk = Desk::new("");
+    // Each job has fetched the branch when it builds, and waits there for the other.
+    let script = r"
+        commit 1000000; git push --quiet origin main
+        BUILD+='; touch ../ready-${PWD##*/}; until [ -e ../ready-a -a -e ../ready-b ]; do sleep 0.1; done'
+        for round in 1 2; do rm -f ../ready-*; night a & night b; wait; done
+        git -C ../remote ls-tree -r --name-only results | grep -c points.jsonl";
+    let said = in_project(&desk, script);
+    assert_eq!((said.code, said.out.as_str()), (Some(0), "00004\n"), "{said:?}");
+}
