@@ -109,8 +109,8 @@ nightly() {
     # A run that misses its SLO or answers nothing is a result too.
     case $code in 0 | 4 | 5) ;; *) exit "$code" ;; esac
     runs=("$out"/*/)
-    # Two jobs may begin in the same second.
-    run=$NAME/$(basename "${runs[0]}").${out##*.}
+    # Two runs may begin in the same second.
+    run=$NAME/$(basename "${runs[0]}")-$(date +%s%N)
     mkdir -p "$tree/$run" results
     cp "${runs[0]}"/{manifest.json,points.jsonl} "$tree/$run"
     cp -r "${runs[0]}" results/

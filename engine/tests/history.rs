@@ -395,3 +395,12 @@ fn a_newest_run_that_is_disturbed_lacks_a_point_or_is_damaged_does_not_pass_for_
     fs::write(at.path().join("run-8/points.jsonl"), "").expect("written");
     has(1, "has no results to judge");
 }
+
+#[test]
+fn runs_of_one_second_keep_their_order_and_are_accepted_one_by_one() {
+    let at = tempfile::tempdir().expect("a folder");
+    steady_nights(at.path(), 0..9, 100.0);
+    steady_nights(at.path(), 9..13, 200.0);
+    edit_manifests(at.path(), 0..13, |manifest| manifest["started"] = "2026-11-01T03:00:00Z".into());
+    assert_eq!(["c8", "c9"].map(|commit| gate(at.path(), &["worse", "--accept", commit]).0), [3, 0]);
+}

@@ -51,7 +51,8 @@ pub(super) fn read_found(mut folders: Vec<PathBuf>, notes: &mut Vec<String>) -> 
             Err(error) => notes.push(format!("ignored: {error}")),
         }
     }
-    all.sort_by_cached_key(|run| (run.started().to_owned(), number_in_second(&run.path), run.path.clone()));
+    // Folders of the same second end with a rising number.
+    all.sort_by_cached_key(|run| (run.started().to_owned(), run.path.as_os_str().len(), run.path.clone()));
     let mut runs: Vec<StoredRun> = Vec::new();
     let mut copies = 0;
     for run in all {
@@ -66,11 +67,6 @@ pub(super) fn read_found(mut folders: Vec<PathBuf>, notes: &mut Vec<String>) -> 
         notes.push(format!("ignored, as copies of other runs or links to them: {copies}"));
     }
     runs
-}
-
-/// Returns the number with which the folder of a run ends if others began in the same second.
-fn number_in_second(run: &Path) -> Option<u64> {
-    run.file_name()?.to_str()?.rsplit_once('-')?.1.parse().ok()
 }
 
 /// Returns the folders of runs directly below a folder. An interleaved run is represented by its new build. Folders

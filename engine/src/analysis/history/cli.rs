@@ -137,29 +137,28 @@ impl TrackingArgs {
             metrics.extend(harms);
         }
         let names = self.accept.iter().map(|name| name.trim()).filter(|name| !name.is_empty());
-        let accepted: Vec<&str> = names.map(|name| started(runs, name)).collect::<Result<_, _>>()?;
+        let accepted: Vec<usize> = names.map(|name| number_of(runs, name)).collect::<Result<_, _>>()?;
         Ok(Criteria {
             metrics: Metric::with_roles(&metrics),
             significance: self.significance.unwrap_or(SIGNIFICANCE),
             threshold,
             across_hosts,
-            accepted: accepted.into_iter().max().map(str::to_owned),
+            accepted: accepted.into_iter().max(),
         })
     }
 }
 
 const SIGNIFICANCE: f64 = 0.01;
 
-/// Returns the start time of the first run that has this commit or time.
-fn started<'a>(runs: &'a [StoredRun], name: &str) -> Result<&'a str, Failure> {
+/// Returns the number of the first run that has this commit or start time.
+fn number_of(runs: &[StoredRun], name: &str) -> Result<usize, Failure> {
     let begins = |long: &str, short: &str| {
         short.len() >= MIN_ABBREVIATION && long.get(..short.len()).is_some_and(|it| it.eq_ignore_ascii_case(short))
     };
-    let is_named = |run: &&StoredRun| {
-        run.commit == name || begins(&run.commit, name) || begins(name, &run.commit) || begins(run.started(), name)
-    };
-    let exact = runs.iter().find(|run| run.commit == name);
-    exact.or_else(|| runs.iter().find(is_named)).map(StoredRun::started).ok_or_else(|| {
+    let is_named =
+        |run: &StoredRun| begins(&run.commit, name) || begins(name, &run.commit) || begins(run.started(), name);
+    let exact = runs.iter().position(|run| run.commit == name);
+    exact.or_else(|| runs.iter().position(is_named)).ok_or_else(|| {
         let name = shortened(&name);
         Failure::usage(format!("--accept {name}: no run has this commit or start time; name one that `history` shows"))
     })

@@ -26,8 +26,8 @@ pub(crate) struct Criteria {
     /// Tolerated change; `None` for the default of each series.
     pub(crate) threshold: Option<f64>,
     pub(crate) across_hosts: bool,
-    /// Start time of the run up to which all changes are accepted.
-    pub(crate) accepted: Option<String>,
+    /// Number of the run up to which all changes are accepted.
+    pub(crate) accepted: Option<usize>,
 }
 
 /// The series of some runs.
@@ -58,7 +58,7 @@ impl Tracking {
         runs.iter_mut().zip(&tops).for_each(|(run, tops)| run.points.retain(|point, _| !tops.is_past(point)));
         notes.extend(runs.iter().filter_map(notes::came_to_nothing));
         notes.extend(notes::doubts(&runs));
-        let experiments = BTreeMap::from_iter(grouped(&runs, |run| run.name()));
+        let experiments = BTreeMap::from_iter(grouped(runs.iter().enumerate(), |(_, run)| run.name()));
         let (mut series, mut later_notes) = (Vec::new(), BTreeSet::new());
         let (mut alone, mut begun) = (0, 0);
         for (name, drafts) in grouped(drafts(&runs, &tops, criteria), |draft| draft.last.run.name()) {
@@ -182,7 +182,7 @@ impl<'a> Draft<'a> {
     fn tracked(
         &self,
         levels: &Levels,
-        experiment: &[&StoredRun],
+        experiment: &[(usize, &StoredRun)],
         criteria: &Criteria,
         notes: &mut BTreeSet<String>,
     ) -> Tracked {
@@ -193,10 +193,10 @@ impl<'a> Draft<'a> {
         notes.extend(notes::drop_gains_by_failing(&mut tracked, &self.readings));
         let around = |&at: &usize| notes::kernel_update(self.readings[at - 1].run, self.readings[at].run);
         notes.extend(tracked.series.changes.iter().filter_map(around));
-        let newest = experiment[experiment.len() - 1];
+        let (newest_number, newest) = experiment[experiment.len() - 1];
         if !is_as_new(run, newest) {
-            let is_before = matches!(experiment, [.., before, _] if std::ptr::eq(*before, run));
-            let is_accepted = criteria.accepted.as_deref() >= Some(newest.started());
+            let is_before = matches!(experiment, [.., (before, _), _] if *before == number);
+            let is_accepted = criteria.accepted >= Some(newest_number);
             let is_missing = is_before && !self.is_cut && !is_accepted && has_points_of(newest, run);
             tracked.verdict = is_missing.then_some(Verdict::Missing);
             return tracked;
@@ -206,10 +206,10 @@ impl<'a> Draft<'a> {
             () if metric.name == HIGHEST_RATE.name => 1.0 - TWO_STEPS.recip(),
             () => THRESHOLD.max(levels.margin),
         });
-        let accepted = criteria.accepted.as_deref().map(|started| {
-            self.readings.partition_point(|reading| reading.run.started() < started).min(self.readings.len() - 1)
+        let accepted = criteria.accepted.map(|accepted| {
+            self.readings.partition_point(|reading| reading.number < accepted).min(self.readings.len() - 1)
         });
-        let is_accepted = criteria.accepted.as_deref() >= Some(run.started());
+        let is_accepted = criteria.accepted >= Some(number);
         let is_left_out = self.readings.last().is_some_and(|kept| kept.number != number);
         tracked.verdict = Some(match tracked.judge(levels, accepted, threshold) {
             _ if !self.last.value.is_finite() => {

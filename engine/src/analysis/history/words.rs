@@ -60,7 +60,8 @@ impl Tracking {
             let mut runs: Vec<_> = all.iter().flat_map(|each| &each.series.values).collect();
             runs.sort_by_key(|run| (&run.started, &run.commit));
             runs.dedup_by_key(|run| (run.started.clone(), run.commit.clone()));
-            format!("{name}: {} runs, {} to {}", runs.len(), runs[0].started, runs[runs.len() - 1].started)
+            let count = all.iter().map(|each| each.series.values.len()).fold(runs.len(), usize::max);
+            format!("{name}: {count} runs, {} to {}", runs[0].started, runs[runs.len() - 1].started)
         };
         listed(grouped(&self.series, |each| &each.series.name), text, "; ")
     }
