@@ -70,7 +70,8 @@ fn twins_break_every_protocol_but_tendermint_below_a_third() {
 #[ignore = "long"]
 fn validators_with_signatures_and_a_liar_answer_all_through_outages() {
     let set = ["signatures=ed25519", "replicas=7", "liar=[none,twins]", "machine=kv", "reads=0.3", "duration=14s"];
-    let story = Story::of_text(&format!("{VALIDATORS}{OUTAGES}"), &[&set[..], &["snapshot_slots=200"]].concat());
+    let story =
+        Story::of_text(&format!("{VALIDATORS}{OUTAGES}"), &[&set[..], &["snapshot_slots=200", "preload=off"]].concat());
     assert!(story.said.contains("all runs were checked and are linearizable"), "{}", story.said);
     assert!(story.points.iter().all(|point| point.errors == 0), "{}", story.answer);
 }

@@ -143,7 +143,8 @@ fn new_and_old_faults_together_lose_nothing() {
         { at = '2200ms', kind = 'restart', target = [0, 2] }";
     let cluster =
         ["protocol=[raft,multipaxos,zab]", "replicas=5", "clients=5", "cost.sync=500us", "snapshot_slots=200"];
-    let reads = ["machine=kv", "load.reads=0.5", "mode=[index,log]", "repetitions=3", "duration=5s", ZONES];
+    let reads =
+        ["machine=kv", "load.reads=0.5", "preload=off", "mode=[index,log]", "repetitions=3", "duration=5s", ZONES];
     for point in through(faults, &[&cluster[..], &reads].concat()).points {
         assert!(point.checked && point.errors == 0, "{:?}: {:?}", point.axes, point.warnings);
         assert!(point.faults.iter().all(|fault| fault.at_ns.is_some()), "{:?}", point.faults);
