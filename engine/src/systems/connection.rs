@@ -78,6 +78,18 @@ impl MemberConnection {
         Ok(self.buffers.replies.drain(..).map(|(_, reply)| reply).collect())
     }
 
+    /// Waits until the connection takes requests. Unlike [`ask`](Self::ask), it fails if the login is refused.
+    pub(crate) fn log_in(&mut self, gives_up: &mut dyn FnMut() -> bool) -> io::Result<()> {
+        while !self.is_ready() {
+            if gives_up() {
+                return Err(io::Error::new(ErrorKind::TimedOut, "it does not answer"));
+            }
+            std::thread::sleep(std::time::Duration::from_millis(1));
+            self.turn(true)?;
+        }
+        Ok(())
+    }
+
     /// Returns whether the connection takes requests.
     pub(crate) fn is_ready(&self) -> bool {
         self.is_connected && self.session.is_ready()

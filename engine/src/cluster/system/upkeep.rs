@@ -167,7 +167,9 @@ impl<'a> Upkeep<'a> {
         let dial = || network.at(NodeId(entry as u32), || service.connect(entry))?;
         let mut connection = self.connection.take().map_or_else(dial, Ok)?;
         let began = Instant::now();
-        let replies = connection.ask(requests, &mut || began.elapsed() > PATIENCE / 2 || look().is_err())?;
+        let gives_up = &mut || began.elapsed() > PATIENCE / 2 || look().is_err();
+        connection.log_in(gives_up)?;
+        let replies = connection.ask(requests, gives_up)?;
         for reply in &replies {
             match reply {
                 SystemReply::Failed(why) => return Err(io::Error::new(ErrorKind::PermissionDenied, why.clone())),
