@@ -78,18 +78,6 @@ impl MemberConnection {
         Ok(self.buffers.replies.drain(..).map(|(_, reply)| reply).collect())
     }
 
-    /// Waits until the connection takes requests. Unlike [`ask`](Self::ask), it fails if the login is refused.
-    pub(crate) fn log_in(&mut self, gives_up: &mut dyn FnMut() -> bool) -> io::Result<()> {
-        while !self.is_ready() {
-            if gives_up() {
-                return Err(io::Error::new(ErrorKind::TimedOut, "it does not answer"));
-            }
-            std::thread::sleep(std::time::Duration::from_millis(1));
-            self.turn(true)?;
-        }
-        Ok(())
-    }
-
     /// Returns whether the connection takes requests.
     pub(crate) fn is_ready(&self) -> bool {
         self.is_connected && self.session.is_ready()
@@ -105,7 +93,9 @@ impl MemberConnection {
     fn wait_until(&mut self, is_done: impl Fn(&Self) -> bool, gives_up: &mut dyn FnMut() -> bool) -> io::Result<()> {
         loop {
             let turned = self.turn(true);
-            if is_done(self) {
+            // A session whose login is refused looks ready.
+            let is_refused = turned.as_ref().is_err_and(|error| error.kind() == ErrorKind::PermissionDenied);
+            if is_done(self) && !is_refused {
                 return Ok(());
             }
             turned?;

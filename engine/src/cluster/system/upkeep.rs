@@ -167,9 +167,7 @@ impl<'a> Upkeep<'a> {
         let dial = || network.at(NodeId(entry as u32), || service.connect(entry))?;
         let mut connection = self.connection.take().map_or_else(dial, Ok)?;
         let began = Instant::now();
-        let gives_up = &mut || began.elapsed() > PATIENCE / 2 || look().is_err();
-        connection.log_in(gives_up)?;
-        let replies = connection.ask(requests, gives_up)?;
+        let replies = connection.ask(requests, &mut || began.elapsed() > PATIENCE / 2 || look().is_err())?;
         for reply in &replies {
             match reply {
                 SystemReply::Failed(why) => return Err(io::Error::new(ErrorKind::PermissionDenied, why.clone())),
