@@ -31,7 +31,7 @@ pub(crate) struct ByOperation {
 /// The operations of one kind that were due in the window.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 struct KindLine {
-    /// Those that were never answered. Their times count until they were given up.
+    /// Operations that were never answered. Their times count until they were given up.
     errors: u64,
     response_ns: Percentiles,
     /// The response times, encoded like the line's `histograms`; absent if there is only this kind.

@@ -21,7 +21,7 @@ enum Rule {
     Count(&'static str, [u64; 2]),
     /// A number from 0 to a maximum, with its default.
     Number(&'static str, f64),
-    /// One of [`DISTRIBUTIONS`].
+    /// A name in [`DISTRIBUTIONS`].
     Distribution,
     /// The only value that runs, and the reason.
     Only(&'static str, &'static str),

@@ -38,7 +38,7 @@ pub(super) struct Measured<'a> {
 #[derive(Debug)]
 pub(super) enum Progress {
     Quiet,
-    /// One line on a terminal, which each run replaces.
+    /// Status line on a terminal, which each run replaces.
     Line(ProgressBar),
     /// Without a terminal, a line for the first run of each phase. This has the last phase.
     Phases(Option<SearchPhase>),

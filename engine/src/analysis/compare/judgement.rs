@@ -22,7 +22,7 @@ pub(crate) struct Request {
 pub(crate) enum AcrossSettings {
     #[default]
     None,
-    /// Those with one name, or with one such axis.
+    /// Runs with the same name, or with only one such axis.
     Related,
     All,
 }
@@ -49,7 +49,7 @@ impl Request {
             AcrossSettings::All => true,
         };
         let [base, new] = if is_allowed { &matched } else { &given };
-        // One program that chooses differently does so because of the settings.
+        // Choices of the same build differ only because of the settings.
         let is_one_program = !differences.is_empty() && base.manifest["host"]["build"] == new.manifest["host"]["build"];
         match Comparison::under(base, new, &terms, self.threshold.unwrap_or(COUNTED_THRESHOLD), is_one_program) {
             Ok(comparison) => Ok(Judgement { comparison, differences }),

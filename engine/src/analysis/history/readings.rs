@@ -46,7 +46,7 @@ pub(super) struct Reading<'a> {
     /// Number of the run among all.
     pub(super) number: usize,
     pub(super) metric: Metric,
-    /// One of the repetitions.
+    /// Result line of the first repetition.
     pub(super) line: &'a Json,
     /// Not finite if the run has no result.
     pub(super) value: f64,

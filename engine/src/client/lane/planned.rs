@@ -19,9 +19,9 @@ use crate::measure::{OutcomeCounts, Recorder};
 /// The operations of a lane.
 #[derive(Debug, Default)]
 pub(super) struct Planned {
-    /// Those whose intended times are due in the lane, in the same order.
+    /// Operations whose intended times are due in the lane, in the same order.
     due: VecDeque<Progress>,
-    /// Those of each batch in flight, by its sequence.
+    /// Operations of each batch in flight, by its sequence.
     sent: FxHashMap<u64, Vec<Progress>>,
 }
 

@@ -71,7 +71,7 @@ struct OpenRequest {
     bytes: u64,
 }
 
-/// What a request does with its key.
+/// Effect of a request on its key.
 #[derive(Clone, Copy)]
 enum Access<'a> {
     Get,
@@ -406,7 +406,7 @@ impl Drop for Gateway {
 
 /// Returns a reply as the result of a key-value machine. If the load compares versions, the system's stands for the value.
 fn result(service: &Service, reply: &SystemReply, version: Option<u64>) -> Payload {
-    // Where keys are created, an empty value reads like none.
+    // An empty value reads like none in a system whose keys are created first.
     let is_empty_value = service.card.needs_keys && service.point.load.payload == 0;
     let (status, value) = match reply {
         SystemReply::Done => (Status::Found, Bytes::new()),

@@ -12,7 +12,7 @@ use crate::results::{decode_histogram, named};
 use crate::spec::duration_ns;
 use crate::text::files::MAX_OUTPUT;
 
-/// All that a program has printed about a point.
+/// Sum of a program's lines about one point.
 #[derive(Debug)]
 pub(super) struct PrintedPoint {
     pub(super) axes: Map<String, Json>,
