@@ -37,7 +37,7 @@ impl Pool {
 
     /// Returns an empty chunk with its full capacity, or `None` if all are in use.
     ///
-    /// The chunk returned last is tried first, because it is still in the cache.
+    /// It prefers the free chunk that was returned last, which is the most likely to be in the cache.
     pub fn take(&mut self) -> Option<BytesMut> {
         self.taken = self.taken.wrapping_add(1);
         if self.taken.is_multiple_of(SHED_EVERY) {
@@ -47,15 +47,25 @@ impl Pool {
         let oldest = if self.made < self.limit { GLANCES } else { usize::MAX };
         let newest_first = (0..count).rev().take(GLANCES);
         let oldest_first = (0..count.saturating_sub(GLANCES)).take(oldest);
-        for at in newest_first.chain(oldest_first) {
-            if self.kept[at].try_reclaim(self.chunk_bytes) {
-                return self.kept.remove(at);
-            }
+        if let Some(free) = newest_first.chain(oldest_first).find(|&at| self.kept[at].try_reclaim(self.chunk_bytes)) {
+            let newest = self.newest_free(free);
+            return self.kept.remove(newest);
         }
         (self.made < self.limit).then(|| {
             self.made += 1;
             BytesMut::with_capacity(self.chunk_bytes)
         })
+    }
+
+    /// Returns the place of the last free chunk, given that of a `free` one. Logs release their chunks in order, so this is a
+    /// binary search; with another order it finds an earlier free chunk.
+    fn newest_free(&mut self, mut free: usize) -> usize {
+        let mut held = self.kept.len();
+        while held - free > 1 {
+            let middle = free.midpoint(held);
+            if self.kept[middle].try_reclaim(self.chunk_bytes) { free = middle } else { held = middle }
+        }
+        free
     }
 
     /// Releases the coldest chunk if both it and the middle one are free, which means that a burst left too many.
@@ -119,6 +129,21 @@ mod tests {
             pool.give(chunk);
         }
         assert_eq!(pool.made(), 2);
+    }
+
+    #[test]
+    fn behind_a_long_log_the_chunk_that_was_freed_last_is_used_first() {
+        let mut pool = Pool::new(64, 100);
+        let burst: Vec<_> = (0..50).map_while(|_| pool.take()).collect();
+        let mut log = Vec::new();
+        for mut chunk in burst {
+            chunk.extend_from_slice(b"x");
+            log.push(chunk.split().freeze());
+            pool.give(chunk);
+        }
+        let last_trimmed = log[19].as_ptr();
+        log.drain(..20);
+        assert_eq!(pool.take().expect("twenty are free").as_ptr(), last_trimmed);
     }
 
     #[test]

@@ -229,6 +229,9 @@ impl Lane {
     pub(super) fn build(&mut self, chunk: &mut BytesMut, most: usize, options: &ClientOptions) -> (Payload, u32, bool) {
         let reads = most > 0 && self.commands.begin_batch();
         let mut writer = self.begin_batch(chunk, reads, options);
+        if let Some((commands, encoded)) = self.commands.shared_batch(most) {
+            return (writer.finish_with(commands, encoded), commands as u32, reads);
+        }
         self.commands.fill(&mut writer, most, options.batch_bytes);
         let commands = writer.commands();
         (writer.finish().into(), commands, reads)

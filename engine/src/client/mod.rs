@@ -133,6 +133,7 @@ impl Client {
         let full_batch = fit.clamp(1, options.batch_commands);
         let chunk_bytes = CHUNK_BYTES.max(2 * reserve);
         let commands = if options.reads.is_some() { commands.with_reads_apart() } else { commands };
+        let commands = commands.with_shared_batch(fit.min(options.batch_commands));
         let lanes = (0..options.groups).map(|group| Lane::new(group, &options, &commands)).collect();
         Self {
             inbox: Vec::new(),

@@ -40,6 +40,7 @@ mod meter;
 mod node_report;
 mod orders;
 mod outcome;
+mod pages;
 mod processes;
 mod regions;
 mod replica;
@@ -202,6 +203,7 @@ pub(crate) fn measure_placed(
     let footprint = Footprint::of(point, run);
     let mut setups = NodeSetup::all(point, seed, record);
     setups.iter_mut().for_each(|setup| setup.footprint = footprint);
+    let _pages = pages::SmallPages::of(point);
     let network = Network::of(point, seed, control.clock())?;
     let goes_on = &mut || {
         progress(Phase::Starting);

@@ -154,6 +154,13 @@ impl<'a> Writer<'a> {
         self.chunk[..BatchHead::BYTES].copy_from_slice(self.head.as_bytes());
         self.chunk.split().freeze()
     }
+
+    /// Completes the batch with commands that have their prefixes already, without copying them.
+    #[inline(never)]
+    pub(crate) fn finish_with(mut self, commands: usize, encoded: Bytes) -> Payload {
+        self.head.commands += commands as u32;
+        Payload::Pieces([self.finish(), encoded].into())
+    }
 }
 
 /// Reads the commands of a batch in place. Only a command that straddles two receive buffers is copied, into a scratch

@@ -46,6 +46,8 @@ pub struct CommandStream {
     reading: bool,
     /// Small opaque commands with their prefixes, to be copied into batches; otherwise empty.
     template: Bytes,
+    /// A full batch of large opaque commands with their prefixes, which all batches share; otherwise empty.
+    shared: Bytes,
     /// Commands that [`write`](Self::write) gives first. A trace keeps those of a planner here, since no seed repeats them.
     pub(crate) script: VecDeque<DrawnCommand>,
     /// The contents of the store before the first command.
@@ -72,6 +74,7 @@ impl CommandStream {
             apart: false,
             reading: false,
             template: template(mix),
+            shared: Bytes::new(),
             script: VecDeque::new(),
             preload: None,
         }
@@ -101,6 +104,25 @@ impl CommandStream {
     #[must_use]
     pub fn with_reads_apart(self) -> Self {
         Self { apart: true, ..self }
+    }
+
+    /// Prepares the bytes that batches of up to so many `commands` share, if these are opaque and too large for a template.
+    #[must_use]
+    pub(crate) fn with_shared_batch(self, commands: usize) -> Self {
+        let Mix::Opaque { payload } = self.mix else { return self };
+        let is_worth_it = self.template.is_empty() && commands * payload >= MIN_SHARED_BYTES;
+        Self { shared: if is_worth_it { opaque_commands(payload, commands) } else { Bytes::new() }, ..self }
+    }
+
+    /// Returns the number and the bytes of the next batch's commands, at most `commands`, unless a copy would be cheaper.
+    #[inline(always)]
+    pub(crate) fn shared_batch(&self, commands: usize) -> Option<(usize, Bytes)> {
+        if self.shared.is_empty() {
+            return None;
+        }
+        let each = BatchHead::PREFIX + self.max_bytes();
+        let bytes = self.shared.len().min(commands * each);
+        (bytes >= MIN_SHARED_BYTES).then(|| (bytes / each, self.shared.slice(..bytes)))
     }
 
     /// Begins a non-empty batch, to which the next commands belong. Returns whether all of them will be reads, to be
@@ -211,11 +233,18 @@ const TEMPLATE_COMMANDS: usize = 64;
 /// The largest command in a template, which must stay in the first-level cache.
 const MAX_TEMPLATE_PAYLOAD: usize = 256;
 
+/// Fewer bytes are written faster than a payload in two pieces is handled.
+const MIN_SHARED_BYTES: usize = 16 << 10;
+
 fn template(mix: Mix) -> Bytes {
     let Mix::Opaque { payload: payload @ ..=MAX_TEMPLATE_PAYLOAD } = mix else { return Bytes::new() };
+    opaque_commands(payload, TEMPLATE_COMMANDS)
+}
+
+fn opaque_commands(payload: usize, commands: usize) -> Bytes {
     let mut command = (payload as u32).to_le_bytes().to_vec();
     command.put_bytes(FILLER, payload);
-    command.repeat(TEMPLATE_COMMANDS).into()
+    command.repeat(commands).into()
 }
 
 /// Number of keys, of `count` in total, that belong to a group.
@@ -237,6 +266,23 @@ mod tests {
 
     fn kv(keys: Keys, reads: f64) -> CommandStream {
         CommandStream::new(Mix::Kv { payload: 10, reads, keys }, 3)
+    }
+
+    #[test]
+    fn a_shared_batch_has_the_bytes_of_a_written_one() {
+        for (payload, asked, expected) in
+            [(16, 64, None), (1000, 16, None), (1000, 17, Some(17)), (1 << 20, 99, Some(20))]
+        {
+            let mut stream = CommandStream::new(Mix::Opaque { payload }, 1).with_shared_batch(20);
+            let shared = stream.shared_batch(asked);
+            assert_eq!(shared.as_ref().map(|&(commands, _)| commands), expected, "{asked} of {payload} bytes");
+            let Some((commands, bytes)) = shared else { continue };
+            let mut chunk = BytesMut::new();
+            let body = Writer::new(&mut chunk, BatchHead::default()).finish_with(commands, bytes);
+            let mut writer = Writer::new(&mut chunk, BatchHead::default());
+            stream.fill(&mut writer, commands, usize::MAX);
+            assert!(body.pieces().concat() == writer.finish());
+        }
     }
 
     #[test]

@@ -29,6 +29,11 @@ impl Footprint {
         let keys = max_keys.min((distinct(load.keys, writes) + inserts) as usize) / usize::from(point.cluster.groups);
         (point.cluster.machine == MachineName::Kv).then_some(Self { keys, entry_bytes })
     }
+
+    /// Returns the memory that these keys take on all replicas of the point.
+    pub(crate) fn bytes(self, point: &Point) -> usize {
+        self.keys * usize::from(point.cluster.groups) * point.cluster.replicas * (self.entry_bytes + BYTES_PER_KEY)
+    }
 }
 
 /// Returns the expected number of different keys in so many draws.

@@ -1,19 +1,23 @@
 //! Consensus, stores and transactions: clients send commands to a cluster.
 
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
 use quorumbench_protocols::ReadMode;
 use serde_json::Value as Json;
 
 use crate::analysis::doubts::named;
-use crate::check::witness::{Claim, WitnessViolation};
+use crate::check::witness::{Claim, Trace, WitnessViolation};
 use crate::cluster::{self, Extras, Measured, Phase};
 use crate::host;
 use crate::host::instructions::Instructions;
+use crate::measure::live::Live;
 use crate::registry::{self, Findings};
 use crate::results::warnings::{NOT_LINEARIZABLE, OVERLOADED, UNCHECKED, Warning, early_overload, warnings};
 use crate::results::{Bottleneck, ByOperation, ByRegion, FamilyParts, PointLine, PointResult, Resource, code_of};
 use crate::run::figures;
 use crate::run::finished::{Finished, RunError};
-use crate::run::job::Job;
+use crate::run::job::{Experiment, Job, PointRun};
 use crate::run::placed;
 use crate::run::references::References;
 use crate::run::runner::Runner;
@@ -26,32 +30,33 @@ pub(super) fn runner_of(point: &Point) -> &'static dyn Runner {
     registry::families().find_map(|family| (family.runner)(point)).unwrap_or(&Commands)
 }
 
+/// Returns whether a point has clients and a cluster in virtual time. Such a point takes one core, and others do not disturb it.
+pub(super) fn is_virtual(point: &Point) -> bool {
+    point.is_virtual() && registry::families().all(|family| (family.runner)(point).is_none())
+}
+
 struct Commands;
+
+/// A point's measurements, and what its checks found.
+pub(super) struct Examined {
+    measured: Measured,
+    parts: FamilyParts,
+    found: Findings,
+    tcp_congestion: Option<String>,
+    /// The round trip between cores, before and after the point.
+    round_trip: [f64; 2],
+}
 
 impl Runner for Commands {
     fn run(&self, mut job: Job<'_>) -> Result<(), RunError> {
-        let instructions = count(&mut job)?;
-        let (result, measured, parts) = measure(&mut job)?;
-        let limit = Bottleneck::find(job.point, &measured, &result, job.references.disk_under(job.point)?.as_ref());
-        let Measured { outcome, hosts, stalls, stages, nodes, regions, operations, other_outage, .. } = measured;
-        let hosts = hosts.map(|hosts| placed::line(job.point, &hosts));
-        let mut line = PointLine::of(&result, &outcome.recording, hosts);
-        line.instructions = instructions;
-        line.stalls = stalls;
-        line.regions = ByRegion::of(&regions);
-        line.operations = operations.map(|operations| ByOperation::of(job.point, &operations, &outcome.recording));
-        (line.stages, line.nodes) = (stages, Some(nodes));
-        if !job.point.load.arrival.is_open() || result.is_behind() && result.commands > 0 {
-            line.limit = limit;
-        } else {
-            line.saturated = limit.filter(|limit| limit.resource != Resource::Unknown);
-        }
-        line.other_outage = other_outage;
-        line.parts = parts;
-        job.dir.append_point(job.finished.count(), &line, job.label, &outcome.recording, outcome.window_closed)?;
-        job.observer.finished(&result);
-        job.finished.points.push(result);
-        Ok(())
+        count(&mut job)?;
+        // The disk is probed while no cluster uses it.
+        job.references.disk_under(job.point)?;
+        let Job { experiment, point, point_run, label, interrupted, .. } = job;
+        let live = job.observer.live();
+        let progress = &mut |phase| job.observer.phase(phase);
+        let examined = measure(experiment, point, (point_run, label), live, interrupted, progress)?;
+        store(job, examined)
     }
 
     fn restore(
@@ -66,6 +71,32 @@ impl Runner for Commands {
         finished.points.push(result);
         Ok(())
     }
+}
+
+/// Derives the figures of a measured point, compares them with those of its floors, and stores them.
+pub(super) fn store(mut job: Job<'_>, examined: Examined) -> Result<(), RunError> {
+    let instructions = count(&mut job)?;
+    let (result, measured, parts) = evaluate(&mut job, examined)?;
+    let limit = Bottleneck::find(job.point, &measured, &result, job.references.disk_under(job.point)?.as_ref());
+    let Measured { outcome, hosts, stalls, stages, nodes, regions, operations, other_outage, .. } = measured;
+    let hosts = hosts.map(|hosts| placed::line(job.point, &hosts));
+    let mut line = PointLine::of(&result, &outcome.recording, hosts);
+    line.instructions = instructions;
+    line.stalls = stalls;
+    line.regions = ByRegion::of(&regions);
+    line.operations = operations.map(|operations| ByOperation::of(job.point, &operations, &outcome.recording));
+    (line.stages, line.nodes) = (stages, Some(nodes));
+    if !job.point.load.arrival.is_open() || result.is_behind() && result.commands > 0 {
+        line.limit = limit;
+    } else {
+        line.saturated = limit.filter(|limit| limit.resource != Resource::Unknown);
+    }
+    line.other_outage = other_outage;
+    line.parts = parts;
+    job.dir.append_point(job.finished.count(), &line, job.label, &outcome.recording, outcome.window_closed)?;
+    job.observer.finished(&result);
+    job.finished.points.push(result);
+    Ok(())
 }
 
 const LIMIT_REACHED: &str = "limit_reached: run.duration ended the window while the point waited for run.until_answered, \
@@ -83,30 +114,47 @@ fn count(job: &mut Job<'_>) -> Result<Option<Instructions>, RunError> {
 }
 
 /// Runs a fresh cluster under load, and checks the run if the experiment asks for it.
-fn measure(job: &mut Job<'_>) -> Result<(PointResult, Measured, FamilyParts), RunError> {
-    let Job { experiment, point, point_run, label, interrupted, ref mut observer, ref mut references, .. } = *job;
+pub(super) fn measure(
+    experiment: &Experiment<'_>,
+    point: &Point,
+    (point_run, label): (PointRun, &str),
+    live: Option<Arc<Live>>,
+    interrupted: &AtomicBool,
+    progress: &mut dyn FnMut(Phase),
+) -> Result<Examined, RunError> {
     let failed = |source| RunError::of_point(label, source);
     let violated = |breach| RunError::Unsafe { label: label.into(), breach: Box::new(breach) };
-    let disk = references.disk_under(point)?;
     let tcp_congestion = cluster::tcp_congestion(point).map_err(failed)?;
     let is_elsewhere = point.is_virtual() || point.cluster.placement == Placement::Hosts;
     let probe = || if is_elsewhere { 0.0 } else { host::core_round_trip_ns() };
     let before = probe();
+    let check = has_log_to_check(experiment, point);
+    let extras = Extras { traced: check || point.liar() == LiarName::Twins, live };
     let run = experiment.spec.run();
-    let faults = point.faults();
-    // Replicas that merge have no log to trace. Unless their family checks them, their results say that none did.
-    let check = experiment.check && !point.cluster.protocol.merges();
-    let is_system = point.cluster.protocol.is_system();
-    let extras = Extras { traced: check || point.liar() == LiarName::Twins, live: observer.live() };
-    let progress = &mut |phase| observer.phase(phase);
-    let measured = cluster::measure_placed(point, run, point_run.seed, faults, extras, interrupted, progress);
-    let measured = measured.map_err(failed)?;
-    let Measured { outcome, hosts, stalls, .. } = &measured;
+    let measured = cluster::measure_placed(point, run, point_run.seed, point.faults(), extras, interrupted, progress);
+    let mut measured = measured.map_err(failed)?;
     let round_trip = [before, probe()];
     if experiment.check {
-        observer.phase(Phase::Checking);
+        progress(Phase::Checking);
     }
-    let (parts, found) = examine(point, &measured, experiment.check, check && !is_system).map_err(violated)?;
+    let has_logs = check && !point.cluster.protocol.is_system();
+    let (parts, found) = examine(point, &measured, experiment.check, has_logs).map_err(violated)?;
+    measured.trace = Trace::default();
+    Ok(Examined { measured, parts, found, tcp_congestion, round_trip })
+}
+
+/// Replicas that merge have no log to trace. Unless their family checks them, their results say that none did.
+fn has_log_to_check(experiment: &Experiment<'_>, point: &Point) -> bool {
+    experiment.check && !point.cluster.protocol.merges()
+}
+
+/// Returns a point's figures with their warnings.
+fn evaluate(job: &mut Job<'_>, examined: Examined) -> Result<(PointResult, Measured, FamilyParts), RunError> {
+    let Job { experiment, point, point_run, ref mut references, .. } = *job;
+    let Examined { measured, parts, found, tcp_congestion, round_trip } = examined;
+    let Measured { outcome, hosts, stalls, .. } = &measured;
+    let (run, check) = (experiment.spec.run(), has_log_to_check(experiment, point));
+    let disk = references.disk_under(point)?;
     let warnings = warnings(point, outcome, disk.as_ref(), round_trip);
     let mut result = figures::result(experiment.spec.name(), point, point_run, outcome, &warnings);
     if point.until_answered.is_some() && u128::from(outcome.window_ns) == run.duration.as_nanos() {
@@ -131,7 +179,7 @@ fn measure(job: &mut Job<'_>) -> Result<(PointResult, Measured, FamilyParts), Ru
     result.chosen.extend(hosts.iter().flat_map(|hosts| placed::chosen(point, hosts)));
     result.core_round_trip_ns = round_trip;
     references.compare(point, &mut result);
-    result.storage = disk.filter(|_| !is_system).map(|disk| figures::storage(&disk, outcome));
+    result.storage = disk.filter(|_| !point.cluster.protocol.is_system()).map(|disk| figures::storage(&disk, outcome));
     debug_assert!(result.warnings.iter().all(|warning| named(code_of(warning)).is_some()), "{:?}", result.warnings);
     Ok((result, measured, parts))
 }

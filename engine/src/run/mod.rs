@@ -15,6 +15,7 @@ use crate::results::RunDir;
 use crate::spec::{CounterName, Emulation, Mover, Point, question};
 use crate::text::shortened;
 
+mod ahead;
 pub(crate) mod cli;
 mod commands;
 pub(crate) mod external;

@@ -2,6 +2,7 @@
 
 use std::sync::atomic::AtomicBool;
 
+use super::ahead::{Ahead, threads_for};
 use super::finished::RunError;
 use super::ladder;
 use super::scout::{self, scout};
@@ -25,18 +26,8 @@ pub(super) fn scouted(
     interrupted: &AtomicBool,
     tell: &mut dyn FnMut(&str, Scouting<'_>),
 ) -> Result<(Spec, Vec<ScoutedCurve>), RunError> {
-    let mut found = Vec::new();
-    for point in points.iter().filter(|point| point.has_auto_rate()) {
-        let label = Some(spec.label(point)).filter(|label| !label.is_empty()).unwrap_or_else(|| spec.name().into());
-        let scouted = scout(spec, point, interrupted, &mut |rate| tell(&label, Scouting::Probing(rate)));
-        let (text, curve) = match scouted {
-            Ok(curve) => (finding(&curve, spec.run()), curve),
-            Err(DriveError::Interrupted) => return Err(RunError::Interrupted),
-            Err(error) => (format!("failed: {error}"), ScoutedCurve { axes: point.axes(), ..ScoutedCurve::default() }),
-        };
-        tell(&label, Scouting::Found(&text));
-        found.push((point, curve));
-    }
+    let curves: Vec<&Point> = points.iter().filter(|point| point.has_auto_rate()).collect();
+    let found: Vec<_> = curves.iter().copied().zip(scout_all(spec, &curves, interrupted, tell)?).collect();
     // A point that waits for answers would wait long at a light rate.
     let window_s = if points[0].until_answered.is_some() { 1.0 } else { spec.run().duration.as_secs_f64() };
     let lightest = ladder::step(MIN_COMMANDS / window_s);
@@ -54,6 +45,37 @@ pub(super) fn scouted(
         rates.insert(point.curve_id(), steps.into_iter().map(ladder::rate).collect());
     }
     Ok((with_rates(spec, &rates)?, found.into_iter().map(|(_, curve)| curve).collect()))
+}
+
+/// Scouts each curve; those in virtual time on all cores, if no other is among them.
+fn scout_all(
+    spec: &Spec,
+    curves: &[&Point],
+    interrupted: &AtomicBool,
+    tell: &mut dyn FnMut(&str, Scouting<'_>),
+) -> Result<Vec<ScoutedCurve>, RunError> {
+    let is_virtual = curves.iter().all(|point| point.is_virtual());
+    let threads = if is_virtual { threads_for(curves.iter().copied(), spec.run()) } else { 0 };
+    let compute = |at, stop: &AtomicBool, probing: &mut dyn FnMut(Option<f64>)| scout(spec, curves[at], stop, probing);
+    Ahead::scope(curves.len(), threads, &compute, |ahead| {
+        let mut found = Vec::new();
+        for (at, point) in curves.iter().enumerate() {
+            let label = Some(spec.label(point)).filter(|label| !label.is_empty()).unwrap_or_else(|| spec.name().into());
+            let probing = &mut |rate| tell(&label, Scouting::Probing(rate));
+            let scouted =
+                if is_virtual { ahead.take(at, interrupted, probing) } else { compute(at, interrupted, probing) };
+            let (text, curve) = match scouted {
+                Ok(curve) => (finding(&curve, spec.run()), curve),
+                Err(DriveError::Interrupted) => return Err(RunError::Interrupted),
+                Err(error) => {
+                    (format!("failed: {error}"), ScoutedCurve { axes: point.axes(), ..ScoutedCurve::default() })
+                }
+            };
+            tell(&label, Scouting::Found(&text));
+            found.push(curve);
+        }
+        Ok(found)
+    })
 }
 
 /// Returns the config with a further rate in each gap; `None` if there is none to add.

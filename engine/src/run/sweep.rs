@@ -7,7 +7,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde_json::{Value as Json, json};
 
-use super::commands;
+use super::ahead::{Ahead, threads_for};
+use super::commands::{self, Examined};
 use super::finished::{Finished, RunError};
 use super::job::{Experiment, Job, PointRun};
 use super::order::{lasts, plan};
@@ -15,6 +16,7 @@ use super::rates;
 use super::references::References;
 use crate::analysis::gaps::gaps;
 use crate::analysis::limits::Limits;
+use crate::cluster::Phase;
 use crate::figures::described_figures;
 use crate::host::doctor::Watch;
 use crate::progress::{Observer, Planned, Scouting};
@@ -106,24 +108,35 @@ impl Sweep<'_> {
         let (points, plan) = (self.points(), std::mem::take(&mut self.plan));
         let planned = plan.iter().map(|point_run| planned(&points[point_run.point], self.spec.run()));
         observer.plan(self.spec.name(), planned.collect());
-        for (index, &point_run) in plan.iter().enumerate() {
-            let point = &points[point_run.point];
-            let label = self.spec.label(point);
-            if self.finished.gives_up(&label, point_run.repetition) {
-                continue;
-            }
-            observer.begin(index, plan.len(), &label);
-            match self.point(point, point_run, &label, interrupted, observer) {
-                Err(error) if error.is_of_a_point() => {
-                    observer.failed(&error.cause());
-                    self.finished.add_failed(label, point_run.repetition, error.cause());
-                    self.finished.failure.get_or_insert(error);
+        let (run, total) = (self.spec.run(), plan.len());
+        let experiment = Experiment { command_line: Vec::new(), ..self.experiment };
+        let labels: Vec<String> = points.iter().map(|point| self.spec.label(point)).collect();
+        let is_virtual = |point_run: &PointRun| commands::is_virtual(&points[point_run.point]);
+        let mut begun = 0;
+        // Nothing is computed while a point in real time is measured.
+        for stretch in plan.chunk_by(|one, next| is_virtual(one) == is_virtual(next)) {
+            let of_stretch = stretch.iter().map(|point_run| &points[point_run.point]);
+            let threads = Some(threads_for(of_stretch, run)).filter(|&threads| threads > 1 && is_virtual(&stretch[0]));
+            let compute = |at: usize, stop: &AtomicBool, progress: &mut dyn FnMut(Phase)| {
+                let (point_run, index) = (stretch[at], stretch[at].point);
+                commands::measure(&experiment, &points[index], (point_run, &labels[index]), None, stop, progress)
+            };
+            Ahead::scope(stretch.len(), threads.unwrap_or(0), &compute, |ahead| {
+                for (at, &point_run) in stretch.iter().enumerate() {
+                    let (point, label) = (&points[point_run.point], &labels[point_run.point]);
+                    begun += 1;
+                    if self.finished.gives_up(label, point_run.repetition) {
+                        continue;
+                    }
+                    observer.begin(begun - 1, total, label);
+                    let computed = threads.map(|_| ahead.take(at, interrupted, &mut |phase| observer.phase(phase)));
+                    self.point(point, (point_run, label), computed, interrupted, observer)?;
+                    if interrupted.load(Ordering::Relaxed) && begun < total {
+                        return Err(RunError::Interrupted);
+                    }
                 }
-                measured => measured?,
-            }
-            if interrupted.load(Ordering::Relaxed) && index + 1 < plan.len() {
-                return Err(RunError::Interrupted);
-            }
+                Ok(())
+            })?;
         }
         Ok(())
     }
@@ -132,19 +145,31 @@ impl Sweep<'_> {
         with_logs(points_in(&self.spec, &self.folder), &self.dir.path().join(LOGS))
     }
 
-    /// Measures one repetition of a point and stores the result.
+    /// Stores one repetition of a point, after measuring it unless another thread has `computed` it.
     fn point(
         &mut self,
         point: &Point,
-        point_run: PointRun,
-        label: &str,
+        (point_run, label): (PointRun, &str),
+        computed: Option<Result<Examined, RunError>>,
         interrupted: &AtomicBool,
         observer: &mut dyn Observer,
     ) -> Result<(), RunError> {
         let Self { experiment, dir, finished, references, .. } = self;
         let job = Job { experiment, point, point_run, label, interrupted, observer, dir, finished, references };
-        commands::runner_of(point).run(job)?;
-        Ok(dir.progress(finished.count())?)
+        let stored = match computed {
+            Some(computed) => computed.and_then(|examined| commands::store(job, examined)),
+            None => commands::runner_of(point).run(job),
+        };
+        match stored {
+            Ok(()) => Ok(dir.progress(finished.count())?),
+            Err(error) if error.is_of_a_point() => {
+                observer.failed(&error.cause());
+                finished.add_failed(label.into(), point_run.repetition, error.cause());
+                finished.failure.get_or_insert(error);
+                Ok(())
+            }
+            Err(error) => Err(error),
+        }
     }
 
     /// Records in the manifest how the run ended.

@@ -53,6 +53,7 @@ struct Inbound {
     buffers: Buffers,
     /// Chunks that the kernel should have. Grows when they were too few.
     wanted: usize,
+    max_wanted: usize,
     /// Room for receives that are too small to give up a whole buffer for. Unused where a receive takes only what it
     /// fills.
     landing: Option<BytesMut>,
@@ -60,6 +61,9 @@ struct Inbound {
 
 /// Chunks offered at first: one to fill, and the next.
 const FIRST_CHUNKS: usize = 2;
+/// The most bytes that one turn takes from a connection. A node that read faster than it writes would hold all of a closed
+/// loop's large values at once, and they would leave the cache before they are sent.
+const MAX_TURN_BYTES: usize = 768 << 10;
 /// A receive that takes a whole buffer and fills less than one part in this many of it is copied.
 const SMALL_RECEIVE: usize = 8;
 
@@ -126,14 +130,17 @@ impl Connection {
         hello: Hello,
         ring: &mut Ring,
         incremental: bool,
-        max_body: usize,
+        options: &Options,
     ) -> io::Result<()> {
         let buffers = patiently(|| Buffers::register(ring, self.tag, incremental))?;
-        let framer = Framer::new(max_body);
+        let framer = Framer::new(options.max_body);
+        // Without incremental buffers, a receive of a few bytes takes a whole chunk.
+        let max_wanted = if incremental { MAX_TURN_BYTES / options.chunk_bytes } else { usize::MAX };
+        let max_wanted = max_wanted.clamp(FIRST_CHUNKS, Buffers::MAX_CHUNKS);
         let peer = hello.id;
         self.phase = Phase::Established { peer };
         self.is_client = hello.is_client();
-        self.inbound = Some(Inbound { peer, framer, buffers, wanted: FIRST_CHUNKS, landing: None });
+        self.inbound = Some(Inbound { peer, framer, buffers, wanted: FIRST_CHUNKS, max_wanted, landing: None });
         Ok(())
     }
 
@@ -245,7 +252,7 @@ impl Inbound {
                 Ok(())
             }
             Received::Starved => {
-                self.wanted = (2 * self.wanted).min(Buffers::MAX_CHUNKS);
+                self.wanted = (2 * self.wanted).min(self.max_wanted);
                 Ok(())
             }
         }

@@ -151,7 +151,7 @@ impl Uring {
         }
         let connection = self.connections[usize::from(slot)].as_mut().expect("a slot in use");
         let incremental = self.capabilities.incremental;
-        connection.establish(hello, &mut self.ring, incremental, self.options.max_body)?;
+        connection.establish(hello, &mut self.ring, incremental, &self.options)?;
         match connection.origin {
             Origin::Dialled(peer) => self.dials.answered(peer),
             Origin::Accepted => self.say_hello(slot),

@@ -294,7 +294,7 @@ pub(super) struct SendOp {
     asked: usize,
     /// The result of a zero-copy write whose memory is still in use.
     took: Result<u32, Errno>,
-    /// The socket is full: the next write may wait until it is not.
+    /// The socket is full: the next write may wait until it takes some bytes.
     patient: bool,
     /// The write under way is a zero-copy one.
     is_zero_copy: bool,
@@ -344,8 +344,7 @@ impl SendOp {
         );
         let Some(first) = runs.first() else { return Ok(()) };
         self.asked = runs.iter().map(|run| run.iov_len).sum();
-        let patience =
-            if self.patient { SendFlags::from_bits_retain(libc::MSG_WAITALL as u32) } else { SendFlags::DONTWAIT };
+        let patience = if self.patient { SendFlags::empty() } else { SendFlags::DONTWAIT };
         let flags = (SendFlags::NOSIGNAL | patience).bits();
         let fd = Fd(socket.as_raw_fd());
         let zero_copy = self.asked >= zero_copy && !self.must_copy;
@@ -491,17 +490,18 @@ struct Provided {
 impl Buffers {
     /// The largest number of chunks that can be offered at once.
     pub(super) const MAX_CHUNKS: usize = 16;
-    /// The kernel wants whole pages; this is the largest there is.
-    const LAYOUT: Layout = match Layout::from_size_align(Self::MAX_CHUNKS * size_of::<BufRingEntry>(), 64 << 10) {
-        Ok(layout) => layout,
-        Err(_) => unreachable!(),
-    };
+
+    /// The kernel wants a whole page.
+    fn layout() -> Layout {
+        let page_bytes = rustix::param::page_size();
+        Layout::from_size_align(page_bytes, page_bytes).expect("the size of a page is a power of two")
+    }
 
     /// An empty ring of buffers, known to the kernel by `tag`'s slot.
     pub(super) fn register(ring: &mut Ring, tag: Tag, incremental: bool) -> io::Result<Self> {
         // SAFETY: the layout is not empty.
-        let entries = NonNull::new(unsafe { alloc_zeroed(Self::LAYOUT) }.cast());
-        let entries = entries.unwrap_or_else(|| handle_alloc_error(Self::LAYOUT));
+        let entries = NonNull::new(unsafe { alloc_zeroed(Self::layout()) }.cast());
+        let entries = entries.unwrap_or_else(|| handle_alloc_error(Self::layout()));
         let provided = KernelOwned::new(Provided { entries, chunks: [const { None }; Self::MAX_CHUNKS] });
         let flags = if incremental { IOU_PBUF_RING_INC as u16 } else { 0 };
         let address = entries.as_ptr() as u64;
@@ -595,6 +595,6 @@ impl Buffers {
 impl Drop for Provided {
     fn drop(&mut self) {
         // SAFETY: allocated in `register` with this layout, and freed once.
-        unsafe { dealloc(self.entries.as_ptr().cast(), Buffers::LAYOUT) }
+        unsafe { dealloc(self.entries.as_ptr().cast(), Buffers::layout()) }
     }
 }

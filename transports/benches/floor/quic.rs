@@ -1,12 +1,9 @@
-//! The floor of `quic`: the CPU time of quinn, its cipher and the UDP system calls for a Raft command, beside that of TCP.
-//!
-//! A single thread carries a closed loop of 1,024 commands of 16 bytes between a client, a leader and two followers. There are
-//! no frames and no protocol. The bytes of a hop are one block that stays in the cache, and nobody looks for input in vain.
-//!
-//! The difference of the two figures is what a command must cost more over `quic` than over `uring`.
+//! Bare quinn, with the settings of `quic`.
 
-use std::io::{IoSliceMut, Read, Write};
-use std::net::{TcpListener, TcpStream, UdpSocket};
+use std::collections::VecDeque;
+use std::io::IoSliceMut;
+use std::net::{SocketAddr, UdpSocket};
+use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -17,43 +14,20 @@ use quinn_proto::{
     TransportConfig,
 };
 use quinn_udp::{RecvMeta, UdpSocketState};
-use quorumbench_protocols::{Head, NodeId};
+use quorumbench_protocols::NodeId;
 use quorumbench_transports::quic::{Authority, QuicOptions, name};
-use rustix::time::{ClockId, clock_gettime};
+use rustix::net::sockopt;
 use rustls::RootCertStore;
 use rustls::pki_types::PrivatePkcs8KeyDer;
 
-const COMMANDS: usize = 1024;
-const BATCHES: usize = 16;
-/// Bytes of the frames with all batches. A command has a prefix of four bytes.
-const BATCHES_BYTES: usize = BATCHES * Head::BYTES + COMMANDS * (4 + 16);
-const ANSWERS_BYTES: usize = BATCHES * Head::BYTES;
+use crate::BareEnd;
+
 /// The most bytes that one system call receives.
 const MAX_RECEIVE_BYTES: usize = 64 << 10;
-const ROUNDS: usize = 1000;
-const TURNS: usize = 9;
-
-/// An endpoint of a connection without frames.
-trait BareEnd: Sized {
-    /// Returns both ends of a new connection.
-    fn connect() -> [Self; 2];
-
-    /// Carries `block` to the other end.
-    fn carry(&mut self, to: &mut Self, block: &Bytes);
-
-    /// Takes the CPU time that is no part of the floor.
-    fn take_excluded_ns(&mut self) -> u64 {
-        0
-    }
-}
-
-struct TcpEnd {
-    stream: TcpStream,
-    room: Vec<u8>,
-}
+const SOCKET_BYTES: usize = 8 << 20;
 
 /// An end over QUIC, with a socket of its own.
-struct QuicEnd {
+pub(crate) struct QuicEnd {
     socket: UdpSocket,
     state: UdpSocketState,
     endpoint: Endpoint,
@@ -63,31 +37,13 @@ struct QuicEnd {
     packets: Vec<u8>,
     /// Initialized memory to receive into.
     room: BytesMut,
-    /// CPU time of initializing `room`.
-    zeroing_ns: u64,
-}
-
-impl BareEnd for TcpEnd {
-    fn connect() -> [Self; 2] {
-        let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
-        let dialled = TcpStream::connect(listener.local_addr().expect("an address")).expect("it listens");
-        [dialled, listener.accept().expect("it was dialled").0].map(|stream| {
-            stream.set_nodelay(true).expect("an option");
-            // `uring` uses CUBIC too, where this user may set it.
-            let _ = rustix::net::sockopt::set_tcp_congestion(&stream, "cubic");
-            Self { stream, room: vec![0; MAX_RECEIVE_BYTES] }
-        })
-    }
-
-    fn carry(&mut self, to: &mut Self, block: &Bytes) {
-        self.stream.write_all(block).expect("an open connection");
-        to.stream.read_exact(&mut to.room[..block.len()]).expect("an open connection");
-    }
 }
 
 impl QuicEnd {
     fn new(server: Option<ServerConfig>) -> Self {
         let socket = UdpSocket::bind("127.0.0.1:0").expect("a port");
+        sockopt::set_socket_recv_buffer_size(&socket, SOCKET_BYTES).expect("an option");
+        sockopt::set_socket_send_buffer_size(&socket, SOCKET_BYTES).expect("an option");
         let mut config = EndpointConfig::default();
         config.max_udp_payload_size(QuicOptions::default().mtu).expect("a valid size");
         Self {
@@ -99,17 +55,7 @@ impl QuicEnd {
             inward: None,
             packets: Vec::new(),
             room: BytesMut::new(),
-            zeroing_ns: 0,
         }
-    }
-
-    /// Writes `block` to the stream, and sends it.
-    fn write(&mut self, block: &Bytes) {
-        let connection = self.connection.as_mut().expect("a connection");
-        let id = *self.outward.get_or_insert_with(|| connection.streams().open(Dir::Uni).expect("a stream"));
-        let written = connection.send_stream(id).write_chunks(&mut [block.clone()]).expect("room in the window");
-        assert_eq!(written.bytes, block.len());
-        self.send();
     }
 
     /// Sends all packets that are due.
@@ -119,34 +65,41 @@ impl QuicEnd {
         if connection.poll_timeout().is_some_and(|due| due <= now) {
             connection.handle_timeout(now);
         }
-        while let Some(transmit) = connection.poll_transmit(now, 1, &mut self.packets) {
+        let datagrams = (MAX_RECEIVE_BYTES - 100) / usize::from(QuicOptions::default().mtu);
+        while let Some(transmit) = connection.poll_transmit(now, datagrams, &mut self.packets) {
             let transmit = quinn_udp::Transmit {
                 destination: transmit.destination,
                 ecn: None,
                 contents: &self.packets[..transmit.size],
-                segment_size: None,
+                segment_size: transmit.segment_size,
                 src_ip: None,
             };
-            self.state.try_send((&self.socket).into(), &transmit).expect("room in the socket");
+            // A datagram that the kernel refuses is lost, and sent again.
+            let _ = self.state.try_send((&self.socket).into(), &transmit);
             self.packets.clear();
         }
     }
 
-    /// Handles one datagram. Returns false if none has arrived.
+    /// Handles the datagrams of one system call. Returns false if none has arrived.
     fn receive(&mut self) -> bool {
         if self.room.len() < MAX_RECEIVE_BYTES {
-            let began_ns = cpu_ns();
             self.room.clear();
             self.room.resize(4 * MAX_RECEIVE_BYTES, 0);
-            self.zeroing_ns += cpu_ns() - began_ns;
         }
         let mut meta = [RecvMeta::default()];
         if self.state.recv((&self.socket).into(), &mut [IoSliceMut::new(&mut self.room)], &mut meta).is_err() {
             return false;
         }
+        let mut datagrams = self.room.split_to(meta[0].len);
+        while !datagrams.is_empty() {
+            self.handle(meta[0].addr, datagrams.split_to(meta[0].stride.min(datagrams.len())));
+        }
+        true
+    }
+
+    fn handle(&mut self, from: SocketAddr, datagram: BytesMut) {
         let now = Instant::now();
-        let datagram = self.room.split_to(meta[0].len);
-        match self.endpoint.handle(now, meta[0].addr, None, None, datagram, &mut Vec::new()) {
+        match self.endpoint.handle(now, from, None, None, datagram, &mut Vec::new()) {
             Some(DatagramEvent::ConnectionEvent(_, event)) => {
                 self.connection.as_mut().expect("a connection").handle_event(event);
             }
@@ -156,23 +109,24 @@ impl QuicEnd {
             }
             Some(DatagramEvent::Response(_)) | None => {}
         }
-        true
     }
 
-    /// Takes what the stream has, and returns its length.
-    fn read(&mut self) -> usize {
+    /// Takes the next bytes that the stream has.
+    fn take(&mut self) -> Option<Bytes> {
         let connection = self.connection.as_mut().expect("a connection");
         while connection.poll().is_some() {}
         self.inward = self.inward.or_else(|| connection.streams().accept(Dir::Uni));
-        let Some(id) = self.inward else { return 0 };
-        let mut stream = connection.recv_stream(id);
+        let mut stream = connection.recv_stream(self.inward?);
         let mut chunks = stream.read(true).expect("an open stream");
-        let mut len = 0;
-        while let Ok(Some(chunk)) = chunks.next(usize::MAX) {
-            len += chunk.bytes.len();
-        }
+        let chunk = chunks.next(usize::MAX).ok().flatten();
         let _ = chunks.finalize();
-        len
+        chunk.map(|chunk| chunk.bytes)
+    }
+}
+
+impl AsFd for QuicEnd {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.socket.as_fd()
     }
 }
 
@@ -186,6 +140,8 @@ impl BareEnd for QuicEnd {
         let mut transport = TransportConfig::default();
         transport.initial_mtu(options.mtu).mtu_discovery_config(None).ack_frequency_config(Some(acks));
         transport.congestion_controller_factory(Arc::new(congestion));
+        let window = options.window as u32;
+        transport.stream_receive_window(window.into()).receive_window(window.into()).send_window(window.into());
         let transport = Arc::new(transport);
 
         let credentials = Authority::new(1).and_then(|authority| authority.admit(NodeId(0))).expect("credentials");
@@ -211,23 +167,22 @@ impl BareEnd for QuicEnd {
         ends
     }
 
-    fn carry(&mut self, to: &mut Self, block: &Bytes) {
-        self.write(block);
-        let mut missing = block.len();
-        while missing > 0 {
-            if to.receive() {
-                missing -= to.read();
-            } else {
-                // The sender waits for its pacer or for an acknowledgement.
-                to.send();
-                self.receive();
-                self.send();
-            }
+    fn write(&mut self, queue: &mut VecDeque<Bytes>) {
+        let connection = self.connection.as_mut().expect("a connection");
+        let id = *self.outward.get_or_insert_with(|| connection.streams().open(Dir::Uni).expect("a stream"));
+        if let Ok(written) = connection.send_stream(id).write_chunks(queue.make_contiguous()) {
+            queue.drain(..written.chunks);
         }
+        self.send();
     }
 
-    fn take_excluded_ns(&mut self) -> u64 {
-        std::mem::take(&mut self.zeroing_ns)
+    fn read(&mut self) -> Option<Bytes> {
+        loop {
+            let block = self.take();
+            if block.is_some() || !self.receive() {
+                return block;
+            }
+        }
     }
 }
 
@@ -238,40 +193,4 @@ fn client_crypto(roots: RootCertStore) -> quinn_proto::crypto::rustls::QuicClien
     let builder = rustls::ClientConfig::builder_with_provider(Arc::new(provider));
     let builder = builder.with_protocol_versions(&[&rustls::version::TLS13]).expect("a supported version");
     builder.with_root_certificates(roots).with_no_client_auth().try_into().expect("a cipher for QUIC")
-}
-
-/// Runs the loop, and returns the CPU time of a command.
-fn command_ns(connections: &mut [[impl BareEnd; 2]; 3]) -> f64 {
-    let [batches, ack, answers] = [BATCHES_BYTES, Head::BYTES, ANSWERS_BYTES].map(|len| Bytes::from(vec![7; len]));
-    let [[client, to_client], followers @ ..] = connections;
-    let began_ns = cpu_ns();
-    for _ in 0..ROUNDS {
-        client.carry(to_client, &batches);
-        for [follower, to_follower] in &mut *followers {
-            to_follower.carry(follower, &batches);
-            follower.carry(to_follower, &ack);
-        }
-        to_client.carry(client, &answers);
-    }
-    let spent_ns = cpu_ns() - began_ns;
-    let excluded_ns: u64 = connections.iter_mut().flatten().map(BareEnd::take_excluded_ns).sum();
-    (spent_ns - excluded_ns) as f64 / (ROUNDS * COMMANDS) as f64
-}
-
-fn cpu_ns() -> u64 {
-    let time = clock_gettime(ClockId::ThreadCPUTime);
-    time.tv_sec as u64 * 1_000_000_000 + time.tv_nsec as u64
-}
-
-fn median(mut values: Vec<f64>) -> f64 {
-    values.sort_by(f64::total_cmp);
-    values[values.len() / 2]
-}
-
-fn main() {
-    let mut quic = std::array::from_fn(|_| QuicEnd::connect());
-    let mut tcp = std::array::from_fn(|_| TcpEnd::connect());
-    let (quic_ns, tcp_ns) = (0..TURNS).map(|_| (command_ns(&mut quic), command_ns(&mut tcp))).unzip();
-    let [quic_ns, tcp_ns] = [quic_ns, tcp_ns].map(median);
-    println!("CPU time a command: QUIC {quic_ns:.0} ns, TCP {tcp_ns:.0} ns, difference {:.0} ns", quic_ns - tcp_ns);
 }
