@@ -1,228 +1,259 @@
 #!/usr/bin/env python3
-"""Measures the tables of docs/speed.md.
+"""Measures the tables of docs/speed.md and docs/libraries.md, and writes them into these pages.
 
-    scripts/speed.py [PROGRAM [TURNS]]
+    cargo build --release --features libraries && scripts/speed.py [TABLE]...
 
-Each turn measures every row once, and figures are medians over the turns. Logs are written below the current folder.
+Each turn measures every row of a table once, in a random order. A ratio is the geometric mean of those of the turns, with its
+95 % interval. The samples are kept in results/reference/speed. Logs are written below the current folder.
 """
 
-import contextlib
+import argparse
+import csv
 import json
+import math
 import multiprocessing
-import os
-import select
-import socket
+import random
+import re
 import subprocess
 import sys
 import tempfile
-import time
+from collections import defaultdict
+from collections.abc import Callable
 from pathlib import Path
-from statistics import median
+from statistics import fmean, median, quantiles, stdev
 
+import bare_writers
+
+ROOT = Path(__file__).resolve().parent.parent
+STORE = ROOT / "results/reference/speed"
+PAGES = [ROOT / "docs/speed.md", ROOT / "docs/libraries.md"]
 CONFIG = """
 name = "speed"
 cluster = { protocol = "raft", transport = "uring" }
-batch = { commands = 64, window = 32 }
+batch = { commands = 64, bytes = "2MiB" }
 load = { arrival = "closed", outstanding = 1024, payload = "16B" }
-run = { warmup = "200ms", duration = "700ms" }
+run = { warmup = "300ms", duration = "600ms" }
 """
-# The warm-up writes most of the million keys.
+# The warm-up writes many of the million keys.
 KV = "machine=kv warmup=1s"
-# Rows that are measured with `null` and with `kv`.
-ROWS = [
-    "protocol=raft",
-    "protocol=multipaxos",
-    "protocol=zab",
-    "protocol=star",
-    "protocol=echo",
-    "protocol=crdt-store",
-    "threads=shared",
-    "transport=quic",
-    "transport=mem",
-    "transport=mem commands=1",
-]
-OTHER_ROWS = [
-    f"{KV} payload=100B keys=zipf:1e6:0.99 load.reads=0.5",
-    "machine=bank scheme=2pc groups=3 copies=1 outstanding=512",
-]
+HEAD_BYTES = 64
+PREFIX_BYTES = 4
+# Bytes of a value, commands of a batch, and commands outstanding.
+SIZES = {"16 B": (16, 64, 256), "1 KiB": (1 << 10, 64, 256), "64 KiB": (64 << 10, 1, 32), "1 MiB": (1 << 20, 1, 32)}
+LARGE_MIX = "99.99% 16B + 0.01% 1MB"
 SYNCED = "durability=fsync window=4096 warmup=2500ms duration=1s"
 # Bytes of a command, commands outstanding, and MiB between snapshots. The last is small enough for logs to recycle their
 # segments before the warm-up ends, and at least 64 times the outstanding bytes, which they record again after each snapshot.
 DISK_ROWS = [(16, 1024, 16), (16, 16384, 32), (1000, 384, 32), (1000, 4096, 256)]
 SEGMENTS = 4
-LOGS = 3
-PREFIX_BYTES = 4
-COUNT_BYTES = 8
+# Student's t for 95 %, by the degrees of freedom.
+STUDENT = [math.inf, 12.71, 4.30, 3.18, 2.78, 2.57, 2.45, 2.36, 2.31, 2.26, 2.23, 2.20, 2.18, 2.16, 2.14, 2.13]
+
+Sample = dict[str, float]
+Rows = dict[str, Callable[[], Sample]]
+# The values of each turn, by row and metric.
+Samples = dict[str, dict[str, list[float]]]
 
 
-def measure(program: Path, settings: str) -> dict:
+def measure(*settings: str, config: str = CONFIG) -> dict:
     """Returns the result of one point."""
     with tempfile.TemporaryDirectory(dir=".") as folder:
-        Path(folder, "speed.toml").write_text(CONFIG)
-        command = [program, "run", "speed.toml", "--out", "out", *(f"--set={each}" for each in settings.split())]
+        Path(folder, "speed.toml").write_text(config)
+        command = [OPTIONS.program.resolve(), "run", "speed.toml", "--out", "out", *(f"--set={each}" for each in settings)]
         ran = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
         if ran.returncode != 0:
             sys.exit(f"{settings}: exit code {ran.returncode}\n{ran.stderr}")
         return json.loads(next(Path(folder).glob("out/*/points.jsonl")).read_text())
 
 
-def write_plainly(path: Path, size: int) -> float:
-    """Overwrites a file for a second, with a sync after each write. Returns the bytes a second."""
-    block = b"Z" * size
-    writes = 0
-    room = path.stat().st_size - size
-    with open(path, "r+b", buffering=0) as file:
-        began = time.monotonic()
-        while time.monotonic() < began + 1:
-            os.pwrite(file.fileno(), block, writes * size % room)
-            os.fdatasync(file.fileno())
-            writes += 1
-        return writes * size / (time.monotonic() - began)
+def sample_of(point: dict) -> Sample:
+    times = point["response_ns"]
+    cpu_ns = point["cost"]["cpu_ns_per_command"]
+    return {"per_s": point["completed_per_s"], "cpu_ns": cpu_ns, "p50_us": times["p50"] / 1e3, "p99_us": times["p99"] / 1e3}
 
 
-def connected() -> tuple[socket.socket, socket.socket]:
-    """Returns both ends of a TCP connection over loopback."""
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        ends = socket.create_connection(listener.getsockname()), listener.accept()[0]
-    for end in ends:
-        end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        # The logs use CUBIC too, where this user may set it.
-        with contextlib.suppress(OSError):
-            end.setsockopt(socket.IPPROTO_TCP, socket.TCP_CONGESTION, b"cubic")
-    return ends
+def row_of(settings: str) -> Callable[[], Sample]:
+    return lambda: sample_of(measure(*settings.split()))
 
 
-def receive_count(source: socket.socket) -> int:
-    """Returns the latest of the counts of bytes that have arrived."""
-    return int.from_bytes(source.recv(4096 * COUNT_BYTES)[-COUNT_BYTES:], "little")
+def bare_row_of(kind: str, payload: int, commands: int, outstanding: int) -> Callable[[], Sample]:
+    bench = ["cargo", "bench", "--quiet", "-p", "quorumbench-transports", "--bench", "floor", "--"]
+    batch_bytes = HEAD_BYTES + commands * (PREFIX_BYTES + payload)
+    command = [*([OPTIONS.floor] if OPTIONS.floor else bench), str(batch_bytes), str(outstanding // commands), *kind.split()]
+    return lambda: {"per_s": commands * float(subprocess.check_output(command, cwd=ROOT).split()[0])}
 
 
-def send_count(target: socket.socket, count: int) -> None:
-    target.sendall(count.to_bytes(COUNT_BYTES, "little"))
+def number_text(value: float) -> str:
+    """Formats three digits."""
+    return f"{float(f'{value:.3g}'):,.{max(0, 2 - math.floor(math.log10(value)))}f}"
 
 
-def follow(path: Path, leader: socket.socket, window: int, is_local: bool) -> None:
-    """Writes and syncs what has arrived, and acknowledges it. The leader's own writer is told only the count of bytes."""
-    buffer = memoryview(bytearray(b"Z" * window))
-    synced = 0
-    room = path.stat().st_size - window
-    with open(path, "r+b", buffering=0) as file:
-        while True:
-            size = min(receive_count(leader) - synced, window) if is_local else leader.recv_into(buffer)
-            os.pwrite(file.fileno(), buffer[:size], synced % room)
-            os.fdatasync(file.fileno())
-            synced += size
-            send_count(leader, synced)
+def spread_text(values: list[float]) -> str:
+    """Formats the median, and half the distance between the quartiles."""
+    low, middle, high = quantiles(values, method="inclusive")
+    return f"{number_text(middle)} ±{50 * (high - low) / middle:.0f} %"
 
 
-def lead(client: socket.socket, writers: list[socket.socket], window: int) -> None:
-    """Passes the client's bytes on to the writers, and answers with the count that a majority has synced."""
-    buffer = memoryview(bytearray(window))
-    synced = dict.fromkeys(writers, 0)
-    received = answered = 0
-    while True:
-        for source in select.select([*writers, client], [], [])[0]:
-            if source is client:
-                size = client.recv_into(buffer)
-                received += size
-                send_count(writers[0], received)
-                for follower in writers[1:]:
-                    follower.sendall(buffer[:size])
-            else:
-                synced[source] = receive_count(source)
-            committed = sorted(synced.values())[(LOGS - 1) // 2]
-            if committed > answered:
-                answered = committed
-                send_count(client, answered)
+def ratio_text(values: list[float], bases: list[float]) -> str:
+    if values is bases:
+        return "1"
+    logs = [math.log(value / base) for value, base in zip(values, bases)]
+    error = STUDENT[min(len(logs), len(STUDENT)) - 1] * stdev(logs) / math.sqrt(len(logs))
+    return "{:.2f} ({:.2f} to {:.2f})".format(*(math.exp(fmean(logs) + sign * error) for sign in (0, -1, 1)))
 
 
-def write_in_quorum(paths: list[Path], window: int) -> float:
-    """Replicates bare bytes for a second, with `window` of them outstanding. Returns the bytes a second of all writers."""
-    client, to_client = connected()
-    to_writers, to_leader = zip(socket.socketpair(), *(connected() for _ in paths[1:]))
-    process = multiprocessing.get_context("fork").Process
-    nodes = [process(target=follow, args=(path, to_leader[log], window, log == 0)) for log, path in enumerate(paths)]
-    nodes.append(process(target=lead, args=(to_client, to_writers, window)))
-    block = memoryview(b"Z" * window)
-    sent = answered = 0
-    for node in nodes:
-        node.daemon = True
-        node.start()
-    began = time.monotonic()
-    while time.monotonic() < began + 1:
-        client.sendall(block[: answered + window - sent])
-        sent = answered + window
-        answered = receive_count(client)
-    seconds = time.monotonic() - began
-    for node in nodes:
-        node.terminate()
-        node.join()
-    for end in (client, to_client, *to_writers, *to_leader):
-        end.close()
-    return LOGS * answered / seconds
+def markdown(titles: list[str], lines: list[list[str]]) -> str:
+    rule = "|---|" + "--:|" * (len(titles) - 1)
+    return "\n".join([f"| {' | '.join(titles)} |", rule, *(f"| {' | '.join(cells)} |" for cells in lines)]) + "\n"
 
 
-def zeroed_files(folder: str, file_bytes: int, size: int) -> list[Path]:
-    """Makes a file for each log, filled by writes of `size` bytes."""
-    paths = [Path(folder, str(log)) for log in range(LOGS)]
-    for path in paths:
-        with open(path, "wb", buffering=0) as file:
-            file.writelines([bytes(size)] * (file_bytes // size + 2))
-            os.fsync(file.fileno())
-    return paths
+class Settings:
+    """A table with a row for each of some settings. The first is the baseline."""
+
+    def __init__(self, common: str, *settings: str) -> None:
+        self.common = common
+        self.settings = settings
+
+    def rows(self) -> Rows:
+        return {each: row_of(f"{self.common} {each}") for each in self.settings}
+
+    def text(self, samples: Samples) -> str:
+        base = samples[self.settings[0]]
+        lines = []
+        for each in self.settings:
+            cells = [[spread_text(samples[each][name]), ratio_text(samples[each][name], base[name])] for name in ("per_s", "cpu_ns")]
+            lines.append([f"`{each}`", *cells[0], *cells[1]])
+        return markdown(["settings", "commands/s", "ratio", "CPU, ns", "ratio"], lines)
 
 
-def measure_disk(program: Path, payload: int, outstanding: int, snapshot_mib: int) -> tuple[float, ...]:
-    """Returns the bytes of commands in a sync, and then the bytes a second for each further column of `print_disk`."""
-    sizes = f"snapshot_bytes={snapshot_mib}MiB segment={snapshot_mib // SEGMENTS}MiB"
-    point = measure(program, f"{SYNCED} {sizes} payload={payload}B outstanding={outstanding}")
-    logged = LOGS * point["completed_per_s"] * (PREFIX_BYTES + payload)
-    size = round(logged / point["storage"]["syncs_per_s"])
-    with tempfile.TemporaryDirectory(dir=".") as folder:
-        paths = zeroed_files(folder, snapshot_mib << 20, size)
-        with multiprocessing.Pool(LOGS) as writers:
-            plain = sum(writers.starmap(write_plainly, [(path, size) for path in paths], chunksize=1))
-        in_quorum = write_in_quorum(paths, outstanding * (PREFIX_BYTES + payload))
-    return size, logged, point["storage"]["written_bytes_per_s"], plain, in_quorum
+class Sizes:
+    """Transports beside each other and beside their floors, by the size of a value."""
+
+    RATIOS = (("uring", "tokio-tcp"), ("uring", "bare tcp"), ("uring", "bare tcp log"), ("quic", "bare quic"))
+
+    def rows(self) -> Rows:
+        rows = {}
+        for size, (payload, commands, outstanding) in SIZES.items():
+            load = f"payload={payload}B commands={commands} outstanding={outstanding}"
+            rows |= {f"{size}: {name}": row_of(f"{load} transport={name}") for name in ("uring", "tokio-tcp", "quic")}
+            rows |= {f"{size}: bare {name}": bare_row_of(name, payload, commands, outstanding) for name in ("tcp", "tcp log", "quic")}
+        return rows
+
+    def text(self, samples: Samples) -> str:
+        lines = []
+        for size in SIZES:
+            ratios = [ratio_text(*(samples[f"{size}: {name}"]["per_s"] for name in pair)) for pair in self.RATIOS]
+            lines.append([size, spread_text(samples[f"{size}: uring"]["per_s"]), *ratios])
+        return markdown(["value", "uring, commands/s", *(" / ".join(pair) for pair in self.RATIOS)], lines)
 
 
-def cells_of(points: list[dict]) -> str:
-    """Returns the medians of throughput, CPU time and p50."""
-    per_s = median(point["completed_per_s"] for point in points)
-    cpu_ns = median(point["cost"]["cpu_ns_per_command"] for point in points)
-    p50_ns = median(point["response_ns"]["p50"] for point in points)
-    return f"{per_s / 1e6:.2f} | {cpu_ns:,.0f} | {p50_ns / 1e3:,.0f}"
+class LargeAmongSmall:
+    """Small commands with and without a few large ones, at half the top rate of that mix, and a large one alone."""
+
+    def rows(self) -> Rows:
+        rate = median(measure(f"payload={LARGE_MIX}")["completed_per_s"] for _ in range(3)) / 2
+        config = CONFIG.replace('arrival = "closed", outstanding = 1024', f"rate = {rate:.2g}")
+        rows = {each: lambda each=each: sample_of(measure(f"payload={each}", config=config)) for each in ("16B", LARGE_MIX)}
+        return rows | {"1MB": row_of("payload=1MB commands=1 outstanding=1")}
+
+    def text(self, samples: Samples) -> str:
+        lines = []
+        for each, row in samples.items():
+            ratio = ratio_text(row["p99_us"], samples["16B"]["p99_us"])
+            lines.append([f"`{each}`", *(spread_text(row[name]) for name in ("per_s", "p50_us", "p99_us")), ratio])
+        return markdown(["`payload`", "commands/s", "p50, us", "p99, us", "ratio"], lines)
 
 
-def print_rows(program: Path, turns: int) -> None:
-    points = {settings: [] for row in ROWS for settings in (row, f"{row} {KV}")} | {row: [] for row in OTHER_ROWS}
-    for _ in range(turns):
-        for settings, measured in points.items():
-            measured.append(measure(program, settings))
-    print("| settings | `null`, M/s | CPU, ns | p50, us | `kv`, M/s | CPU, ns | p50, us |\n|---|" + "---:|" * 6)
-    for row in ROWS:
-        print(f"| `{row}` | {cells_of(points[row])} | {cells_of(points[f'{row} {KV}'])} |")
-    print("\n| settings | M/s | CPU, ns | p50, us |\n|---|" + "---:|" * 3)
-    for row in OTHER_ROWS:
-        print(f"| `{row.replace(KV, 'machine=kv')}` | {cells_of(points[row])} |", flush=True)
+class Logs:
+    """Synced logs beside two programs that do less."""
+
+    def rows(self) -> Rows:
+        return {f"{row[0]} B, {row[1]:,}": lambda row=row: self.measure(*row) for row in DISK_ROWS}
+
+    @staticmethod
+    def measure(payload: int, outstanding: int, snapshot_mib: int) -> Sample:
+        sizes = f"snapshot_bytes={snapshot_mib}MiB segment={snapshot_mib // SEGMENTS}MiB"
+        point = measure(*f"{SYNCED} {sizes} payload={payload}B outstanding={outstanding}".split())
+        logged = bare_writers.LOGS * point["completed_per_s"] * (PREFIX_BYTES + payload)
+        size = round(logged / point["storage"]["syncs_per_s"])
+        with tempfile.TemporaryDirectory(dir=".") as folder:
+            paths = bare_writers.zeroed_files(folder, snapshot_mib << 20, size)
+            with multiprocessing.Pool(bare_writers.LOGS) as writers:
+                plain = sum(writers.starmap(bare_writers.write_plainly, [(path, size) for path in paths], chunksize=1))
+            in_quorum = bare_writers.write_in_quorum(paths, outstanding * (PREFIX_BYTES + payload))
+        return {"sync_kb": size / 1e3, "logged_mb": logged / 1e6, "plain_mb": plain / 1e6, "quorum_mb": in_quorum / 1e6}
+
+    def text(self, samples: Samples) -> str:
+        lines = []
+        for each, row in samples.items():
+            ratios = [ratio_text(row["logged_mb"], row[name]) for name in ("plain_mb", "quorum_mb")]
+            lines.append([each, spread_text(row["sync_kb"]), spread_text(row["logged_mb"]), *ratios])
+        titles = ["value, outstanding", "kB a sync", "commands logged, MB/s", "/ plain writers", "/ writers in a quorum"]
+        return markdown(titles, lines)
 
 
-def print_disk(program: Path, turns: int) -> None:
-    print("\n| payload | outstanding | kB a sync | commands logged, MB/s | all bytes of logs | plain writers | writers in a quorum |")
-    print("|" + "---:|" * 7)
-    for payload, outstanding, snapshot_mib in DISK_ROWS:
-        measured = [measure_disk(program, payload, outstanding, snapshot_mib) for _ in range(turns)]
-        size, *rates = map(median, zip(*measured))
-        cells = [f"{rate / 1e6:.0f}" for rate in rates]
-        print(f"| {payload} | {outstanding:,} | {size / 1e3:.0f} | {' | '.join(cells)} |", flush=True)
+def protocols(*names: str) -> list[str]:
+    return [f"protocol={name}" for name in names]
 
 
-def main(program: str = "target/release/quorumbench", turns: str = "5") -> None:
-    print_rows(Path(program).resolve(), int(turns))
-    print_disk(Path(program).resolve(), int(turns))
+TABLES = {
+    "null": Settings(
+        "", *protocols("star", "raft", "multipaxos", "zab", "echo", "crdt-store"), "threads=shared", "transport=mem"
+    ),
+    "kv": Settings(KV, *protocols("raft", "multipaxos", "zab", "star", "crdt-store")),
+    "25-replicas": Settings("replicas=25", *protocols("star", "raft", "multipaxos", "zab")),
+    "liars": Settings("replicas=4", "protocol=raft", *(f"protocol=tendermint signatures={it}" for it in ("none", "ed25519"))),
+    "sizes": Sizes(),
+    "large-among-small": LargeAmongSmall(),
+    "logs": Logs(),
+    "libraries-1": Settings("commands=1", *protocols("omnipaxos", "raft-rs", "openraft", "raft", "star")),
+    "libraries-64": Settings("", *protocols("omnipaxos", "raft-rs", "openraft", "raft", "star")),
+}
 
+
+def take_samples(name: str) -> None:
+    rows = TABLES[name].rows()
+    taken = defaultdict(list)
+    for _ in range(OPTIONS.turns):
+        for row in random.sample(list(rows), len(rows)):
+            taken[row].append(rows[row]())
+    STORE.mkdir(parents=True, exist_ok=True)
+    with open(STORE / f"{name}.csv", "w", newline="") as file:
+        writer = csv.writer(file, lineterminator="\n")
+        writer.writerow(["row", "turn", "metric", "value"])
+        for row in rows:
+            for turn, sample in enumerate(taken[row]):
+                writer.writerows([row, turn, metric, f"{value:.1f}"] for metric, value in sample.items())
+
+
+def stored_text(name: str) -> str:
+    samples: Samples = defaultdict(lambda: defaultdict(list))
+    with open(STORE / f"{name}.csv", newline="") as file:
+        for line in csv.DictReader(file):
+            samples[line["row"]][line["metric"]].append(float(line["value"]))
+    return TABLES[name].text(samples)
+
+
+def main() -> None:
+    for name in OPTIONS.tables or TABLES:
+        if name not in TABLES:
+            sys.exit(f"there is no table {name}, only: {', '.join(TABLES)}")
+        if not OPTIONS.stored:
+            take_samples(name)
+        mark = f"<!-- results/reference/speed/{name}.csv -->\n"
+        text = mark + stored_text(name)
+        print(text, flush=True)
+        for page in PAGES:
+            page.write_text(re.sub(re.escape(mark) + r"(\|.*\n)*", text, page.read_text()))
+
+
+PARSER = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+PARSER.add_argument("tables", nargs="*", metavar="TABLE", help=f"all, or some of: {', '.join(TABLES)}")
+PARSER.add_argument("--program", type=Path, default=ROOT / "target/release/quorumbench")
+PARSER.add_argument("--floor", type=Path, help="the benchmark `floor`, if cargo is not to build it")
+PARSER.add_argument("--turns", type=int, choices=range(2, 100), metavar="N", default=8)
+PARSER.add_argument("--stored", action="store_true", help="measure nothing, and write the tables of the stored samples")
+OPTIONS = PARSER.parse_args()
 
 if __name__ == "__main__":
-    if len(sys.argv) > 3 or any(argument.startswith("-") for argument in sys.argv[1:]):
-        sys.exit(__doc__)
-    main(*sys.argv[1:])
+    main()

@@ -29,4 +29,4 @@ impl Drop for SmallPages {
 }
 
 /// Fewer nodes waste less than about 250 MiB.
-const MIN_NODES: usize = 28;
+const MIN_NODES: usize = 22;

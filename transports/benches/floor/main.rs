@@ -4,12 +4,14 @@
 //! they come, a follower acknowledges each batch with one byte, and the leader answers when one follower has.
 //!
 //! ```text
-//! cargo bench --bench floor -- tcp|quic BATCH_BYTES BATCHES_OUTSTANDING
+//! cargo bench --bench floor -- BATCH_BYTES BATCHES_OUTSTANDING tcp|quic [log]
 //! ```
 //!
-//! It prints the batches a second. Nobody keeps a batch after passing it on, as the replicas of Raft must.
+//! It prints the batches a second. With `log`, replicas do what any log of whole batches must: the leader passes a batch on once
+//! it has all of it, and keeps it until both followers have it. They keep it until a later batch could tell them so.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 use std::os::fd::AsFd;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -40,6 +42,7 @@ trait BareEnd: AsFd + Send + Sized {
 struct Load {
     batch_bytes: usize,
     outstanding: usize,
+    has_log: bool,
 }
 
 /// A connection with the bytes that wait for it.
@@ -49,11 +52,15 @@ struct Peer<E> {
     received_bytes: usize,
 }
 
+/// Received blocks, each with the number of all bytes up to its end.
+#[derive(Default)]
+struct Log(VecDeque<(usize, Bytes)>);
+
 fn main() {
     let words: Vec<String> = env::args().skip(1).filter(|word| word != "--bench").collect();
     let number = |at: usize, default| words.get(at).map_or(default, |word| word.parse().expect("a whole number"));
-    let load = Load { batch_bytes: number(1, 64 << 10), outstanding: number(2, 32) };
-    let per_s = match words.first().map_or("tcp", String::as_str) {
+    let load = Load { batch_bytes: number(0, 64 << 10), outstanding: number(1, 32), has_log: words.len() > 3 };
+    let per_s = match words.get(2).map_or("tcp", String::as_str) {
         "tcp" => measure::<tcp::TcpEnd>(load),
         "quic" => measure::<quic::QuicEnd>(load),
         other => panic!("the transport is tcp or quic, not {other}"),
@@ -66,7 +73,7 @@ fn measure<E: BareEnd>(load: Load) -> f64 {
         std::array::from_fn(|_| E::connect().map(|end| Peer { end, queue: VecDeque::new(), received_bytes: 0 }));
     let is_over = &AtomicBool::new(false);
     thread::scope(|scope| {
-        scope.spawn(move || lead(to_client, [to_first, to_second], is_over));
+        scope.spawn(move || lead(to_client, [to_first, to_second], load, is_over));
         scope.spawn(move || follow(first, load, is_over));
         scope.spawn(move || follow(second, load, is_over));
         let per_s = generate(client, load);
@@ -96,8 +103,8 @@ fn generate(mut leader: Peer<impl BareEnd>, load: Load) -> f64 {
     run(DURATION)
 }
 
-fn lead<E: BareEnd>(mut client: Peer<E>, mut followers: [Peer<E>; 2], is_over: &AtomicBool) {
-    let mut answered = 0;
+fn lead<E: BareEnd>(mut client: Peer<E>, mut followers: [Peer<E>; 2], load: Load, is_over: &AtomicBool) {
+    let (mut answered, mut passed_bytes, mut log) = (0, 0, Log::default());
     while !is_over.load(Ordering::Relaxed) {
         let mut has_input = false;
         // Reading only what can be passed on keeps the bytes in the cache.
@@ -106,14 +113,19 @@ fn lead<E: BareEnd>(mut client: Peer<E>, mut followers: [Peer<E>; 2], is_over: &
             && let Some(block) = client.read()
         {
             room = room.saturating_sub(block.len());
-            followers.iter_mut().for_each(|follower| follower.queue.push_back(block.clone()));
+            log.0.push_back((client.received_bytes, block));
             has_input = true;
         }
+        let unit = if load.has_log { load.batch_bytes } else { 1 };
+        let passing = std::mem::replace(&mut passed_bytes, client.received_bytes / unit * unit)..passed_bytes;
+        followers.iter_mut().for_each(|follower| follower.queue.extend(log.blocks(&passing)));
         for follower in &mut followers {
             follower.write();
             has_input |= follower.read().is_some();
         }
-        client.acknowledge(followers[0].received_bytes.max(followers[1].received_bytes), &mut answered);
+        let [first, second] = followers.each_ref().map(|follower| follower.received_bytes);
+        client.acknowledge(first.max(second), &mut answered);
+        log.trim(if load.has_log { first.min(second) * load.batch_bytes } else { passed_bytes });
         if !has_input {
             wait([&client, &followers[0], &followers[1]]);
         }
@@ -121,10 +133,15 @@ fn lead<E: BareEnd>(mut client: Peer<E>, mut followers: [Peer<E>; 2], is_over: &
 }
 
 fn follow(mut leader: Peer<impl BareEnd>, load: Load, is_over: &AtomicBool) {
-    let mut acknowledged = 0;
+    let (mut acknowledged, mut log) = (0, Log::default());
     while !is_over.load(Ordering::Relaxed) {
         let before = leader.received_bytes;
-        while leader.received_bytes < before + MAX_TURN_BYTES && leader.read().is_some() {}
+        while leader.received_bytes < before + MAX_TURN_BYTES
+            && let Some(block) = leader.read()
+        {
+            log.0.extend(load.has_log.then_some((leader.received_bytes, block)));
+        }
+        log.trim(acknowledged.max(1) * load.batch_bytes - load.batch_bytes);
         leader.acknowledge(leader.received_bytes / load.batch_bytes, &mut acknowledged);
         if leader.received_bytes == before {
             wait([&leader]);
@@ -146,6 +163,22 @@ impl<E: BareEnd> Peer<E> {
         self.queue.extend((batches > *told).then(|| vec![0; batches - *told].into()));
         *told = batches;
         self.write();
+    }
+}
+
+impl Log {
+    /// Returns the parts of blocks that have these bytes.
+    fn blocks(&self, bytes: &Range<usize>) -> impl Iterator<Item = Bytes> {
+        self.0.iter().filter_map(|(end, block)| {
+            let start = end - block.len();
+            let (from, until) = (bytes.start.max(start), bytes.end.min(*end));
+            (from < until).then(|| block.slice(from - start..until - start))
+        })
+    }
+
+    /// Frees the blocks that end within so many bytes.
+    fn trim(&mut self, bytes: usize) {
+        self.0.drain(..self.0.partition_point(|&(end, _)| end <= bytes));
     }
 }
 
