@@ -10,6 +10,7 @@ mod cli;
 mod computed;
 mod consumers;
 mod core_threads;
+mod deployed;
 mod doctor;
 mod durable;
 mod end_to_end;

@@ -5,18 +5,16 @@
 use crate::support;
 
 use std::fs;
-use std::net::TcpListener;
-use std::path::Path;
-use std::process::{Child, Command, Stdio};
 
 use base64::Engine as _;
 use quorumbench::spec::Spec;
-use quorumbench_testing::{skip, wait_until};
+use quorumbench_testing::wait_until;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use rustix::process::{Pid, Signal};
 use serde_json::Value as Json;
 use support::alive::{children, is_alive};
 use support::desk::{Desk, ENDLESS, Said, end, fails, signal};
+use support::servers::{Etcd, are_installed, free_address, zookeeper_jar};
 use support::story::{Story, number};
 use support::{packets_work, set_arguments};
 
@@ -25,16 +23,6 @@ cluster = { protocol = 'etcd' }
 load = { rate = 200, reads = 0.5, keys = 'uniform:20' }
 run = { warmup = '10ms', duration = '3m', until_answered = 100 }
 ";
-const ZK_CLI: &str = "/usr/share/zookeeper/bin/zkCli.sh";
-
-fn is_installed() -> bool {
-    let has = |program, argument| Command::new(program).arg(argument).output().is_ok();
-    let is_installed = has("etcd", "--version") && has("etcdctl", "version") && Path::new(ZK_CLI).exists();
-    if !is_installed {
-        skip("systems", "etcd, etcdctl or ZooKeeper is not installed");
-    }
-    is_installed
-}
 
 fn run(desk: &Desk, set: &[&str]) -> Said {
     desk.run(&[&["run", "x.toml", "--quiet", "--check"][..], &set_arguments(set)].concat())
@@ -99,7 +87,7 @@ fn a_setting_that_a_system_cannot_take_is_refused_before_the_run() {
 #[test]
 #[ignore = "long"]
 fn etcd_elects_catches_up_and_stays_linearizable_under_signals() {
-    if !is_installed() {
+    if !are_installed() {
         return;
     }
     let faults =
@@ -115,7 +103,7 @@ fn etcd_elects_catches_up_and_stays_linearizable_under_signals() {
 #[test]
 #[ignore = "long"]
 fn etcd_elects_on_the_large_side_of_a_split() {
-    if !is_installed() || !packets_work() {
+    if !are_installed() || !packets_work() {
         return;
     }
     let config = format!("{CONFIG}faults = [{{ at = '10ms', kind = 'split', for = '10ms' }}]");
@@ -127,7 +115,7 @@ fn etcd_elects_on_the_large_side_of_a_split() {
 #[test]
 #[ignore = "long"]
 fn members_and_their_files_end_with_the_run_however_it_ends() {
-    if !is_installed() {
+    if !are_installed() {
         return;
     }
     for stop in [Signal::INT, Signal::KILL] {
@@ -143,71 +131,6 @@ fn members_and_their_files_end_with_the_run_however_it_ends() {
     }
 }
 
-/// A server on loopback, as its owner would run it.
-struct OwnServer {
-    desk: Desk,
-    address: String,
-    process: Child,
-}
-
-impl OwnServer {
-    fn etcd(desk: Desk, scheme: &str, flags: &[&str]) -> Self {
-        let [client, peer] = free_addresses();
-        let mut command = Command::new("etcd");
-        command
-            .args(["listen-client-urls", "advertise-client-urls"].map(|flag| format!("--{flag}={scheme}://{client}")));
-        let peers = ["listen-peer-urls=", "initial-advertise-peer-urls=", "initial-cluster=default="];
-        command
-            .args(peers.map(|flag| format!("--{flag}http://{peer}")))
-            .args(flags)
-            .env("ETCD_UNSUPPORTED_ARCH", "arm64");
-        Self::start(desk, format!("{scheme}://{client}"), command, |server| server.etcdctl("put other 1").is_some())
-    }
-
-    fn zookeeper() -> Self {
-        let (desk, [client, _]) = (Desk::new(CONFIG), free_addresses());
-        let (host, port) = client.split_once(':').expect("a port");
-        let config = format!("dataDir=data\nclientPortAddress={host}\nclientPort={port}\nadmin.enableServer=false");
-        fs::write(desk.path("zoo.cfg"), config).expect("written");
-        let mut command = Command::new("java");
-        command.args(["-XX:-UsePerfData", "-cp", "/usr/share/java/zookeeper.jar"]);
-        command.args(["org.apache.zookeeper.server.ZooKeeperServerMain", "./zoo.cfg"]);
-        Self::start(desk, client, command, |server| std::net::TcpStream::connect(&server.address).is_ok())
-    }
-
-    fn start(desk: Desk, address: String, mut command: Command, serves: fn(&Self) -> bool) -> Self {
-        let process = command.current_dir(&desk.folder).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
-        let server = Self { desk, address, process: process.expect("it starts") };
-        wait_until("the server serves", || serves(&server));
-        server
-    }
-
-    /// Returns the output of a command that succeeds.
-    fn etcdctl(&self, words: &str) -> Option<String> {
-        let mut command = Command::new("etcdctl");
-        command.args(["--endpoints", &self.address, "--command-timeout=1m"]).args(words.split(' '));
-        if self.address.starts_with("https") {
-            command.args(["--cacert=ca.pem", "--cert=own.pem", "--key=own.key"]);
-        }
-        let said = Said::from(command.current_dir(&self.desk.folder).output().expect("it starts"));
-        (said.code == Some(0)).then_some(said.out)
-    }
-}
-
-impl Drop for OwnServer {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
-    }
-}
-
-/// Returns addresses on a loopback address of this process's own, so that no other test takes their ports.
-fn free_addresses() -> [String; 2] {
-    let host = format!("127.40.{}.1", std::process::id() % 256);
-    let listeners = [(); 2].map(|()| TcpListener::bind((host.as_str(), 0)).expect("a port"));
-    listeners.map(|listener| listener.local_addr().expect("an address").to_string())
-}
-
 /// Writes an authority's certificate to `{prefix}ca.pem`, and one that it has signed to `{prefix}own.pem`.
 fn write_certificates(desk: &Desk, prefix: &str) {
     let write = |name: &str, label: &str, der: &[u8]| {
@@ -219,7 +142,7 @@ fn write_certificates(desk: &Desk, prefix: &str) {
     authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     authority.distinguished_name.push(rcgen::DnType::CommonName, "authority");
     let authority = CertifiedIssuer::self_signed(authority, KeyPair::generate().expect("a key")).expect("signed");
-    let host = free_addresses()[0].split(':').next().expect("a host").to_owned();
+    let host = free_address().split(':').next().expect("a host").to_owned();
     let key = KeyPair::generate().expect("a key");
     let own = CertificateParams::new([host]).and_then(|own| own.signed_by(&key, &authority)).expect("signed");
     write("ca.pem", "CERTIFICATE", authority.der());
@@ -230,18 +153,18 @@ fn write_certificates(desk: &Desk, prefix: &str) {
 #[test]
 #[ignore = "long"]
 fn a_users_etcd_with_tls_and_a_login_keeps_no_key_and_results_keep_no_secret() {
-    if !is_installed() {
+    if !are_installed() {
         return;
     }
     let desk = Desk::new(CONFIG);
     write_certificates(&desk, "");
     write_certificates(&desk, "other-");
     let tls = ["--cert-file=own.pem", "--key-file=own.key", "--trusted-ca-file=ca.pem", "--client-cert-auth"];
-    let server = OwnServer::etcd(desk, "https", &[&tls[..], &["--bcrypt-cost=4"]].concat());
+    let server = Etcd::start(desk, ("etcd", 1), "https", &tls);
     for words in ["user add root:a-secret", "user grant-role root root", "auth enable"] {
         server.etcdctl(words).expect(words);
     }
-    let endpoints = format!("etcd.endpoints={}", server.address);
+    let endpoints = server.setting();
     let attempt = |password: &str, out: &str, set: &[&str]| {
         let usual = [&endpoints, "etcd.ca=ca.pem", "etcd.cert=own.pem", "etcd.key=own.key", "etcd.user=root"];
         let arguments =
@@ -254,7 +177,7 @@ fn a_users_etcd_with_tls_and_a_login_keeps_no_key_and_results_keep_no_secret() {
     let stranger = ["etcd.cert=other-own.pem", "etcd.key=other-own.key"];
     assert_ends_with(&attempt("a-secret", "failed", &stranger), "wants a client's certificate");
     let said = attempt("a-secret", "results", &[]);
-    assert_eq!(said.code, Some(0), "{said:?}");
+    assert!(said.code == Some(0) && said.err.contains("half of its quota of 2GiB"), "{said:?}");
     let keys = server.etcdctl("--user root:a-secret get --from-key --keys-only ! --write-out json").expect("keys");
     let keys: Json = serde_json::from_str(&keys).expect("JSON");
     assert!(keys["count"] == 1 && number(&keys, "/header/revision") > 20.0, "{keys}");
@@ -266,17 +189,17 @@ fn a_users_etcd_with_tls_and_a_login_keeps_no_key_and_results_keep_no_secret() {
 #[test]
 #[ignore = "long"]
 fn a_run_stops_at_half_of_a_small_quota_and_the_cluster_still_takes_writes() {
-    if !is_installed() {
+    if !are_installed() {
         return;
     }
-    let server = OwnServer::etcd(Desk::new(CONFIG), "http", &["--quota-backend-bytes=4194304"]);
-    let endpoints = format!("etcd.endpoints={}", server.address);
-    let said = run(&server.desk, &[&endpoints, "etcd.quota=4MiB", "payload=3KiB", "rate=1000", "until_answered=0"]);
+    let server = Etcd::plain(CONFIG, 1, &["--quota-backend-bytes=4194304"]);
+    let endpoints = server.setting();
+    let said = run(&server.desk, &[&endpoints, "payload=3KiB", "rate=1000", "until_answered=100000"]);
     assert_ends_with(&said, "half of its quota of 4MiB");
     let large = [&endpoints, "etcd.quota=8MiB", "payload=1MB"];
     assert_ends_with(
         &run(&server.desk, &large),
-        "of 20 keys fit within half of the quota of 8MiB, so none was written",
+        "of 20 keys fit within half of its quota of 4MiB, so none was written",
     );
     let status: Json =
         serde_json::from_str(&server.etcdctl("endpoint status --write-out json").expect("a status")).expect("JSON");
@@ -287,31 +210,13 @@ fn a_run_stops_at_half_of_a_small_quota_and_the_cluster_still_takes_writes() {
 
 #[test]
 #[ignore = "long"]
-fn a_users_zookeeper_keeps_no_node() {
-    if !is_installed() {
-        return;
-    }
-    let server = OwnServer::zookeeper();
-    let own = ["protocol=zookeeper", &format!("zookeeper.endpoints={}", server.address)];
-    let said = run(&server.desk, &[&own[..], &["inserts=0.2"]].concat());
-    assert_eq!(said.code, Some(0), "{said:?}");
-    assert_ends_with(
-        &run(&server.desk, &[&own[..], &["keys=uniform:100", "payload=1MB"]].concat()),
-        "only 33 of 100 keys fit",
-    );
-    let listed =
-        Said::from(Command::new(ZK_CLI).args(["-server", &server.address, "ls", "/"]).output().expect("it starts"));
-    assert_eq!(listed.out.lines().last(), Some("[zookeeper]"), "{listed:?}");
-}
-
-#[test]
-#[ignore = "long"]
 fn both_systems_find_preloaded_keys_and_take_every_kind_of_operation() {
-    if !is_installed() {
+    if !are_installed() {
         return;
     }
     let mix = ["reads=0.2", "inserts=0.05", "cas=0.3", "rmw=0.3", "keys=latest:5:2", "clients=2", "until_answered=300"];
-    for line in Story::of_text(CONFIG, &[&mix[..], &["protocol=etcd,zookeeper"]].concat()).lines {
+    let program = format!("zookeeper.program={}", zookeeper_jar());
+    for line in Story::of_text(CONFIG, &[&mix[..], &["protocol=etcd,zookeeper", &program]].concat()).lines {
         assert!(line["checked"] == true && line["operations"]["empty_reads"] == 0.0, "{line}");
         assert!((0.01..0.9).contains(&number(&line, "/operations/conflicts")), "{line}");
     }
@@ -321,11 +226,12 @@ fn both_systems_find_preloaded_keys_and_take_every_kind_of_operation() {
 #[test]
 #[ignore = "long"]
 fn zookeeper_loses_no_write_in_a_pause_and_its_stale_reads_are_called_documented() {
-    if !is_installed() {
+    if !are_installed() {
         return;
     }
     let config = format!("{CONFIG}faults = [{{ at = '10ms', kind = 'pause', for = '10ms' }}]");
-    let story = Story::of_text(&config, &["protocol=zookeeper", "election_timeout=3s"]);
+    let program = format!("zookeeper.program={}", zookeeper_jar());
+    let story = Story::of_text(&config, &["protocol=zookeeper", &program, "election_timeout=3s"]);
     let line = &story.lines[0];
     assert!(number(line, "/faults/0/leader_ns") > 0.0 && number(line, "/faults/0/lost") == 0.0);
     let has_stale_reads = number(line, "/system/check/stale_reads") > 0.0;

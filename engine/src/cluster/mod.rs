@@ -65,6 +65,7 @@ pub use control::Phase;
 use control::{Begun, Control};
 pub(crate) use event::voters_up;
 pub use event::{Event, EventKind, VotersUp};
+pub(crate) use faults::OBSERVED;
 use faults::{FaultPlan, Pacer, Progress};
 pub use faults::{FaultReport, Side, SplitReport};
 pub use node_report::{Memory, Usage};
@@ -78,7 +79,7 @@ use setup::{NodeSetup, RecordOptions};
 pub(crate) use stages::{StageTimes, Stages};
 pub(crate) use stalls::{Stall, StallCause};
 use system::SystemCluster;
-pub(crate) use system::{RecordedOperation, SystemReport};
+pub(crate) use system::{RecordedOperation, SystemReport, WatchEvent};
 use threads::Threads;
 pub(crate) use utilisation::{NodeRole, NodeUse, Nodes};
 use virtual_time::World;
@@ -192,7 +193,9 @@ pub(crate) fn measure_placed(
     }
     let fates = faults.iter().any(|fault| matches!(fault.kind, FaultKind::Split { .. }));
     let restarts = faults.iter().any(|fault| fault.returns() && fault.target != Target::Client);
-    let record = RecordOptions { trace: traced, timeline: !faults.is_empty(), fates, live: live.is_some(), restarts };
+    // The operator of a running cluster may bring faults about.
+    let timeline = !faults.is_empty() || point.is_attached();
+    let record = RecordOptions { trace: traced, timeline, fates, live: live.is_some(), restarts };
     tcp_congestion(point)?;
     let mut control = Control::new(Clock::start());
     control.live = live;
@@ -210,7 +213,7 @@ pub(crate) fn measure_placed(
         !interrupted.load(Ordering::Relaxed)
     };
     let mut cluster: Box<dyn Cluster> = match point.cluster.protocol.card().system {
-        Some(card) => Box::new(SystemCluster::start(point, card, &setups, &control, network, goes_on)?),
+        Some(card) => Box::new(SystemCluster::start(point, (card, run), &setups, &control, network, goes_on)?),
         None if point.is_virtual() => Box::new(World::new(point, seed, faults, record, &control, goes_on)),
         None if point.cluster.placement == Placement::Threads => {
             Box::new(Threads::start(point, &setups, &control, network)?)
@@ -229,7 +232,7 @@ pub(crate) fn measure_placed(
     let mut report = cluster.end()?;
     // This process may run on none of the hosts.
     let process_cpu_ns = if report.hosts.is_some() { 0 } else { own_cpu_ns } + report.elsewhere_cpu_ns;
-    let (hosts, system) = (report.hosts.clone(), report.system.take());
+    let hosts = report.hosts.clone();
     let stalls::Stalls(stalls) = report.nodes.iter().map(|node| &node.stalls).collect();
     let notes = report.nodes.iter_mut().map(|node| std::mem::take(&mut node.notes)).collect();
     let longest_wait = control.longest_wait().zip(control.window());
@@ -265,7 +268,7 @@ pub(crate) fn measure_placed(
         operations,
         other_outage,
         notes,
-        system,
+        system: report.system,
     })
 }
 
@@ -291,7 +294,15 @@ fn begin_preloading(point: &Point, control: &Control) -> Result<(), DriveError> 
 /// Adds the causes that only a protocol from elsewhere has to a lack of answers.
 fn of_guest(protocol: ProtocolName, error: DriveError) -> DriveError {
     match error {
-        _ if protocol.is_system() => error,
+        DriveError::NoAnswer { waited } if protocol.card().system.is_some() => {
+            let setting =
+                protocol.card().system.and_then(|card| card.connection_limit).unwrap_or("its limit of connections");
+            DriveError::at(protocol.name())(std::io::Error::other(format!(
+                "its members served, but did not take the connections of all clients within {} s; lower `load.clients`, or raise \
+                 {setting} or the limit of open files (`ulimit -n`)",
+                waited.as_secs()
+            )))
+        }
         DriveError::NoAnswer { waited } | DriveError::NoVirtualAnswer { waited } if protocol.is_guest() => {
             DriveError::at(protocol.name())(std::io::Error::other(format!(
                 "no replica answered a client within {} s; perhaps `cluster.heartbeat` or `cluster.election_timeout` is \

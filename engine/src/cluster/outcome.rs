@@ -173,7 +173,8 @@ impl ClusterReport {
         let (effects, others) = evidence.effects();
         let faults = (0..faults.len()).map(|index| evidence.with_recovery(index, &effects, &others)).collect();
         (timeline.effects, timeline.other_outages) = (effects, others);
-        faults
+        let observed = self.system.as_ref().filter(|_| point.is_attached());
+        observed.map_or(faults, |system| faults::observed::of(system, window, timeline))
     }
 }
 

@@ -252,7 +252,9 @@ impl Figure {
 
     /// Returns the value that a limit is held against.
     pub(crate) fn limited_value(self, line: &Json) -> Option<f64> {
-        let value = self.rank_value(line)?;
+        // A running cluster whose timeline shows no fault had no outage of one.
+        let is_spared = self.also_limited.is_some() && line["timeline"].is_object() && line["faults"][0].is_null();
+        let value = self.rank_value(line).or(is_spared.then_some(0.0))?;
         Some(self.also_limited.and_then(|place| self.at(line, place)).map_or(value, |other| self.worse(value, other)))
     }
 

@@ -2,6 +2,8 @@
 
 use std::process::ExitCode;
 
+use std::time::Duration;
+
 use quorumbench_protocols::deltas::Propagation;
 use quorumbench_protocols::{CommitNotice, Feature, PeerSet, Protocol};
 
@@ -9,7 +11,7 @@ use crate::cluster::Builder;
 use crate::sim::cli::SimArgs;
 use crate::sim::{CheckedProtocol, Opaque, Simulator};
 use crate::spec::{ExperimentKind, Point};
-use crate::systems::System;
+use crate::systems::{System, SystemSession, SystemSettings};
 
 /// The description of a protocol: its name, what it can do, and the functions that build and check it.
 #[derive(Clone, Copy, Debug)]
@@ -47,7 +49,7 @@ pub(crate) struct SystemCard {
     pub(crate) adapter: &'static dyn System,
     /// The port of an endpoint that names none.
     pub(crate) usual_port: Option<u16>,
-    /// The quota of a database whose members tell none.
+    /// The quota of the members that a run starts.
     pub(crate) usual_quota: Option<u64>,
     pub(crate) max_value_bytes: usize,
     /// True if a key must be created before it is written.
@@ -58,7 +60,26 @@ pub(crate) struct SystemCard {
     pub(crate) warm_up_writes: usize,
     /// The document that lets a deposed leader answer reads with old values.
     pub(crate) stale_reads: Option<&'static str>,
+    /// True if removing a key may not free the room of its writes.
+    pub(crate) keeps_versions: bool,
+    /// True if it takes [`Watch`](crate::systems::SystemRequest::Watch), and has the keys `watchers` and `prefixes`.
+    pub(crate) has_watches: bool,
+    /// True if a member can take more than `max_value_bytes`, and says so if it does not.
+    pub(crate) tells_value_limit: bool,
+    /// Sessions that ask a member for its limits, and answer with a status.
+    pub(crate) limit_questions: &'static [NewSession],
+    /// The setting of a member that limits the connections from one address.
+    pub(crate) connection_limit: Option<&'static str>,
+    /// The pause between two questions for the status of a user's member.
+    pub(crate) status_pause: Duration,
+    /// The command of its own client that removes all keys below `ROOT`.
+    pub(crate) removal: Option<&'static str>,
+    /// Reads the keys that the variables of its own client stand for.
+    pub(crate) variables: Option<ReadVariables>,
 }
+
+type NewSession = fn(&SystemSettings) -> Box<dyn SystemSession>;
+type ReadVariables = fn() -> Result<Vec<(&'static str, String)>, String>;
 
 impl SystemCard {
     pub(crate) const fn new(adapter: &'static dyn System) -> Self {
@@ -71,6 +92,14 @@ impl SystemCard {
             has_versions: false,
             warm_up_writes: 0,
             stale_reads: None,
+            keeps_versions: true,
+            has_watches: false,
+            tells_value_limit: false,
+            limit_questions: &[],
+            connection_limit: None,
+            status_pause: Duration::from_millis(250),
+            removal: None,
+            variables: None,
         }
     }
 }
@@ -131,14 +160,20 @@ impl OwnSetting {
 }
 
 /// The keys that each system has.
-pub(crate) const SYSTEM_SETTINGS: [OwnSetting; 3] = [
+pub(crate) const SYSTEM_SETTINGS: [OwnSetting; 4] = [
     OwnSetting::new("program", SettingForm::Paths, "auto", "the program of the members; auto for the installed one"),
     OwnSetting::new("args", SettingForm::Words, "auto", "further arguments of each member; auto for none"),
     OwnSetting::new(
         "endpoints",
         SettingForm::Words,
         "auto",
-        "HOST:PORT of each member of a running cluster; auto to start members for each point",
+        "HOST:PORT of each member of a running cluster, the last with a path to stay below; auto to start members for each point",
+    ),
+    OwnSetting::new(
+        "max_bytes",
+        SettingForm::Single,
+        "0B",
+        "the most that a run adds to a member; 0B for half of a known quota, or else 32MiB in a running cluster",
     ),
 ];
 

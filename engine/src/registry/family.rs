@@ -17,7 +17,7 @@ use crate::replica::store::Coordination;
 use crate::results::PointResult;
 use crate::run::runner::Runner;
 use crate::spec::conflict::Conflict;
-use crate::spec::{Key, Point};
+use crate::spec::{Key, Point, Spec};
 use crate::trials::hosts::ServeHost;
 
 /// Protocols or workloads that belong together. A family names what it has, and takes the rest from [`EMPTY`](Self::EMPTY).
@@ -29,6 +29,8 @@ pub(crate) struct Family {
     pub(crate) conflict: fn(&Point) -> Option<Conflict>,
     /// Says why a point cannot run with this build or on this machine. It is asked before a run, and not about stored ones.
     pub(crate) preflight: fn(&Point) -> Result<(), String>,
+    /// Returns its notes about a config, which are printed before a run and stored with it.
+    pub(crate) notes: fn(&Spec) -> Vec<String>,
     /// Returns its own way to run a point; `None` where clients send commands to a cluster, or the point is not its own.
     pub(crate) runner: fn(&Point) -> Option<&'static dyn Runner>,
     pub(crate) trials: Option<Trials>,
@@ -65,6 +67,7 @@ impl Family {
         keys: &[],
         conflict: |_| None,
         preflight: |_| Ok(()),
+        notes: |_| Vec::new(),
         runner: |_| None,
         trials: None,
         subject: "",

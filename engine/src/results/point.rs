@@ -330,7 +330,7 @@ pub struct EventLine {
 /// window.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct FaultLine {
-    /// The kind of fault, as in the config.
+    /// The kind of fault, as in the config; `observed` for an election or a lost member of a running cluster.
     pub kind: String,
     /// The replica that was hit, or the last of several; null if the fault never began, or has no single replica.
     pub target: Option<u32>,

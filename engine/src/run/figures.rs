@@ -65,7 +65,7 @@ pub(super) fn result(
         leaders: Some(leaders(point, outcome)),
         warnings: warnings.iter().map(|warning| warning_text(warning, outcome, effects)).collect(),
         events: outcome.events.iter().map(event).collect(),
-        faults: outcome.faults.iter().zip(effects).map(fault_line).collect(),
+        faults: outcome.faults.iter().zip(effects).map(|(fault, effect)| fault_line(point, fault, effect)).collect(),
         transactions: recording
             .transactions
             .as_ref()
@@ -134,10 +134,10 @@ fn leaders(point: &Point, outcome: &Outcome) -> Leaders {
     Leaders { start: led(0), end: led(1), regions, uneven: point.is_uneven() }
 }
 
-fn fault_line((fault, effect): (&FaultReport, &Effect)) -> FaultLine {
+fn fault_line(point: &Point, fault: &FaultReport, effect: &Effect) -> FaultLine {
     let lasted_ns = fault.at_ns.zip(fault.until_ns).map(|(at, until)| until.abs_diff(at));
     FaultLine {
-        kind: fault.kind.name().to_string(),
+        kind: if point.is_attached() { cluster::OBSERVED.into() } else { fault.kind.name().to_string() },
         target: fault.node.map(|node| node.0),
         at_ns: fault.at_ns,
         until_ns: fault.until_ns,

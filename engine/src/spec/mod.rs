@@ -53,6 +53,7 @@
 // Values and typed settings. Each group of modules imports only from itself and the groups before it.
 mod any_path;
 mod distribution;
+mod environment;
 mod error;
 mod fault_kinds;
 mod files;
@@ -321,7 +322,7 @@ impl Spec {
                 Needs::Counting => point.counter != CounterName::Off,
                 Needs::Regions => point.has_clients_in_several_regions(),
                 Needs::Keys => kind == ExperimentKind::Commands && point.cluster.machine == MachineName::Kv,
-                Needs::Faults => !faults.is_empty(),
+                Needs::Faults => !faults.is_empty() || point.is_attached(),
                 Needs::Split => faults.iter().any(|fault| matches!(fault.kind, FaultKind::Split { .. })),
                 Needs::Own(requirement) => (requirement.is_met)(point),
             }

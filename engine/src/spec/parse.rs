@@ -8,6 +8,7 @@ use super::auto_rate;
 use super::conflict::Conflict;
 use super::disks;
 use super::document::{Document, read_document};
+use super::environment;
 use super::error::{Complaint, Mistakes, Source, SpecError};
 use super::expand;
 use super::fault;
@@ -108,6 +109,8 @@ fn settings(
         None => key.default_value().map(|value| vec![value]).ok_or_else(|| missing(key, document)),
     });
     let mut settings = settings.collect::<Result<Vec<_>, _>>()?;
+    environment::assume(&mut settings, |key| given[keys::position(key)].is_some())
+        .map_err(|conflict| conflicting(conflict, None, given, document))?;
     for key in systems::assume(&mut settings, |key| given[keys::position(key)].is_some()) {
         expand::reset_if_idle(key, &mut settings);
     }

@@ -25,7 +25,34 @@ impl Point {
 
     /// Lists the members of a user's own cluster.
     pub(crate) fn endpoints(&self) -> impl Iterator<Item = &str> {
-        endpoints(self.system_text(ENDPOINTS).unwrap_or_default())
+        endpoints(split_chroot(self.system_text(ENDPOINTS).unwrap_or_default()).0)
+    }
+
+    /// Returns the path after the last endpoint, below which the run stays; empty without one.
+    pub(crate) fn chroot(&self) -> &str {
+        split_chroot(self.system_text(ENDPOINTS).unwrap_or_default()).1
+    }
+
+    /// Returns the parent of the keys of all runs in a system.
+    pub(crate) fn root(&self) -> String {
+        format!("{}/quorumbench", self.chroot())
+    }
+
+    /// Returns the number of clients that watch all keys of a system.
+    pub(crate) fn watchers(&self) -> usize {
+        self.watch_count("watchers").unwrap_or(0) as usize
+    }
+
+    /// Returns the number of prefixes that the keys of a system are spread over.
+    pub(crate) fn prefixes(&self) -> u64 {
+        self.watch_count("prefixes").unwrap_or(1)
+    }
+
+    fn watch_count(&self, name: &str) -> Option<u64> {
+        self.settings
+            .count(name)
+            .ok()
+            .filter(|_| self.cluster.protocol.card().system.is_some_and(|card| card.has_watches))
     }
 
     /// Returns whether the point measures a user's own cluster.
@@ -36,6 +63,16 @@ impl Point {
 
 fn endpoints(text: &str) -> impl Iterator<Item = &str> {
     text.split(|c: char| c == ',' || c.is_whitespace()).filter(|endpoint| !endpoint.is_empty())
+}
+
+/// Splits `HOST:PORT,HOST:PORT/PATH` into the endpoints and the path, which has no slash at its end.
+fn split_chroot(text: &str) -> (&str, &str) {
+    let text = text.trim_end_matches(|c: char| c == ',' || c.is_whitespace());
+    let last = endpoints(text).last().unwrap_or_default();
+    let host_and_path = last.split_once("://").map_or(last, |(_, rest)| rest);
+    let path_len = host_and_path.find('/').map_or(0, |slash| host_and_path.len() - slash);
+    let (endpoints, path) = text.split_at(text.len() - path_len);
+    (endpoints, path.trim_end_matches('/'))
 }
 
 const ENDPOINTS: &str = "endpoints";

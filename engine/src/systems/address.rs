@@ -34,6 +34,22 @@ pub(crate) struct WrittenEndpoint {
     port: u16,
 }
 
+impl MemberAddress {
+    /// Returns the scheme, host and port, by which a proxy may route.
+    pub(crate) fn origin(&self) -> String {
+        let scheme = if self.tls.is_some() { "https" } else { "http" };
+        let is_endpoint = WrittenEndpoint::parse(&self.name, None).is_ok();
+        format!("{scheme}://{}", if is_endpoint { self.name.clone() } else { self.socket.to_string() })
+    }
+
+    /// Returns the address for a connection that does not speak HTTP/2.
+    pub(crate) fn without_alpn(&self) -> Self {
+        let mut address = self.clone();
+        address.tls.iter_mut().for_each(|(config, _)| Arc::make_mut(config).alpn_protocols.clear());
+        address
+    }
+}
+
 impl WrittenEndpoint {
     /// Parses `HOST:PORT`, with or without a scheme. The error completes a sentence about the text.
     pub(crate) fn parse(text: &str, usual_port: Option<u16>) -> Result<Self, &'static str> {
@@ -48,7 +64,7 @@ impl WrittenEndpoint {
             return Err("has a login, which results would store");
         }
         if rest.contains('/') {
-            return Err("has a path");
+            return Err("has a path, which only the last may have");
         }
         let has_port = |_: &(&str, &str)| rest.parse::<IpAddr>().is_err() && !rest.ends_with(']');
         let (host, port) = match rest.rsplit_once(':').filter(has_port) {
@@ -60,19 +76,18 @@ impl WrittenEndpoint {
         Ok(Self { is_secure, host, port: port.ok_or("has no valid port")? })
     }
 
-    /// Finds the first address of the host that accepts a connection.
-    pub(crate) fn reach(&self, tls: Option<&Arc<ClientConfig>>) -> io::Result<MemberAddress> {
-        let mut failure = io::Error::other("the name has no address");
+    /// Finds the first address of the host that accepts a connection. If none does, returns the first with its error.
+    pub(crate) fn reach(&self, tls: Option<&Arc<ClientConfig>>) -> io::Result<(MemberAddress, Option<io::Error>)> {
+        let mut first = None;
         for socket in (&*self.host.to_str(), self.port).to_socket_addrs()? {
+            let address =
+                MemberAddress { name: self.to_string(), socket, tls: tls.map(|it| (it.clone(), self.host.clone())) };
             match TcpStream::connect_timeout(&socket, CONNECT_PATIENCE) {
-                Ok(_) => {
-                    let tls = tls.map(|config| (config.clone(), self.host.clone()));
-                    return Ok(MemberAddress { name: self.to_string(), socket, tls });
-                }
-                Err(error) => failure = error,
+                Ok(_) => return Ok((address, None)),
+                Err(error) => first = first.or(Some((address, Some(error)))),
             }
         }
-        Err(failure)
+        first.ok_or_else(|| io::Error::other("the name has no address"))
     }
 }
 

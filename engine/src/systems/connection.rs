@@ -83,6 +83,11 @@ impl MemberConnection {
         self.is_connected && self.session.is_ready()
     }
 
+    /// Returns the number of open requests beyond which further ones wait, if the member has told one.
+    pub(crate) fn max_open(&self) -> Option<usize> {
+        self.session.max_open()
+    }
+
     /// Returns the events after which the connection needs a turn.
     pub(crate) fn interest(&self) -> PollFd<'_> {
         let has_output = self.tls.as_ref().map_or(!self.buffers.output.is_empty(), |tls| tls.wants_write());
@@ -167,6 +172,10 @@ fn refusal(error: &rustls::Error) -> io::Error {
     let remedy = match error {
         rustls::Error::InvalidCertificate(_) => {
             "its certificate must be signed by `ca`, and name the host in `endpoints`"
+        }
+        rustls::Error::AlertReceived(rustls::AlertDescription::HandshakeFailure) => {
+            "its key may be on the curve P-521, as that of --auto-tls is, which this client lacks; give it one of P-256, P-384, \
+             Ed25519 or RSA. Over TLS 1.2, it may instead miss `cert` and `key`"
         }
         rustls::Error::AlertReceived(_) => "it wants a client's certificate that it trusts, in `cert` and `key`",
         _ => "if it has no TLS, leave `ca` out",

@@ -18,6 +18,7 @@ use crate::spec::Point;
 
 pub(crate) mod address;
 pub(crate) mod connection;
+pub(crate) mod growth;
 
 /// The adapter of a system.
 pub trait System: Debug + Send + Sync + 'static {
@@ -63,6 +64,12 @@ pub trait SystemSession {
     /// Returns whether the session takes requests, for example after a greeting.
     fn is_ready(&self) -> bool {
         true
+    }
+
+    /// Returns the number of open requests beyond which the member makes further ones wait, if it has told one.
+    #[doc(hidden)]
+    fn max_open(&self) -> Option<usize> {
+        None
     }
 
     /// Appends the last output of a connection that the client closes.
@@ -111,6 +118,9 @@ pub enum SystemRequest<'a> {
     /// Hands leadership to the member with this id.
     #[doc(hidden)]
     HandOver(u64),
+    /// Asks for a reply to each write below this prefix: from this version on, or with 0 from now on.
+    #[doc(hidden)]
+    Watch(&'a str, u64),
 }
 
 /// A member's reply.
@@ -141,6 +151,15 @@ pub enum SystemReply {
     /// The key of a swap has this other value and version.
     #[doc(hidden)]
     Conflict(Option<Bytes>, u64),
+    /// Like `Refused`, because the session must log in again, which it does.
+    #[doc(hidden)]
+    LoginExpired,
+    /// A watch has begun, when the system had this version.
+    #[doc(hidden)]
+    Watching(u64),
+    /// A watched key was written, and has this version.
+    #[doc(hidden)]
+    Changed(String, u64),
 }
 
 impl SystemReply {
@@ -170,7 +189,15 @@ pub struct MemberStatus {
     /// The version of its program.
     pub version: String,
     pub(crate) id: u64,
+    /// The id of its leader; 0 if it does not tell that.
+    pub(crate) leader_id: u64,
     pub(crate) cluster_id: u64,
+    pub(crate) is_learner: bool,
+    /// True if this user may not ask for its role.
+    pub(crate) is_denied: bool,
+    pub(crate) heap_bytes: Option<u64>,
+    /// The most connections that it takes from one address.
+    pub(crate) max_connections: Option<usize>,
     /// Bytes of its database, if a quota limits them.
     pub(crate) database_bytes: Option<u64>,
     pub(crate) quota_bytes: Option<u64>,
@@ -192,6 +219,10 @@ pub struct SystemSettings {
     pub args: Vec<String>,
     /// All keys of the system's table, among them those of [`Program::setting`](crate::Program::setting).
     pub own: Settings,
+    /// The parent of the keys of all runs.
+    pub(crate) root: String,
+    /// The scheme, host and port of the member that a session is for.
+    pub(crate) origin: String,
 }
 
 /// The place of a member that is about to start.
@@ -227,6 +258,8 @@ impl SystemSettings {
             program: point.system_text("program").map(PathBuf::from),
             args: point.system_text("args").unwrap_or_default().split_whitespace().map(str::to_owned).collect(),
             own: point.settings.clone(),
+            root: point.root(),
+            origin: String::new(),
         }
     }
 }

@@ -22,9 +22,11 @@ pub mod alive;
 pub mod browser;
 pub mod checked;
 pub mod desk;
+pub mod mock_etcd;
 pub mod network;
 pub mod reported;
 pub mod repository;
+pub mod servers;
 pub mod story;
 
 /// Settings with which a point ends on its answers, and not by the clock. The duration only limits a hang.

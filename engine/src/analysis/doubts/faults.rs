@@ -4,6 +4,7 @@ use serde::Deserialize;
 use serde_json::Value as Json;
 
 use super::trouble::Found;
+use crate::cluster::OBSERVED;
 use crate::figures::Figure;
 use crate::measure::{Effect, MIN_WAIT_NS, Outage};
 use crate::results::{FaultLine, PointResult};
@@ -192,6 +193,7 @@ fn event(result: &PointResult, effects: &[Effect], index: usize) -> String {
         Some(FaultName::Cut) => format!("{whom} was cut"),
         Some(FaultName::Loss) => format!("{whom} began to lose packets"),
         Some(FaultName::Load) => "the load changed".to_owned(),
+        _ if fault.kind == OBSERVED => whom.to_owned(),
         _ if is_change(fault) => "a change of members began".to_owned(),
         _ => format!("the fault {}", fault.kind),
     };

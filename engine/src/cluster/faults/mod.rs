@@ -3,6 +3,7 @@
 mod done;
 mod effects;
 mod inject;
+pub(super) mod observed;
 mod offer;
 mod pacing;
 mod plan;
@@ -12,6 +13,7 @@ mod roster;
 
 pub(super) use effects::Evidence;
 pub(super) use inject::{ActiveFaults, FaultInjector};
+pub(crate) use observed::OBSERVED;
 pub(super) use offer::Offer;
 pub(super) use pacing::{Pacer, Progress};
 pub(super) use plan::{FaultPlan, FaultTarget};

@@ -80,7 +80,7 @@ pub(in crate::cluster) fn of(
         let shares_start = times[index + 1..].iter().any(|later| later.began == times[index].began);
         let times = &times[index];
         let next = began().filter(|&other| times.began.is_some_and(|at| other > at)).min();
-        let mut report = FaultReport::none(fault.kind, done);
+        let mut report = FaultReport::none(fault.kind, done.hit.node);
         (report.at_ns, report.until_ns) = (times.began, times.ended);
         if let Some(at) = times.began.filter(|&at| at < length) {
             let scope = Scope {
@@ -167,10 +167,10 @@ struct Scope {
 }
 
 impl FaultReport {
-    fn none(kind: FaultKind, done: &Done) -> Self {
+    pub(super) fn none(kind: FaultKind, node: Option<NodeId>) -> Self {
         Self {
             kind,
-            node: done.hit.node,
+            node,
             at_ns: None,
             until_ns: None,
             gap_ns: None,
@@ -462,7 +462,7 @@ mod tests {
         let times = Times { began: Some(300), ended: Some(510), early_ns: 0 };
         let scope = Scope { at: 300, undone: 510, end: 1000, is_last: true };
         let of = |behind| {
-            let mut report = FaultReport::none(FaultKind::Pause, &done);
+            let mut report = FaultReport::none(FaultKind::Pause, None);
             report.see_events(scope, &times, &Done { behind, ..done.clone() }, &events);
             report.catch_up_ns.zip(report.catch_up_bytes)
         };

@@ -2,7 +2,6 @@
 //!
 //! Members forward writes and never redirect, so the gateway answers in their place, from their status.
 
-use std::fmt::Write as _;
 use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -14,7 +13,7 @@ use quorumbench_transports::storage::{FileWrite, FileWritten};
 use quorumbench_transports::{Clock, ConnectionChange, Counters, Transport};
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::report::{RecordedOperation, hash_of};
+use super::report::{RecordedOperation, RequestCounts, hash_of};
 use super::service::Service;
 use crate::load::KvCommand;
 use crate::load::batch::{BatchHead, Commands};
@@ -24,6 +23,7 @@ use crate::load::probe::{LeaderProbe, PING};
 use crate::load::request::Request;
 use crate::spec::EntryName;
 use crate::systems::connection::{MemberConnection, wait};
+use crate::systems::growth::{NODE_BYTES, write_bytes};
 use crate::systems::{SystemReply, SystemRequest};
 
 /// A client's connections to all members.
@@ -36,7 +36,7 @@ pub(super) struct Gateway {
     /// Frames for the client.
     frames: Vec<Frame>,
     changes: Vec<ConnectionChange>,
-    /// `None` unless the run is checked.
+    /// `None` unless the run is checked or has watchers.
     history: Option<Vec<RecordedOperation>>,
     /// The election after which the last witness reads were sent, and the number of writes that still get some.
     witnessed: (u64, usize),
@@ -46,6 +46,7 @@ pub(super) struct Gateway {
     /// Buffer for the path of a key.
     path: String,
     counters: Counters,
+    counts: RequestCounts,
 }
 
 /// A connection that is opened again and again, with its open requests.
@@ -93,18 +94,20 @@ enum RequestPurpose {
 impl Gateway {
     pub(super) fn new(service: Arc<Service>, client: NodeId, is_checked: bool, has_faults: bool) -> Self {
         let members = service.addresses.len();
-        let links = (0..members).cycle().take(if is_checked && has_faults { 2 * members } else { members });
+        let has_witnesses = is_checked && has_faults && !service.point.is_attached();
+        let links = (0..members).cycle().take(if has_witnesses { 2 * members } else { members });
         Self {
             client,
             clock: service.control.clock(),
             links: links.map(|member| MemberLink { member, ..MemberLink::default() }).collect(),
             frames: Vec::new(),
             changes: Vec::new(),
-            history: is_checked.then(Vec::new),
+            history: (is_checked || service.point.watchers() > 0).then(Vec::new),
             witnessed: (service.entry().1, 0),
             inserted: FxHashSet::default(),
             next_id: 0,
-            path: service.prefix.clone(),
+            path: String::new(),
+            counts: RequestCounts::default(),
             counters: Counters::default(),
             service,
         }
@@ -112,11 +115,14 @@ impl Gateway {
 
     /// Handles a frame of the client for a member.
     fn take(&mut self, member: usize, head: &Head, body: &Payload) -> io::Result<()> {
-        // The client learns of a closed connection, and sends again.
+        let (entry, elections) = self.service.entry();
         if !self.links[member].is_up {
+            // The client learns of a connection that closes, and sends again. Of one that never opened it learns here.
+            if self.service.point.is_attached() && entry.is_some_and(|entry| self.links[entry].is_up) {
+                self.changes.push(ConnectionChange::new(NodeId(member as u32), false));
+            }
             return Ok(());
         }
-        let (entry, elections) = self.service.entry();
         let is_open = |sequence| self.links[member].batches.get(&sequence) == Some(&elections);
         if head.kind == PING {
             return self.request(member, RequestPurpose::Ping, 0, Access::StaleGet);
@@ -147,17 +153,29 @@ impl Gateway {
                 (key, if mode == Some(ReadMode::Stale) { Access::StaleGet } else { Access::Get })
             }
             (None, Some(Swap { key, expected, value })) => (key, Access::Put(value, Some(expected))),
-            // The search for the cluster is over once all connections are open.
             (None, None) => {
-                if self.links.iter().all(|link| link.is_up) {
-                    self.tell(Request::Applied { first: sequence, batches: 1, slot: Slot::ZERO }.head(from));
-                }
+                self.end_search(from, sequence);
                 return Ok(());
             }
         };
         self.links[member].batches.insert(sequence, elections);
         let key = key.first_chunk().copied().map_or(0, u64::from_le_bytes);
         self.request(member, RequestPurpose::Batch(sequence), key, access)
+    }
+
+    /// Answers the client's search for the cluster, once the connections to all members that serve are open. The others count as
+    /// closed.
+    fn end_search(&mut self, from: NodeId, sequence: u64) {
+        let board = self.service.board.lock();
+        let is_awaited =
+            |link: &MemberLink| !self.service.point.is_attached() || board.members[link.member].status.serves;
+        if self.links.iter().any(|link| !link.is_up && is_awaited(link)) {
+            return;
+        }
+        drop(board);
+        let closed = self.links.iter().filter(|link| !link.is_up);
+        self.changes.extend(closed.map(|link| ConnectionChange::new(NodeId(link.member as u32), false)));
+        self.tell(Request::Applied { first: sequence, batches: 1, slot: Slot::ZERO }.head(from));
     }
 
     /// Returns the system's version for one that the client expects. Until an answer tells it another, the client knows only
@@ -169,14 +187,14 @@ impl Gateway {
 
     /// Sends a request over a link that is up.
     fn request(&mut self, link: usize, purpose: RequestPurpose, key: u64, access: Access<'_>) -> io::Result<()> {
-        self.path.truncate(self.service.prefix.len());
-        let _ = write!(self.path, "{key}");
+        self.service.layout.write_path(key, &mut self.path);
         let (value, expected) = match access {
             Access::Put(value, expected) => (Some(value), expected.map(|expected| self.version(key, expected))),
             Access::Get | Access::StaleGet => (None, None),
         };
-        let bytes = value.map_or(0, |value| self.service.growth(value.len()));
-        value.map_or(Ok(()), |_| self.service.reserve(bytes))?;
+        let node_bytes = if self.must_create(key) { NODE_BYTES } else { 0 };
+        let bytes = value.map_or(0, |value| node_bytes + write_bytes(&self.service.point, value.len()));
+        value.map_or(Ok(()), |_| self.service.guard.reserve(bytes))?;
         let is_stale = matches!(access, Access::StaleGet);
         let request = match (value, expected) {
             (Some(value), Some(version)) => SystemRequest::Swap(&self.path, value, version),
@@ -200,6 +218,10 @@ impl Gateway {
             version: None,
             expected,
         });
+        let max_open =
+            link.connection.as_ref().and_then(MemberConnection::max_open).filter(|&most| link.open.len() >= most);
+        let (held, max_open) = (max_open.is_some().into(), max_open.unwrap_or_default());
+        self.counts.add(RequestCounts { all: 1, held, max_open, expired: 0 });
         self.next_id += 1;
         link.connection.iter_mut().for_each(|connection| connection.request(self.next_id, request));
         link.open.insert(self.next_id, OpenRequest { purpose, operation, bytes });
@@ -244,7 +266,8 @@ impl Gateway {
         if let RequestPurpose::Batch(sequence) = purpose {
             link.batches.remove(&sequence);
         }
-        self.service.settle(bytes);
+        self.service.guard.settle(bytes);
+        self.counts.expired += u64::from(reply == SystemReply::LoginExpired);
         // Only an earlier copy of an insert can have created its key.
         let (reply, version) = if reply == SystemReply::Exists { (SystemReply::Done, None) } else { reply.split() };
         let applied = |first| Request::Applied { first, batches: 1, slot: Slot::ZERO };
@@ -254,7 +277,9 @@ impl Gateway {
             (RequestPurpose::Batch(sequence), SystemReply::Value(_)) => {
                 Some(Request::Served { sequence, slot: Slot::ZERO })
             }
-            (RequestPurpose::Batch(sequence), SystemReply::Refused(_)) => Some(Request::Busy { sequence }),
+            (RequestPurpose::Batch(sequence), SystemReply::Refused(_) | SystemReply::LoginExpired) => {
+                Some(Request::Busy { sequence })
+            }
             _ => None,
         };
         self.frames.extend(
@@ -313,7 +338,7 @@ impl Gateway {
     fn hang_up(&mut self, index: usize) {
         let fresh = MemberLink { member: self.links[index].member, used_at: self.clock.now(), ..MemberLink::default() };
         for request in std::mem::replace(&mut self.links[index], fresh).open.into_values() {
-            self.service.settle(request.bytes);
+            self.service.guard.settle(request.bytes);
             request.operation.filter(|operation| operation.is_write).into_iter().for_each(|write| self.record(write));
         }
     }
@@ -327,7 +352,9 @@ impl Gateway {
                 self.request(index, RequestPurpose::Own, 0, Access::StaleGet)?;
             } else if !link.is_up && idle_ns > if link.connection.is_some() { DIAL_PATIENCE_NS } else { DIAL_PAUSE_NS }
             {
-                (link.connection, link.used_at) = (self.service.connect(link.member).ok(), now);
+                let is_wanted = !self.service.board.lock().members[link.member].is_passed_over();
+                (link.connection, link.used_at) =
+                    (is_wanted.then(|| self.service.connect(link.member).ok()).flatten(), now);
             }
         }
         self.flush()
@@ -400,6 +427,7 @@ impl Drop for Gateway {
             }
         }
         (0..self.links.len()).for_each(|index| self.hang_up(index));
+        self.service.counts.lock().add(self.counts);
         self.service.history.lock().extend(self.history.take().into_iter().flatten());
     }
 }

@@ -26,21 +26,26 @@ use crate::load::preload::Preload;
 use crate::packets::{LinkFault, LinkLoss, Network};
 use crate::process::error::DriveError;
 use crate::registry::SystemCard;
-use crate::spec::Point;
-use crate::systems::address::{MemberAddress, WrittenEndpoint, tls_of};
+use crate::spec::{Point, Run};
+use crate::systems::growth::Growth;
 use crate::text::console::note;
 
+mod attach;
+mod board;
 mod gateway;
+mod guard;
 mod members;
 pub(super) mod report;
 mod service;
 mod upkeep;
+mod watchers;
 
 use gateway::Gateway;
 use members::StartedMembers;
-pub(crate) use report::{RecordedOperation, SystemReport};
+pub(crate) use report::{RecordedOperation, SystemReport, WatchEvent};
 use service::Service;
 use upkeep::Upkeep;
+use watchers::Watchers;
 
 /// A system with its clients.
 pub(super) struct SystemCluster {
@@ -51,7 +56,11 @@ pub(super) struct SystemCluster {
     clients: Vec<JoinHandle<io::Result<NodeReport>>>,
     /// State shared with each client.
     shared: Vec<Arc<Shared>>,
-    watchers: Vec<JoinHandle<()>>,
+    /// The threads that ask for the status of the members.
+    pollers: Vec<JoinHandle<()>>,
+    watchers: Watchers,
+    /// The bytes that the point may write, and their limit in words.
+    allowance: Option<(u64, String)>,
     /// Readings from the start and the end of the window, as far as these have passed.
     readings: Vec<MembersReading>,
     is_checked: bool,
@@ -62,14 +71,16 @@ pub(super) struct SystemCluster {
 
 struct MembersReading {
     cpu_ns: Vec<u64>,
+    /// The endpoint that leads, and the one that stands for the leader if none does.
     leader: Option<usize>,
+    elected: Option<usize>,
 }
 
 impl SystemCluster {
     /// Starts or finds the members, waits until they serve, and starts the clients. `goes_on` is called every few milliseconds.
     pub(super) fn start(
         point: &Point,
-        card: SystemCard,
+        (card, timing): (SystemCard, Run),
         setups: &[NodeSetup],
         control: &Control,
         network: Network,
@@ -78,26 +89,28 @@ impl SystemCluster {
         let (run, failed) = (fresh_run(), DriveError::at(point.cluster.protocol.name()));
         let members = (!point.is_attached()).then(|| StartedMembers::new(point, card.adapter, run, &network));
         let members = members.transpose().map_err(failed)?;
-        let addresses = members.as_ref().map_or_else(|| reach(point, card), |members| Ok(members.addresses()));
+        let addresses = members.as_ref().map_or_else(|| attach::reach(point, card), |members| Ok(members.addresses()));
         let mut cluster = Self {
             service: Arc::new(Service::new(point, card, addresses.map_err(failed)?, run, control)),
             members,
             faults: (0..point.cluster.replicas).map(|_| ActiveFaults::default()).collect(),
             clients: Vec::new(),
             shared: Vec::new(),
-            watchers: Vec::new(),
+            pollers: Vec::new(),
+            watchers: Watchers::default(),
+            allowance: None,
             readings: Vec::new(),
             is_checked: setups.iter().any(|setup| setup.record.trace),
             has_root: false,
             network,
         };
-        let prepared = cluster.prepare(goes_on);
+        let prepared = cluster.prepare(Growth::of(point, card, timing), goes_on);
         prepared.map_err(|error| if goes_on() { failed(error) } else { DriveError::Interrupted })?;
         setups[point.cluster.replicas..].iter().try_for_each(|&setup| cluster.start_client(setup)).map_err(failed)?;
         Ok(cluster)
     }
 
-    fn prepare(&mut self, goes_on: &mut dyn FnMut() -> bool) -> io::Result<()> {
+    fn prepare(&mut self, growth: Growth, goes_on: &mut dyn FnMut() -> bool) -> io::Result<()> {
         let service = self.service.clone();
         let (count, first) = (service.addresses.len(), service.settings.first_leader);
         if let Some(members) = &mut self.members {
@@ -109,13 +122,16 @@ impl SystemCluster {
             (0..count).filter(|&id| id != first).try_for_each(|id| self.start_member(id))?;
         }
         for member in 0..count {
-            let (service, name) = (service.clone(), format!("watcher {member}"));
-            let start = || thread::Builder::new().name(name).spawn(move || service.watch(member));
-            self.watchers.push(self.network.at(NodeId(member as u32), start)??);
+            let (service, name) = (service.clone(), format!("status {member}"));
+            let start = || thread::Builder::new().name(name).spawn(move || service.poll(member));
+            self.pollers.push(self.network.at(NodeId(member as u32), start)??);
         }
         self.wait_until(&Self::serves, goes_on)?;
-        service.reserve(1)?;
-        service.admit_preload()?;
+        service.guard.admit(growth)?;
+        self.allowance = service.guard.allowance();
+        if self.members.is_none() {
+            attach::tell_limit(&service);
+        }
         let Self { members, network, has_root, .. } = self;
         let look = &mut || look(members, goes_on);
         let mut upkeep = Upkeep::new(&service, network, look);
@@ -128,7 +144,24 @@ impl SystemCluster {
             other.iter().for_each(|&leader| service.hand_over(leader, first));
             Ok(other.is_none() && cluster.serves()?)
         };
-        self.wait_until(&has_settled, goes_on)
+        self.wait_until(&has_settled, goes_on)?;
+        self.start_watchers(goes_on)
+    }
+
+    fn start_watchers(&mut self, goes_on: &mut dyn FnMut() -> bool) -> io::Result<()> {
+        self.watchers.start(&self.service, &self.network)?;
+        let began = Instant::now();
+        while !self.watchers.are_ready(&self.service) {
+            look(&mut self.members, goes_on).and_then(|()| self.watchers.check())?;
+            if began.elapsed() > START_PATIENCE {
+                let prefixes = self.service.layout.folders;
+                return Err(io::Error::other(format!(
+                    "a member does not confirm {prefixes} watches on one connection; it may allow fewer streams, so lower `prefixes`"
+                )));
+            }
+            thread::sleep(PAUSE);
+        }
+        Ok(())
     }
 
     fn start_member(&mut self, id: usize) -> io::Result<()> {
@@ -158,32 +191,18 @@ impl SystemCluster {
         Ok(())
     }
 
-    /// Returns whether all members serve. A user's cluster is expected to answer at once.
+    /// Returns whether all started members serve, or enough of a user's.
     fn serves(&self) -> io::Result<bool> {
-        let has_entry = self.service.entry().0.is_some();
+        if self.members.is_none() {
+            return attach::serves(&self.service);
+        }
         let board = self.service.board.lock();
         for (member, address) in board.members.iter().zip(&self.service.addresses) {
-            let (name, table) = (&address.name, self.service.point.cluster.protocol);
-            match &member.error {
-                Some(error) if error.kind() == ErrorKind::PermissionDenied => {
-                    return Err(io::Error::other(format!("{name}: {error}")));
-                }
-                Some(error) if self.members.is_none() && error.kind() != ErrorKind::Other => {
-                    let tls = match address.tls {
-                        _ if self.service.point.settings.text("ca").is_err() => String::new(),
-                        None => format!(", and set `{table}.ca` if it has TLS"),
-                        Some(_) => format!(", and leave `{table}.ca` out if it has no TLS"),
-                    };
-                    return Err(io::Error::other(format!("{name}: {error}; name a port for clients of {table}{tls}")));
-                }
-                _ => {}
+            if let Some(error) = member.error.as_ref().filter(|error| error.kind() == ErrorKind::PermissionDenied) {
+                return Err(io::Error::other(format!("{}: {error}", address.name)));
             }
         }
-        let serves = has_entry && board.members.iter().all(|member| member.status.serves);
-        if serves && board.members.iter().any(|member| member.status.cluster_id != board.members[0].status.cluster_id) {
-            return Err(io::Error::other("the endpoints belong to different clusters"));
-        }
-        Ok(serves)
+        Ok(board.leader.is_some() && board.serving().count() == board.members.len())
     }
 
     fn start_client(&mut self, setup: NodeSetup) -> io::Result<()> {
@@ -209,7 +228,8 @@ impl SystemCluster {
         while [window.from, window.until].get(self.readings.len()).is_some_and(|&edge| self.now() >= edge) {
             let cpu_ns = |id| self.members.as_ref().map_or(0, |members| members.cpu_ns(id));
             let cpu_ns = (0..self.faults.len()).map(cpu_ns).collect();
-            self.readings.push(MembersReading { cpu_ns, leader: self.service.board.lock().leader });
+            let board = self.service.board.lock();
+            self.readings.push(MembersReading { cpu_ns, leader: board.leader, elected: board.elected() });
         }
     }
 
@@ -250,7 +270,38 @@ impl SystemCluster {
         }
         let has_root = std::mem::take(&mut self.has_root);
         let removed = Upkeep::new(&self.service, &self.network, &mut || Ok(())).remove(has_root);
-        removed.map_err(|error| io::Error::other(format!("the keys below {} are left: {error}", self.service.prefix)))
+        let prefix = self.service.layout.prefix.trim_end_matches('/');
+        let remedy =
+            self.service.card.removal.map(|command| format!("; `{}` removes them", command.replace("ROOT", prefix)));
+        removed.map_err(|error| {
+            io::Error::other(format!("the keys below {prefix} are left: {error}{}", remedy.unwrap_or_default()))
+        })
+    }
+
+    /// Returns the findings that need no history.
+    fn report(&self) -> SystemReport {
+        let Service { board, addresses, counts, control, .. } = &*self.service;
+        let board = board.lock();
+        let versions = board.versions.clone();
+        let report =
+            SystemReport { versions, counts: *counts.lock(), window: control.window(), ..SystemReport::default() };
+        if let Some(members) = &self.members {
+            return SystemReport { command: members.command.clone(), ..report };
+        }
+        let proxies: Vec<usize> = (0..addresses.len()).filter(|&id| board.members[id].is_shared).collect();
+        let is_denied = board.members.iter().any(|member| member.status.is_denied);
+        SystemReport {
+            endpoints: addresses.iter().map(|address| address.name.clone()).collect(),
+            elections: board.elections.clone(),
+            absences: board.absences.clone(),
+            is_forwarded: proxies.is_empty()
+                && !is_denied
+                && self.readings.iter().all(|reading| reading.leader.is_none()),
+            proxies,
+            is_denied,
+            allowance: self.allowance.clone(),
+            ..report
+        }
     }
 
     fn member_report(&self, id: usize) -> NodeReport {
@@ -258,7 +309,7 @@ impl SystemCluster {
         let cpu_ns = after.cpu_ns[id].saturating_sub(before.cpu_ns[id]);
         NodeReport {
             usage: Usage { cpu_ns, ..Usage::default() },
-            groups_led: [before, after].map(|reading| (reading.leader == Some(id)).into()),
+            groups_led: [before, after].map(|reading| (reading.elected == Some(id)).into()),
             peak_rss_bytes: self.members.as_ref().map(|members| members.peak_rss_bytes(id)),
             ..NodeReport::default()
         }
@@ -281,7 +332,9 @@ impl Cluster for SystemCluster {
 
     fn check(&mut self) -> Result<(), DriveError> {
         self.read_members();
-        look(&mut self.members, &mut || true).map_err(|error| self.failed(error))?;
+        look(&mut self.members, &mut || true)
+            .and_then(|()| self.watchers.check())
+            .map_err(|error| self.failed(error))?;
         if let Some(failed) = self.clients.iter().position(JoinHandle::is_finished) {
             loops::join(self.clients.remove(failed))?;
         }
@@ -304,24 +357,18 @@ impl Cluster for SystemCluster {
         let elsewhere_cpu_ns = nodes.iter().map(|node| node.usage.cpu_ns).sum();
         nodes.extend(clients.into_iter().collect::<Result<Vec<_>, _>>()?);
         let history = std::mem::take(&mut *self.service.history.lock());
+        let report = self.report();
         let last_reads = if self.is_checked { self.read_back(&history) } else { Ok(Vec::new()) };
+        let watch_events = self.watchers.end(&self.service, &history);
         let last_reads = self.remove_keys().and(last_reads).map_err(|error| self.failed(error))?;
-        let board = self.service.board.lock();
-        let versions = board.members.iter().map(|member| member.status.version.clone());
-        let versions = versions.filter(|version| !version.is_empty()).collect();
-        let lost = board.members.iter().zip(&self.service.addresses).filter(|(member, _)| member.error.is_some());
-        let lost_endpoints = lost.filter(|_| self.members.is_none()).map(|(_, address)| address.name.clone()).collect();
-        drop(board);
         let system = Some(SystemReport {
-            versions,
-            lost_endpoints,
-            command: self.members.as_ref().map(|members| members.command.clone()).unwrap_or_default(),
-            is_forwarded: self.members.is_none() && self.readings.iter().all(|reading| reading.leader.is_none()),
             first_writes: Preload::of(&self.service.point)
                 .map(|it| report::first_writes(&it, &history))
                 .unwrap_or_default(),
             history,
             last_reads,
+            watch_events: watch_events.map_err(|error| self.failed(error))?,
+            ..report
         });
         Ok(ClusterReport { nodes, elsewhere_cpu_ns, hosts: None, packets: self.network.end()?, system })
     }
@@ -341,7 +388,7 @@ impl FaultTarget for SystemCluster {
         look(&mut self.members, &mut || true).map_err(|error| self.failed(error))?;
         self.note(EventKind::Killed, index);
         self.members.iter_mut().for_each(|members| members.kill(index));
-        self.service.board.lock().note(index, Err(ErrorKind::ConnectionRefused.into()));
+        self.service.note(index, Err(ErrorKind::ConnectionRefused.into()));
         Ok(())
     }
 
@@ -393,32 +440,18 @@ impl Drop for SystemCluster {
         self.service.control.stop();
         self.clients.drain(..).for_each(|client| drop(loops::join(client)));
         // The caller has an error already.
+        let _ = self.watchers.end(&self.service, &[]);
         if let Err(error) = self.remove_keys() {
             note(&format!("warning: {}: {error}", self.service.point.cluster.protocol));
         }
         self.service.close();
-        self.watchers.drain(..).for_each(|watcher| drop(watcher.join()));
+        self.pollers.drain(..).for_each(|poller| drop(poller.join()));
     }
 }
 
 /// Fails if a member has ended unasked, or the run does not go on.
 fn look(members: &mut Option<StartedMembers>, goes_on: &mut dyn FnMut() -> bool) -> io::Result<()> {
     if goes_on() { members.as_mut().map_or(Ok(()), StartedMembers::check) } else { Err(ErrorKind::Interrupted.into()) }
-}
-
-/// Finds the members that a user's `endpoints` name.
-fn reach(point: &Point, card: SystemCard) -> io::Result<Vec<MemberAddress>> {
-    let tls = tls_of(point).map_err(io::Error::other)?;
-    let reach = |text| {
-        let endpoint = WrittenEndpoint::parse(text, card.usual_port).map_err(io::Error::other)?;
-        endpoint.reach(tls.as_ref()).map_err(|error| {
-            io::Error::other(format!(
-                "cannot connect to {endpoint}: {error}; correct `{}.endpoints`",
-                point.cluster.protocol
-            ))
-        })
-    };
-    point.endpoints().map(reach).collect()
 }
 
 const START_PATIENCE: Duration = Duration::from_secs(60);

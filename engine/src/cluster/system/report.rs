@@ -3,26 +3,78 @@
 use std::collections::BTreeSet;
 
 use bytes::BytesMut;
+use quorumbench_protocols::Nanos;
 
 use crate::load::preload::Preload;
+use crate::measure::Window;
 
 /// The results of a run of a system, besides its outcome.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SystemReport {
     /// The versions that the members told.
     pub(crate) versions: BTreeSet<String>,
-    /// The endpoints that did not answer at the end.
-    pub(crate) lost_endpoints: Vec<String>,
+    /// The names of the endpoints of a user's cluster, and what the run saw of it. All four are empty for started members.
+    pub(crate) endpoints: Vec<String>,
+    pub(crate) elections: Vec<Election>,
+    pub(crate) absences: Vec<Absence>,
+    /// The endpoints at which several members answered.
+    pub(crate) proxies: Vec<usize>,
+    /// True if a member did not tell this user its role.
+    pub(crate) is_denied: bool,
+    /// The bytes that the point was allowed to write at its start, and their limit in words.
+    pub(crate) allowance: Option<(u64, String)>,
+    pub(crate) counts: RequestCounts,
+    pub(crate) window: Option<Window>,
+    /// The events of each watcher.
+    pub(crate) watch_events: Vec<Vec<WatchEvent>>,
     /// The command line of member 0; empty if the run did not start it.
     pub(crate) command: Vec<String>,
     /// True if the leader was not among the endpoints.
     pub(crate) is_forwarded: bool,
-    /// The operations of all clients, if the run is checked.
+    /// The operations of all clients, if the run is checked or has watchers.
     pub(crate) history: Vec<RecordedOperation>,
     /// The preloaded value of each key in the history, as a write before all those operations.
     pub(crate) first_writes: Vec<RecordedOperation>,
     /// A read of each written key, after all those operations.
     pub(crate) last_reads: Vec<RecordedOperation>,
+}
+
+/// The first news of a leader.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Election {
+    pub(crate) at: Nanos,
+    pub(crate) term: u64,
+    /// The endpoint at which it answers, if it has one of its own.
+    pub(crate) leader: Option<usize>,
+}
+
+/// A time in which an endpoint did not answer.
+#[derive(Clone, Debug)]
+pub(crate) struct Absence {
+    pub(crate) endpoint: usize,
+    pub(crate) from: Nanos,
+    /// `None` if it never came back.
+    pub(crate) until: Option<Nanos>,
+    pub(crate) cause: String,
+}
+
+/// Counts of the requests that clients sent.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct RequestCounts {
+    pub(crate) all: u64,
+    /// Requests that waited because their connection had `max_open` others.
+    pub(crate) held: u64,
+    pub(crate) max_open: usize,
+    /// Requests that were refused because the login had expired.
+    pub(crate) expired: u64,
+}
+
+/// A write as it reached a watcher.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct WatchEvent {
+    pub(crate) key: u64,
+    pub(crate) version: u64,
+    pub(crate) at_ns: u64,
 }
 
 /// A request that a member got, unless it certainly had no effect. Systems do not recognize copies, so each copy is one.
@@ -41,6 +93,14 @@ pub(crate) struct RecordedOperation {
     pub(crate) version: Option<u64>,
     /// The version that a compare-and-swap expected. One that found another is a read.
     pub(crate) expected: Option<u64>,
+}
+
+impl RequestCounts {
+    pub(super) fn add(&mut self, other: Self) {
+        (self.all, self.held, self.expired) =
+            (self.all + other.all, self.held + other.held, self.expired + other.expired);
+        self.max_open = self.max_open.max(other.max_open);
+    }
 }
 
 /// Returns the writes of those preloaded keys that a history has.

@@ -10,10 +10,11 @@ use bytes::BytesMut;
 use quorumbench_protocols::NodeId;
 
 use super::report::{RecordedOperation, hash_of};
-use super::service::{ROOT, Service};
+use super::service::Service;
 use crate::load::preload::Preload;
 use crate::packets::Network;
 use crate::systems::connection::MemberConnection;
+use crate::systems::growth::{NODE_BYTES, write_bytes};
 use crate::systems::{SystemReply, SystemRequest};
 
 /// A connection to whichever member takes writes.
@@ -32,15 +33,31 @@ impl<'a> Upkeep<'a> {
 
     /// Creates the parent of the keys of all runs, if the system needs it. Returns whether this run has created it.
     pub(super) fn create_root(&mut self) -> io::Result<bool> {
-        Ok(self.service.card.needs_keys && self.ask(&[SystemRequest::Create(ROOT)])? == [SystemReply::Done])
+        let (root, chroot) = (self.service.point.root(), self.service.point.chroot());
+        // A closed parent refuses to create even a node that exists.
+        if !self.service.card.needs_keys || self.exists(&root) == Some(true) {
+            return Ok(false);
+        }
+        match self.ask(&[SystemRequest::Create(&root)]) {
+            Err(_) if !chroot.is_empty() && self.exists(chroot) == Some(false) => Err(io::Error::other(format!(
+                "the node {chroot} does not exist; create it, or correct the path of the endpoints"
+            ))),
+            created => Ok(created? == [SystemReply::Done]),
+        }
+    }
+
+    /// Returns whether a node exists; `None` if the system does not tell.
+    fn exists(&mut self, path: &str) -> Option<bool> {
+        Some(self.ask(&[SystemRequest::Get(path)]).ok()? != [SystemReply::Value(None)])
     }
 
     /// Creates the keys if the system needs that, and warms started members up, and preloads the keys.
     pub(super) fn prepare(&mut self) -> io::Result<()> {
-        let Service { point, card, prefix, has_keys, .. } = self.service;
+        let Service { point, card, layout, guard, has_keys, .. } = self.service;
         if card.needs_keys {
+            guard.reserve(point.load.keys.count() * NODE_BYTES)?;
             has_keys.store(true, Ordering::Relaxed);
-            self.ask(&[SystemRequest::Create(prefix.trim_end_matches('/'))])?;
+            self.ask(&layout.parents().iter().map(|path| SystemRequest::Create(path)).collect::<Vec<_>>())?;
             self.for_keys(0..point.load.keys.count(), |key| SystemRequest::Create(key))?;
         }
         let warm_up_writes = if point.is_attached() { 0 } else { card.warm_up_writes };
@@ -56,16 +73,16 @@ impl<'a> Upkeep<'a> {
             let keys: Vec<u64> = (first..preload.keys).take(self.at_once()).collect();
             let write = |&key: &u64| {
                 preload.command(key).write_value(&mut chunk);
-                (format!("{}{key}", service.prefix), chunk.split())
+                (service.layout.path(key), chunk.split())
             };
             let writes: Vec<_> = keys.iter().map(write).collect();
-            let bytes = writes.iter().map(|(_, value)| service.growth(value.len())).sum();
-            service.reserve(bytes)?;
+            let bytes = writes.iter().map(|(_, value)| write_bytes(&service.point, value.len())).sum();
+            service.guard.reserve(bytes)?;
             self.ask_for(
                 &keys,
                 &writes.iter().map(|(path, value)| SystemRequest::Put(path, value)).collect::<Vec<_>>(),
             )?;
-            service.settle(bytes);
+            service.guard.settle(bytes);
             service.control.preloaded(keys.len() as u64);
         }
         Ok(())
@@ -97,18 +114,21 @@ impl<'a> Upkeep<'a> {
 
     /// Removes the keys of the run, and their parent if the run `has_root`.
     pub(super) fn remove(&mut self, has_root: bool) -> io::Result<()> {
-        let Service { point, card, prefix, has_keys, .. } = self.service;
-        if has_keys.swap(false, Ordering::Relaxed) {
-            let last = if card.needs_keys {
+        let Service { point, card, layout, has_keys, .. } = self.service;
+        match has_keys.swap(false, Ordering::Relaxed) {
+            true if card.needs_keys => {
                 let end = point.load.keys.count().max(self.service.inserted_until.load(Ordering::Relaxed));
                 self.for_keys(0..end, |key| SystemRequest::Delete(key))?;
-                SystemRequest::Delete(prefix.trim_end_matches('/'))
-            } else {
-                SystemRequest::DeleteAll(prefix)
-            };
-            self.ask(&[last])?;
+                self.ask(&layout.parents().iter().rev().map(|path| SystemRequest::Delete(path)).collect::<Vec<_>>())?;
+            }
+            true => drop(self.ask(&[SystemRequest::DeleteAll(&layout.prefix)])?),
+            false => {}
         }
-        if has_root { self.ask(&[SystemRequest::Delete(ROOT)]).map(drop) } else { Ok(()) }
+        if has_root {
+            // The right to create a node does not include that to delete it, and an empty one does no harm.
+            let _ = self.ask(&[SystemRequest::Delete(&point.root())]);
+        }
+        Ok(())
     }
 
     /// Sends a request for each key. Returns the hash of each value that was read.
@@ -121,7 +141,7 @@ impl<'a> Upkeep<'a> {
         let mut values = Vec::new();
         while keys.peek().is_some() {
             let keys: Vec<u64> = keys.by_ref().take(self.at_once()).collect();
-            let paths: Vec<String> = keys.iter().map(|key| format!("{}{key}", self.service.prefix)).collect();
+            let paths: Vec<String> = keys.iter().map(|&key| self.service.layout.path(key)).collect();
             values.extend(self.ask_for(&keys, &paths.iter().map(|path| request(path)).collect::<Vec<_>>())?);
         }
         Ok(values)
@@ -172,6 +192,7 @@ impl<'a> Upkeep<'a> {
             match reply {
                 SystemReply::Failed(why) => return Err(io::Error::new(ErrorKind::PermissionDenied, why.clone())),
                 SystemReply::Refused(why) | SystemReply::Unknown(why) => return Err(io::Error::other(why.clone())),
+                SystemReply::LoginExpired => return Err(io::Error::other("the login has expired")),
                 _ => {}
             }
         }

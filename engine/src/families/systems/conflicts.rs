@@ -15,7 +15,7 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
     let card = point.cluster.protocol.card().system?;
     unlike(point, card).or_else(|| {
         let refusal = if point.is_attached() { of_endpoints(point, card) } else { of_members(point, card) };
-        let SettingError { name, reason, .. } = refusal.err()?;
+        let SettingError { name, reason, .. } = refusal.and_then(|()| of_watches(point)).err()?;
         let named = |section: &str| Spec::keys().iter().find(|key| key.section == section && key.name == name).copied();
         let key = named(point.cluster.protocol.name()).or_else(|| named("cluster")).unwrap_or(&PROTOCOL);
         let (why, help) = reason.split_once("; ").unwrap_or((&reason, "change it"));
@@ -40,6 +40,7 @@ fn unlike(point: &Point, card: SystemCard) -> Option<Conflict> {
         let message = format!("{key}{value} with {PROTOCOL} \"{}\", {why}", cluster.protocol);
         Some(Conflict { keys: [key, &PROTOCOL], message, help: help.into() })
     };
+    let may_take_more = card.tells_value_limit && (point.is_attached() || point.system_text("args").is_some());
     match () {
         () if cluster.machine != MachineName::Kv => {
             refused(&MACHINE, "which stores keys and values", "set it to \"kv\"")
@@ -51,9 +52,9 @@ fn unlike(point: &Point, card: SystemCard) -> Option<Conflict> {
         () if point.read_share() > 0.0 && point.reads.mode == ReadsMode::Log => {
             refused(&MODE, "which reads beside its log", "set it to \"index\" or \"stale\"")
         }
-        () if load.payload > card.max_value_bytes => {
+        () if load.payload > card.max_value_bytes && !may_take_more => {
             let help = format!("it can be at most \"{}\"", size_text(card.max_value_bytes as u64));
-            refused(&PAYLOAD, "which refuses such values", &help)
+            refused(&PAYLOAD, "which refuses such values with its default settings", &help)
         }
         () if card.needs_keys && load.keys.count() > MAX_CREATED_KEYS => {
             let help = format!("there can be at most {}", thousands(MAX_CREATED_KEYS as f64));
@@ -64,6 +65,18 @@ fn unlike(point: &Point, card: SystemCard) -> Option<Conflict> {
         }
         () if point.counter != CounterName::Off => refused(&INSTRUCTIONS, "which has no virtual time", "leave it out"),
         () => None,
+    }
+}
+
+fn of_watches(point: &Point) -> Result<(), SettingError> {
+    match () {
+        () if point.watchers() > MAX_WATCHERS => {
+            Err(SettingError::new("watchers", format!("is above {MAX_WATCHERS}; lower it")))
+        }
+        () if !(1..=MAX_PREFIXES).contains(&point.prefixes()) => {
+            Err(SettingError::new("prefixes", format!("must be from 1 to {MAX_PREFIXES}; change it")))
+        }
+        () => Ok(()),
     }
 }
 
@@ -106,7 +119,12 @@ fn of_endpoints(point: &Point, card: SystemCard) -> Result<(), SettingError> {
             _ => seen.push(endpoint.to_string()),
         }
     }
+    let is_plain =
+        |name: &str| !["", ".", ".."].contains(&name) && !name.contains(|c: char| c.is_control() || "@`".contains(c));
     match () {
+        () if !point.chroot().split('/').skip(1).all(is_plain) => {
+            refuse("endpoints", "has a path with an empty or relative part; write HOST:PORT/NAME")
+        }
         () if seen.len() != point.cluster.replicas => {
             refuse("endpoints", "must name 1 to 63 members; write HOST:PORT for each")
         }
@@ -120,4 +138,6 @@ fn of_endpoints(point: &Point, card: SystemCard) -> Result<(), SettingError> {
     }
 }
 
+const MAX_WATCHERS: usize = 256;
+const MAX_PREFIXES: u64 = 1000;
 const MAX_CREATED_KEYS: u64 = 1_000_000;

@@ -3,7 +3,9 @@
 mod check;
 mod conflicts;
 mod etcd;
+mod notes;
 mod results;
+mod watches;
 mod zookeeper;
 
 use crate::bundled::configs;
@@ -13,9 +15,13 @@ pub(super) static FAMILY: Family = Family {
     protocols: &[&etcd::CARD, &zookeeper::CARD],
     conflict: conflicts::conflict,
     preflight: conflicts::preflight,
+    notes: notes::notes,
     subject: "etcd, ZooKeeper",
-    configs: configs!("my-etcd" "systems"),
+    configs: configs!("my-etcd" "kubernetes" "systems"),
     part: Some(results::PART),
+    tables: watches::TABLES,
+    title: "Watchers",
+    main: &["p50", "p99", "watch-p99"],
     troubles: results::TROUBLES,
     ..Family::EMPTY
 };

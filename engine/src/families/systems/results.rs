@@ -2,25 +2,37 @@
 
 use std::collections::BTreeSet;
 
+use quorumbench_protocols::Nanos;
 use schemars::{JsonSchema, SchemaGenerator};
 use serde::Serialize;
 use serde_json::json;
 
 use super::check::{self, HistoryFindings};
+use super::watches::{self, WatchFindings};
 use crate::analysis::doubts::{Trouble, warning};
 use crate::check::linearizability::Verdict;
 use crate::check::witness::WitnessViolation;
-use crate::cluster::{EventKind, Measured};
+use crate::cluster::{EventKind, Measured, SystemReport};
 use crate::registry::{Findings, LinePart};
+use crate::results::Percentiles;
 use crate::results::warnings::NOT_LINEARIZABLE;
 use crate::spec::Point;
+use crate::text::{joined, thousands};
 
 pub(super) const PART: LinePart =
     LinePart { key: "system", of: findings, schema: SchemaGenerator::subschema_for::<SystemLine<'_>> };
 
 #[rustfmt::skip]
 pub(super) const TROUBLES: &[Trouble] = &[
-    warning("endpoint_lost", "a member of the service did not answer at the end", "check that member").told(""),
+    warning("endpoint_lost", "an endpoint of the service did not answer for some time", "check that member").told(""),
+    warning("new_leader", "a running cluster elected a leader under the load", "unless you caused it, read the members' logs").told(""),
+    warning("proxied", "several members answered at one address, so latencies include a proxy and forwarding", "name the members")
+        .told(""),
+    warning("role_unknown", "the members do not tell this user who leads, so writes may take one more round trip",
+        "name only the leader, or log in with the role root").told(""),
+    warning("login_expired", "requests were refused and sent again because their login had expired", "give tokens a longer life")
+        .told(""),
+    warning("events_missing", "watchers never got some writes, which their metrics leave out", "run with --check").told(""),
     warning("forwarded", "the leader was not among the endpoints, so writes took one more round trip", "name all members").told(""),
 ];
 
@@ -33,8 +45,25 @@ struct SystemLine<'a> {
     command: &'a [String],
     /// The members of such a cluster.
     endpoints: Vec<&'a str>,
+    /// The estimated bytes that the point was allowed to add to a member of such a cluster, and their limit in words.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    allowance: Option<&'a (u64, String)>,
+    /// Absent without watchers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    watch: Option<WatchLine>,
     /// Null without `--check`.
     check: Option<SystemCheckLine>,
+}
+
+/// The events of all watchers.
+#[derive(Serialize, JsonSchema)]
+struct WatchLine {
+    /// Events that came, those of the warm-up included.
+    events: usize,
+    /// Acknowledged writes that a watcher never got, counted for each watcher.
+    missing: u64,
+    /// Times from the sending of a write in the window until its event.
+    delay_ns: Percentiles,
 }
 
 /// The results of the check. Reads with the mode `stale` are not part of it.
@@ -54,13 +83,12 @@ struct SystemCheckLine {
 
 fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Findings>, WitnessViolation> {
     let Some(report) = &measured.system else { return Ok(None) };
-    let mut warnings = Vec::from_iter(report.is_forwarded.then(|| {
-        "forwarded: the leader is not among the endpoints, so each write took one more round trip; name all members"
-            .into()
-    }));
-    if !report.lost_endpoints.is_empty() {
-        warnings.push(format!("endpoint_lost: no answer at the end from {}", report.lost_endpoints.join(" and ")));
-    }
+    let mut warnings = warnings(report);
+    let watch = (point.watchers() > 0).then(|| watch_line(point, report, check)).transpose()?;
+    let missing = watch.as_ref().map(|watch| watch.missing).filter(|&missing| missing > 0);
+    warnings.extend(
+        missing.map(|count| format!("events_missing: {} events never reached their watchers", thousands(count as f64))),
+    );
     let found =
         check.then(|| check::examine(&[&report.first_writes[..], &report.history].concat(), &report.last_reads));
     if let Some(found) = &found {
@@ -78,9 +106,67 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
         versions: &report.versions,
         command: &report.command,
         endpoints: point.endpoints().collect(),
+        allowance: report.allowance.as_ref(),
+        watch,
         check,
     };
     Ok(Some(Findings { value: json!(line), warnings, checked_commands, ..Findings::default() }))
+}
+
+fn watch_line(point: &Point, report: &SystemReport, check: bool) -> Result<WatchLine, WitnessViolation> {
+    let is_measured = |sent_ns| report.window.is_some_and(|window| window.contains(Nanos(sent_ns)));
+    let WatchFindings { delays, missing, violation } =
+        watches::examine(&report.history, &report.watch_events, point.prefixes(), is_measured);
+    if let Some(detail) = violation.filter(|_| check) {
+        return Err(WitnessViolation::OfFamily { property: "watch", detail });
+    }
+    Ok(WatchLine {
+        events: report.watch_events.iter().map(Vec::len).sum(),
+        missing,
+        delay_ns: Percentiles::from(&delays),
+    })
+}
+
+/// Returns the warnings about the way to the members, and about all that happened to them.
+fn warnings(report: &SystemReport) -> Vec<String> {
+    let SystemReport { endpoints, counts, .. } = report;
+    let start = report.window.map_or(Nanos::ZERO, |window| window.from);
+    let time = |at: Nanos| format!("{:.2} s", at.saturating_since(start) as f64 / 1e9);
+    let absences = report.absences.iter().map(|absence| {
+        let from = if absence.from < start { "the start".into() } else { time(absence.from) };
+        let until = absence.until.map_or("the end".into(), time);
+        format!("{} between {from} and {until} ({})", endpoints[absence.endpoint], absence.cause)
+    });
+    let elections = report.elections.iter().skip(1).filter(|election| election.at >= start).map(|election| {
+        let leader = election.leader.map_or("a member", |leader| &endpoints[leader]);
+        format!("{leader} at {} in term {}", time(election.at), election.term)
+    });
+    let proxies = report.proxies.iter().map(|&proxy| endpoints[proxy].clone());
+    let forwarded =
+        "forwarded: the leader is not among the endpoints, so each write took one more round trip; name all members";
+    let unknown = "role_unknown: this user may not ask for the members' status, so the leader is unknown, and writes may have taken \
+                   one more round trip";
+    let expired =
+        format!("login_expired: {} requests were sent again after a new login", thousands(counts.expired as f64));
+    let warnings = [
+        report.is_forwarded.then(|| forwarded.into()),
+        listed(absences).map(|absences| format!("endpoint_lost: no answer from {absences}")),
+        listed(elections).map(|elections| format!("new_leader: the cluster elected {elections}")),
+        listed(proxies)
+            .map(|proxies| format!("proxied: several members answer at {proxies}, so the latencies include a proxy")),
+        report.is_denied.then(|| unknown.into()),
+        (counts.expired > 0).then_some(expired),
+    ];
+    warnings.into_iter().flatten().collect()
+}
+
+/// Joins the first few of some texts; `None` without any.
+fn listed(texts: impl Iterator<Item = String>) -> Option<String> {
+    const MAX_LISTED: usize = 8;
+    let mut texts: Vec<String> = texts.collect();
+    let rest = texts.split_off(MAX_LISTED.min(texts.len()));
+    texts.extend((!rest.is_empty()).then(|| format!("{} more", rest.len())));
+    (!texts.is_empty()).then(|| joined(&texts, "and"))
 }
 
 /// Returns the warning about stale reads that the system's documents allow, and any other finding as an error.

@@ -52,7 +52,8 @@ impl<'a> Evidence<'a> {
             used.as_ref().filter(|used| used.share >= min).map(|used| used.limit.clone())
         };
         let is_client_busier = client.as_ref().map(|used| used.share) >= replica.as_ref().map(|used| used.share);
-        above(&disk, MIN_SATURATED)
+        self.streams()
+            .or_else(|| above(&disk, MIN_SATURATED))
             .or_else(|| above(&commits, MIN_SATURATED))
             .or_else(|| above(&card, MIN_BACKLOGGED).filter(|_| follower.is_none_or(|(_, busy)| busy < MIN_BACKLOGGED)))
             .or_else(|| self.forwarder())

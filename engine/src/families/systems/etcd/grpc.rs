@@ -1,4 +1,4 @@
-//! Unary calls of gRPC without I/O: `h2` reads and writes a session's buffers, and is polled without a runtime.
+//! Calls of gRPC without I/O: `h2` reads and writes a session's buffers, and is polled without a runtime.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Wake, Waker};
 
 use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
+use h2::SendStream;
 use h2::client::{Builder, Connection, ResponseFuture, SendRequest};
 use http::header::{CONTENT_TYPE, TE};
 use http::{HeaderName, HeaderValue, Method, Request, Uri};
@@ -34,7 +35,7 @@ pub(super) struct GrpcClient<T> {
     connection: Connection<BufferPipe, Bytes>,
     sender: SendRequest<Bytes>,
     /// Calls that wait for a stream, of which servers may allow only a few.
-    queued: VecDeque<(T, Request<()>, Bytes)>,
+    queued: VecDeque<(T, Request<()>, Bytes, Replies)>,
     slots: Vec<CallSlot<T>>,
     free: Vec<usize>,
     /// Slots whose calls have news.
@@ -45,11 +46,21 @@ pub(super) struct GrpcClient<T> {
 struct CallSlot<T> {
     waker: Waker,
     call: Option<(T, AnswerFuture)>,
+    /// The messages of a stream that have come since it was last polled.
+    messages: Rc<RefCell<Vec<Bytes>>>,
+}
+
+/// The number of messages that a call returns.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Replies {
+    One,
+    /// Any number, each of them an answer, until an error ends the call.
+    Stream,
 }
 
 type AnswerFuture = Pin<Box<dyn Future<Output = Result<GrpcAnswer, h2::Error>>>>;
 
-impl<T> GrpcClient<T> {
+impl<T: Copy> GrpcClient<T> {
     pub(super) fn new() -> Self {
         let pipe = BufferPipe::default();
         let mut builder = Builder::new();
@@ -63,7 +74,7 @@ impl<T> GrpcClient<T> {
     pub(super) fn call(
         &mut self,
         tag: T,
-        method: &Uri,
+        (method, replies): (&Uri, Replies),
         metadata: impl Iterator<Item = (HeaderName, HeaderValue)>,
         message: &impl Message,
     ) {
@@ -76,7 +87,12 @@ impl<T> GrpcClient<T> {
         self.chunk.put_u8(0);
         self.chunk.put_u32(message.encoded_len() as u32);
         message.encode(&mut self.chunk).expect("the chunk grows");
-        self.queued.push_back((tag, request, self.chunk.split().freeze()));
+        self.queued.push_back((tag, request, self.chunk.split().freeze(), replies));
+    }
+
+    /// Returns the most calls that the server takes at once.
+    pub(super) fn max_streams(&self) -> usize {
+        self.connection.max_concurrent_send_streams()
     }
 
     /// Consumes the input, appends the output, and appends the answers so far, even if the connection then fails.
@@ -111,35 +127,39 @@ impl<T> GrpcClient<T> {
 
     fn begin_calls(&mut self) -> Result<(), h2::Error> {
         while self.sender.poll_ready(&mut Context::from_waker(Waker::noop()))?.is_ready()
-            && let Some((tag, request, message)) = self.queued.pop_front()
+            && let Some((tag, request, message, replies)) = self.queued.pop_front()
         {
             let (response, mut body) = self.sender.send_request(request, false)?;
-            body.send_data(message, true)?;
+            body.send_data(message, replies == Replies::One)?;
             let index = self.free.pop().unwrap_or(self.slots.len());
             if index == self.slots.len() {
                 let waker = Arc::new(SlotWaker { index, woken: self.woken.clone() }).into();
-                self.slots.push(CallSlot { waker, call: None });
+                self.slots.push(CallSlot { waker, call: None, messages: Rc::default() });
             }
-            self.slots[index].call = Some((tag, Box::pin(answer(response))));
+            let stream = (replies == Replies::Stream).then(|| (body, self.slots[index].messages.clone()));
+            self.slots[index].call = Some((tag, Box::pin(answer(response, stream))));
             self.slots[index].waker.wake_by_ref();
         }
         Ok(())
     }
 
     fn poll_call(&mut self, index: usize, answers: &mut Vec<(T, GrpcAnswer)>) {
-        let CallSlot { waker, call } = &mut self.slots[index];
-        let Some(Poll::Ready(answer)) =
-            call.as_mut().map(|(_, call)| call.as_mut().poll(&mut Context::from_waker(waker)))
-        else {
-            return;
-        };
+        let CallSlot { waker, call, messages } = &mut self.slots[index];
+        let Some((tag, future)) = call else { return };
+        let polled = future.as_mut().poll(&mut Context::from_waker(waker));
+        answers.extend(messages.borrow_mut().drain(..).map(|message| (*tag, Ok(message))));
+        let Poll::Ready(answer) = polled else { return };
         let answer = answer.unwrap_or_else(|error| Err(GrpcStatus { code: UNAVAILABLE, message: error.to_string() }));
         answers.extend(call.take().map(|(tag, _)| (tag, answer)));
         self.free.push(index);
     }
 }
 
-async fn answer(response: ResponseFuture) -> Result<GrpcAnswer, h2::Error> {
+/// Returns the end of a call. A `stream` keeps its sending side open, since a proxy takes its end for that of the call.
+async fn answer(
+    response: ResponseFuture,
+    stream: Option<(SendStream<Bytes>, Rc<RefCell<Vec<Bytes>>>)>,
+) -> Result<GrpcAnswer, h2::Error> {
     let (head, mut body) = response.await?.into_parts();
     let mut message = BytesMut::new();
     while let Some(data) = body.data().await.transpose()? {
@@ -148,6 +168,9 @@ async fn answer(response: ResponseFuture) -> Result<GrpcAnswer, h2::Error> {
         }
         body.flow_control().release_capacity(data.len())?;
         message.extend_from_slice(&data);
+        if let Some((_, messages)) = &stream {
+            messages.borrow_mut().extend(std::iter::from_fn(|| split_message(&mut message)));
+        }
     }
     // An error may come without a body, and then has its status in the head.
     let trailers = body.trailers().await?.unwrap_or(head.headers);
@@ -155,8 +178,20 @@ async fn answer(response: ResponseFuture) -> Result<GrpcAnswer, h2::Error> {
     Ok(match text("grpc-status").and_then(|code| code.parse().ok()) {
         Some(0) if message.len() >= PREFIX_BYTES => Ok(message.split_off(PREFIX_BYTES).freeze()),
         Some(code @ 1..) => Err(GrpcStatus { code, message: text("grpc-message").unwrap_or_default().into() }),
-        _ => Err(GrpcStatus { code: UNIMPLEMENTED, message: format!("it answers HTTP {}, and no gRPC", head.status) }),
+        Some(_) if stream.is_some() => Err(GrpcStatus { code: UNAVAILABLE, message: "the stream has ended".into() }),
+        _ => {
+            // A proxy answers so while its server is away ("HTTP to gRPC Status Code Mapping").
+            let code = if matches!(head.status.as_u16(), 429 | 502..=504) { UNAVAILABLE } else { UNIMPLEMENTED };
+            Err(GrpcStatus { code, message: format!("it answers HTTP {}, and no gRPC", head.status) })
+        }
     })
+}
+
+/// Takes the first message of a stream, if it is whole.
+fn split_message(bytes: &mut BytesMut) -> Option<Bytes> {
+    let [_, len @ ..] = *bytes.first_chunk::<PREFIX_BYTES>()?;
+    let end = PREFIX_BYTES + u32::from_be_bytes(len) as usize;
+    (bytes.len() >= end).then(|| bytes.split_to(end).split_off(PREFIX_BYTES).freeze())
 }
 
 struct SlotWaker {

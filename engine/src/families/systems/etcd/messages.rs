@@ -24,12 +24,16 @@ pub(super) struct RangeRequest {
 
 #[derive(Message)]
 pub(super) struct RangeResponse {
+    #[prost(message, required, tag = "1")]
+    pub(super) header: ResponseHeader,
     #[prost(message, repeated, tag = "2")]
     pub(super) kvs: Vec<KeyValue>,
 }
 
 #[derive(Message)]
 pub(super) struct KeyValue {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub(super) key: Bytes,
     #[prost(uint64, tag = "3")]
     pub(super) mod_revision: u64,
     #[prost(bytes = "bytes", tag = "5")]
@@ -109,6 +113,8 @@ pub(super) struct StatusResponse {
     pub(super) raft_term: u64,
     #[prost(uint64, tag = "7")]
     pub(super) raft_applied_index: u64,
+    #[prost(bool, tag = "10")]
+    pub(super) is_learner: bool,
     /// Zero before etcd 3.6, and negative without a quota.
     #[prost(int64, tag = "12")]
     pub(super) db_size_quota: i64,
@@ -122,6 +128,48 @@ pub(super) struct ResponseHeader {
     pub(super) member_id: u64,
     #[prost(uint64, tag = "3")]
     pub(super) revision: u64,
+    #[prost(uint64, tag = "4")]
+    pub(super) raft_term: u64,
+}
+
+#[derive(Message)]
+pub(super) struct WatchRequest {
+    #[prost(message, required, tag = "1")]
+    pub(super) create_request: WatchCreateRequest,
+}
+
+#[derive(Message)]
+pub(super) struct WatchCreateRequest {
+    #[prost(string, tag = "1")]
+    pub(super) key: String,
+    #[prost(bytes = "vec", tag = "2")]
+    pub(super) range_end: Vec<u8>,
+    #[prost(uint64, tag = "3")]
+    pub(super) start_revision: u64,
+    #[prost(bool, tag = "6")]
+    pub(super) prev_kv: bool,
+}
+
+#[derive(Message)]
+pub(super) struct WatchResponse {
+    #[prost(message, required, tag = "1")]
+    pub(super) header: ResponseHeader,
+    #[prost(bool, tag = "3")]
+    pub(super) created: bool,
+    #[prost(bool, tag = "4")]
+    pub(super) canceled: bool,
+    #[prost(uint64, tag = "5")]
+    pub(super) compact_revision: u64,
+    #[prost(string, tag = "6")]
+    pub(super) cancel_reason: String,
+    #[prost(message, repeated, tag = "11")]
+    pub(super) events: Vec<Event>,
+}
+
+#[derive(Message)]
+pub(super) struct Event {
+    #[prost(message, required, tag = "2")]
+    pub(super) kv: KeyValue,
 }
 
 #[derive(Message)]

@@ -4,6 +4,7 @@ mod grpc;
 mod login;
 mod member;
 mod messages;
+mod metrics;
 mod session;
 
 use std::io;
@@ -15,7 +16,7 @@ use quorumbench_protocols::{Feature, SettingError};
 use crate::registry::{Card, OwnSetting, SYSTEM_SETTINGS, SettingForm, SystemCard, flattened};
 use crate::systems::{MemberPlan, System, SystemSession, SystemSettings};
 use login::NOBODY;
-pub(super) use login::{login, user};
+pub(super) use login::{ENDPOINTS, login, user};
 use session::EtcdSession;
 
 pub(super) static CARD: Card = Card {
@@ -30,13 +31,18 @@ pub(super) static CARD: Card = Card {
             usual_quota: Some(2 << 30),
             // A request has at most 1.5 MiB.
             max_value_bytes: 1535 << 10,
+            tells_value_limit: true,
             has_versions: true,
+            has_watches: true,
+            limit_questions: &[metrics::question],
+            removal: Some("etcdctl del --prefix ROOT/"),
+            variables: Some(login::variables),
             ..SystemCard::new(&Etcd)
         },
     )
 };
 
-const SETTINGS: [OwnSetting; 5] = [
+const SETTINGS: [OwnSetting; 7] = [
     OwnSetting::new(
         "ca",
         SettingForm::Path,
@@ -55,7 +61,19 @@ const SETTINGS: [OwnSetting; 5] = [
         "quota",
         SettingForm::Single,
         "0B",
-        "the quota of the database, at half of which the run stops; 0B for the one that etcd tells since 3.6, or else 2GiB",
+        "the quota of the database, at half of which the run stops; 0B for the one that etcd tells",
+    ),
+    OwnSetting::new(
+        "watchers",
+        SettingForm::Axis,
+        "0",
+        "clients that watch all keys, each with a connection of its own",
+    ),
+    OwnSetting::new(
+        "prefixes",
+        SettingForm::Axis,
+        "1",
+        "prefixes that the keys are spread over; a watcher has a watch on each",
     ),
 ];
 
@@ -72,7 +90,7 @@ impl System for Etcd {
     }
 
     fn session(&self, settings: &SystemSettings) -> Box<dyn SystemSession> {
-        Box::new(EtcdSession::new(login(&settings.own).unwrap_or_default()))
+        Box::new(EtcdSession::new(&settings.origin, &settings.root, login(&settings.own).unwrap_or_default()))
     }
 
     fn accepts(&self, settings: &SystemSettings) -> Result<(), SettingError> {

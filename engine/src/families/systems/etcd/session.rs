@@ -6,20 +6,26 @@ use bytes::Bytes;
 use http::{HeaderName, HeaderValue, Uri};
 use prost::Message;
 
-use super::grpc::{GrpcAnswer, GrpcClient, GrpcStatus, UNIMPLEMENTED};
+use super::grpc::{GrpcAnswer, GrpcClient, GrpcStatus, Replies, UNIMPLEMENTED};
 use super::messages::{
     AuthenticateRequest, AuthenticateResponse, Compare, MoveLeaderRequest, PutOp, PutRequest, PutResponse, RangeOp,
-    RangeRequest, RangeResponse, StatusResponse, TARGET_MOD, TxnRequest, TxnResponse,
+    RangeRequest, RangeResponse, StatusResponse, TARGET_MOD, TxnRequest, TxnResponse, WatchCreateRequest, WatchRequest,
+    WatchResponse,
 };
 use crate::systems::{MemberStatus, SessionBuffers, SystemReply, SystemRequest, SystemSession};
 
 pub(super) struct EtcdSession {
     grpc: GrpcClient<(u64, EtcdMethod)>,
     /// The address of each method, in their order.
-    methods: [Uri; 7],
+    methods: [Uri; 9],
+    /// The start of the keys of all runs.
+    prefix: String,
     login: Option<AuthenticateRequest>,
     token: Option<HeaderValue>,
     is_logging_in: bool,
+    /// Set once the member has refused a request as a learner, and once it has denied its status to this user.
+    is_learner: bool,
+    is_denied: bool,
     /// Set once the member has sent anything. A member that is still starting accepts connections, and stays silent.
     is_heard: bool,
     answers: Vec<((u64, EtcdMethod), GrpcAnswer)>,
@@ -34,22 +40,40 @@ enum EtcdMethod {
     Status,
     MoveLeader,
     Authenticate,
+    Watch,
+    /// A read whose header stands in for the status.
+    StatusByRange,
 }
 
 impl EtcdSession {
-    pub(super) fn new(login: Option<AuthenticateRequest>) -> Self {
+    /// Creates a session with the member at `origin`, for keys below `root`.
+    pub(super) fn new(origin: &str, root: &str, login: Option<AuthenticateRequest>) -> Self {
         let methods = [
-            "http://etcd/etcdserverpb.KV/Put",
-            "http://etcd/etcdserverpb.KV/Range",
-            "http://etcd/etcdserverpb.KV/Txn",
-            "http://etcd/etcdserverpb.KV/DeleteRange",
-            "http://etcd/etcdserverpb.Maintenance/Status",
-            "http://etcd/etcdserverpb.Maintenance/MoveLeader",
-            "http://etcd/etcdserverpb.Auth/Authenticate",
+            "KV/Put",
+            "KV/Range",
+            "KV/Txn",
+            "KV/DeleteRange",
+            "Maintenance/Status",
+            "Maintenance/MoveLeader",
+            "Auth/Authenticate",
+            "Watch/Watch",
+            "KV/Range",
         ];
-        let (grpc, methods) = (GrpcClient::new(), methods.map(Uri::from_static));
-        let mut session =
-            Self { grpc, methods, login, token: None, is_logging_in: false, is_heard: false, answers: Vec::new() };
+        let uri = |origin: &str, method| Uri::try_from(format!("{origin}/etcdserverpb.{method}"));
+        let mut session = Self {
+            grpc: GrpcClient::new(),
+            // An address with a zone is no valid host.
+            methods: methods
+                .map(|method| uri(origin, method).or_else(|_| uri("http://etcd", method)).expect("a valid URI")),
+            prefix: format!("{root}/"),
+            login,
+            token: None,
+            is_logging_in: false,
+            is_learner: false,
+            is_denied: false,
+            is_heard: false,
+            answers: Vec::new(),
+        };
         session.log_in();
         session
     }
@@ -57,7 +81,7 @@ impl EtcdSession {
     fn log_in(&mut self) {
         if let Some(login) = self.login.as_ref().filter(|_| !self.is_logging_in) {
             let method = EtcdMethod::Authenticate;
-            self.grpc.call((0, method), &self.methods[method as usize], std::iter::empty(), login);
+            self.grpc.call((0, method), (&self.methods[method as usize], Replies::One), std::iter::empty(), login);
             self.is_logging_in = true;
         }
     }
@@ -66,7 +90,62 @@ impl EtcdSession {
     fn call(&mut self, id: u64, method: EtcdMethod, needs_leader: bool, message: &impl Message) {
         let token = self.token.clone().map(|token| (HeaderName::from_static("token"), token));
         let leader = needs_leader.then(|| (HeaderName::from_static("hasleader"), HeaderValue::from_static("true")));
-        self.grpc.call((id, method), &self.methods[method as usize], token.into_iter().chain(leader), message);
+        let replies = if method == EtcdMethod::Watch { Replies::Stream } else { Replies::One };
+        self.grpc.call(
+            (id, method),
+            (&self.methods[method as usize], replies),
+            token.into_iter().chain(leader),
+            message,
+        );
+    }
+
+    /// Asks for the status. The read that replaces it is linearizable, because a proxy answers others from its cache.
+    fn ask_status(&mut self, id: u64) {
+        if self.is_denied {
+            let read = RangeRequest { key: self.prefix.clone(), ..RangeRequest::default() };
+            self.call(id, EtcdMethod::StatusByRange, true, &read);
+        } else {
+            self.call(id, EtcdMethod::Status, false, &());
+        }
+    }
+
+    /// Returns the reply to a call that failed; `None` if another call takes its place.
+    fn on_error(&mut self, id: u64, method: EtcdMethod, status: GrpcStatus) -> Option<SystemReply> {
+        let says = |text: &str| status.message.contains(text);
+        let is_status = matches!(method, EtcdMethod::Status | EtcdMethod::StatusByRange);
+        match () {
+            () if is_status && (self.is_learner || says(OF_LEARNER)) => {
+                Some(SystemReply::Status(MemberStatus { is_learner: true, ..MemberStatus::default() }))
+            }
+            () if self.login.is_some() && EXPIRED.into_iter().any(says) => {
+                self.log_in();
+                Some(SystemReply::LoginExpired)
+            }
+            () if method == EtcdMethod::Status && says(DENIED) => {
+                self.is_denied = true;
+                self.ask_status(id);
+                None
+            }
+            () => Some(reply_to_error(status, &self.prefix)),
+        }
+    }
+
+    /// Appends the replies for a message of a watch.
+    fn on_watch(&mut self, id: u64, watch: WatchResponse, replies: &mut Vec<(u64, SystemReply)>) {
+        let changes = watch.events.into_iter().map(|event| event.kv);
+        replies.extend(
+            changes.map(|kv| (id, SystemReply::Changed(String::from_utf8_lossy(&kv.key).into(), kv.mod_revision))),
+        );
+        let reply = match () {
+            () if watch.compact_revision > 0 => {
+                Some(SystemReply::Failed("events were compacted before a watcher got them; lower the load".into()))
+            }
+            () if watch.canceled => {
+                self.on_error(id, EtcdMethod::Watch, GrpcStatus { code: 0, message: watch.cancel_reason })
+            }
+            () => watch.created.then_some(SystemReply::Watching(watch.header.revision)),
+        };
+        replies.extend(reply.map(|reply| (id, reply)));
     }
 
     fn on_login(&mut self, answer: GrpcAnswer) -> io::Result<()> {
@@ -78,7 +157,11 @@ impl EtcdSession {
                 Ok(())
             }
             Err(status) if status.message.contains("authentication is not enabled") => Ok(()),
-            Err(status) => Err(match reply_to_error(status) {
+            Err(status) if status.message.contains(OF_LEARNER) => {
+                self.is_learner = true;
+                Ok(())
+            }
+            Err(status) => Err(match reply_to_error(status, &self.prefix) {
                 SystemReply::Failed(why) => io::Error::new(ErrorKind::PermissionDenied, why),
                 other => io::Error::other(format!("the login failed: {other:?}")),
             }),
@@ -103,11 +186,20 @@ impl SystemSession for EtcdSession {
             }
             SystemRequest::Get(key) => self.call(id, EtcdMethod::Range, true, &range(key, false)),
             SystemRequest::StaleGet(key) => self.call(id, EtcdMethod::Range, false, &range(key, true)),
-            SystemRequest::Status => self.call(id, EtcdMethod::Status, false, &()),
+            SystemRequest::Status => self.ask_status(id),
             SystemRequest::DeleteAll(prefix) => {
-                let mut range_end = prefix.as_bytes().to_vec();
-                *range_end.last_mut().expect("a prefix ends with a slash") += 1;
-                self.call(id, EtcdMethod::DeleteRange, true, &RangeRequest { range_end, ..range(prefix, false) });
+                self.call(
+                    id,
+                    EtcdMethod::DeleteRange,
+                    true,
+                    &RangeRequest { range_end: end_of(prefix), ..range(prefix, false) },
+                );
+            }
+            SystemRequest::Watch(prefix, start_revision) => {
+                // Kubernetes asks for the former value too.
+                let create_request =
+                    WatchCreateRequest { key: prefix.into(), range_end: end_of(prefix), start_revision, prev_kv: true };
+                self.call(id, EtcdMethod::Watch, true, &WatchRequest { create_request });
             }
             SystemRequest::HandOver(target_id) => {
                 self.call(id, EtcdMethod::MoveLeader, true, &MoveLeaderRequest { target_id });
@@ -123,30 +215,41 @@ impl SystemSession for EtcdSession {
         let mut answers = std::mem::take(&mut self.answers);
         let mut result = self.grpc.exchange(buffers, &mut answers);
         self.is_heard |= has_input && result.is_ok();
+        let has_errors = answers.iter().any(|(_, answer)| answer.is_err());
         for ((id, method), answer) in answers.drain(..) {
             match answer {
                 answer if method == EtcdMethod::Authenticate => result = result.and(self.on_login(answer)),
+                Ok(message) if method == EtcdMethod::Watch => match WatchResponse::decode(message) {
+                    Ok(watch) => self.on_watch(id, watch, &mut buffers.replies),
+                    Err(error) => buffers.replies.push((id, SystemReply::Failed(error.to_string()))),
+                },
                 Ok(message) => {
                     let reply =
                         reply_to(method, message).unwrap_or_else(|error| SystemReply::Failed(error.to_string()));
                     buffers.replies.push((id, reply));
                 }
-                Err(GrpcStatus { message, .. })
-                    if self.login.is_some() && EXPIRED.iter().any(|text| message.contains(text)) =>
-                {
-                    self.log_in();
-                    buffers.replies.push((id, SystemReply::Refused(message)));
-                }
-                Err(status) => buffers.replies.push((id, reply_to_error(status))),
+                Err(status) => buffers.replies.extend(self.on_error(id, method, status).map(|reply| (id, reply))),
             }
         }
         self.answers = answers;
-        result
+        // An error may have begun a login, or a read.
+        if result.is_ok() && has_errors { self.exchange(buffers) } else { result }
     }
 
     fn is_ready(&self) -> bool {
-        self.is_heard && (self.token.is_some() || !self.is_logging_in)
+        self.is_heard && !self.is_logging_in
     }
+
+    fn max_open(&self) -> Option<usize> {
+        Some(self.grpc.max_streams())
+    }
+}
+
+/// Returns the first key after all that begin with a prefix.
+fn end_of(prefix: &str) -> Vec<u8> {
+    let mut end = prefix.as_bytes().to_vec();
+    *end.last_mut().expect("a prefix ends with a slash") += 1;
+    end
 }
 
 fn reply_to(method: EtcdMethod, message: Bytes) -> Result<SystemReply, prost::DecodeError> {
@@ -166,15 +269,30 @@ fn reply_to(method: EtcdMethod, message: Bytes) -> Result<SystemReply, prost::De
         EtcdMethod::Status => {
             let status = StatusResponse::decode(message)?;
             SystemReply::Status(MemberStatus {
-                serves: status.leader != 0,
+                serves: status.leader != 0 && !status.is_learner,
                 leads: status.leader != 0 && status.leader == status.header.member_id,
                 term: status.raft_term,
                 applied: status.raft_applied_index,
                 version: status.version,
                 id: status.header.member_id,
+                leader_id: status.leader,
                 cluster_id: status.header.cluster_id,
+                is_learner: status.is_learner,
                 database_bytes: Some(status.db_size),
                 quota_bytes: (status.db_size_quota != 0).then_some(status.db_size_quota.cast_unsigned()),
+                ..MemberStatus::default()
+            })
+        }
+        EtcdMethod::StatusByRange => {
+            let header = RangeResponse::decode(message)?.header;
+            let (id, cluster_id, term) = (header.member_id, header.cluster_id, header.raft_term);
+            SystemReply::Status(MemberStatus {
+                serves: true,
+                term,
+                id,
+                cluster_id,
+                is_denied: true,
+                ..MemberStatus::default()
             })
         }
         _ => SystemReply::Done,
@@ -182,12 +300,16 @@ fn reply_to(method: EtcdMethod, message: Bytes) -> Result<SystemReply, prost::De
 }
 
 /// Sorts an error by its text, because the codes do not tell whether a write was applied.
-fn reply_to_error(GrpcStatus { code, message }: GrpcStatus) -> SystemReply {
-    if let Some((_, remedy)) = LASTING.iter().find(|(text, _)| message.contains(text)) {
+fn reply_to_error(GrpcStatus { code, message }: GrpcStatus, prefix: &str) -> SystemReply {
+    if message.contains(DENIED) {
+        SystemReply::Failed(format!(
+            "{message}; `etcd.user` must name a user with the permission readwrite on the prefix {prefix}"
+        ))
+    } else if let Some((_, remedy)) = LASTING.iter().find(|(text, _)| message.contains(text)) {
         SystemReply::Failed(format!("{message}; {remedy}"))
     } else if code == UNIMPLEMENTED {
         SystemReply::Failed(format!("{message}; name a port for clients of etcd"))
-    } else if ["etcdserver: no leader", "too many requests"].iter().any(|text| message.contains(text)) {
+    } else if ["etcdserver: no leader", "too many requests", OF_LEARNER].iter().any(|text| message.contains(text)) {
         SystemReply::Refused(message)
     } else {
         SystemReply::Unknown(message)
@@ -195,15 +317,16 @@ fn reply_to_error(GrpcStatus { code, message }: GrpcStatus) -> SystemReply {
 }
 
 /// Errors that no repetition cures, each with its remedy.
-const LASTING: [(&str, &str); 7] = [
+const LASTING: [(&str, &str); 5] = [
     ("authentication failed", "correct `etcd.user`, or the password in the variable QUORUMBENCH_PASSWORD"),
     ("user name is empty", "set `etcd.user`, and its password in the variable QUORUMBENCH_PASSWORD"),
-    ("permission denied", "`etcd.user` must name a user with the permission readwrite on the prefix /quorumbench/"),
-    ("database space exceeded", "compact and defragment the database, disarm the alarm, and set `etcd.quota`"),
-    ("request is too large", "lower `load.payload`"),
-    ("larger than max", "lower `load.payload`"),
-    ("not supported for learner", "leave learners out of `etcd.endpoints`"),
+    ("database space exceeded", "compact and defragment the database, and disarm the alarm"),
+    ("request is too large", "lower `load.payload`, or raise the members' --max-request-bytes"),
+    ("larger than max", "lower `load.payload`, or raise the members' --max-request-bytes"),
 ];
+
+const DENIED: &str = "permission denied";
+const OF_LEARNER: &str = "not supported for learner";
 
 /// Errors of a token that a new login replaces.
 const EXPIRED: [&str; 2] = ["invalid auth token", "revision of auth store is old"];
@@ -216,7 +339,8 @@ mod tests {
 
     #[test]
     fn only_an_error_before_the_proposal_counts_as_a_refusal() {
-        let reply = |message: &str| reply_to_error(GrpcStatus { code: 2, message: format!("etcdserver: {message}") });
+        let reply =
+            |message: &str| reply_to_error(GrpcStatus { code: 2, message: format!("etcdserver: {message}") }, "/");
         assert!(["no leader", "too many requests"].iter().all(|text| matches!(reply(text), SystemReply::Refused(_))));
         assert!(
             ["request timed out", "leader changed"].iter().all(|text| matches!(reply(text), SystemReply::Unknown(_)))
@@ -228,7 +352,7 @@ mod tests {
     fn random_frames_acknowledge_no_write() {
         let mut prng = Prng::new(1);
         for _ in 0..2000 {
-            let (mut session, mut buffers) = (EtcdSession::new(None), SessionBuffers::default());
+            let (mut session, mut buffers) = (EtcdSession::new("http://a:1", "/a", None), SessionBuffers::default());
             session.request(1, SystemRequest::Put("/a", b"b"), &mut buffers);
             session.exchange(&mut buffers).expect("no input is no error");
             // The server's settings, and a frame of the first stream.

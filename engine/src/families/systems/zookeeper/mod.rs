@@ -7,6 +7,7 @@ mod status;
 use std::io;
 use std::path::PathBuf;
 use std::process::Command;
+use std::time::Duration;
 
 use quorumbench_protocols::{Feature, SettingError};
 
@@ -27,6 +28,12 @@ pub(super) static CARD: Card = Card {
             has_versions: true,
             // The JVM compiles the path of a write meanwhile.
             warm_up_writes: 20_000,
+            keeps_versions: false,
+            limit_questions: &[status::heap_question, status::connections_question],
+            connection_limit: Some("the members' maxClientCnxns (60 by default)"),
+            // Each question is a line in the member's log.
+            status_pause: Duration::from_secs(1),
+            removal: Some("zkCli.sh deleteall ROOT"),
             stale_reads: Some("ZOOKEEPER-1675"),
             ..SystemCard::new(&ZooKeeper)
         },
@@ -45,12 +52,12 @@ impl System for ZooKeeper {
         member::command(settings, member)
     }
 
-    fn session(&self, _: &SystemSettings) -> Box<dyn SystemSession> {
-        Box::<session::ZooKeeperSession>::default()
+    fn session(&self, settings: &SystemSettings) -> Box<dyn SystemSession> {
+        Box::new(session::ZooKeeperSession::new(&settings.root))
     }
 
     fn status_session(&self, _: &SystemSettings) -> Box<dyn SystemSession> {
-        Box::<status::StatusQuestion>::default()
+        status::role_question()
     }
 
     fn accepts(&self, settings: &SystemSettings) -> Result<(), SettingError> {

@@ -10,6 +10,8 @@ use crate::systems::{SessionBuffers, SystemReply, SystemRequest, SystemSession};
 /// A connection with a session of its own.
 #[derive(Default)]
 pub(super) struct ZooKeeperSession {
+    /// The parent of the nodes of all runs.
+    root: String,
     has_greeted: bool,
     is_ready: bool,
     last_xid: i32,
@@ -30,6 +32,10 @@ enum OpCode {
 }
 
 impl ZooKeeperSession {
+    pub(super) fn new(root: &str) -> Self {
+        Self { root: root.into(), ..Self::default() }
+    }
+
     /// Appends a request, whose fields are written by `fields`.
     fn send(&mut self, id: u64, op: OpCode, output: &mut BytesMut, fields: impl FnOnce(&mut BytesMut)) {
         // Negative xids are the server's own.
@@ -95,12 +101,14 @@ impl ZooKeeperSession {
             (_, 0) | (OpCode::Delete, NO_NODE | NOT_EMPTY) => SystemReply::Done,
             (OpCode::Create, NODE_EXISTS) => SystemReply::Exists,
             (_, NO_NODE) => SystemReply::Failed("a node of the run is gone".into()),
-            (_, NO_AUTH | NEEDS_SASL) => SystemReply::Failed(
-                "it refuses a client without a login; let anyone create nodes below /quorumbench".into(),
-            ),
-            (_, QUOTA_EXCEEDED) => {
-                SystemReply::Failed("the quota of /quorumbench is exceeded; lower `load.keys`".into())
-            }
+            (_, NO_AUTH | NEEDS_SASL) => SystemReply::Failed(format!(
+                "it refuses a client without a login; create {}, and give anyone all rights on it",
+                self.root
+            )),
+            (_, QUOTA_EXCEEDED) => SystemReply::Failed(format!(
+                "a quota on {} is exceeded; lower `load.keys` or `load.payload`",
+                self.root
+            )),
             _ => SystemReply::Unknown(format!("error {error}")),
         };
         Ok(Some((id, reply)))
@@ -136,7 +144,10 @@ impl SystemSession for ZooKeeperSession {
                 put_buffer(record, key.as_bytes());
                 record.put_i32(ANY_VERSION);
             }),
-            SystemRequest::Status | SystemRequest::DeleteAll(_) | SystemRequest::HandOver(_) => {
+            SystemRequest::Status
+            | SystemRequest::DeleteAll(_)
+            | SystemRequest::HandOver(_)
+            | SystemRequest::Watch(..) => {
                 buffers.replies.push((id, SystemReply::Failed(format!("a session of ZooKeeper takes no {request:?}"))));
             }
         }
@@ -150,6 +161,7 @@ impl SystemSession for ZooKeeperSession {
                 record.put_i32(TIMEOUT_MS);
                 record.put_i64(0);
                 put_buffer(record, &[0; 16]);
+                record.put_u8(NOT_READ_ONLY);
             });
         }
         while let Some(len) = buffers.input.first_chunk().map(|&prefix| u32::from_be_bytes(prefix) as usize) {
@@ -202,6 +214,7 @@ const PREFIX_BYTES: usize = 4;
 const MAX_RECORD_BYTES: usize = 16 << 20;
 const ANY_VERSION: i32 = -1;
 const NO_WATCH: u8 = 0;
+const NOT_READ_ONLY: u8 = 0;
 const ALL_PERMISSIONS: i32 = 31;
 const PERSISTENT: i32 = 0;
 const NO_NODE: i32 = -101;

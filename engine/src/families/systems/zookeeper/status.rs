@@ -1,19 +1,43 @@
-//! The question `srvr`, which a member of `ZooKeeper` answers with lines of text before it closes the connection.
+//! The questions of four letters, which a member of `ZooKeeper` answers with lines of text before it closes the connection.
 
 use std::io;
 
-use crate::systems::{MemberStatus, SessionBuffers, SystemReply, SystemRequest, SystemSession};
+use crate::systems::{MemberStatus, SessionBuffers, SystemReply, SystemRequest, SystemSession, SystemSettings};
 
-#[derive(Default)]
-pub(super) struct StatusQuestion {
+struct StatusQuestion {
+    word: &'static str,
+    /// Parses an answer; `None` while it is not whole.
+    reply_in: fn(&str) -> Option<SystemReply>,
     /// The id of the open request.
     id: Option<u64>,
     is_used: bool,
 }
 
+pub(super) fn role_question() -> Box<dyn SystemSession> {
+    question("srvr", reply_in)
+}
+
+pub(super) fn heap_question(_: &SystemSettings) -> Box<dyn SystemSession> {
+    question("envi", |text| {
+        let mib: u64 = value(text, "os.memory.max=")?.strip_suffix("MB")?.parse().ok()?;
+        Some(SystemReply::Status(MemberStatus { heap_bytes: mib.checked_mul(1 << 20), ..MemberStatus::default() }))
+    })
+}
+
+pub(super) fn connections_question(_: &SystemSettings) -> Box<dyn SystemSession> {
+    question("conf", |text| {
+        let max_connections = Some(value(text, "maxClientCnxns=")?.parse().ok()?).filter(|&most| most > 0);
+        Some(SystemReply::Status(MemberStatus { max_connections, ..MemberStatus::default() }))
+    })
+}
+
+fn question(word: &'static str, reply_in: fn(&str) -> Option<SystemReply>) -> Box<dyn SystemSession> {
+    Box::new(StatusQuestion { word, reply_in, id: None, is_used: false })
+}
+
 impl SystemSession for StatusQuestion {
     fn request(&mut self, id: u64, _: SystemRequest<'_>, buffers: &mut SessionBuffers) {
-        buffers.output.extend_from_slice(b"srvr");
+        buffers.output.extend_from_slice(self.word.as_bytes());
         (self.id, self.is_used) = (Some(id), true);
     }
 
@@ -21,7 +45,7 @@ impl SystemSession for StatusQuestion {
         if buffers.input.len() > MAX_BYTES {
             return Err(io::Error::new(io::ErrorKind::InvalidData, "its answer is not ZooKeeper's"));
         }
-        if let Some(reply) = reply_in(&String::from_utf8_lossy(&buffers.input)) {
+        if let Some(reply) = (self.reply_in)(&String::from_utf8_lossy(&buffers.input)) {
             buffers.replies.extend(self.id.take().map(|id| (id, reply)));
         }
         Ok(())
@@ -32,7 +56,7 @@ impl SystemSession for StatusQuestion {
     }
 }
 
-/// Parses an answer; `None` while it is not whole.
+/// Parses the answer to `srvr`.
 fn reply_in(text: &str) -> Option<SystemReply> {
     if text.contains("not currently serving") {
         return Some(SystemReply::Status(MemberStatus::default()));
@@ -40,7 +64,7 @@ fn reply_in(text: &str) -> Option<SystemReply> {
     if text.contains("not in the whitelist") {
         return Some(SystemReply::Failed("it does not answer `srvr`; add that to its 4lw.commands.whitelist".into()));
     }
-    let value = |name| text.split_inclusive('\n').find_map(|line| line.strip_prefix(name)?.strip_suffix('\n'));
+    let value = |name| value(text, name);
     let (mode, zxid) = (value("Mode: ")?, u64::from_str_radix(value("Zxid: 0x")?, 16).ok()?);
     Some(SystemReply::Status(MemberStatus {
         serves: mode != "read-only",
@@ -50,6 +74,11 @@ fn reply_in(text: &str) -> Option<SystemReply> {
         version: value("Zookeeper version: ")?.split(['-', ',']).next()?.into(),
         ..MemberStatus::default()
     }))
+}
+
+/// Returns the rest of the first whole line that begins with `name`.
+fn value<'a>(text: &'a str, name: &str) -> Option<&'a str> {
+    text.split_inclusive('\n').find_map(|line| line.strip_prefix(name)?.strip_suffix('\n'))
 }
 
 const MAX_BYTES: usize = 64 << 10;

@@ -10,6 +10,19 @@ use crate::spec::keys::SEND;
 use crate::text::time_text;
 
 impl Evidence<'_> {
+    /// Names the streams that a member of a system allows a connection, if most requests waited for one.
+    pub(super) fn streams(&self) -> Option<Bottleneck> {
+        let counts = self.measured.system.as_ref()?.counts;
+        let share = Some(counts.held as f64 / counts.all as f64).filter(|&share| share >= MIN_FULL)?;
+        let evidence = format!(
+            "the server allows {} at once, and {} of the requests waited for one",
+            counts.max_open,
+            percent(share)
+        );
+        let remedy = "Raise load.clients, or the limit of the server or its proxy";
+        Some(Bottleneck::new(Resource::Outstanding, "the streams of a connection", evidence, remedy))
+    }
+
     /// Names the window or the outstanding commands, if the config's delays explain the time. Nothing then has a queue.
     pub(super) fn behind_delays(&self) -> Option<Bottleneck> {
         let (took_ns, delay_ns) =

@@ -1,0 +1,79 @@
+//! A user's own cluster: reaching its endpoints, and deciding whether it can be measured.
+
+use std::collections::BTreeSet;
+use std::io::{self, ErrorKind};
+
+use parking_lot::Mutex;
+
+use super::board::WatchedMember;
+use super::guard::mib_text;
+use super::service::{FIRST_QUESTIONS, Service};
+use crate::registry::SystemCard;
+use crate::spec::Point;
+use crate::systems::address::{MemberAddress, WrittenEndpoint, tls_of};
+use crate::text::console::note;
+
+/// Finds the members that a user's `endpoints` name. Some of them may be down.
+pub(super) fn reach(point: &Point, card: SystemCard) -> io::Result<Vec<MemberAddress>> {
+    let tls = tls_of(point).map_err(io::Error::other)?;
+    let (mut addresses, mut failures) = (Vec::new(), Vec::new());
+    for text in point.endpoints() {
+        let endpoint = WrittenEndpoint::parse(text, card.usual_port).map_err(io::Error::other)?;
+        let failed = |error| {
+            io::Error::other(format!(
+                "cannot connect to {endpoint}: {error}; correct `{}.endpoints`",
+                point.cluster.protocol
+            ))
+        };
+        let (address, error) = endpoint.reach(tls.as_ref()).map_err(failed)?;
+        addresses.push(address);
+        failures.extend(error.map(failed));
+    }
+    if failures.len() == addresses.len() { Err(failures.swap_remove(0)) } else { Ok(addresses) }
+}
+
+/// Returns whether all endpoints were asked, and some serve. A member that knows a leader shows that a majority is up.
+///
+/// # Errors
+/// No endpoint can serve, or they are of several clusters.
+pub(super) fn serves(service: &Service) -> io::Result<bool> {
+    let board = service.board.lock();
+    let has_failed = |member: &WatchedMember| {
+        member.is_passed_over() || member.error.as_ref().is_some_and(|error| error.kind() != ErrorKind::Other)
+    };
+    if board.members.iter().all(has_failed) {
+        // A refusal says more than the silence of a member that is down.
+        let is_refusal = |id: &usize| board.members[*id].error.is_some() && board.members[*id].is_passed_over();
+        let id = (0..board.members.len()).find(is_refusal).unwrap_or_default();
+        return Err(failure(service, &service.addresses[id], board.members[id].error.as_ref()));
+    }
+    let clusters: BTreeSet<u64> = board.serving().map(|id| board.members[id].status.cluster_id).collect();
+    if clusters.len() > 1 {
+        return Err(io::Error::other("the endpoints belong to different clusters"));
+    }
+    Ok(!clusters.is_empty() && board.members.iter().all(|member| member.asked >= FIRST_QUESTIONS || has_failed(member)))
+}
+
+fn failure(service: &Service, address: &MemberAddress, error: Option<&io::Error>) -> io::Error {
+    let (name, table) = (&address.name, service.point.cluster.protocol);
+    let tls = match address.tls {
+        _ if service.point.settings.text("ca").is_err() => String::new(),
+        None => format!(", and set `{table}.ca` if it has TLS"),
+        Some(_) => format!(", and leave `{table}.ca` out if it has no TLS"),
+    };
+    io::Error::other(match error {
+        None => format!("{name} is a learner, which takes no writes; add a voting member to `{table}.endpoints`"),
+        Some(error) if error.kind() == ErrorKind::PermissionDenied => format!("{name}: {error}"),
+        Some(error) => format!("{name}: {error}; name a port for clients of {table}{tls}"),
+    })
+}
+
+/// Prints the limit that a point has found, unless an earlier point had the same.
+pub(super) fn tell_limit(service: &Service) {
+    static TOLD: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    let Some((bytes, limit)) = service.guard.allowance() else { return };
+    if TOLD.lock().insert(limit.clone()) {
+        let (system, bytes) = (service.point.cluster.protocol, mib_text(bytes));
+        note(&format!("note: the run may add {bytes} to each member of {system}, which keeps it within {limit}"));
+    }
+}

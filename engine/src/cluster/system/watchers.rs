@@ -1,0 +1,151 @@
+//! Clients that watch all keys of a point, as an API server of Kubernetes does, and note when each write reaches them.
+
+use std::io::{self, ErrorKind};
+use std::sync::Arc;
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use quorumbench_protocols::NodeId;
+
+use super::report::{RecordedOperation, WatchEvent};
+use super::service::Service;
+use crate::packets::Network;
+use crate::systems::connection::{MemberConnection, wait};
+use crate::systems::{SystemReply, SystemRequest};
+
+/// The watchers of a point, each with a thread, a connection, and a watch on each prefix.
+#[derive(Default)]
+pub(super) struct Watchers {
+    threads: Vec<JoinHandle<io::Result<Vec<WatchEvent>>>>,
+    progress: Arc<Mutex<Progress>>,
+}
+
+#[derive(Default)]
+struct Progress {
+    /// Watches that a member has confirmed.
+    begun: u64,
+    /// The last version of each prefix, once the load is over, and the time until which watchers wait for them.
+    goal: Option<(Vec<u64>, Instant)>,
+}
+
+struct Watcher {
+    service: Arc<Service>,
+    progress: Arc<Mutex<Progress>>,
+    /// The last version of each prefix that it knows of; `None` until its watch is confirmed.
+    seen: Vec<Option<u64>>,
+    events: Vec<WatchEvent>,
+}
+
+impl Watchers {
+    /// Starts the watchers, in the network of the first client.
+    pub(super) fn start(&mut self, service: &Arc<Service>, network: &Network) -> io::Result<()> {
+        for index in 0..service.point.watchers() {
+            let (service, progress) = (service.clone(), self.progress.clone());
+            let client = NodeId(service.addresses.len() as u32);
+            let watcher =
+                Watcher { seen: vec![None; service.layout.folders as usize], service, progress, events: Vec::new() };
+            let start = || thread::Builder::new().name(format!("watcher {index}")).spawn(move || watcher.run(index));
+            self.threads.push(network.at(client, start)??);
+        }
+        Ok(())
+    }
+
+    /// Returns whether all watches are confirmed.
+    pub(super) fn are_ready(&self, service: &Service) -> bool {
+        self.progress.lock().begun == self.threads.len() as u64 * service.layout.folders
+    }
+
+    /// # Errors
+    /// A watcher has failed.
+    pub(super) fn check(&mut self) -> io::Result<()> {
+        let failed = self.threads.iter().position(JoinHandle::is_finished);
+        failed.map_or(Ok(()), |failed| join(self.threads.remove(failed)).map(drop))
+    }
+
+    /// Waits until each watcher has the last writes of a history, and returns the events of each.
+    pub(super) fn end(&mut self, service: &Service, history: &[RecordedOperation]) -> io::Result<Vec<Vec<WatchEvent>>> {
+        let mut versions = vec![0; service.layout.folders as usize];
+        for write in history.iter().filter(|operation| operation.is_write) {
+            let last = &mut versions[(write.key % service.layout.folders) as usize];
+            *last = write.version.unwrap_or_default().max(*last);
+        }
+        self.progress.lock().goal = Some((versions, Instant::now() + PATIENCE));
+        let ended: Vec<_> = self.threads.drain(..).map(join).collect();
+        ended.into_iter().collect()
+    }
+}
+
+fn join(thread: JoinHandle<io::Result<Vec<WatchEvent>>>) -> io::Result<Vec<WatchEvent>> {
+    thread.join().unwrap_or_else(|_| Err(io::Error::other("a watcher has panicked")))
+}
+
+impl Watcher {
+    /// Watches at the members in turn, from that with this `index` on: one after the other as they fail.
+    fn run(mut self, index: usize) -> io::Result<Vec<WatchEvent>> {
+        let mut turn = index;
+        while !self.is_done() {
+            let serving: Vec<usize> = self.service.board.lock().serving().collect();
+            match serving.get(turn % serving.len().max(1)).map(|&member| self.watch_at(member)) {
+                Some(Ok(())) => {}
+                Some(Err(error)) if error.kind() == ErrorKind::PermissionDenied => return Err(error),
+                _ => thread::sleep(PAUSE),
+            }
+            turn += 1;
+        }
+        Ok(self.events)
+    }
+
+    /// Watches until the point is over, or the member fails. A watch goes on after the last version that it has seen.
+    fn watch_at(&mut self, member: usize) -> io::Result<()> {
+        let service = self.service.clone();
+        let mut connection = service.connect(member)?;
+        let mut has_asked = false;
+        while !self.is_done() && service.board.lock().members[member].status.serves {
+            if connection.is_ready() && !std::mem::replace(&mut has_asked, true) {
+                for (folder, seen) in (0..).zip(&self.seen) {
+                    let from = seen.filter(|&version| version > 0).map_or(0, |version| version + 1);
+                    connection.request(folder, SystemRequest::Watch(&service.layout.folder(folder), from));
+                }
+            }
+            let turned = connection.turn(true);
+            self.take_replies(&mut connection)?;
+            turned?;
+            wait(&mut [connection.interest()], PAUSE)?;
+        }
+        Ok(())
+    }
+
+    fn take_replies(&mut self, connection: &mut MemberConnection) -> io::Result<()> {
+        let at_ns = self.service.control.clock().now().0;
+        for (folder, reply) in connection.replies().drain(..) {
+            let seen = &mut self.seen[folder as usize];
+            match reply {
+                SystemReply::Watching(version) if seen.is_none() => {
+                    *seen = Some(version);
+                    self.progress.lock().begun += 1;
+                }
+                SystemReply::Watching(_) => {}
+                SystemReply::Changed(path, version) => {
+                    *seen = Some(version).max(*seen);
+                    let key = path.rsplit('/').next().and_then(|digits| digits.parse().ok());
+                    self.events.extend(key.map(|key| WatchEvent { key, version, at_ns }));
+                }
+                SystemReply::Failed(why) => return Err(io::Error::new(ErrorKind::PermissionDenied, why)),
+                _ => return Err(ErrorKind::ConnectionAborted.into()),
+            }
+        }
+        Ok(())
+    }
+
+    fn is_done(&self) -> bool {
+        let is_reached = |(versions, until): &(Vec<u64>, Instant)| {
+            Instant::now() > *until || versions.iter().zip(&self.seen).all(|(&last, seen)| seen.unwrap_or(0) >= last)
+        };
+        self.progress.lock().goal.as_ref().is_some_and(is_reached)
+    }
+}
+
+/// The longest wait for the last events.
+const PATIENCE: Duration = Duration::from_secs(20);
+const PAUSE: Duration = Duration::from_millis(20);

@@ -1,0 +1,119 @@
+//! The events of watchers, held against the writes: their delays, and the promises of etcd's API guarantees for watches.
+
+use hdrhistogram::Histogram;
+use rustc_hash::FxHashMap;
+
+use crate::cluster::{RecordedOperation, WatchEvent};
+use crate::figures::Scale::Time;
+use crate::figures::{Figure, Needs, Table, less};
+use crate::measure::histogram;
+use crate::registry::Requirement;
+
+pub(super) const TABLES: &[Table] = &[Table {
+    section: "system",
+    title: "From a write to each watcher",
+    legend: "",
+    needs: Needs::Own(&HAS_WATCHERS),
+    figures: FIGURES,
+}];
+
+const HAS_WATCHERS: Requirement = Requirement { text: "etcd.watchers", is_met: |point| point.watchers() > 0 };
+
+#[rustfmt::skip]
+const FIGURES: &[Figure] = &[
+    less("watch-p50", "/system/watch/delay_ns/p50", Time, "median time until a watcher has a write, from its sending").rank(0).compared(),
+    less("watch-p99", "/system/watch/delay_ns/p99", Time, "99th percentile of the time until a watcher has a write").rank(0).compared(),
+    less("watch-max", "/system/watch/delay_ns/max", Time, "longest time until a watcher has a write").rank(1),
+];
+
+/// The findings about the events of all watchers.
+#[derive(Debug)]
+pub(super) struct WatchFindings {
+    /// Times from the sending of writes until their events.
+    pub(super) delays: Histogram<u64>,
+    /// Acknowledged writes that a watcher never got.
+    pub(super) missing: u64,
+    /// The first event that came twice or too late, or else the first that is missing, in words.
+    pub(super) violation: Option<String>,
+}
+
+/// Examines the events of each watcher, whose watches cover one of so many `prefixes` each. Only writes that were sent at a time
+/// that `is_measured` have a delay.
+pub(super) fn examine(
+    history: &[RecordedOperation],
+    watchers: &[Vec<WatchEvent>],
+    prefixes: u64,
+    is_measured: impl Fn(u64) -> bool,
+) -> WatchFindings {
+    let mut found = WatchFindings { delays: histogram(), missing: 0, violation: None };
+    for (watcher, events) in watchers.iter().enumerate() {
+        let mut note = |key: u64, version: u64, what: &str| {
+            found.violation.get_or_insert_with(|| {
+                format!("the event of key {key} at revision {version} {what} watcher {watcher}")
+            });
+        };
+        let (mut last, mut arrivals) = (vec![0; prefixes as usize], FxHashMap::default());
+        for &WatchEvent { key, version, at_ns } in events {
+            let last = &mut last[(key % prefixes) as usize];
+            if arrivals.contains_key(&(key, version)) {
+                note(key, version, "was repeated to");
+            } else if version < *last {
+                note(key, version, "came out of order to");
+            }
+            arrivals.entry((key, version)).or_insert(at_ns);
+            *last = version.max(*last);
+        }
+        for write in history.iter().filter(|operation| operation.is_write) {
+            let Some(version) = write.version else { continue };
+            match arrivals.get(&(write.key, version)) {
+                Some(at_ns) if is_measured(write.sent_ns) => {
+                    found.delays.saturating_record(at_ns.saturating_sub(write.sent_ns))
+                }
+                Some(_) => {}
+                None => {
+                    found.missing += 1;
+                    note(write.key, version, "is missing at");
+                }
+            }
+        }
+    }
+    found
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Examines a watcher that gets these of four writes to two prefixes, each 10 ns after it was sent.
+    fn found(versions: &[u64]) -> WatchFindings {
+        let write = |version| RecordedOperation {
+            key: version,
+            is_write: true,
+            sent_ns: version,
+            version: Some(version),
+            ..RecordedOperation::default()
+        };
+        let events = versions.iter().map(|&version| WatchEvent { key: version, version, at_ns: version + 10 });
+        examine(&[1, 2, 3, 4].map(write), &[events.collect()], 2, |sent_ns| sent_ns > 1)
+    }
+
+    #[test]
+    fn events_are_ordered_only_within_a_prefix() {
+        let WatchFindings { delays, missing, violation } = found(&[2, 4, 1, 3]);
+        assert_eq!((delays.len(), delays.max(), missing, violation), (3, 10, 0, None));
+    }
+
+    #[test]
+    fn the_event_of_a_write_with_an_unknown_outcome_is_no_violation() {
+        assert_eq!(found(&[1, 2, 3, 4, 5]).violation, None);
+    }
+
+    #[test]
+    fn an_event_that_is_missing_repeated_or_out_of_order_is_named() {
+        for (versions, what) in
+            [(&[1, 2, 4][..], "3 is missing"), (&[1, 2, 3, 3, 4], "3 was repeated"), (&[3, 1, 2, 4], "1 came out")]
+        {
+            assert!(found(versions).violation.is_some_and(|violation| violation.contains(what)), "{versions:?}");
+        }
+    }
+}

@@ -1,0 +1,40 @@
+//! `endpoints = "env"`: the settings that a system's own client takes from its variables.
+
+use super::conflict::Conflict;
+use super::key::Key;
+use super::keys::{self, PROTOCOL, point_keys};
+use super::names::ProtocolName;
+use super::scalar::scalar;
+use super::value::Value;
+
+/// Replaces that word by the endpoints in the variables, and sets the other keys that they name and the config does not. So a
+/// stored config needs no variable.
+pub(super) fn assume(settings: &mut [Vec<Value>], is_given: impl Fn(&Key) -> bool) -> Result<(), Conflict> {
+    let protocols: Vec<ProtocolName> = settings[keys::position(&PROTOCOL)].iter().map(Value::get).collect();
+    for system in protocols {
+        let key_of =
+            |name: &str| point_keys().iter().copied().find(|key| key.section == system.name() && key.name == name);
+        let Some((read, endpoints)) = system.card().system.and_then(|card| card.variables).zip(key_of("endpoints"))
+        else {
+            continue;
+        };
+        if !matches!(&settings[keys::position(endpoints)][..], [Value::Folder(text)] if text.eq_ignore_ascii_case("env"))
+        {
+            continue;
+        }
+        let refused = |why: &str| {
+            let (why, help) = why.split_once("; ").unwrap_or((why, "name the endpoints instead"));
+            Conflict { keys: [endpoints, &PROTOCOL], message: format!("{endpoints} \"env\": {why}"), help: help.into() }
+        };
+        for (name, text) in read().map_err(|why| refused(&why))? {
+            let Some(key) = key_of(name).filter(|key| key.name == endpoints.name || !is_given(key)) else { continue };
+            let value = match key.default_value() {
+                Some(Value::Auto) => Value::Folder(text),
+                _ => Value::read(&scalar(&text), key)
+                    .map_err(|_| refused(&format!("the variables have no valid {key}")))?,
+            };
+            settings[keys::position(key)] = vec![value];
+        }
+    }
+    Ok(())
+}
