@@ -115,7 +115,7 @@ fn by_hand(subcommand: &'static str) -> ChildError {
 }
 
 /// Removes a folder, into which dying processes may still write.
-fn remove(folder: &Path) {
+pub(crate) fn remove(folder: &Path) {
     for _ in 0..MAX_TRIES {
         if fs::remove_dir_all(folder).is_ok() || !folder.exists() {
             return;

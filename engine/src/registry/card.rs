@@ -39,6 +39,10 @@ pub(crate) struct Card {
     pub(crate) version: Option<&'static str>,
     /// The differences from the built-in protocols that a reader of its row must know.
     pub(crate) differences: Option<&'static str>,
+    /// The number of ports of each replica. Clients use the first, and other replicas the rest, if there are more.
+    pub(crate) ports: usize,
+    /// True if its clients are threads of the conductor, wherever its replicas run.
+    pub(crate) has_clients_here: bool,
     /// `None` unless its replicas are processes of another program.
     pub(crate) system: Option<SystemCard>,
 }
@@ -195,6 +199,8 @@ impl Card {
             is_guest: false,
             version: None,
             differences: None,
+            ports: 1,
+            has_clients_here: false,
             system: None,
         }
     }
@@ -206,6 +212,8 @@ impl Card {
             settings: &SYSTEM_SETTINGS,
             is_guest: true,
             differences: Some("a whole service, with its own wire protocol, log and database"),
+            ports: 3,
+            has_clients_here: true,
             system: Some(system),
             ..Self::new(name, purpose, Role::Led)
         }

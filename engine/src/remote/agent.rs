@@ -76,12 +76,17 @@ fn hello() -> Hello {
     let reached_at = reached_at.filter(|address| addresses.contains(address));
     Hello {
         version: host::version().to_owned(),
-        machine: root.word("/proc/sys/kernel/random/boot_id").unwrap_or_default(),
+        machine: machine(),
         cores: host::core_ids(),
         addresses,
         reached_at,
         description: host::describe().to_string(),
     }
+}
+
+/// Identifies this machine. Containers on one machine have the same value.
+pub(super) fn machine() -> String {
+    Root::default().word("/proc/sys/kernel/random/boot_id").unwrap_or_default()
 }
 
 #[derive(Debug)]

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use quorumbench_transports::socket;
 use serde_json::{Value as Json, json};
 
-use super::places::Roles;
+use super::list::HERE;
+use super::places::{Roles, UNLISTED};
 use super::{Host, Hosts, in_parallel};
 use crate::spec::Point;
 use crate::text::json_text;
@@ -60,6 +61,9 @@ impl Hosts {
         }
         let round_trip = |(hosts, &ns): (&[usize; 2], &u64)| {
             let [one, other] = hosts.map(|host| order.iter().position(|&each| each == host).map(|at| at + 1));
+            if hosts[1] == UNLISTED {
+                return Some((format!("{HERE}-{}", one?), ns.into()));
+            }
             Some((format!("{}-{}", one.min(other)?, one.max(other)?), ns.into()))
         };
         description["round_trips_ns"] = Json::Object(self.round_trips.lock().iter().filter_map(round_trip).collect());

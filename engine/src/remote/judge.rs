@@ -10,7 +10,9 @@ use serde_json::Value as Json;
 
 use super::clock::LOOSE_NS;
 use super::descriptions::description;
+use super::echo;
 use super::message::{Link, Question};
+use super::places::{UNLISTED, ports_of};
 use super::{Host, Hosts, HostsError, in_parallel};
 use crate::host::doctor::{Finding, OTHER_FOLDER, Touches};
 use crate::spec::{Point, TransportName};
@@ -124,7 +126,8 @@ impl Hosts {
         }
     }
 
-    /// Measures the round trip from each host to each other one that nodes of `point` use. Hosts are given by their indices.
+    /// Measures the round trip from each host to each other one that nodes of `point` use. Hosts are given by their indices,
+    /// and this machine by [`UNLISTED`] if it has the clients.
     ///
     /// # Errors
     /// [`HostsError`] with each link that is blocked.
@@ -140,28 +143,40 @@ impl Hosts {
         let mut echoes = Vec::new();
         let mut failed = Vec::new();
         for (id, &host) in replicas.iter().enumerate() {
-            match self.all[host].echo(point.port(id), datagrams) {
-                Ok(address) => echoes.push((host, id, address)),
-                Err(error) => failed.push(error.to_string()),
+            for (port, is_for_conductor) in ports_of(point, id) {
+                match self.all[host].echo(port, datagrams) {
+                    Ok(address) => echoes.push((host, id, address, is_for_conductor)),
+                    Err(error) => failed.push(error.to_string()),
+                }
             }
         }
         let try_from = |&from: &usize| {
             // Each host begins with the next one, so that not all ask the same at once.
-            let mut targets: Vec<_> = echoes.iter().filter(|(to, ..)| *to != from).collect();
+            let mut targets = echoes.clone();
+            targets.retain(|&(to, .., is_for_conductor)| to != from && is_for_conductor == (from == UNLISTED));
             targets.sort_by_key(|(to, ..)| (*to < from, *to));
-            let ask = |to| self.all[from].connection.ask_unnamed(Question::Try { to, datagrams, throughput });
-            targets.into_iter().map(|&(to, id, address)| (from, to, id, address, ask(address))).collect::<Vec<_>>()
+            let ask = |to| match self.all.get(from) {
+                Some(host) => host.connection.ask_unnamed(Question::Try { to, datagrams, throughput }),
+                None => echo::measure(to, datagrams, throughput),
+            };
+            targets.into_iter().map(|(to, id, address, _)| (from, to, id, address, ask(address))).collect::<Vec<_>>()
         };
-        let sources: Vec<usize> = (0..self.all.len()).filter(|host| places.contains(host)).collect();
+        let sources: Vec<usize> = (0..self.all.len()).filter(|host| places.contains(host)).chain([UNLISTED]).collect();
         // Links that are filled at the same time would share the hosts' network cards.
         let tried = if throughput { sources.iter().map(try_from).collect() } else { in_parallel(&sources, try_from) };
         let mut tried: Vec<_> = tried.into_iter().flatten().collect();
         tried.sort_by_key(|&(from, _, id, ..)| (from, id));
         let mut links = Vec::new();
         for (from, to, id, address, link) in tried {
-            let [source, target] = [from, to].map(|host| self.all[host].connection.name());
+            let [source, target] = [from, to].map(|place| self.name(place));
             match link {
                 Ok(link) => links.push(([from, to], link)),
+                Err(error) if from == UNLISTED => failed.push(format!(
+                    "this machine cannot reach member {id} on {target} ({address}): {error}; the clients of {} run here, so \
+                     run quorumbench in the hosts' network, or there, open TCP ports {}",
+                    point.cluster.protocol,
+                    ports(point)
+                )),
                 Err(_) if source != target && self.all[from].has(address.ip()) => {
                     let why = self.one_address(address.ip());
                     failed.extend((!failed.contains(&why)).then_some(why));
@@ -217,7 +232,7 @@ fn judge_link([from, to]: [&str; 2], link: &Link) -> Finding {
 fn ports(point: &Point) -> String {
     match point.cluster.base_port {
         0 => "7100 and above, and name the first with `--set base_port=7100`".into(),
-        base => format!("{base} to {}", base + point.cluster.replicas as u16 - 1),
+        base => format!("{base} to {}", point.port(point.cluster.replicas * point.cluster.protocol.card().ports - 1)),
     }
 }
 

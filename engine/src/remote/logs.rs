@@ -12,6 +12,7 @@ use rustix::fs::{FlockOperation, flock};
 use rustix::time::{ClockId, clock_gettime};
 
 use crate::host::{self, Root, at_home};
+use crate::process::foreign;
 
 /// A locked folder. Dropping it removes it, and the folders above it that were made only for logs.
 #[derive(Debug)]
@@ -50,7 +51,7 @@ impl Drop for Logs {
     fn drop(&mut self) {
         // NFS keeps a file that is still open, and so its folder.
         self.lock = None;
-        let _ = fs::remove_dir_all(&self.path);
+        remove(&self.path);
         for folder in self.path.ancestors().skip(1).filter(|folder| folder.exists()) {
             let is_unused = fs::read_dir(folder).is_ok_and(|mut entries| entries.nth(1).is_none());
             if !is_unused || fs::remove_file(folder.join(MARKER)).is_err() {
@@ -62,6 +63,13 @@ impl Drop for Logs {
             }
         }
     }
+}
+
+/// Removes a folder for logs. Each folder in it may be that of a system's member, and goes as its sweeper would remove it.
+fn remove(logs: &Path) {
+    let entries = fs::read_dir(logs).into_iter().flatten().flatten().map(|entry| entry.path());
+    entries.filter(|path| path.is_dir()).for_each(|folder| foreign::remove(&folder));
+    let _ = fs::remove_dir_all(logs);
 }
 
 /// Creates a folder and those above it, as far as they are missing, each with a [`MARKER`].
@@ -105,7 +113,7 @@ impl Owner {
             let is_ours = name.starts_with(&self.since_boot) || is_before_boot;
             if is_ours && flock(&lock, FlockOperation::NonBlockingLockExclusive).is_ok() {
                 drop(lock);
-                let _ = fs::remove_dir_all(entry.path());
+                remove(&entry.path());
             }
         }
     }

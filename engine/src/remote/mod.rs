@@ -20,6 +20,7 @@ use std::thread;
 use parking_lot::{Condvar, Mutex};
 
 use crate::host::disk::Disk;
+use crate::host::{self, Root};
 use crate::spec::{Placement, Point};
 
 mod abilities;
@@ -53,6 +54,7 @@ pub use list::{HostList, HostListError};
 pub(crate) use list::{pass_to_children, passed_to_children};
 use message::Question;
 use places::Roles;
+pub(crate) use places::UNLISTED;
 pub(crate) use point::{HostsReport, PointHosts, Stamp};
 use shell::Program;
 
@@ -61,6 +63,8 @@ use shell::Program;
 pub struct Hosts {
     all: Vec<Host>,
     list: HostList,
+    /// Identifies the conductor's machine, as each agent does its own.
+    machine: String,
     /// Roles of the hosts, once there are points to run.
     roles: Mutex<Option<Roles>>,
     /// Shortest round trip between two hosts, by their indices, of the links that were tried.
@@ -148,6 +152,7 @@ impl Hosts {
         Ok(Self {
             all,
             list: list.clone(),
+            machine: agent::machine(),
             roles: Mutex::default(),
             round_trips: Mutex::default(),
             datagram_bytes: OnceLock::new(),
@@ -155,6 +160,20 @@ impl Hosts {
             in_use: false.into(),
             released: Condvar::new(),
         })
+    }
+
+    /// Returns the index of the last host that has this machine's cores and network, or else [`UNLISTED`].
+    fn own_place(&self) -> usize {
+        let own = host::addresses(&Root::default());
+        let is_here = |host: &Host| {
+            host.connection.hello.machine == self.machine && (host.address.is_loopback() || own.contains(&host.address))
+        };
+        self.all.iter().rposition(is_here).unwrap_or(UNLISTED)
+    }
+
+    /// Returns the name of the host at `place`, which may be [`UNLISTED`].
+    fn name(&self, place: usize) -> &str {
+        self.all.get(place).map_or(HERE, |host| host.connection.name())
     }
 
     /// Waits until no other point runs on these hosts.

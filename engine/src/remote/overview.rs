@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
+use super::places::{UNLISTED, ports_of};
 use super::{Hosts, HostsError, in_parallel};
 use crate::spec::{Point, TransportName};
 use crate::text::{joined, time_text};
@@ -51,9 +52,14 @@ impl Hosts {
 
     fn needs(&self, point: &Point) -> BTreeSet<Need> {
         let (places, datagrams) = (self.places(point), point.cluster.transport == TransportName::Quic);
-        let replicas = places[..point.cluster.replicas].iter().enumerate();
-        let from_all = |(id, &to)| places.iter().map(move |&from| Need { from, to, port: point.port(id), datagrams });
-        replicas.flat_map(from_all).collect()
+        let mut needs = BTreeSet::new();
+        for (id, &to) in places[..point.cluster.replicas].iter().enumerate() {
+            for (port, is_for_conductor) in ports_of(point, id) {
+                let sources = if is_for_conductor { &[UNLISTED][..] } else { &places };
+                needs.extend(sources.iter().map(|&from| Need { from, to, port, datagrams }));
+            }
+        }
+        needs
     }
 
     /// Refuses QUIC between replicas with IPv4 and with IPv6: a replica sends to all others from the socket that it listens on.

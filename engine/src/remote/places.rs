@@ -3,11 +3,16 @@
 //! Points that are compared must not differ in the way from a client to its replica. So the hosts get their roles once, for
 //! all points of a run, and no first leader runs beside a client unless there is only one host.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use super::Hosts;
 use super::list::{HostList, HostRole};
 use crate::spec::Point;
+use crate::text::joined;
+
+/// The place of the conductor's machine, apart from the hosts of the list.
+pub(crate) const UNLISTED: usize = usize::MAX;
 
 /// The hosts for replicas and for clients, by their indices. Where hosts are too few, one has both roles.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,6 +26,7 @@ impl Roles {
     ///
     /// The largest cluster has a host for each replica, and the clients have the rest. If none is left, they share the host of
     /// the replica that they talk to in the fewest points. Points that run trials have neither, and do not count.
+    /// Clients that stay with the conductor need no host.
     fn of(reserved: &[Option<HostRole>], points: &[Point]) -> Self {
         let hosts = |fits: &dyn Fn(Option<HostRole>) -> bool| -> Vec<usize> {
             (0..reserved.len()).filter(|&host| fits(reserved[host])).collect()
@@ -28,6 +34,9 @@ impl Roles {
         let mut replicas = hosts(&|role| role != Some(HostRole::Clients));
         let clients = hosts(&|role| role == Some(HostRole::Clients));
         let points: Vec<_> = points.iter().filter(|point| point.cluster.protocol.orders()).collect();
+        if !points.is_empty() && points.iter().all(|point| point.cluster.protocol.card().has_clients_here) {
+            return Self { replicas, clients: Vec::new() };
+        }
         if !clients.is_empty() || points.is_empty() {
             return Self { replicas, clients };
         }
@@ -43,7 +52,7 @@ impl Roles {
         Self { replicas, clients: vec![shared.expect("not all hosts are reserved for replicas")] }
     }
 
-    /// Returns the index of the host for each node of `point`, replicas first.
+    /// Returns the index of the host for each node of `point`, replicas first. Clients that stay with the conductor have none.
     ///
     /// Replicas take their hosts in order, and clients take theirs in turn. A first leader that would run beside clients
     /// changes places with another replica. Where replicas share hosts, the leader's is the last to get one more.
@@ -61,7 +70,9 @@ impl Roles {
             places.extend(self.replicas.iter().copied().min_by_key(rank));
         }
         places[..=leader].rotate_left(1);
-        places.extend(self.clients.iter().cycle().take(point.load.clients));
+        if !point.cluster.protocol.card().has_clients_here {
+            places.extend(self.clients.iter().cycle().take(point.load.clients));
+        }
         places
     }
 
@@ -79,6 +90,12 @@ impl Roles {
             None => format!("{replicas} for replicas, {} for clients", self.clients.len()),
         }
     }
+}
+
+/// Returns the ports of a replica, each 0 if the host chooses it, and each with whether only the conductor connects to it.
+pub(super) fn ports_of(point: &Point, id: usize) -> impl Iterator<Item = (u16, bool)> {
+    let card = point.cluster.protocol.card();
+    (0..card.ports).map(move |nth| (point.port(id * card.ports + nth), card.has_clients_here && nth == 0))
 }
 
 /// Returns how many of so many hosts the replicas of a point take. Replicas that must share hosts anyway leave one to the
@@ -161,7 +178,8 @@ impl HostList {
             }
             let names: Vec<&str> = roles.places(point).iter().map(|&host| self.hosts[host].name.as_str()).collect();
             let (replicas, clients) = names.split_at(point.cluster.replicas);
-            format!("replicas on {}; clients on {}", replicas.join(", "), clients.join(", "))
+            let clients = if clients.is_empty() { "this machine".into() } else { clients.join(", ") };
+            format!("replicas on {}; clients on {clients}", replicas.join(", "))
         };
         points.iter().map(text).collect()
     }
@@ -188,7 +206,15 @@ impl HostList {
             (0..self.hosts.len()).filter(fits).map(|host| self.hosts[host].name.as_str()).collect::<Vec<_>>().join(" ")
         };
         let [of_replicas, of_clients] = [&replicas, &clients].map(|hosts| names(&|host| hosts.contains(host)));
-        let mut text = format!("{of_replicas} (replicas), {of_clients} (clients)");
+        let mut text = format!("{of_replicas} (replicas)");
+        if !clients.is_empty() {
+            let _ = write!(text, ", {of_clients} (clients)");
+        }
+        let cards = points.iter().map(|point| point.cluster.protocol.card());
+        let here: BTreeSet<&str> = cards.filter(|card| card.has_clients_here).map(|card| card.name).collect();
+        if !here.is_empty() {
+            let _ = write!(text, "; the clients of {} run on this machine", joined(&Vec::from_iter(here), "and"));
+        }
         if clients.iter().any(|host| replicas.contains(host)) {
             let _ = write!(text, "; no host is left for the clients, so they share one with a replica");
         }

@@ -11,6 +11,7 @@ use quorumbench_transports::Clock;
 
 use super::clock::{Offset, now};
 use super::message::Question;
+use super::places::ports_of;
 use super::{Host, Hosts, RemoteChild, connected, in_parallel};
 use crate::host::{CoreUse, Interference};
 use crate::measure::Window;
@@ -20,7 +21,7 @@ use crate::spec::{Durability, Point, TransportName};
 #[derive(Debug)]
 pub(crate) struct PointHosts {
     hosts: Arc<Hosts>,
-    /// Index of the host of each node, replicas first.
+    /// Index of the host of each node, replicas first. Clients that stay with the conductor have none.
     places: Vec<usize>,
     /// Offset of each host's clock when the point began.
     offsets: Vec<Offset>,
@@ -31,7 +32,8 @@ pub(crate) struct PointHosts {
 /// Observations on the hosts of a point.
 #[derive(Clone, Debug)]
 pub(crate) struct HostsReport {
-    /// Index and name of each node's host, replicas first. Several hosts may be called `here`.
+    /// Index and name of each node's host, replicas first. Several hosts may be called `here`, and so is this machine
+    /// where it is [`UNLISTED`](super::UNLISTED).
     pub(crate) places: Vec<usize>,
     pub(crate) names: Vec<String>,
     /// The worst interference of any host.
@@ -90,7 +92,7 @@ impl PointHosts {
 
     /// Returns the machine of the host at `place`. Containers are hosts too, and may share one.
     fn machine(&self, place: usize) -> &str {
-        &self.hosts.all[place].connection.hello.machine
+        self.hosts.all.get(place).map_or(&self.hosts.machine, |host| &host.connection.hello.machine)
     }
 
     /// Reserves a port for each replica. Returns the addresses on which they listen, and those that other nodes dial.
@@ -105,6 +107,22 @@ impl PointHosts {
             dial.push(SocketAddr::new(host.address, reserved.port()));
         }
         Ok([listen, dial])
+    }
+
+    /// Reserves all ports of a replica that listens at the address that others dial, and at no other.
+    pub(crate) fn reserve_exactly(&self, point: &Point, id: usize) -> io::Result<Vec<SocketAddr>> {
+        let host = self.host(id);
+        if !host.has(host.address) {
+            return Err(io::Error::other(format!(
+                "{}: a member of {} listens only on its host's address, and the host does not have {} itself; in the file of \
+                 hosts, replace `address` by one that it has",
+                host.connection.name(),
+                point.cluster.protocol,
+                host.address
+            )));
+        }
+        let wanted = ports_of(point, id).map(|(port, _)| SocketAddr::new(host.address, port));
+        wanted.map(|wanted| host.connection.ask(Question::Reserve { wanted, datagrams: false })).collect()
     }
 
     /// Adapts a node's core and its point to the host that it runs on.
@@ -185,11 +203,14 @@ impl PointHosts {
 
     /// Returns the observations of all hosts. `cpu_ns` has the CPU time of each node in the window.
     pub(crate) fn report(&self, point: &Point, cpu_ns: &[u64], datagram_bytes: Option<u16>) -> io::Result<HostsReport> {
-        let hosts: Vec<usize> = (0..self.hosts.all.len()).filter(|host| self.places.contains(host)).collect();
+        let mut places = self.places.clone();
+        if point.cluster.protocol.card().has_clients_here {
+            places.resize(point.nodes(), self.hosts.own_place());
+        }
+        let hosts: Vec<usize> = (0..self.hosts.all.len()).filter(|host| places.contains(host)).collect();
         let of_host = in_parallel(&hosts, |&host| {
             let connection = &self.hosts.all[host].connection;
-            let on_machine =
-                self.places.iter().zip(cpu_ns).filter(|(place, _)| self.machine(**place) == self.machine(host));
+            let on_machine = places.iter().zip(cpu_ns).filter(|(place, _)| self.machine(**place) == self.machine(host));
             let own = on_machine.map(|(_, cpu_ns)| cpu_ns).sum();
             let used: Option<CoreUse> = connection.ask(Question::CoreUse)?;
             let interference = used.map(|used| used.interference(own));
@@ -200,18 +221,18 @@ impl PointHosts {
             let sum = |each: &Interference| each.others_share + each.stolen_share;
             sum(one).total_cmp(&sum(other))
         });
-        let with_clients = &self.places[point.cluster.replicas..];
+        let with_clients = &places[point.cluster.replicas..];
         let errors =
             hosts.iter().zip(&of_host).filter(|(host, _)| with_clients.contains(host)).map(|(_, (_, error))| *error);
         let errors: Vec<u64> = errors.collect();
         let client_clock_error_ns = if errors.len() < 2 { 0 } else { errors.iter().copied().max().unwrap_or_default() };
         let cores = hosts.iter().map(|&host| {
-            let nodes = self.places.iter().filter(|&&place| self.machine(place) == self.machine(host)).count();
-            self.hosts.all[host].connection.hello.cores.len() * self.places.len() / nodes
+            let nodes = places.iter().filter(|&&place| self.machine(place) == self.machine(host)).count();
+            self.hosts.all[host].connection.hello.cores.len() * places.len() / nodes
         });
         Ok(HostsReport {
-            places: self.places.clone(),
-            names: (0..self.places.len()).map(|node| self.name(node).to_owned()).collect(),
+            places: places.clone(),
+            names: places.iter().map(|&place| self.hosts.name(place).to_owned()).collect(),
             interference,
             cores: cores.min().unwrap_or_default(),
             client_clock_error_ns,

@@ -30,7 +30,8 @@ pub struct PointResult {
     /// The point's value on every axis, including those that the experiment does not vary.
     pub axes: Map<String, Json>,
     /// The program's choice for keys that the config leaves open: `window` and `pin`, and the number of `threads` if nodes
-    /// shared them. Over hosts also the `leader_host`, and whether each `client_host` is their `own` or `shared` with a replica.
+    /// shared them. Over hosts also the `leader_host`, and whether each `client_host` is their `own` or `shared` with a replica,
+    /// or is `here`: the machine of the run, which is none of the hosts.
     #[serde(default, skip_serializing_if = "Map::is_empty")]
     pub chosen: Map<String, Json>,
     /// Commands a second that the open loop was to send, on average; null in a closed loop, which offers nothing.

@@ -5,7 +5,7 @@ use quorumbench_transports::quic::QuicOptions;
 use serde_json::{Map, Value as Json};
 
 use crate::cluster::{EventKind, Outcome};
-use crate::remote::{HostsReport, LOOSE_NS};
+use crate::remote::{HostsReport, LOOSE_NS, UNLISTED};
 use crate::results::HostsLine;
 use crate::spec::liar::LiarName;
 use crate::spec::{FaultKind, Point, ProtocolName};
@@ -29,15 +29,20 @@ pub(super) fn line(point: &Point, hosts: &HostsReport) -> HostsLine {
 /// Returns the places that the program chose, so that they stand in a table whose rows differ in them.
 pub(super) fn chosen(point: &Point, hosts: &HostsReport) -> Map<String, Json> {
     let (replicas, clients) = hosts.places.split_at(point.cluster.replicas);
-    let is_shared = clients.iter().any(|host| replicas.contains(host));
-    let mut chosen = Map::from_iter([("client_host".into(), if is_shared { "shared" } else { "own" }.into())]);
+    let client_host = match () {
+        () if clients.contains(&UNLISTED) => "here",
+        () if clients.iter().any(|host| replicas.contains(host)) => "shared",
+        () => "own",
+    };
+    let mut chosen = Map::from_iter([("client_host".into(), client_host.into())]);
     chosen.extend(point.first_leader(0).map(|id| ("leader_host".into(), hosts.names[id].as_str().into())));
     chosen
 }
 
 /// Returns the warnings about the hosts of a point, which was verified if it `is_checked`.
 pub(super) fn warnings(point: &Point, outcome: &Outcome, hosts: &HostsReport, is_checked: bool) -> Vec<String> {
-    let compares_clocks = is_checked || !outcome.faults.is_empty() || outcome.staleness.is_some();
+    let checks_clocks = is_checked && !point.cluster.protocol.card().has_clients_here;
+    let compares_clocks = checks_clocks || !outcome.faults.is_empty() || outcome.staleness.is_some();
     let warnings = [
         shared_hosts(point, hosts),
         beside_a_replica(point, outcome, hosts),
@@ -53,8 +58,9 @@ fn shared_hosts(point: &Point, hosts: &HostsReport) -> Option<String> {
     (count < places.len()).then(|| {
         format!(
             "shared_hosts: {} replicas shared {count} of the hosts, so that some had no network between them; give each \
-             replica a host, and the clients one more",
-            places.len()
+             replica a host{}",
+            places.len(),
+            if point.cluster.protocol.card().has_clients_here { "" } else { ", and the clients one more" }
         )
     })
 }
@@ -63,14 +69,17 @@ fn shared_hosts(point: &Point, hosts: &HostsReport) -> Option<String> {
 fn beside_a_replica(point: &Point, outcome: &Outcome, hosts: &HostsReport) -> Option<String> {
     let (replicas, clients) = hosts.places.split_at(point.cluster.replicas);
     let mut beside = (0..replicas.len()).filter(|&id| clients.contains(&replicas[id]));
+    let remedy = if point.cluster.protocol.card().has_clients_here {
+        "run quorumbench on a machine without a member"
+    } else {
+        "add a host for the clients"
+    };
     Some(if let Some(id) = beside.clone().find(|&id| has_served(point, outcome, id)) {
         let host = &hosts.names[id];
-        format!(
-            "local_client: replica {id} served a client on its own host, {host}, without the network; add a host for the clients"
-        )
+        format!("local_client: replica {id} served a client on its own host, {host}, without the network; {remedy}")
     } else {
         let host = &hosts.names[beside.next()?];
-        format!("client_beside_replica: clients shared the cores of {host} with a replica; add a host for them")
+        format!("client_beside_replica: clients shared the cores of {host} with a replica; {remedy}")
     })
 }
 
@@ -86,7 +95,10 @@ fn has_served(point: &Point, outcome: &Outcome, id: usize) -> bool {
         }
         _ => has_led,
     };
-    has_taken_commands || outcome.totals[id].reads > 0 || point.is_entry(id)
+    // A member of a system does not count its reads.
+    let may_have_read =
+        point.cluster.protocol.card().has_clients_here && point.reads.followers && point.read_share() > 0.0;
+    has_taken_commands || may_have_read || outcome.totals[id].reads > 0 || point.is_entry(id)
 }
 
 /// Warns of a replica that got far fewer commands than another, although no fault hit it.
