@@ -12,6 +12,7 @@ use support::{edit_manifest, manifest};
 mod over_ssh;
 mod places;
 mod reaching;
+mod systems;
 mod trials;
 
 const CONFIG: &str = "name = 'hosts'

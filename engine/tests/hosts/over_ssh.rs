@@ -11,6 +11,7 @@ use super::CONFIG;
 use crate::support::desk::{PROGRAM, Said, fails, whole};
 
 mod networks;
+mod systems;
 mod trials;
 
 /// Shell functions for the scripts.

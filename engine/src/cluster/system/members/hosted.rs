@@ -1,0 +1,127 @@
+//! Members on the hosts of a run, each reached through its [keeper](mod@super::keeper).
+
+use std::io;
+use std::net::SocketAddr;
+
+use parking_lot::Mutex;
+use rustix::process::Signal;
+use serde::de::DeserializeOwned;
+
+use super::keeper::{Assignment, Request, SUBCOMMAND};
+use super::{MemberProcesses, MemberUsage};
+use crate::packets::Network;
+use crate::process::channel::{Inlet, Outlet};
+use crate::process::error::ending;
+use crate::remote::{PointHosts, RemoteChild};
+use crate::spec::Point;
+
+/// The keepers of all members. A request takes a round trip. If it fails, the next check tells why.
+#[derive(Debug)]
+pub(super) struct HostedMembers {
+    keepers: Vec<Mutex<Keeper>>,
+}
+
+/// The conductor's handle on a keeper.
+#[derive(Debug)]
+struct Keeper {
+    id: usize,
+    host: String,
+    process: RemoteChild,
+    outlet: Outlet,
+    inlet: Inlet,
+    /// The reason why it answers no more, with the name of its host.
+    failure: Option<String>,
+}
+
+impl HostedMembers {
+    /// Starts a keeper for each member, and waits until all have found the program.
+    pub(super) fn new(point: &Point, hosts: &PointHosts, addresses: &[SocketAddr]) -> io::Result<Self> {
+        let mut members = Self { keepers: Vec::new() };
+        for id in 0..point.cluster.replicas {
+            let mut assignment = Assignment { point: point.clone(), id, addresses: addresses.to_vec() };
+            hosts.adapt(id, &mut None, &mut assignment.point);
+            let keeper = Keeper::start(hosts, &assignment);
+            let keeper = keeper.map_err(|error| io::Error::other(format!("{}: {error}", hosts.name(id))))?;
+            members.keepers.push(keeper.into());
+        }
+        let mut failures = Vec::new();
+        for error in members.keepers.iter().filter_map(|keeper| keeper.lock().receive::<()>().err()) {
+            let failure = error.to_string();
+            failures.extend((!failures.contains(&failure)).then_some(failure));
+        }
+        if failures.is_empty() { Ok(members) } else { Err(io::Error::other(failures.join("\n"))) }
+    }
+
+    fn ask<T: DeserializeOwned>(&self, id: usize, request: Request) -> io::Result<T> {
+        let mut keeper = self.keepers[id].lock();
+        // A keeper that has ended has left its reason to be received.
+        let _ = keeper.outlet.send(&request);
+        keeper.receive()
+    }
+}
+
+impl MemberProcesses for HostedMembers {
+    fn start(&mut self, id: usize, _: &Network) -> io::Result<Vec<String>> {
+        self.ask(id, Request::Start)
+    }
+
+    fn kill(&mut self, id: usize) {
+        let _ = self.ask::<()>(id, Request::Kill);
+    }
+
+    fn check(&mut self) -> io::Result<()> {
+        let mut keepers = self.keepers.iter_mut().map(Mutex::get_mut);
+        let failed = keepers.find(|keeper| keeper.failure.is_some() || keeper.process.has_ended());
+        failed.map_or(Ok(()), Keeper::receive)
+    }
+
+    fn signal(&self, id: usize, signal: Signal) {
+        let _ = self.ask::<()>(id, Request::Signal(signal.as_raw()));
+    }
+
+    fn usage(&self, id: usize) -> MemberUsage {
+        self.ask(id, Request::Usage).unwrap_or_default()
+    }
+
+    fn last_words(&self, id: usize) -> String {
+        self.ask(id, Request::LastWords).unwrap_or_default()
+    }
+}
+
+impl Drop for HostedMembers {
+    /// Waits until each keeper has ended its member, and removed its files.
+    fn drop(&mut self) {
+        self.keepers.iter().for_each(|keeper| keeper.lock().outlet.end());
+        self.keepers.iter().for_each(|keeper| drop(keeper.lock().process.wait()));
+    }
+}
+
+impl Keeper {
+    fn start(hosts: &PointHosts, assignment: &Assignment) -> io::Result<Self> {
+        let id = assignment.id;
+        let (process, stream) = hosts.start(SUBCOMMAND, id)?;
+        let outlet = Outlet::new(stream.try_clone()?);
+        // The first answer tells why a keeper did not start.
+        let _ = outlet.send(assignment);
+        Ok(Self { id, host: hosts.name(id).to_owned(), process, outlet, inlet: Inlet::new(stream), failure: None })
+    }
+
+    /// Waits for the next answer. After a failure, it returns that one again.
+    fn receive<T: DeserializeOwned>(&mut self) -> io::Result<T> {
+        if let Some(failure) = &self.failure {
+            return Err(io::Error::other(failure.clone()));
+        }
+        let why = match self.inlet.receive::<Result<T, String>>() {
+            Ok(Some(Ok(answer))) => return Ok(answer),
+            Ok(Some(Err(why))) => why,
+            Ok(None) | Err(_) => {
+                self.outlet.end();
+                match self.process.wait() {
+                    Ok((status, _)) => format!("the process that watches member {} {}", self.id, ending(status)),
+                    Err(lost) => lost.to_string(),
+                }
+            }
+        };
+        Err(io::Error::other(self.failure.insert(format!("{}: {why}", self.host)).clone()))
+    }
+}

@@ -1,0 +1,109 @@
+//! The keeper: the process `quorumbench keeper`, which starts, signals and watches one member on a host.
+//!
+//! It is a child of the host's agent, as a replica is, and ends with it. The member is the keeper's child, with a sweeper, as on
+//! the conductor's machine.
+//!
+//! The keeper answers its [`Assignment`] and each [`Request`] with a `Result`. An error is its last message, and comes unasked if
+//! the member ends.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::thread;
+use std::time::Duration;
+
+use rustix::process::Signal;
+use serde::{Deserialize, Serialize};
+
+use super::local::LocalMembers;
+use super::{MemberProcesses as _, ports_of};
+use crate::cluster::endpoint::fresh_run;
+use crate::packets::Network;
+use crate::process::channel::{Inlet, Outlet};
+use crate::process::child::{self, ChildError};
+use crate::spec::{Placement, Point};
+
+/// Subcommand that starts a keeper.
+pub(super) const SUBCOMMAND: &str = "keeper";
+
+/// The first message to a keeper, which answers `()` once it has found the program.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Assignment {
+    /// The point, with the host's folder for logs.
+    pub(super) point: Point,
+    pub(super) id: usize,
+    /// The addresses of all members.
+    pub(super) addresses: Vec<SocketAddr>,
+}
+
+/// A request about the member. Each names the type of its answer, unless that is `()`.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) enum Request {
+    /// Starts it, and returns its command line: `Vec<String>`.
+    Start,
+    Kill,
+    Signal(i32),
+    /// Its CPU time and memory: `MemberUsage`.
+    Usage,
+    /// The quotes from its output: `String`.
+    LastWords,
+}
+
+/// Keeps the member that the run at the other end of standard input assigns, until the run closes that.
+pub(crate) fn keeper() -> Result<(), ChildError> {
+    let setting = ["cluster.placement", Placement::Hosts.name()];
+    let by_hand = || ChildError::ByHand { subcommand: SUBCOMMAND, setting };
+    let stream = child::parent()?.ok_or_else(by_hand)?;
+    // Children run the program that this process runs, even if its file has been replaced meanwhile.
+    child::set_program("/proc/self/exe");
+    let outlet = Outlet::new(stream.try_clone()?);
+    let mut inlet = Inlet::new(stream);
+    let Ok(Some(assignment)) = inlet.receive() else { return Err(by_hand()) };
+    inlet.wait_for_ever();
+    serve(&assignment, inlet, &outlet).map_err(|error| {
+        // If the run cannot be told, it has ended.
+        let _ = outlet.send(&Err::<(), _>(error.to_string()));
+        ChildError::Failed
+    })
+}
+
+/// Carries out requests on this thread, with which the kernel ends the member.
+fn serve(assignment: &Assignment, mut inlet: Inlet, outlet: &Outlet) -> io::Result<()> {
+    let Assignment { ref point, id, ref addresses } = *assignment;
+    let card = point.cluster.protocol.card().system.ok_or(io::ErrorKind::InvalidInput)?;
+    // Keepers that share a host have a folder each.
+    let mut members = LocalMembers::new(point, card.adapter, fresh_run(), &ports_of(addresses))?;
+    answer(outlet, ())?;
+    let (queue, requests) = mpsc::channel::<Request>();
+    thread::Builder::new().name("requests".into()).spawn(move || {
+        while let Ok(Some(request)) = inlet.receive() {
+            let _ = queue.send(request);
+        }
+    })?;
+    loop {
+        let request = requests.recv_timeout(LOOK);
+        members.check()?;
+        match request {
+            Ok(Request::Start) => answer(outlet, members.start(id, &Network::default())?)?,
+            Ok(Request::Kill) => {
+                members.kill(id);
+                answer(outlet, ())?;
+            }
+            Ok(Request::Signal(signal)) => {
+                members.signal(id, Signal::from_named_raw(signal).ok_or(io::ErrorKind::InvalidInput)?);
+                answer(outlet, ())?;
+            }
+            Ok(Request::Usage) => answer(outlet, members.usage(id))?,
+            Ok(Request::LastWords) => answer(outlet, members.last_words(id))?,
+            Err(RecvTimeoutError::Timeout) => {}
+            Err(RecvTimeoutError::Disconnected) => return Ok(()),
+        }
+    }
+}
+
+fn answer(outlet: &Outlet, answer: impl Serialize) -> io::Result<()> {
+    outlet.send(&Ok::<_, String>(answer))
+}
+
+/// Time between two checks whether the member still runs.
+const LOOK: Duration = Duration::from_millis(20);

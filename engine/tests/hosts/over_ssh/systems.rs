@@ -1,0 +1,65 @@
+//! Members of etcd on hosts with networks of their own, and their clients on the machine of the run.
+
+use serde_json::json;
+
+use crate::hosts::systems::{CONFIG, FAULTS, is_installed};
+use crate::support::desk::{Said, fails, whole};
+use crate::support::story::number;
+
+/// Runs a script beside four hosts, with etcd in `x.toml`. `$RUN` measures it on three of them.
+fn lab(script: &str) -> Option<Said> {
+    let run = "quorumbench run x.toml --hosts n1,n2,n3";
+    is_installed().then(|| super::lab(&format!("echo \"{CONFIG}\" >x.toml; RUN='{run}'\n{script}"))).flatten()
+}
+
+#[test]
+#[ignore = "long"]
+fn a_point_with_faults_stores_where_members_and_clients_ran() {
+    let script = format!(
+        "echo \"{FAULTS}\" >>x.toml; $RUN --check >&2; await clean; cat results/*/points.jsonl results/*/manifest.json"
+    );
+    let Some(said) = lab(&script) else { return };
+    assert!(said.err.contains("n1 n2 n3 (replicas); the clients of etcd run on this machine"), "{said:?}");
+    let [line, manifest] = said.out.split_once('\n').map(<[_; 2]>::from).expect("a line and a manifest").map(whole);
+    assert_eq!((&line["hosts"]["replicas"], &line["hosts"]["clients"]), (&json!(["n1", "n2", "n3"]), &json!(["here"])));
+    assert!(line["checked"] == true && line["chosen"]["client_host"] == "here", "{line}");
+    assert!(number(&line, "/faults/0/catch_up_ns") > 0.0 && number(&line, "/faults/1/leader_ns") > 0.0, "{line}");
+    assert!(
+        ["local_client", "client_beside"].iter().all(|code| !line["warnings"].to_string().contains(code)),
+        "{line}"
+    );
+    assert!(number(&line, "/memory/replica_rss_bytes") > 1e6 && number(&manifest, "/host/round_trips_ns/here-3") > 0.0);
+}
+
+#[test]
+#[ignore = "long"]
+fn members_listen_only_on_their_ports_and_end_however_the_run_ends() {
+    for (how, code, what) in [("kill -KILL $run", 137, ""), ("ip link set n3 down", 1, "n3: no answer for 10 s")] {
+        let script = format!(
+            "$RUN --set base_port=7100 --set until_answered=0 --set run.duration=10m 2>err & run=$!
+            listens() {{ on $1 ss -Hltnp | grep etcd | awk '{{print $4}}' | sort | xargs; }}
+            serves() {{ etcdctl --endpoints 10.77.0.3:7106 get --prefix --keys-only /quorumbench | grep -q .; }}
+            await serves
+            listens n2
+            {how}
+            ended
+            for n in n1 n2 n3; do await eval \"! on $n pgrep -x etcd\"; done; echo gone"
+        );
+        let Some(said) = lab(&script) else { return };
+        assert!(said.out.starts_with("10.77.0.2:7103 10.77.0.2:7104\n"), "{how}: {said:?}");
+        assert!(
+            said.out.contains(what) && said.out.ends_with(&format!("exit code {code}\nclean\ngone\n")),
+            "{how}: {said:?}"
+        );
+    }
+}
+
+#[test]
+#[ignore = "long"]
+fn a_member_that_this_machine_cannot_reach_is_named_before_the_run() {
+    let script = "ip rule add dport 7103 prohibit; $RUN --set base_port=7100";
+    let Some(said) = lab(script) else { return };
+    let remedy =
+        "the clients of etcd run here, so run quorumbench in the hosts' network, or there, open TCP ports 7100 to 7108";
+    fails(&said, 1, &["this machine cannot reach member 1 on n2 (10.77.0.2:7103)", remedy]);
+}
