@@ -105,6 +105,9 @@ enum Command {
         run: i32,
         command: Vec<OsString>,
     },
+    /// Starts, signals and watches a member of a system on one of the hosts of a run. The run starts it
+    #[command(hide = true)]
+    Keeper,
     /// Removes the members of a system and their files, if their run is killed. The run starts it
     #[command(hide = true)]
     Sweeper,
@@ -139,6 +142,7 @@ impl Cli {
             Command::Host => return child(remote::host()),
             Command::Count => return child(cluster::counting::serve()),
             Command::Member { run, command } => return child(foreign::member(run, &command)),
+            Command::Keeper => return child(cluster::keeper()),
             Command::Sweeper => return child(foreign::sweep()),
             Command::Mover => return child(cluster::mover()),
         };

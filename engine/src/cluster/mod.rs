@@ -79,7 +79,7 @@ use setup::{NodeSetup, RecordOptions};
 pub(crate) use stages::{StageTimes, Stages};
 pub(crate) use stalls::{Stall, StallCause};
 use system::SystemCluster;
-pub(crate) use system::{RecordedOperation, SystemReport, WatchEvent};
+pub(crate) use system::{RecordedOperation, SystemReport, WatchEvent, keeper, try_hosts};
 use threads::Threads;
 pub(crate) use utilisation::{NodeRole, NodeUse, Nodes};
 use virtual_time::World;
@@ -231,7 +231,8 @@ pub(crate) fn measure_placed(
     let Conducted { own_cpu_ns, core_times, window_closed, plan } = conducted;
     let mut report = cluster.end()?;
     // This process may run on none of the hosts.
-    let process_cpu_ns = if report.hosts.is_some() { 0 } else { own_cpu_ns } + report.elsewhere_cpu_ns;
+    let has_no_node = report.hosts.is_some() && !point.cluster.protocol.card().has_clients_here;
+    let process_cpu_ns = if has_no_node { 0 } else { own_cpu_ns } + report.elsewhere_cpu_ns;
     let hosts = report.hosts.clone();
     let stalls::Stalls(stalls) = report.nodes.iter().map(|node| &node.stalls).collect();
     let notes = report.nodes.iter_mut().map(|node| std::mem::take(&mut node.notes)).collect();

@@ -89,7 +89,9 @@ impl HostsArgs {
         }
         manifest.iter().for_each(|manifest| all.restore_roles(manifest));
         all.assign(&compared(specs));
-        let line = all.overview(&specs.iter().flat_map(Spec::points).collect::<Vec<_>>())?;
+        let points: Vec<_> = specs.iter().flat_map(Spec::points).collect();
+        cluster::try_hosts(&points)?;
+        let line = all.overview(&points)?;
         if !quiet {
             note(&line);
         }
@@ -148,7 +150,9 @@ pub(crate) fn examine(arguments: &DoctorArgs) -> Result<u8, Failure> {
 /// Names the setting that keeps a point from running over several hosts.
 fn obstacle(point: &Point) -> String {
     let (protocol, transport) = (point.cluster.protocol, point.cluster.transport);
-    if !protocol.sends_messages() || protocol.is_system() {
+    if point.is_attached() {
+        format!("{protocol}.endpoints")
+    } else if !protocol.sends_messages() {
         format!("protocol \"{protocol}\"")
     } else if transport.has_sockets() {
         format!("network.emulation \"{}\"", point.network.emulation)

@@ -137,15 +137,16 @@ fn heartbeat_in_time(point: &Point) -> Option<Conflict> {
 
 fn ports_exist(point: &Point) -> Option<Conflict> {
     let base = usize::from(point.cluster.base_port);
-    let (key, listeners) = match point.cluster.hosts {
+    let (key, count) = match point.cluster.hosts {
         _ if point.cluster.protocol.orders() => (&REPLICAS, point.cluster.replicas),
         0 => (&HOSTS, MAX_HOSTS),
         hosts => (&HOSTS, hosts),
     };
+    let listeners = count * point.cluster.protocol.card().ports;
     (base > 0 && base + listeners > MAX_PORTS).then(|| Conflict {
         keys: [&BASE_PORT, key],
         message: format!(
-            "{BASE_PORT} {base} and {key} {listeners} add up to {}, beyond the last port, {MAX_PORTS}",
+            "{BASE_PORT} {base} and {key} {count} add up to {}, beyond the last port, {MAX_PORTS}",
             base + listeners
         ),
         help: format!("{BASE_PORT} can be at most {}", MAX_PORTS - listeners),

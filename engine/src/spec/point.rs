@@ -157,7 +157,7 @@ impl Point {
     /// Returns whether this point can run over several hosts: its nodes exchange messages, over sockets in the hosts' own network.
     pub fn fits_hosts(&self) -> bool {
         let has_sockets = self.cluster.protocol.sends_messages() && self.cluster.transport.has_sockets();
-        has_sockets && self.network.emulation != Emulation::Packets && !self.cluster.protocol.is_system()
+        has_sockets && self.network.emulation != Emulation::Packets && !self.is_attached()
     }
 
     /// Returns a point of trials as a cluster without clients, whose replicas are the hosts that share its nodes. By default,

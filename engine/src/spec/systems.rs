@@ -173,7 +173,12 @@ pub(super) fn notes(settings: &[Vec<Value>]) -> Vec<String> {
 
 pub(super) fn is_decided(key: &Key, protocol: ProtocolName, settings: &[Vec<Value>]) -> bool {
     let is_among = |keys: &[&Key]| keys.iter().any(|each| each.coordinate == key.coordinate);
+    let is_on_hosts = || {
+        settings[keys::position(&PLACEMENT)] == [Value::Choice(Placement::Hosts.name())]
+            && endpoint_count(protocol, settings).is_none()
+    };
     protocol.is_system()
+        && !(is_among(&[&PLACEMENT, &BASE_PORT]) && is_on_hosts())
         && (key.section == "transport"
             || is_among(&OWN)
             || is_among(&OWNERS) && endpoint_count(protocol, settings).is_some())

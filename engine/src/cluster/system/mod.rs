@@ -42,6 +42,7 @@ mod watchers;
 
 use gateway::Gateway;
 use members::StartedMembers;
+pub(crate) use members::{keeper, try_hosts};
 pub(crate) use report::{RecordedOperation, SystemReport, WatchEvent};
 use service::Service;
 use upkeep::Upkeep;
@@ -116,7 +117,9 @@ impl SystemCluster {
         if let Some(members) = &mut self.members {
             members.start(first, &self.network)?;
             let listens = |cluster: &Self| {
-                cluster.network.at(NodeId(first as u32), || TcpStream::connect(service.addresses[first].socket).is_ok())
+                cluster.network.at(NodeId(first as u32), || {
+                    TcpStream::connect_timeout(&service.addresses[first].socket, ATTACH_PATIENCE).is_ok()
+                })
             };
             self.wait_until(&listens, goes_on)?;
             (0..count).filter(|&id| id != first).try_for_each(|id| self.start_member(id))?;
@@ -328,6 +331,7 @@ impl Cluster for SystemCluster {
     fn begin(&mut self, begun: Begun) {
         self.service.control.begin(begun);
         self.network.begin(begun.window);
+        self.members.iter().for_each(|members| members.begin(begun.window, self.service.control.clock()));
     }
 
     fn check(&mut self) -> Result<(), DriveError> {
@@ -356,6 +360,8 @@ impl Cluster for SystemCluster {
         let mut nodes: Vec<_> = (0..self.faults.len()).map(|id| self.member_report(id)).collect();
         let elsewhere_cpu_ns = nodes.iter().map(|node| node.usage.cpu_ns).sum();
         nodes.extend(clients.into_iter().collect::<Result<Vec<_>, _>>()?);
+        let hosts = self.members.as_mut().map_or(Ok(None), |members| members.hosts_report(&self.service.point, &nodes));
+        let hosts = hosts.map_err(|error| self.failed(error))?;
         let history = std::mem::take(&mut *self.service.history.lock());
         let report = self.report();
         let last_reads = if self.is_checked { self.read_back(&history) } else { Ok(Vec::new()) };
@@ -370,7 +376,7 @@ impl Cluster for SystemCluster {
             watch_events: watch_events.map_err(|error| self.failed(error))?,
             ..report
         });
-        Ok(ClusterReport { nodes, elsewhere_cpu_ns, hosts: None, packets: self.network.end()?, system })
+        Ok(ClusterReport { nodes, elsewhere_cpu_ns, hosts, packets: self.network.end()?, system })
     }
 }
 

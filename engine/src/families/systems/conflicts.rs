@@ -6,7 +6,7 @@ use super::etcd;
 use crate::registry::SystemCard;
 use crate::spec::conflict::Conflict;
 use crate::spec::keys::{COMMANDS, DURABILITY, EMULATION, INSTRUCTIONS, KEYS, MACHINE, MODE, PAYLOAD, PROTOCOL};
-use crate::spec::{CounterName, Durability, Emulation, Key, MachineName, Point, ReadsMode, Spec, size_text};
+use crate::spec::{CounterName, Durability, Emulation, Key, MachineName, Placement, Point, ReadsMode, Spec, size_text};
 use crate::systems::SystemSettings;
 use crate::systems::address::{WrittenEndpoint, tls_of};
 use crate::text::thousands;
@@ -28,6 +28,8 @@ pub(super) fn preflight(point: &Point) -> Result<(), String> {
     match point.cluster.protocol.card().system {
         None => Ok(()),
         Some(_) if point.is_attached() => tls_of(point).and_then(|_| etcd::login(&point.settings).map(drop)),
+        // Each host seeks the program itself.
+        Some(_) if point.cluster.placement == Placement::Hosts => Ok(()),
         Some(card) => card.adapter.program(&SystemSettings::of(point)).map(drop),
     }
 }
