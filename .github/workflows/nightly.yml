@@ -15,14 +15,18 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [units, searches, seeds, hosts, netem, figures, fuzz, stalls, release]
+        part: [units, searches, seeds, hosts, systems, netem, figures, fuzz, stalls, release]
     steps:
       - uses: actions/checkout@v5
       - run: rustup toolchain install 1.95.0 --profile minimal && rustup default 1.95.0
       # The runners' kernel has netem in a package of its own.
       - if: matrix.part == 'netem'
         run: sudo apt-get update && sudo apt-get install --yes "linux-modules-extra-$(uname -r)"
-      - env:
+      # The newer systems are Debian's packages, and the runners have Ubuntu.
+      - if: matrix.part == 'systems'
+        run: docker run --rm --init --privileged --volume "$PWD:/source" --workdir /source rust:1.95.0-bookworm .ci/nightly systems
+      - if: matrix.part != 'systems'
+        env:
           PART: ${{ matrix.part }}
         run: sudo --preserve-env=QUORUMBENCH_SKIP env "PATH=$PATH" "HOME=$HOME" .ci/nightly "$PART"
   # Counts of instructions, which a shared runner cannot disturb, against those of earlier nights.

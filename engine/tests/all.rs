@@ -54,6 +54,7 @@ mod stages;
 mod stores;
 mod support;
 mod swim;
+mod system_settings;
 mod systems;
 mod terminal;
 mod tidy;

@@ -9,6 +9,7 @@ use std::sync::LazyLock;
 use serde_json::Value as Json;
 
 use super::lists::distinct;
+use super::subjects::add_arguments;
 use crate::results::{Coordinates, StoredRun, THREADS, setting_of};
 use crate::spec::keys::PRELOAD;
 use crate::spec::value::AUTO;
@@ -38,6 +39,7 @@ impl Defaults {
     /// Finds the keys, and removes their defaults from the runs' coordinates. A value that a list leaves to the program becomes
     /// the coordinate `auto`.
     pub(super) fn align(runs: &mut [StoredRun]) -> Self {
+        runs.iter_mut().for_each(add_arguments);
         let differs = |key: &&Key| distinct(runs.iter().filter_map(|run| default_in(run, key))).len() > 1;
         let keys: Vec<&Key> = Spec::keys().iter().copied().filter(differs).collect();
         let mut open: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();

@@ -18,5 +18,6 @@ mod points;
 pub mod report;
 mod rows;
 mod runs;
+mod subjects;
 pub mod summary;
 mod tops;

@@ -6,6 +6,7 @@ use serde::Deserialize;
 use serde_json::Value as Json;
 
 use super::lists::distinct;
+use super::subjects::ProgramNames;
 use crate::figures::{COMMANDS, RESULT_KINDS, ResultKind};
 use crate::measure::Effect;
 use crate::results::scouted::{Probe, ScoutedCurve};
@@ -74,8 +75,22 @@ pub struct BadLine {
     pub source: serde_json::Error,
 }
 
-/// Groups the lines of these runs. Each family has a group, which may be empty.
+/// Groups the lines of these runs for people, who see the versions of programs. Each family has a group, which may be empty.
 pub(super) fn groups(runs: &[StoredRun]) -> Result<Vec<Group>, BadLine> {
+    let names = ProgramNames::of(runs);
+    let mut groups = stored_groups(runs)?;
+    for group in &mut groups {
+        group.points.iter_mut().for_each(|point| names.rename_all(&mut point.at));
+        for axis in &mut group.axes {
+            axis.values.iter_mut().for_each(|value| names.rename(&axis.name, value));
+            axis.ranks = axis.values.iter().cloned().zip(0..).collect();
+        }
+    }
+    Ok(groups)
+}
+
+/// Groups the lines of these runs, with their coordinates as they are stored.
+pub(super) fn stored_groups(runs: &[StoredRun]) -> Result<Vec<Group>, BadLine> {
     RESULT_KINDS.iter().copied().map(|family| Group::of(runs, family)).collect()
 }
 
@@ -286,7 +301,9 @@ fn configured(axis: &str, runs: &[StoredRun]) -> Vec<String> {
         return if axis == RUN { run_names(runs) } else { of_faults.collect() };
     };
     let lists = runs.iter().filter_map(|run| run.manifest["spec"][key.section].get(key.name));
-    lists.flat_map(|list| list.as_array().map_or(std::slice::from_ref(list), Vec::as_slice)).map(json_text).collect()
+    let values = lists.flat_map(|list| list.as_array().map_or(std::slice::from_ref(list), Vec::as_slice));
+    // Words and regions stand in lists of their own.
+    values.map(|value| json_text(value.get(0).unwrap_or(value))).collect()
 }
 
 /// Returns the names of the runs: their folders, or their paths if two folders have the same name.

@@ -2,6 +2,7 @@
 
 use super::answer::Curves;
 use super::points::{BadLine, Point, groups};
+use super::subjects;
 use crate::figures::{COMMANDS, Figure};
 use crate::results::StoredRun;
 use crate::spec::Question;
@@ -22,7 +23,7 @@ pub use typed::{
 #[doc(hidden)]
 pub use self::SummaryRow as Row;
 
-/// The tables of a run, and the warnings that they leave out, a line each.
+/// The tables of a run after the systems that it measured, and the warnings that they leave out, a line each.
 #[derive(Debug, Default)]
 pub(crate) struct Summary {
     pub(crate) tables: Vec<String>,
@@ -56,6 +57,8 @@ impl Summary {
                 *last = format!("{}\n{}\n", last.trim_end(), wrap(&line, width, "   "));
             }
         }
+        let subjects: Vec<String> = subjects::sentences(run).iter().map(|line| wrap(line, width, "  ")).collect();
+        summary.tables.splice(0..0, (!subjects.is_empty()).then(|| subjects.join("\n")));
         Ok(summary)
     }
 }

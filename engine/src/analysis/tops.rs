@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::Value as Json;
 
 use super::curves::{Curve, curve_of};
-use super::points::{Group, RATE, groups};
+use super::points::{Group, RATE, stored_groups};
 use crate::figures::{Figure, Scale, more};
 use crate::results::scouted::SCOUTED;
 use crate::results::{Coordinates, StoredRun};
@@ -36,7 +36,7 @@ impl Tops {
         if run.manifest.get(SCOUTED).is_none() || run.unfinished().is_some() {
             return Self::default();
         }
-        let groups = groups(std::slice::from_ref(run)).unwrap_or_default();
+        let groups = stored_groups(std::slice::from_ref(run)).unwrap_or_default();
         Self(groups.iter().flat_map(Group::curves).map(|curve| (curve.at.clone(), Top::of(&curve))).collect())
     }
 

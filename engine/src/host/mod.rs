@@ -23,6 +23,7 @@ mod dumps;
 pub(crate) mod fingerprint;
 pub(crate) mod instructions;
 mod interference;
+pub(crate) mod linked_folder;
 mod processor;
 mod quota;
 mod root;

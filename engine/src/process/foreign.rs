@@ -116,6 +116,9 @@ fn by_hand(subcommand: &'static str) -> ChildError {
 
 /// Removes a folder, into which dying processes may still write.
 pub(crate) fn remove(folder: &Path) {
+    for linked in crate::host::linked_folder::all_of(folder) {
+        remove(&linked);
+    }
     for _ in 0..MAX_TRIES {
         if fs::remove_dir_all(folder).is_ok() || !folder.exists() {
             return;

@@ -155,6 +155,8 @@ pub(crate) enum SettingForm {
     Path,
     /// A list of words, which is one value.
     Words,
+    /// An axis of lists of words.
+    WordLists,
 }
 
 impl OwnSetting {
@@ -166,7 +168,7 @@ impl OwnSetting {
 /// The keys that each system has.
 pub(crate) const SYSTEM_SETTINGS: [OwnSetting; 4] = [
     OwnSetting::new("program", SettingForm::Paths, "auto", "the program of the members; auto for the installed one"),
-    OwnSetting::new("args", SettingForm::Words, "auto", "further arguments of each member; auto for none"),
+    OwnSetting::new("args", SettingForm::WordLists, "auto", "further arguments of each member; auto for none"),
     OwnSetting::new(
         "endpoints",
         SettingForm::Words,

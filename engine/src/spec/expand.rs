@@ -165,16 +165,22 @@ fn reads_exist(point: &Point) -> Option<Conflict> {
         Index | Lease if protocol.is_leaderless() => {
             ("which has no leader", format!("it can be \"{Log}\" or \"{Stale}\""))
         }
-        Lease if !protocol.has_leases() => ("which has no leases", modes_of(protocol)),
-        Index | Stale if !mode.is_had_by(protocol) => ("which does not list such reads", modes_of(protocol)),
+        Lease if !protocol.has_leases() => ("which has no leases", modes_of(point)),
+        Index | Stale if !mode.is_had_by(protocol) => ("which does not list such reads", modes_of(point)),
         _ => return None,
     };
     let message = format!("{MODE} \"{mode}\" with {PROTOCOL} \"{protocol}\", {why}");
     Some(Conflict { keys: [&MODE, &PROTOCOL], message, help })
 }
 
-fn modes_of(protocol: ProtocolName) -> String {
-    let modes = ReadsMode::ALL.iter().filter(|mode| mode.is_had_by(protocol));
+/// Names the ways to read that a point's protocol has, and that no family refuses.
+fn modes_of(point: &Point) -> String {
+    let is_accepted = |mode: ReadsMode| {
+        let mut point = point.clone();
+        point.reads.mode = mode;
+        registry::families().all(|family| (family.conflict)(&point).is_none())
+    };
+    let modes = ReadsMode::ALL.iter().filter(|&&mode| mode.is_had_by(point.cluster.protocol) && is_accepted(mode));
     format!("it can be {}", joined(&modes.map(|mode| format!("\"{mode}\"")).collect::<Vec<_>>(), "or"))
 }
 

@@ -104,9 +104,10 @@ impl Key {
         format!("{auto}{}{several}", self.values())
     }
 
-    /// Returns a list of its values as a config has it. Regions stand in lists of their own, or they would read back as one value.
+    /// Returns a list of its values as a config has it. Regions and words stand in lists of their own, or they would read back as
+    /// one value.
     pub(super) fn list_json(&self, values: &[Value]) -> Vec<Json> {
-        let is_nested = self.syntax == Syntax::Places && values.len() > 1;
+        let is_nested = (self.syntax == Syntax::Places || self.takes_words) && values.len() > 1;
         values.iter().map(|value| if is_nested { json!([value.to_json()]) } else { value.to_json() }).collect()
     }
 

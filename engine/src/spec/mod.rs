@@ -58,6 +58,7 @@ mod error;
 mod fault_kinds;
 mod files;
 mod fio;
+pub(crate) mod flags;
 mod matrix;
 pub(crate) mod names;
 mod network;

@@ -7,6 +7,7 @@
 
 use std::borrow::Cow;
 use std::ops::Range;
+use std::path::Path;
 
 use toml::de::DeValue;
 
@@ -17,7 +18,7 @@ use super::key::{Key, Syntax};
 use super::keys;
 use super::scalar::scalar;
 use super::tables::Written;
-use super::value::Kind;
+use super::value::{AUTO, Kind};
 
 /// Wraps an override as a source; errors name it as it was typed.
 pub(super) fn source(text: &str) -> Source<'_> {
@@ -49,16 +50,15 @@ pub(super) fn read<'a>(source: &'a Source<'a>, has_effect: &dyn Fn(&Key) -> bool
     match DeValue::parse(text) {
         Ok(parsed) => Ok(shifted(Written::new(key, source, parsed.into_inner(), 0..text.len()), at.start)),
         Err(_) if key.takes_words && !text.contains(['"', '\'']) => {
-            let inside = text.strip_prefix('[').and_then(|text| text.strip_suffix(']'));
-            let words = inside.map_or(Cow::Borrowed(text), |inside| inside.replace(',', " ").into());
-            Ok(Written::new(key, source, DeValue::String(words), at))
+            let Some(lists) = inner_lists(text).filter(|_| key.axis) else {
+                return Ok(Written::new(key, source, bare_words(text), at));
+            };
+            let items = lists.into_iter().map(|list| (bare_words(list), at.clone())).collect();
+            Ok(Written { key, source, at, list: true, items })
         }
         Err(_) if !text.starts_with(['[', '{', '"', '\'']) => {
             let may_be_list = key.axis || !keys::point_keys().iter().any(|each| std::ptr::eq(*each, key));
-            if !text.contains(',')
-                || !may_be_list
-                || matches!(key.kind, Kind::Folder | Kind::Regions) && key.syntax == Syntax::Plain
-            {
+            if !text.contains(',') || !may_be_list || has_own_commas(key, text) {
                 return Ok(Written::new(key, source, DeValue::String(Cow::Borrowed(text)), at));
             }
             if is_grouped(text) {
@@ -73,6 +73,33 @@ pub(super) fn read<'a>(source: &'a Source<'a>, has_effect: &dyn Fn(&Key) -> bool
         }
         Err(bad) => bare_list(key, source, at.clone()).ok_or_else(|| syntax(source, at.start, Some(key), &bad)),
     }
+}
+
+/// Returns the items of a list of lists without quotes, such as `[[-a,-b],[]]`; `None` for any other text.
+fn inner_lists(text: &str) -> Option<Vec<&str>> {
+    let mut depth = 0;
+    let is_separator = |c: char| {
+        depth += i32::from(c == '[') - i32::from(c == ']');
+        c == ',' && depth == 0
+    };
+    let items = text.strip_prefix('[')?.strip_suffix(']')?.split(is_separator);
+    let items: Vec<&str> = items.map(str::trim).filter(|item| !item.is_empty()).collect();
+    items.iter().any(|item| item.starts_with('[')).then_some(items)
+}
+
+/// Parses words without quotes. Commas separate them only between brackets.
+fn bare_words(text: &str) -> DeValue<'_> {
+    let Some(inside) = text.strip_prefix('[').and_then(|text| text.strip_suffix(']')) else {
+        return DeValue::String(Cow::Borrowed(text));
+    };
+    let words = inside.replace(',', " ").split_whitespace().collect::<Vec<_>>().join(" ");
+    DeValue::String(if words.is_empty() { AUTO.into() } else { words.into() })
+}
+
+/// Returns whether the commas of a text are part of one value. Those of a program's path are, if it exists.
+fn has_own_commas(key: &Key, text: &str) -> bool {
+    let may_have_commas = matches!(key.kind, Kind::Folder | Kind::Regions) && key.syntax == Syntax::Plain;
+    may_have_commas && (!key.is_own || key.takes_words || Path::new(text).exists())
 }
 
 /// Parses a list whose quotes the shell removed, such as `[raft,echo]`. `None` if it contains quotes or further brackets.

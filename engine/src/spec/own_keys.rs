@@ -17,15 +17,15 @@ pub(super) fn own_key(protocol: &'static str, setting: &OwnSetting, is_free: boo
         SettingForm::Axis | SettingForm::Single => {
             kind_of(default).expect("a default is checked when it is registered")
         }
-        SettingForm::Paths | SettingForm::Path | SettingForm::Words => Kind::Folder,
+        SettingForm::Paths | SettingForm::Path | SettingForm::Words | SettingForm::WordLists => Kind::Folder,
     };
     Key {
         section: protocol,
         coordinate: if is_free { name } else { format!("{protocol}_{name}").leak() },
         doc,
-        axis: matches!(form, SettingForm::Axis | SettingForm::Paths),
+        axis: matches!(form, SettingForm::Axis | SettingForm::Paths | SettingForm::WordLists),
         is_own: true,
-        takes_words: form == SettingForm::Words,
+        takes_words: matches!(form, SettingForm::Words | SettingForm::WordLists),
         ..axis(name, kind, default).only(WITH_COMMANDS)
     }
 }

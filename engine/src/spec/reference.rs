@@ -105,7 +105,9 @@ fn values(key: &Key) -> String {
         _ if key.default == Some("") => "a list of names".into(),
         Kind::Choice(_) if key.axis => "one of the names, or a list".into(),
         Kind::Choice(_) => "one of the names".into(),
-        _ if key.syntax == Syntax::Places => format!("{}, or a list of such lists", key.expects()),
+        _ if key.syntax == Syntax::Places || key.takes_words && key.axis => {
+            format!("{}, or a list of such lists", key.expects())
+        }
         _ if key.axis => format!("{}, or a list", key.expects()),
         _ => key.expects(),
     }

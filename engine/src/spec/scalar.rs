@@ -118,7 +118,10 @@ impl Value {
             (Kind::Folder, DeValue::String(text)) => folder(text),
             (Kind::Folder, DeValue::Array(words)) if key.takes_words => {
                 let words: Option<Vec<&str>> = words.iter().map(|word| word.get_ref().as_str()).collect();
-                words.and_then(|words| if words.is_empty() { Some(Self::Auto) } else { folder(&words.join(" ")) })
+                let text = words.map(|words| words.join(" "));
+                text.and_then(
+                    |text| if text.is_empty() || is_word(&text, AUTO) { Some(Self::Auto) } else { folder(&text) },
+                )
             }
             (Kind::Address, DeValue::String(text)) => text.parse().ok().map(Self::Address),
             (Kind::Keys, DeValue::String(text)) => {

@@ -62,7 +62,8 @@ fn property(key: &Key) -> Json {
     let alone = if key.takes_auto { json!({"anyOf": [{"const": AUTO}, scalar]}) } else { scalar.clone() };
     let values =
         if key.axis { json!({"anyOf": [alone, {"type": "array", "minItems": 1, "items": scalar}]}) } else { alone };
-    let about = if key.axis { format!("{}; a list makes it an axis", key.doc) } else { key.doc.to_owned() };
+    let list = if key.takes_words { "a list of lists" } else { "a list" };
+    let about = if key.axis { format!("{}; {list} makes it an axis", key.doc) } else { key.doc.to_owned() };
     let property = with(values, "description", &format!("{about}. It must be {}.", key.expects()));
     let is_example = LISTS.iter().any(|list| list.name == key.section);
     match key.default.filter(|_| !is_example) {

@@ -29,7 +29,8 @@ pub(super) struct Written<'a> {
 
 impl<'a> Written<'a> {
     pub(super) fn new(key: &'static Key, source: &'a Source<'a>, value: DeValue<'a>, at: Range<usize>) -> Self {
-        let list = value.is_array() && !key.takes_words;
+        let is_nested = |items: &[toml::Spanned<DeValue<'_>>]| items.iter().any(|item| item.get_ref().is_array());
+        let list = matches!(&value, DeValue::Array(items) if !key.takes_words || key.axis && is_nested(items));
         let items = match value {
             DeValue::Array(items) if list => items.into_iter().map(|item| (item.span(), item.into_inner())).collect(),
             scalar => vec![(at.clone(), scalar)],

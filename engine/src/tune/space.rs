@@ -8,7 +8,7 @@ use super::objective::{Aim, Objective};
 use super::slo::Slo;
 use super::{Goal, Plan, Settings, TrialLoad, TuneTrial};
 use crate::figures::{Figure, RESULT_KINDS, Scale, less};
-use crate::spec::keys::{RATE, WINDOW};
+use crate::spec::keys::{CLIENTS, COMMANDS, RATE, WINDOW};
 use crate::spec::{Arrival, FaultName, Key, Kind, Point, Spec, SpecError, Value, duration_text, protocols_with_trials};
 
 /// A config with tuned keys.
@@ -216,11 +216,12 @@ fn name_of(set: &str) -> &str {
 
 fn check(spec: &Spec, tuned: &[&'static Key], overrides: &[String], aim: Aim) -> Result<(), String> {
     if tuned.is_empty() && !matches!(aim, Aim::Goal(Goal::MaxThroughput)) {
-        return Err(
-            "the config names no keys to tune: add a line such as `tune = [\"batch.commands\", \"batch.window\"]` at \
-             its top, or --set tune=[batch.commands,batch.window]"
-                .into(),
-        );
+        let keys: Vec<String> = example_keys(spec).iter().map(|key| key.full()).collect();
+        return Err(format!(
+            "the config names no keys to tune: add a line such as `tune = [\"{}\"]` at its top, or --set tune=[{}]",
+            keys.join("\", \""),
+            keys.join(",")
+        ));
     }
     let points = spec.points();
     let protocol = points[0].cluster.protocol;
@@ -250,6 +251,19 @@ fn check(spec: &Spec, tuned: &[&'static Key], overrides: &[String], aim: Aim) ->
         ));
     }
     Ok(())
+}
+
+/// Returns keys that have an effect in a config, to suggest them for `tune`.
+fn example_keys(spec: &Spec) -> Vec<&'static Key> {
+    if spec.uses(&WINDOW) {
+        return vec![&COMMANDS, &WINDOW];
+    }
+    let point = spec.points().swap_remove(0);
+    let is_own = |key: &&Key| key.section == point.cluster.protocol.name() && !point.is_attached();
+    let is_tunable =
+        |key: &&Key| point.coordinate(key).is_some() && (key.takes_words || matches!(key.kind, Kind::Count { .. }));
+    let all = || Spec::keys().iter().copied();
+    all().filter(is_own).chain([&CLIENTS]).chain(all()).filter(is_tunable).take(1).collect()
 }
 
 /// Returns the rate of the config, if the search keeps it.
@@ -302,9 +316,9 @@ fn quorum_sizes(usual: &Value, voters: u64) -> Vec<Value> {
 /// values, because these have no order.
 fn thin(axes: &mut [(&'static Key, Vec<Value>, Value)]) {
     while axes.iter().map(|(_, values, _)| values.len()).product::<usize>() > MAX_CANDIDATES {
-        let ordered = axes
-            .iter_mut()
-            .filter(|(key, values, _)| !matches!(key.kind, Kind::Choice(_) | Kind::Switch) && values.len() > 2);
+        let ordered = axes.iter_mut().filter(|(key, values, _)| {
+            !matches!(key.kind, Kind::Choice(_) | Kind::Switch) && !key.takes_words && values.len() > 2
+        });
         // If several axes are the longest, `max_by_key` returns the last.
         let Some((_, values, usual)) = ordered.max_by_key(|(_, values, _)| values.len()) else { return };
         let parity = values.iter().position(|value| value == usual).unwrap_or(0) % 2;

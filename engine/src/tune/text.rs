@@ -15,7 +15,8 @@ use crate::text::{digits, thousands};
 pub(super) fn plan(space: &Space, plan: &Plan) -> String {
     let mut text = format!("{}: {}{}\n", space.spec.name(), space.objective.aim, plan.slo.under());
     for (key, values) in &space.axes {
-        let values: Vec<_> = values.iter().map(ToString::to_string).collect();
+        let values = values.iter().map(|value| if key.takes_words { format!("[{value}]") } else { value.to_string() });
+        let values: Vec<_> = values.collect();
         let _ = writeln!(text, "  {:20} {}", key.full(), values.join(" "));
     }
     if space.axes.is_empty() {

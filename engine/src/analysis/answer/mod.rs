@@ -1,6 +1,6 @@
 //! The answer of a run to the question of its config, built in one way for every experiment.
 //!
-//! 1. What went wrong, from all points.
+//! 1. The systems that were measured, if any, and what went wrong, from all points.
 //! 2. A sentence that decides: the winner among rivals, or the growth over a quantity.
 //! 3. A grid of *cells*: each figure for each value of the compared axis.
 //! 4. Bottlenecks, and remarks.
@@ -11,6 +11,7 @@ use serde_json::{Value as Json, json};
 
 use super::lists::grouped;
 use super::points::{BadLine, Group, LED_BY, Point, groups};
+use super::subjects;
 use crate::figures::{COMMANDS, Figure};
 use crate::results::StoredRun;
 use crate::spec::Question;
@@ -41,9 +42,11 @@ pub(super) use words::{described, label};
 /// The answer of a run.
 #[derive(Debug, Default)]
 pub(crate) struct Answer {
-    /// Sentences, with what went wrong first; none without results. A grid is one text of several lines.
+    /// Sentences, with the subjects and what went wrong first; none without results. A grid is one text of several lines.
     pub(crate) sentences: Vec<String>,
-    /// The same for a terminal, wrapped to its width.
+    /// The number of first sentences that name a system which was measured.
+    pub(super) subjects: usize,
+    /// The other sentences for a terminal, wrapped to its width. Its tables begin with the subjects.
     pub(crate) shown: String,
     /// Cells as `--json` has them.
     pub(crate) cells: Vec<Json>,
@@ -100,7 +103,8 @@ impl Answer {
         let [sentences, shown] =
             Parts { troubles, curves: of_curves, cells: &parts, details, limits, remarks }.fitted(width, later_lines);
         let shown = shown.iter().flat_map(|text| [sentences::wrapped(text, width), "\n".into()]).collect();
-        Ok(Self { sentences, shown, ..answer })
+        let subjects = subjects::sentences(run);
+        Ok(Self { subjects: subjects.len(), sentences: [subjects, sentences].concat(), shown, ..answer })
     }
 
     fn add_curves(&mut self, curves: &Curves<'_>) {

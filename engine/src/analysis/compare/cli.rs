@@ -175,7 +175,7 @@ fn latest_pair() -> Result<Vec<PathBuf>, Failure> {
 
 /// Formats the comparison for a terminal.
 fn text(judgement: &Judgement, base: &StoredRun, new: &StoredRun) -> String {
-    let (comparison, width) = (&judgement.comparison, width());
+    let (comparison, width) = (&judgement.for_people(), width());
     let mut lines: Vec<String> = comparison.notes.iter().map(|note| format!("note: {note}")).collect();
     lines.extend(needs(comparison));
     let mut warned: BTreeSet<&str> = comparison.rows.iter().flat_map(|row| &row.warned).map(String::as_str).collect();
@@ -186,9 +186,9 @@ fn text(judgement: &Judgement, base: &StoredRun, new: &StoredRun) -> String {
     lines.push(sentence(comparison));
     lines.extend(unseen(comparison));
     let wrapped = |line: String| wrap(&line, width, "  ") + "\n";
-    let differences: String = judgement.difference_texts().map(wrapped).collect();
+    let head: String = judgement.subjects.iter().cloned().chain(judgement.difference_texts()).map(wrapped).collect();
     let lines: String = lines.into_iter().map(wrapped).chain(commits(base, new).map(|line| line + "\n")).collect();
-    format!("{differences}\n{}\n\n{lines}", tables(comparison, width))
+    format!("{head}\n{}\n\n{lines}", tables(comparison, width))
 }
 
 /// Formats one table, or one for each point if the axes leave no room for the figures.
@@ -218,7 +218,11 @@ fn columns(rows: &[&ComparisonRow], axes: &[&String]) -> Vec<Column> {
     columns
 }
 
-fn json_text(Judgement { comparison, differences }: &Judgement, base: &StoredRun, new: &StoredRun) -> String {
+fn json_text(
+    Judgement { comparison, differences, subjects, .. }: &Judgement,
+    base: &StoredRun,
+    new: &StoredRun,
+) -> String {
     let rows = comparison.rows.iter().map(|row| {
         let (name, needs) = match row.judged.verdict {
             ComparisonVerdict::Better => ("better", None),
@@ -254,6 +258,7 @@ fn json_text(Judgement { comparison, differences }: &Judgement, base: &StoredRun
             Design::Pairs => "signed-rank",
         },
         "rows": rows.collect::<Vec<_>>(),
+        "systems": subjects,
         "differences": differences,
         "notes": notes,
         "regressed": comparison.has_regressed(),

@@ -2,6 +2,7 @@
 
 use super::settings::{Difference, differences, set_aside};
 use super::{COUNTED_THRESHOLD, Comparison, Incomparable, Metric, THRESHOLD, Terms};
+use crate::analysis::subjects::{self, ProgramNames};
 use crate::figures::Combine;
 use crate::results::StoredRun;
 use crate::spec::Question;
@@ -32,6 +33,9 @@ pub(crate) enum AcrossSettings {
 pub(crate) struct Judgement {
     pub(crate) comparison: Comparison,
     pub(crate) differences: Vec<Difference>,
+    /// Sentences on the systems that the runs measured.
+    pub(crate) subjects: Vec<String>,
+    names: ProgramNames,
 }
 
 impl Request {
@@ -52,7 +56,12 @@ impl Request {
         // Choices of the same build differ only because of the settings.
         let is_one_program = !differences.is_empty() && base.manifest["host"]["build"] == new.manifest["host"]["build"];
         match Comparison::under(base, new, &terms, self.threshold.unwrap_or(COUNTED_THRESHOLD), is_one_program) {
-            Ok(comparison) => Ok(Judgement { comparison, differences }),
+            Ok(comparison) => Ok(Judgement {
+                comparison,
+                differences,
+                subjects: subjects_of(&given),
+                names: ProgramNames::of(&given),
+            }),
             Err(error @ Incomparable::NoSharedPoint(_)) if apart > 0 && !is_allowed => {
                 Err(format!("{error}. `compare --across-settings` compares these runs anyway"))
             }
@@ -62,10 +71,26 @@ impl Request {
 }
 
 impl Judgement {
+    /// Returns the comparison with the versions of programs in place of their paths.
+    pub(crate) fn for_people(&self) -> Comparison {
+        let mut comparison = self.comparison.clone();
+        comparison.rows.iter_mut().for_each(|row| self.names.rename_all(&mut row.point));
+        comparison
+    }
+
     /// Returns a sentence for each setting in which the runs differ.
     pub(crate) fn difference_texts(&self) -> impl Iterator<Item = String> {
         self.differences.iter().map(|difference| format!("The runs differ: {difference}"))
     }
+}
+
+/// Names the systems of both runs, or of each if they differ.
+fn subjects_of(runs: &[StoredRun; 2]) -> Vec<String> {
+    let [base, new] = runs.each_ref().map(subjects::sentences);
+    if base == new {
+        return base;
+    }
+    base.iter().map(|text| format!("Base: {text}")).chain(new.iter().map(|text| format!("New: {text}"))).collect()
 }
 
 /// Returns the figures that are compared by default, that the new run's question asks for, or that count some harm.

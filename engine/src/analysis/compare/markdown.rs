@@ -9,8 +9,9 @@ use crate::results::StoredRun;
 
 /// Formats the comment: a summary, a table with regressions first, and the notes.
 pub(super) fn markdown(judgement: &Judgement, base: &StoredRun, new: &StoredRun) -> String {
-    let comparison = &judgement.comparison;
-    let mut text: String = judgement.difference_texts().map(|line| escaped(&line) + "\n\n").collect();
+    let comparison = &judgement.for_people();
+    let head = judgement.subjects.iter().cloned().chain(judgement.difference_texts());
+    let mut text: String = head.map(|line| escaped(&line) + "\n\n").collect();
     let _ = writeln!(text, "### {}\n", sentence(comparison));
     let axes = axes(comparison);
     let titles = ["metric"].into_iter().chain(FIGURES).chain(["verdict"]);

@@ -240,6 +240,7 @@ impl Comparison {
         }
         let mut runs = [base.clone(), new.clone()];
         let defaults = Defaults::align(&mut runs);
+        settings::set_systems_aside(&mut runs);
         let [base, new] = &runs;
         let axes = Axes::of(base, new, &mut notes)?;
         let shown: BTreeSet<&str> =

@@ -7,7 +7,8 @@ use serde::Serialize;
 use serde_json::Value as Json;
 
 use crate::analysis::defaults::default_in;
-use crate::analysis::lists::{distinct, listed};
+use crate::analysis::lists::listed;
+use crate::analysis::subjects::Subject;
 use crate::results::{Coordinates, StoredRun, THREADS, WORLD};
 use crate::spec::{Key, Spec};
 use crate::text::{json_text, shortened};
@@ -37,8 +38,10 @@ pub(super) fn differences(runs: [&StoredRun; 2]) -> Vec<Difference> {
     let mut all = Vec::new();
     let mut add =
         |name: String, [base, new]: [String; 2]| all.extend((base != new).then_some(Difference { name, base, new }));
-    if let [Some(base), Some(new)] = runs.map(versions) {
-        add("the system's version".into(), [base, new]);
+    let [ours, theirs] = runs.map(Subject::all_of);
+    for pair in ours.iter().filter_map(|base| Some([base, theirs.iter().find(|new| new.name == base.name)?])) {
+        let versions = pair.map(|subject| subject.versions().unwrap_or_else(|| "unknown".into()));
+        add(format!("the version of {}", pair[0].name), versions);
     }
     let mut named = BTreeSet::new();
     for key in Spec::keys().iter().filter(|key| !is_incidental(key)) {
@@ -57,9 +60,25 @@ pub(super) fn differences(runs: [&StoredRun; 2]) -> Vec<Difference> {
     all
 }
 
-/// Removes the axes on which each run has one value of its own, so that their points match. Returns their number.
+/// Removes the settings on which each run has one value of its own, so that their points match. Returns their number.
 pub(super) fn set_aside(runs: &mut [StoredRun; 2]) -> usize {
-    let axes: Vec<String> = single_values(runs.each_ref()).into_iter().map(|(axis, _)| axis.to_owned()).collect();
+    let of_systems = axes_of_systems(&runs[0]);
+    remove_single_values(runs, |axis| !of_systems.contains(axis))
+}
+
+/// Does the same for the program and the arguments of a system. They are the thing under test, as a build is for a protocol.
+pub(super) fn set_systems_aside(runs: &mut [StoredRun; 2]) {
+    let of_systems = axes_of_systems(&runs[0]);
+    remove_single_values(runs, |axis| of_systems.contains(axis));
+}
+
+fn axes_of_systems(run: &StoredRun) -> BTreeSet<String> {
+    Subject::all_of(run).iter().flat_map(Subject::axes).collect()
+}
+
+fn remove_single_values(runs: &mut [StoredRun; 2], is_chosen: impl Fn(&str) -> bool) -> usize {
+    let axes = single_values(runs.each_ref()).into_iter().map(|(axis, _)| axis);
+    let axes: Vec<String> = axes.filter(|axis| is_chosen(axis)).map(str::to_owned).collect();
     for run in runs {
         let without = |(mut point, lines): (Coordinates, Vec<Json>)| {
             point.retain(|axis, _| !axes.contains(axis));
@@ -94,11 +113,6 @@ pub(super) fn disjoint<'a>(runs: [&'a StoredRun; 2], axis: &str) -> Option<[Vec<
 /// Returns true for a key that makes no other experiment, or that [`StoredRun::conditions`] has.
 fn is_incidental(key: &Key) -> bool {
     ["", "run", "question"].contains(&key.section) && !key.axis || key.full() == "storage.path"
-}
-
-fn versions(run: &StoredRun) -> Option<String> {
-    let told = run.points.values().flatten().filter_map(|line| line["system"]["versions"].as_array()).flatten();
-    Some(distinct(told.map(json_text)).join(" and ")).filter(|versions| !versions.is_empty())
 }
 
 fn text(value: &Json) -> String {

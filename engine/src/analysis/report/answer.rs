@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value as Json;
 
 use super::document::{Badge, BadgeLevel, REPORT_SCHEMA, ReportDocument, Section};
+use super::layout::PageLayout;
 use crate::analysis::answer::Answer;
 use crate::analysis::doubts::warned;
 use crate::analysis::points::{BadLine, Group, run_names};
@@ -17,12 +18,13 @@ pub(super) fn document(
     runs: &[StoredRun],
     groups: &[Group],
     sections: Vec<Section>,
+    layout: &mut PageLayout,
 ) -> Result<ReportDocument, BadLine> {
     Ok(ReportDocument {
         schema: REPORT_SCHEMA,
         title: runs.first().map(title).unwrap_or_default(),
         asked: runs.iter().map(asked).collect(),
-        answer: answers(runs)?,
+        answer: answers(runs, layout)?,
         badges: badges(runs, groups),
         sections,
     })
@@ -61,19 +63,20 @@ fn varied(run: &StoredRun) -> Vec<&str> {
     run.axes().into_iter().filter(|axis| run.varies(axis)).collect()
 }
 
-/// Returns the same sentences as the terminal: first the answer of each run, then the rest. With several runs, each
+/// Returns the same sentences as the terminal: the subjects, the answer of each run, then the rest. With several runs, each
 /// sentence has the run's name.
-fn answers(runs: &[StoredRun]) -> Result<Vec<String>, BadLine> {
-    let (mut first, mut rest) = (Vec::new(), Vec::new());
+fn answers(runs: &[StoredRun], layout: &mut PageLayout) -> Result<Vec<String>, BadLine> {
+    let (mut subjects, mut first, mut rest) = (Vec::new(), Vec::new(), Vec::new());
     for (run, name) in runs.iter().zip(run_names(runs)) {
-        let said = Answer::of(run)?.sentences.into_iter();
+        let answer = Answer::of(run)?;
         let named = |text: String| format!("{name}:{}{text}", if text.contains('\n') { '\n' } else { ' ' });
-        let mut said = said.map(|text| if runs.len() > 1 { named(text) } else { text });
+        let mut said = answer.sentences.into_iter().map(|text| if runs.len() > 1 { named(text) } else { text });
+        subjects.extend(said.by_ref().take(answer.subjects));
         first.extend(said.next());
         rest.extend(said);
     }
-    first.extend(rest);
-    Ok(first)
+    layout.subjects = subjects.len();
+    Ok([subjects, first, rest].concat())
 }
 
 /// Returns signs of how far the results can be trusted.

@@ -122,7 +122,7 @@ const visiblePlots = () => galleries.flatMap((gallery) => gallery.visible());
 const redraw = () => visiblePlots().forEach((plot) => plot.draw());
 
 function drawHead() {
-  const [sentence, ...more] = report.answer;
+  const [sentence, ...more] = report.answer.slice(layout.subjects);
   const item = (text) => element("li", text.includes("\n") ? { class: "grid", tabindex: "0" } : null, text);
   const badges = report.badges.map(({ text: words, level, why }) => {
     const badge = fold({ class: `badge ${level}`, title: why }, words, element("span", null, why));
@@ -135,6 +135,7 @@ function drawHead() {
     element("h1", null, report.title),
     element("p", { class: "runs" }, layout.runs.join(" and ")),
     ...asked.map((line) => element("p", { class: "asked" }, line)),
+    ...report.answer.slice(0, layout.subjects).map((line) => element("p", { class: "subject" }, line)),
     element("p", { class: "answer" }, sentence || "Nothing was answered."),
     ...(more.length ? [element("ul", { class: "more" }, ...more.map(item))] : []),
     element("ul", { class: "badges", "aria-label": "Validity" }, ...badges),

@@ -15,13 +15,15 @@ const ID: &str = "comparison";
 impl Report {
     /// Puts a comparison before the charts and tables of its two runs, in place of their answers.
     pub(super) fn lead_with(&mut self, judgement: &Judgement, base: &StoredRun, new: &StoredRun) {
-        let comparison = &judgement.comparison;
+        let comparison = &judgement.for_people();
         let document = &mut self.document;
         document.title = format!("Is the new run of {} worse than the base?", new.name());
         document.asked.clear();
         let (word, level) = verdict(comparison);
         let differences = listed(judgement.difference_texts(), |text| text + ". ", "");
-        document.answer = vec![format!("{differences}Verdict: {word}. Rows: {}.", sentence(comparison))];
+        document.answer.clone_from(&judgement.subjects);
+        self.layout.subjects = judgement.subjects.len();
+        document.answer.push(format!("{differences}Verdict: {word}. Rows: {}.", sentence(comparison)));
         document.answer.extend(by_importance(comparison).into_iter().filter_map(change).take(MAX_CHANGES));
         let details = commits(base, new).into_iter().chain(needs(comparison)).chain(unseen(comparison));
         document.answer.extend(details.chain(comparison.notes.iter().cloned()));

@@ -19,6 +19,8 @@ const ONLY_PANEL: [f64; 2] = [460.0, 260.0];
 pub(super) struct PageLayout {
     /// Names of the runs.
     pub(super) runs: Vec<String>,
+    /// The number of first sentences of the answer that name a system which was measured.
+    pub(super) subjects: usize,
     /// Ids of the sections that the page shows before all others.
     pub(super) leading: Vec<&'static str>,
     /// Id of the section whose first table is shown below the answer.
@@ -60,7 +62,7 @@ pub(super) struct PlotLayout {
 
 impl PageLayout {
     pub(super) fn new(runs: Vec<String>, results: Option<&'static str>) -> Self {
-        Self { runs, leading: Vec::new(), results, groups: BTreeMap::new() }
+        Self { runs, subjects: 0, leading: Vec::new(), results, groups: BTreeMap::new() }
     }
 
     /// Records the layout of a section's plots, and returns a group of charts for each arrangement that has any.

@@ -123,7 +123,7 @@ impl Report {
         let unused = setup::unused_hardware(&groups);
         sections.extend([setup::warnings(&groups), setup::config(runs)]);
         sections.extend([setup::host(runs, &unused), setup::doctor(runs, &unused)]);
-        let document = answer::document(runs, &groups, sections.into_iter().flatten().collect())?;
+        let document = answer::document(runs, &groups, sections.into_iter().flatten().collect(), &mut layout)?;
         Ok(Self { document, layout, notes })
     }
 

@@ -9,7 +9,9 @@ use std::time::Duration;
 use quorumbench_protocols::SettingError;
 
 use super::login::PASSWORD;
+use crate::host::linked_folder::{self, LINK};
 use crate::spec::duration_text;
+use crate::spec::flags::{Flag, refuse_repeated};
 use crate::systems::{MemberPlan, SystemSettings, find_program};
 
 pub(super) fn program(settings: &SystemSettings) -> Result<PathBuf, String> {
@@ -41,7 +43,16 @@ pub(super) fn command(settings: &SystemSettings, member: &MemberPlan<'_>) -> io:
     command.args(
         settings.own.count("quota").ok().filter(|&quota| quota > 0).map(|quota| format!("--{QUOTA_FLAG}={quota}")),
     );
-    command.args(&settings.args).env_remove(PASSWORD);
+    for flag in flags(&settings.args) {
+        if flag.name == WAL_FLAG {
+            linked_folder::create(member.folder, Path::new(value_of(&flag)))?;
+            // etcd prepares its log in a folder beside this one.
+            command.arg(format!("--{WAL_FLAG}={LINK}/wal"));
+        } else {
+            command.args(flag.text.split(' '));
+        }
+    }
+    command.env_remove(PASSWORD);
     // Each such variable sets a flag.
     for (name, _) in env::vars_os().filter(|(name, _)| name.as_encoded_bytes().starts_with(b"ETCD_")) {
         command.env_remove(name);
@@ -53,31 +64,70 @@ pub(super) fn command(settings: &SystemSettings, member: &MemberPlan<'_>) -> io:
 }
 
 pub(super) fn accepts(settings: &SystemSettings) -> Result<(), SettingError> {
-    let SystemSettings { heartbeat, election_timeout: timeout, .. } = *settings;
-    let flags = settings
-        .args
-        .iter()
-        .filter_map(|argument| argument.strip_prefix('-')?.trim_start_matches('-').split('=').next());
-    let is_ours = |flag: &&str| {
-        FLAGS.contains(flag) || [QUOTA_FLAG, "config-file", "wal-dir"].contains(flag) || flag.starts_with("listen-")
-    };
-    if let Some(flag) = flags.into_iter().find(is_ours) {
-        return Err(SettingError::new(
-            "args",
-            format!("has --{flag}, which the run decides; use the keys of [cluster] and [etcd]"),
-        ));
+    let flags = flags(&settings.args);
+    if let Some(reason) = flags.iter().find_map(refusal) {
+        return Err(SettingError::new("args", reason));
     }
+    refuse_repeated(&flags)?;
+    let SystemSettings { heartbeat, election_timeout: timeout, .. } = *settings;
     if !heartbeat.as_nanos().is_multiple_of(1_000_000) {
         return Err(SettingError::new("heartbeat", "must be whole milliseconds for etcd; round it"));
     }
-    if timeout < 5 * heartbeat || !timeout.as_nanos().is_multiple_of(heartbeat.as_nanos()) || timeout > MAX_TIMEOUT {
-        let [timeout, heartbeat, usual] = [timeout, heartbeat, (10 * heartbeat).min(MAX_TIMEOUT)].map(duration_text);
-        let reason = format!(
-            "{timeout} is refused by etcd, which needs 5 or more whole heartbeats of {heartbeat}, and at most 50s; try \"{usual}\""
-        );
-        return Err(SettingError::new("election_timeout", reason));
+    let rounded = heartbeat * (timeout.as_nanos() / heartbeat.as_nanos()) as u32;
+    let [given, each, lower, usual] =
+        [timeout, heartbeat, rounded, (10 * heartbeat).min(MAX_TIMEOUT)].map(duration_text);
+    let reason = if timeout < 5 * heartbeat || timeout > MAX_TIMEOUT {
+        format!(
+            "{given} is outside etcd's limits; give it 5 or more whole heartbeats of {each}, and at most 50s, such as \"{usual}\""
+        )
+    } else if rounded < timeout {
+        format!(
+            "{given} is not what would be measured, because etcd rounds it down to whole heartbeats of {each}; try \"{lower}\""
+        )
+    } else {
+        return Ok(());
+    };
+    Err(SettingError::new("election_timeout", reason))
+}
+
+/// Groups words into flags. A value may be a word of its own, and a flag has one or two dashes.
+fn flags(words: &[String]) -> Vec<Flag<'_>> {
+    let flags = words.chunk_by(|_, next| name_of(next).is_none());
+    flags.map(|words| Flag { name: name_of(&words[0]).unwrap_or_default(), text: words.join(" ") }).collect()
+}
+
+/// Returns the name of a flag without its dashes; `None` for a value.
+fn name_of(word: &str) -> Option<&str> {
+    let name = word.strip_prefix('-')?.trim_start_matches('-').split('=').next()?;
+    name.starts_with(|c: char| c.is_ascii_alphabetic()).then_some(name)
+}
+
+fn value_of<'a>(flag: &'a Flag<'_>) -> &'a str {
+    flag.text.split_once(['=', ' ']).map_or("", |(_, value)| value)
+}
+
+/// Says why `args` may not have a flag, and what to do.
+fn refusal(flag: &Flag<'_>) -> Option<String> {
+    let name = flag.name;
+    let decided = |remedy: &str| Some(format!("has --{name}, which the run decides; {remedy}"));
+    match name {
+        WAL_FLAG if value_of(flag).is_empty() || value_of(flag).contains(' ') => {
+            Some(format!("needs one folder for --{name}; write --{name}=FOLDER"))
+        }
+        "data-dir" => decided("set `storage.path`"),
+        "heartbeat-interval" => decided("set `cluster.heartbeat`"),
+        "election-timeout" => decided("set `cluster.election_timeout`"),
+        QUOTA_FLAG => decided("set `etcd.quota`"),
+        _ if FLAGS.contains(&name) => decided("leave it out"),
+        "config-file" => {
+            Some(format!("has --{name}, with which etcd ignores the run's flags; write its settings as flags"))
+        }
+        _ if name.starts_with("listen-") => Some(format!(
+            "has --{name}, but members cannot share an address, and listen only on ports that the run reserves; leave it \
+             out: each serves /metrics and /health on its port for clients"
+        )),
+        _ => None,
     }
-    Ok(())
 }
 
 /// The flags that each member gets.
@@ -93,4 +143,5 @@ const FLAGS: [&str; 9] = [
     "election-timeout",
 ];
 const QUOTA_FLAG: &str = "quota-backend-bytes";
+const WAL_FLAG: &str = "wal-dir";
 const MAX_TIMEOUT: Duration = Duration::from_secs(50);

@@ -1,6 +1,7 @@
 //! The command line and the config file of a member of `ZooKeeper` that the run starts.
 
 use std::env;
+use std::ffi::OsString;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -11,7 +12,9 @@ use quorumbench_protocols::SettingError;
 
 use super::session;
 use crate::host::at_home;
+use crate::host::linked_folder::{self, LINK};
 use crate::spec::duration_text;
+use crate::spec::flags::{Flag, refuse_repeated};
 use crate::systems::{MemberPlan, SystemSettings, find_program};
 
 /// Returns the class path.
@@ -42,7 +45,7 @@ pub(super) fn command(settings: &SystemSettings, member: &MemberPlan<'_>) -> io:
     let values = [
         tick.as_millis().to_string(),
         sync_limit.to_string(),
-        "data".into(),
+        "./data".into(),
         client.ip().to_string(),
         client.port().to_string(),
         "false".into(),
@@ -59,27 +62,34 @@ pub(super) fn command(settings: &SystemSettings, member: &MemberPlan<'_>) -> io:
     );
     let (options, own): (Vec<_>, Vec<_>) =
         settings.args.iter().cloned().partition(|argument| argument.starts_with('-'));
-    lines.extend(own);
+    for line in own {
+        if let Some((LOG_KEY, disk)) = line.split_once('=') {
+            linked_folder::create(member.folder, Path::new(disk))?;
+            lines.push(format!("{LOG_KEY}=./{LINK}"));
+        } else {
+            lines.push(line);
+        }
+    }
     fs::create_dir_all(member.folder.join("data"))?;
     fs::write(member.folder.join("data/myid"), id_of(member.id).to_string())?;
     fs::write(member.folder.join("zoo.cfg"), lines.join("\n"))?;
+    fs::write(member.folder.join("logback.xml"), LOGBACK_CONFIG)?;
+    fs::write(member.folder.join("log4j.properties"), LOG4J_CONFIG)?;
     let mut command = Command::new(java().ok_or(io::ErrorKind::NotFound)?);
     // A JVM that is killed would leave its performance data in the folder of temporary files.
-    command.args(["-Xmx1000m", "-XX:-UsePerfData", "-XX:+ExitOnOutOfMemoryError"]).args(options);
-    command.arg("-cp").arg(member.program).args(["org.apache.zookeeper.server.quorum.QuorumPeerMain", "./zoo.cfg"]);
+    command.args(["-Xmx1000m", "-XX:-UsePerfData", "-XX:+ExitOnOutOfMemoryError"]);
+    command.args(LOGGER_OPTIONS).args(options).arg("-cp").arg(with_logger(member.program));
+    command.args(["org.apache.zookeeper.server.quorum.QuorumPeerMain", "./zoo.cfg"]);
     Ok(command)
 }
 
 pub(super) fn accepts(settings: &SystemSettings) -> Result<(), SettingError> {
     let refuse = |name, reason: String| Err(SettingError::new(name, reason));
-    for argument in settings.args.iter().filter(|argument| !argument.starts_with('-')) {
-        let Some((key, _)) = argument.split_once('=') else {
-            return refuse("args", format!("has {argument}; write an option of the JVM, or KEY=VALUE for zoo.cfg"));
-        };
-        if KEYS.contains(&key) || key.starts_with("server.") || ["dataLogDir", "quorumListenOnAllIPs"].contains(&key) {
-            return refuse("args", format!("has {key}, which the run decides; use the keys of [cluster]"));
-        }
+    if let Some(reason) = settings.args.iter().find_map(|argument| refusal(argument)) {
+        return refuse("args", reason);
     }
+    let flags: Vec<_> = settings.args.iter().map(|word| Flag { name: name_of(word), text: word.clone() }).collect();
+    refuse_repeated(&flags)?;
     let (tick, timeout) = (2 * settings.heartbeat, settings.election_timeout);
     if !tick.as_nanos().is_multiple_of(1_000_000) {
         return refuse("heartbeat", "must be half of ZooKeeper's tick, which has whole milliseconds; round it".into());
@@ -87,11 +97,52 @@ pub(super) fn accepts(settings: &SystemSettings) -> Result<(), SettingError> {
     if !timeout.as_nanos().is_multiple_of(tick.as_nanos()) {
         let next = tick * timeout.as_nanos().div_ceil(tick.as_nanos()) as u32;
         let [timeout, tick, next] = [timeout, tick, next].map(duration_text);
-        let reason =
-            format!("{timeout} is refused by ZooKeeper, which counts ticks of two heartbeats, {tick}; try \"{next}\"");
+        let reason = format!(
+            "{timeout} is no whole number of ZooKeeper's ticks, which are two heartbeats, {tick}; try \"{next}\""
+        );
         return refuse("election_timeout", reason);
     }
     Ok(())
+}
+
+/// Says why `args` may not have a word, and what to do.
+fn refusal(argument: &str) -> Option<String> {
+    let decided = |key: &str, remedy: &str| Some(format!("has {key}, which the run decides; {remedy}"));
+    match argument.split_once('=') {
+        _ if argument.starts_with('-') => None,
+        None => Some(format!("has {argument}; write an option of the JVM, or KEY=VALUE for zoo.cfg")),
+        Some((LOG_KEY, "")) => Some(format!("needs a folder for {LOG_KEY}; write {LOG_KEY}=FOLDER")),
+        Some((key @ "dataDir", _)) => decided(key, "set `storage.path`"),
+        Some((key @ "tickTime", _)) => decided(key, "set `cluster.heartbeat`"),
+        Some((key @ "syncLimit", _)) => decided(key, "set `cluster.election_timeout`"),
+        Some((key, _)) if KEYS.contains(&key) || key.starts_with("server.") || key == "quorumListenOnAllIPs" => {
+            decided(key, "leave it out")
+        }
+        Some(_) => None,
+    }
+}
+
+/// Returns the setting that an argument gives a value; empty for an option of the JVM that may be repeated.
+fn name_of(argument: &str) -> &str {
+    let key = argument.split('=').next().unwrap_or_default();
+    match key.strip_prefix("-XX:") {
+        Some(option) => option.trim_start_matches(['+', '-']),
+        None if key.starts_with("-D") || !key.starts_with('-') => key,
+        None => ["-Xmx", "-Xms", "-Xmn", "-Xss"].into_iter().find(|size| key.starts_with(size)).unwrap_or_default(),
+    }
+}
+
+/// Appends Debian's simple logger to a class path, unless that is a folder with a logger. Debian's jar has none, and would
+/// discard its errors.
+fn with_logger(class_path: &Path) -> OsString {
+    let folder = class_path.parent().filter(|_| class_path.ends_with("*"));
+    let mut jars = folder.and_then(|folder| fs::read_dir(folder).ok()).into_iter().flatten().flatten();
+    let has_logger = jars.any(|jar| LOGGERS.iter().any(|logger| jar.file_name().to_string_lossy().contains(logger)));
+    let mut whole = class_path.as_os_str().to_owned();
+    if !has_logger {
+        whole.push(format!(":{DEBIANS_LOGGER}"));
+    }
+    whole
 }
 
 fn java() -> Option<PathBuf> {
@@ -101,6 +152,29 @@ fn java() -> Option<PathBuf> {
 
 /// The keys of `zoo.cfg` that `args` may not replace. Without the last three, a member listens on all addresses.
 const KEYS: [&str; 6] = ["tickTime", "syncLimit", "dataDir", "clientPortAddress", "clientPort", "admin.enableServer"];
+const LOG_KEY: &str = "dataLogDir";
 const DEBIANS_JAR: &str = "/usr/share/java/zookeeper.jar";
+const DEBIANS_LOGGER: &str = "/usr/share/java/slf4j-simple.jar";
+/// Parts of the names of the jars through which a release logs.
+const LOGGERS: [&str; 4] = ["logback-classic", "slf4j-reload4j", "slf4j-log4j12", "slf4j-simple"];
+/// Options that make each logger print warnings and errors, in one form. At INFO, each question for the status would be a line.
+const LOGGER_OPTIONS: [&str; 4] = [
+    "-Dlogback.configurationFile=./logback.xml",
+    "-Dlog4j.configuration=file:log4j.properties",
+    "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
+    "-Dorg.slf4j.simpleLogger.showThreadName=false",
+];
+const LOGBACK_CONFIG: &str = r#"<configuration>
+  <appender name="out" class="ch.qos.logback.core.ConsoleAppender">
+    <encoder><pattern>%level %logger - %msg%n</pattern></encoder>
+  </appender>
+  <root level="WARN"><appender-ref ref="out"/></root>
+</configuration>
+"#;
+const LOG4J_CONFIG: &str = "log4j.rootLogger=WARN, out
+log4j.appender.out=org.apache.log4j.ConsoleAppender
+log4j.appender.out.layout=org.apache.log4j.PatternLayout
+log4j.appender.out.layout.ConversionPattern=%p %c - %m%n
+";
 /// Shortest time that a follower gets to catch up, which a JVM that has just started needs.
 const MIN_INIT_LIMIT: Duration = Duration::from_secs(5);
