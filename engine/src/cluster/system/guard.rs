@@ -110,8 +110,7 @@ impl Guard {
             return Ok(());
         }
         let left = mib_text(bytes);
-        let needed =
-            if needed > 0 { format!("the point needs {}", mib_text(needed)) } else { "it is full".into() };
+        let needed = if needed > 0 { format!("the point needs {}", mib_text(needed)) } else { "it is full".into() };
         Err(io::Error::other(format!(
             "{needed}, and {left} are left within {limit_text}, so nothing was written; write less, or {remedy}"
         )))
