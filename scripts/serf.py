@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 """Measures how soon Serf's agents learn of a crash, for a comparison with `quorumbench run serf`.
 
-    scripts/serf.py NODES KILLS
+    scripts/serf.py NODES TRIALS [CRASHES AGE]
 
 Starts the agents on loopback with the profile `lan`, and kills one after the other. Each comes back before the next kill.
+With CRASHES and AGE, each trial has new agents, and kills so many at once, AGE seconds after the last has joined.
 """
 
 import queue
@@ -41,18 +42,23 @@ class Cluster:
         agent = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         self.agents[name] = agent
         threading.Thread(target=self.read, args=(name, agent), daemon=True).start()
-        self.until_all_log(f"EventMemberJoin: {name} ")
+        self.until_all_log([f"EventMemberJoin: {name} "])
 
-    def crash(self, name):
-        """Kills an agent. Returns the seconds until it is first suspected, first declared dead, and dead for all."""
-        agent = self.agents.pop(name)
-        agent.kill()
+    def crash(self, names):
+        """Kills agents. Returns the mean seconds until each is first suspected, first declared dead, and dead for all."""
+        agents = [self.agents.pop(name) for name in names]
+        for agent in agents:
+            agent.kill()
         killed = time.monotonic()
-        agent.wait()
-        lines = self.until_all_log(f"EventMemberFailed: {name} ")
-        suspected = [at - killed for at, line in lines if f"Suspect {name} has failed" in line]
-        dead = [at - killed for at, line in lines if f"EventMemberFailed: {name} " in line]
-        return min(suspected), min(dead), max(dead)
+        for agent in agents:
+            agent.wait()
+        lines = self.until_all_log([f"EventMemberFailed: {name} " for name in names])
+        times = []
+        for name in names:
+            suspected = [at - killed for at, line in lines if f"Suspect {name} has failed" in line]
+            dead = [at - killed for at, line in lines if f"EventMemberFailed: {name} " in line]
+            times.append((min(suspected), min(dead), max(dead)))
+        return map(statistics.mean, zip(*times))
 
     def stop(self):
         for agent in self.agents.values():
@@ -63,40 +69,55 @@ class Cluster:
         for line in agent.stdout:
             self.lines.put((time.monotonic(), name, line))
 
-    def until_all_log(self, text):
-        """Returns the lines of all agents, each with its time, until every agent has logged the text."""
+    def until_all_log(self, texts):
+        """Returns the lines of all agents, each with its time, until every agent has logged every text."""
         lines = []
-        missing = set(self.agents)
+        missing = {(name, text) for name in self.agents for text in texts}
         while missing:
             at, name, line = self.lines.get(timeout=PATIENCE_S)
             lines.append((at, line))
-            if text in line:
-                missing.discard(name)
+            missing -= {(name, text) for text in texts if text in line}
         return lines
 
 
-def main(nodes, kills):
-    names = [f"n{number}" for number in range(nodes)]
+def one_by_one(names, trials):
     cluster = Cluster()
-    times = []
     try:
         for name in names:
             cluster.join(name)
-        for _ in range(kills):
+        for _ in range(trials):
             time.sleep(SETTLING_S + random.random())
             name = random.choice(names)
-            suspected, dead, known = cluster.crash(name)
-            times.append((suspected, dead, known - dead, known))
+            yield cluster.crash([name])
             time.sleep(SETTLING_S)
             cluster.join(name)
     finally:
         cluster.stop()
+
+
+def at_once(names, trials, crashes, age_s):
+    for _ in range(trials):
+        cluster = Cluster()
+        try:
+            for name in names:
+                cluster.join(name)
+            time.sleep(age_s + random.random())
+            yield cluster.crash(random.sample(names, crashes))
+        finally:
+            cluster.stop()
+
+
+def main(nodes, trials, *crashes_and_age):
+    names = [f"n{number}" for number in range(nodes)]
+    stages = at_once(names, trials, *crashes_and_age) if crashes_and_age else one_by_one(names, trials)
+    times = [(suspected, dead, known - dead, known) for suspected, dead, known in stages]
     for figure, values in zip(["first-detection", "declared-dead", "spread", "all-know"], zip(*times)):
         half_interval = 1.96 * statistics.stdev(values) / len(values) ** 0.5
         print(f"{figure + '-time':21} {statistics.mean(values):5.2f} s ± {half_interval:.2f}")
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 3 or not all(word.isdigit() and int(word) > 1 for word in sys.argv[1:]):
+    counts = [int(word) if word.isdigit() else 0 for word in sys.argv[1:]]
+    if len(counts) not in (2, 4) or min(counts[:2]) < 2 or counts[2:] and not 0 < counts[2] < counts[0]:
         sys.exit(__doc__)
-    main(*map(int, sys.argv[1:]))
+    main(*counts)
