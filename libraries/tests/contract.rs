@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use quorumbench_protocols::{Config, Frame, Head, Input, Lsn, Nanos, NodeId, Outbox, Payload, Protocol, Record};
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, MS};
 
 /// Makes a test of each rule, for each library that is built.
 macro_rules! for_each_library {
@@ -27,6 +27,7 @@ macro_rules! for_each_library {
 for_each_library!(
     the_first_leader_leads_and_stays,
     others_go_on_without_the_first_leader,
+    the_election_timeout_is_the_shortest_silence_after_which_a_follower_stands,
     logs_stay_short_without_snapshots_while_all_keep_up,
     a_leader_without_followers_takes_one_window,
     a_slot_is_recorded_with_its_batch_as_the_body,
@@ -51,6 +52,22 @@ fn others_go_on_without_the_first_leader<P: Protocol>() {
     cluster.crash(0);
     cluster.run(500);
     assert!(cluster.states.len() > 10);
+}
+
+fn the_election_timeout_is_the_shortest_silence_after_which_a_follower_stands<P: Protocol>() {
+    let silence_ms = |seed: u64| {
+        let mut cluster = Cluster::<P>::new(seed, Some(NodeId(0)));
+        cluster.run(100 + seed);
+        cluster.crash(0);
+        let crashed_at = cluster.now;
+        while (1..3).all(|id| cluster.protocol(id).leader() == Some(NodeId(0))) {
+            cluster.run(1);
+        }
+        cluster.now.saturating_since(crashed_at) / MS
+    };
+    // The timeout is 40 ms. A tick and a step blur it by a millisecond or two.
+    let silences: Vec<_> = (0..40).map(silence_ms).collect();
+    assert!(silences.iter().all(|ms| (38..=82).contains(ms)) && silences.iter().any(|&ms| ms <= 44), "{silences:?}");
 }
 
 fn logs_stay_short_without_snapshots_while_all_keep_up<P: Protocol>() {

@@ -32,7 +32,8 @@ use crate::ticker::{FirstElection, Ticker};
 
 /// A node of omnipaxos. Its messages are the library's, in postcard.
 ///
-/// The node ticks once a heartbeat, and a round of the election lasts an election timeout.
+/// The node ticks at least once a heartbeat. A follower takes over after two rounds of the election without its leader, so a
+/// round lasts half an election timeout.
 pub struct OmniPaxos {
     paxos: omnipaxos::OmniPaxos<Batch, SharedStore>,
     store: SharedStore,
@@ -45,8 +46,8 @@ pub struct OmniPaxos {
     /// By node id.
     sessions: Vec<Session>,
     ticker: Ticker,
-    /// Ticks in a round of the election.
-    round: u64,
+    /// Ticks in an election timeout.
+    timeout: u64,
     /// Ticks to leave out at first. Otherwise the rounds of nodes that start together would end at the same times in every run.
     stagger: u64,
     /// Ticks since this node last led or followed.
@@ -68,17 +69,17 @@ impl OmniPaxos {
     /// The library's crate and version.
     pub const VERSION: &str = "omnipaxos 0.2.4";
     /// The differences from quorumbench's Raft, for a row of results.
-    pub const DIFFERENCES: &str =
-        "postcard copies each batch at both ends; the leader syncs before it sends; elections take 2 to 3 timeouts";
+    pub const DIFFERENCES: &str = "postcard copies each batch at both ends; the leader syncs before it sends";
 
     fn start(config: &Config, seed: u64, store: Store, journal: Journal, is_new: bool) -> Self {
-        let ticks = config.election_timeout.0.div_ceil(config.heartbeat.0.max(1)).max(1);
+        let round = config.election_timeout.0.div_ceil(ROUNDS_PER_TIMEOUT * config.heartbeat.0.max(1)).max(1);
+        let timeout = ROUNDS_PER_TIMEOUT * round;
         let nodes = config.voters.iter().map(library_id).collect();
         let cluster = ClusterConfig { configuration_id: CONFIGURATION, nodes, flexible_quorum: None };
         let server = ServerConfig {
             pid: library_id(config.id),
-            election_tick_timeout: ticks,
-            resend_message_tick_timeout: ticks,
+            election_tick_timeout: round,
+            resend_message_tick_timeout: timeout,
             buffer_size: PeerSet::CAPACITY,
             leader_priority: (config.first_leader == Some(config.id)).into(),
             ..ServerConfig::default()
@@ -92,9 +93,9 @@ impl OmniPaxos {
             is_releasing: false,
             links: Links::new(config),
             sessions: vec![Session::new(!is_new); PeerSet::CAPACITY],
-            ticker: Ticker::new(config, (config.election_timeout.0 / ticks).max(1), is_new),
-            round: ticks,
-            stagger: Prng::new(seed).below(ticks),
+            ticker: Ticker::new(config, config.election_timeout.0.div_ceil(timeout).max(1), is_new),
+            timeout,
+            stagger: Prng::new(seed).below(round),
             leaderless: 0,
             window: config.window,
             proposals: Vec::new(),
@@ -127,7 +128,7 @@ impl OmniPaxos {
     #[cold]
     fn on_heartbeat(&mut self, reply: &HeartbeatReply) {
         let is_outbid = reply.happy && reply.ballot == reply.leader && reply.leader < self.paxos.get_promise();
-        if is_outbid && self.leaderless >= MAX_LEADERLESS_ROUNDS * self.round && self.leader().is_none() {
+        if is_outbid && self.leaderless >= MAX_LEADERLESS_TIMEOUTS * self.timeout && self.leader().is_none() {
             self.leaderless = 0;
             self.paxos.try_become_leader();
         }
@@ -328,7 +329,9 @@ impl fmt::Debug for OmniPaxos {
 
 /// The library's number for the cluster's only membership.
 const CONFIGURATION: u32 = 1;
-/// Rounds of the election after which a node that an old promise keeps from following campaigns.
-const MAX_LEADERLESS_ROUNDS: u64 = 4;
+/// Rounds of the election that a takeover needs: one to miss the leader, and one to hear that the others miss it too.
+const ROUNDS_PER_TIMEOUT: u64 = 2;
+/// Election timeouts after which a node that an old promise keeps from following campaigns.
+const MAX_LEADERLESS_TIMEOUTS: u64 = 4;
 /// The growth of the log after which its leader trims it.
 const MAX_UNTRIMMED: LogSize = LogSize { slots: 128, bytes: 256 << 10 };
