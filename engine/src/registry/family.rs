@@ -29,8 +29,10 @@ pub(crate) struct Family {
     pub(crate) conflict: fn(&Point) -> Option<Conflict>,
     /// Says why a point cannot run with this build or on this machine. It is asked before a run, and not about stored ones.
     pub(crate) preflight: fn(&Point) -> Result<(), String>,
-    /// Returns its notes about a config, which are printed before a run and stored with it.
-    pub(crate) notes: fn(&Spec) -> Vec<String>,
+    /// Returns its notes about a whole run, such as all that it adds to a cluster.
+    pub(crate) run_notes: fn(&Spec) -> Vec<String>,
+    /// Returns a note, shown before the run, on settings that hardly work at a point.
+    pub(crate) note: fn(&Point) -> Option<String>,
     /// Returns its own way to run a point; `None` where clients send commands to a cluster, or the point is not its own.
     pub(crate) runner: fn(&Point) -> Option<&'static dyn Runner>,
     pub(crate) trials: Option<Trials>,
@@ -67,7 +69,8 @@ impl Family {
         keys: &[],
         conflict: |_| None,
         preflight: |_| Ok(()),
-        notes: |_| Vec::new(),
+        run_notes: |_| Vec::new(),
+        note: |_| None,
         runner: |_| None,
         trials: None,
         subject: "",

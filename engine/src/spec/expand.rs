@@ -102,6 +102,11 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
         .or_else(|| protocol_accepts(point))
 }
 
+/// Returns the notes on settings that hardly work at a point.
+pub(super) fn notes(point: &Point) -> Vec<String> {
+    registry::families().filter_map(|family| (family.note)(point)).chain(leader::notes(point)).collect()
+}
+
 fn payload_fits(point: &Point) -> Option<Conflict> {
     let (payload, bytes) = (point.load.payload, point.batch.bytes);
     let what = if point.cluster.machine == MachineName::Kv { "length and key" } else { "length" };

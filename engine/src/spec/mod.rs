@@ -335,7 +335,7 @@ impl Spec {
     pub fn note(&self) -> Option<String> {
         let mut notes = self.notes.clone();
         notes.extend(self.passed_over().into_iter().chain(self.missing_links()).chain(systems::notes(&self.settings)));
-        for note in self.points.iter().flat_map(leader::notes) {
+        for note in self.points.iter().flat_map(expand::notes) {
             if !notes.contains(&note) {
                 notes.push(note);
             }

@@ -16,6 +16,7 @@ mod drawn;
 mod editing;
 mod export;
 mod gate;
+mod libraries;
 mod oracle;
 mod outages;
 mod population;

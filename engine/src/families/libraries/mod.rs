@@ -1,5 +1,7 @@
 //! Consensus libraries of other projects, each behind a cargo feature. Every build knows their names and keys.
 
+mod troubles;
+
 use quorumbench_protocols::CommitNotice;
 
 use crate::bundled::configs;
@@ -7,6 +9,9 @@ use crate::registry::{Card, Family, OwnSetting, SettingForm};
 
 pub(super) static FAMILY: Family = Family {
     protocols: &[&RAFT_RS, &OMNIPAXOS, &OPENRAFT],
+    note: troubles::late_replies,
+    warnings: troubles::warnings,
+    troubles: troubles::TROUBLES,
     subject: "Raft libraries",
     configs: configs!("libraries"),
     ..Family::EMPTY
