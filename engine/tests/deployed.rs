@@ -102,19 +102,29 @@ fn a_path_may_follow_only_the_last_endpoint() {
 }
 
 #[test]
+fn a_password_among_the_endpoints_is_refused_and_not_repeated() {
+    let error = Spec::parse(CONFIG, "x.toml", &["etcd.endpoints=http://me:a-secret@a:1".into()]).expect_err("a login");
+    assert!(error.to_string().contains("me:********@a") && !error.to_string().contains("a-secret"), "{error}");
+}
+
+#[test]
 fn a_variable_alone_sends_no_load_and_the_word_env_needs_it() {
     let desk = Desk::new(CONFIG);
     let dry_run = |set: &[&str], endpoints: &str| {
         let mut command = desk.command(&[&["run", "x.toml", "--dry-run", "-v"][..], &set_arguments(set)].concat());
         Said::from(
-            command.env("ETCDCTL_ENDPOINTS", endpoints).env("ETCDCTL_USER", "me:a-secret").output().expect("it runs"),
+            command
+                .env("ETCDCTL_ENDPOINTS", endpoints)
+                .env("ETCDCTL_USER", "me@here:a-secret")
+                .output()
+                .expect("it runs"),
         )
     };
     let said = dry_run(&[], "http://a:1");
     assert!(said.err.contains("etcd.endpoints=env") && !said.out.contains("a:1"), "{said:?}");
     let said = dry_run(&["etcd.endpoints=env"], "http://a:1");
     assert!(
-        said.out.contains("http://a:1") && said.out.contains("\"me\"") && !format!("{said:?}").contains("a-secret"),
+        said.out.contains("http://a:1") && said.out.contains("me@here") && !format!("{said:?}").contains("a-secret"),
         "{said:?}"
     );
     fails(&dry_run(&["etcd.endpoints=env"], ""), 2, &["ETCDCTL_ENDPOINTS is not set"]);
@@ -298,6 +308,11 @@ fn a_shared_zookeeper_with_a_small_heap_lives_and_keeps_no_node() {
     run_below("", &["clients=10"]).ends_with("maxClientCnxns");
     run_below("", &["keys=uniform:100", "payload=1MB", "reads=0.5"]).ends_with("only 15 of 100 keys fit");
     run_below("", &["keys=uniform:10000", "payload=256KiB", "until_answered=10000"]).ends_with("`zookeeper.max_bytes`");
+    // Five such runs write more than the heap holds.
+    for _ in 0..5 {
+        let large = ["keys=uniform:2", "payload=1MB", "arrival=closed", "outstanding=1", "until_answered=1000"];
+        run_below("", &[&large[..], &["zookeeper.max_bytes=48MiB"]].concat()).ends_with("the 48MiB of");
+    }
     let listed = server.client(&["ls -R /"]);
     let nodes: Vec<&str> =
         listed.lines().filter(|line| line.starts_with('/') && !line.starts_with("/zookeeper")).collect();

@@ -79,7 +79,7 @@ use setup::{NodeSetup, RecordOptions};
 pub(crate) use stages::{StageTimes, Stages};
 pub(crate) use stalls::{Stall, StallCause};
 use system::SystemCluster;
-pub(crate) use system::{RecordedOperation, SystemReport, WatchEvent, keeper, try_hosts};
+pub(crate) use system::{RecordedOperation, SystemReport, WatchEvent, WatcherReport, keeper, try_hosts};
 use threads::Threads;
 pub(crate) use utilisation::{NodeRole, NodeUse, Nodes};
 use virtual_time::World;

@@ -49,6 +49,7 @@ pub(crate) struct Card {
 
 /// The adapter of a system, and the limits and needs of its members.
 #[derive(Clone, Copy, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "a card lists traits")]
 pub(crate) struct SystemCard {
     pub(crate) adapter: &'static dyn System,
     /// The port of an endpoint that names none.
@@ -66,6 +67,8 @@ pub(crate) struct SystemCard {
     pub(crate) stale_reads: Option<&'static str>,
     /// True if removing a key may not free the room of its writes.
     pub(crate) keeps_versions: bool,
+    /// The number of its last writes that a member keeps in memory, even after their keys are removed.
+    pub(crate) recent_writes: usize,
     /// True if it takes [`Watch`](crate::systems::SystemRequest::Watch), and has the keys `watchers` and `prefixes`.
     pub(crate) has_watches: bool,
     /// True if a member can take more than `max_value_bytes`, and says so if it does not.
@@ -97,6 +100,7 @@ impl SystemCard {
             warm_up_writes: 0,
             stale_reads: None,
             keeps_versions: true,
+            recent_writes: 0,
             has_watches: false,
             tells_value_limit: false,
             limit_questions: &[],

@@ -17,7 +17,7 @@ pub(super) struct Ahead<'a, P, T> {
     tasks: Sender<usize>,
     /// The tasks that no thread has been given yet.
     unassigned: std::ops::Range<usize>,
-    max_ahead: usize,
+    max_tasks: usize,
     reports: Receiver<(usize, Report<P, T>)>,
     results: BTreeMap<usize, T>,
     stop: &'a AtomicBool,
@@ -46,14 +46,14 @@ impl<P: Send, T: Send> Ahead<'_, P, T> {
             for _ in 0..threads {
                 scope.spawn(|| work(&assigned, compute, stop, &reporter));
             }
-            let max_ahead = threads * MAX_TASKS_PER_THREAD;
-            consume(&mut Ahead { tasks, unassigned: 0..count, max_ahead, reports, results: BTreeMap::new(), stop })
+            let max_tasks = threads * MAX_TASKS_PER_THREAD;
+            consume(&mut Ahead { tasks, unassigned: 0..count, max_tasks, reports, results: BTreeMap::new(), stop })
         })
     }
 
     /// Waits for the result of a task, and drops those of earlier ones. `interrupted` stops all tasks.
     pub(super) fn take(&mut self, index: usize, interrupted: &AtomicBool, progress: &mut dyn FnMut(P)) -> T {
-        let more = (index + self.max_ahead).saturating_sub(self.unassigned.start);
+        let more = (index + self.max_tasks).saturating_sub(self.unassigned.start);
         self.unassigned.by_ref().take(more).for_each(|task| _ = self.tasks.send(task));
         self.results = self.results.split_off(&index);
         loop {

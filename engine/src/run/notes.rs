@@ -9,7 +9,7 @@ use crate::spec::{Placement, Point, Spec};
 /// Returns the notes for the manifest and the terminal, a line each.
 pub(crate) fn notes(spec: &Spec) -> Vec<String> {
     let shared = [spec.note(), spec.fallback(), congestion(&spec.points()), uncounted(spec)];
-    shared.into_iter().flatten().chain(registry::families().flat_map(|family| (family.notes)(spec))).collect()
+    shared.into_iter().flatten().chain(registry::families().flat_map(|family| (family.run_notes)(spec))).collect()
 }
 
 /// Says that counts of instructions leave out the faults, if a config has both.

@@ -4,7 +4,6 @@ use super::conflict::Conflict;
 use super::key::Key;
 use super::keys::{self, PROTOCOL, point_keys};
 use super::names::ProtocolName;
-use super::scalar::scalar;
 use super::value::Value;
 
 /// Replaces that word by the endpoints in the variables, and sets the other keys that they name and the config does not. So a
@@ -28,12 +27,7 @@ pub(super) fn assume(settings: &mut [Vec<Value>], is_given: impl Fn(&Key) -> boo
         };
         for (name, text) in read().map_err(|why| refused(&why))? {
             let Some(key) = key_of(name).filter(|key| key.name == endpoints.name || !is_given(key)) else { continue };
-            let value = match key.default_value() {
-                Some(Value::Auto) => Value::Folder(text),
-                _ => Value::read(&scalar(&text), key)
-                    .map_err(|_| refused(&format!("the variables have no valid {key}")))?,
-            };
-            settings[keys::position(key)] = vec![value];
+            settings[keys::position(key)] = vec![Value::Folder(text)];
         }
     }
     Ok(())

@@ -108,17 +108,28 @@ impl Error for SpecError {}
 
 impl fmt::Display for SpecError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}:{}: {}", self.file, self.line, self.column, self.message)?;
+        write!(f, "{}:{}:{}: {}", without_passwords(&self.file), self.line, self.column, self.message)?;
         if let Some(help) = &self.help {
             write!(f, "; {help}")?;
         }
         if let Some(Excerpt { line, indent, width }) = &self.details.excerpt {
-            let number = self.line.to_string();
+            let (number, line) = (self.line.to_string(), without_passwords(line));
             let gutter = " ".repeat(number.len());
             write!(f, "\n{gutter} |\n{number} | {line}\n{gutter} | {}{}", " ".repeat(*indent), "^".repeat(*width))?;
         }
         self.details.further.iter().try_for_each(|error| write!(f, "\nerror: {error}"))
     }
+}
+
+/// Replaces the password of each `USER:PASSWORD@HOST` by as many stars.
+fn without_passwords(text: &str) -> String {
+    let masked = |part: &str| {
+        let login = part.strip_suffix('@')?;
+        let start = login.rfind([' ', ',', '=', '/', '"', '\'']).map_or(0, |before| before + 1);
+        let (before, password) = login.split_at(start + login[start..].find(':')? + 1);
+        Some(format!("{before}{}@", "*".repeat(password.chars().count())))
+    };
+    text.split_inclusive('@').map(|part| masked(part).unwrap_or_else(|| part.into())).collect()
 }
 
 /// An error message and a suggestion, not yet tied to a place.

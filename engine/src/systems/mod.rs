@@ -157,6 +157,9 @@ pub enum SystemReply {
     /// A watch has begun, when the system had this version.
     #[doc(hidden)]
     Watching(u64),
+    /// A watch has ended, because the system no longer has the versions that it asked for.
+    #[doc(hidden)]
+    Compacted,
     /// A watched key was written, and has this version.
     #[doc(hidden)]
     Changed(String, u64),
@@ -177,6 +180,7 @@ impl SystemReply {
 /// A member's own view of its role.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
+#[expect(clippy::struct_excessive_bools, reason = "a member tells each of these by itself")]
 pub struct MemberStatus {
     /// True if it leads, or knows a leader.
     pub serves: bool,

@@ -96,7 +96,7 @@ pub fn start(flaw: Flaw) -> String {
         }
     };
     thread::spawn(|| {
-        tokio::runtime::Builder::new_current_thread().enable_io().build().expect("a runtime").block_on(serve)
+        tokio::runtime::Builder::new_current_thread().enable_io().build().expect("a runtime").block_on(serve);
     });
     address.to_string()
 }

@@ -5,9 +5,9 @@ use std::io::{self, ErrorKind};
 
 use parking_lot::Mutex;
 
-use super::board::WatchedMember;
+use super::board::{FIRST_QUESTIONS, WatchedMember};
 use super::guard::mib_text;
-use super::service::{FIRST_QUESTIONS, Service};
+use super::service::Service;
 use crate::registry::SystemCard;
 use crate::spec::Point;
 use crate::systems::address::{MemberAddress, WrittenEndpoint, tls_of};
@@ -74,6 +74,7 @@ pub(super) fn tell_limit(service: &Service) {
     let Some((bytes, limit)) = service.guard.allowance() else { return };
     if TOLD.lock().insert(limit.clone()) {
         let (system, bytes) = (service.point.cluster.protocol, mib_text(bytes));
-        note(&format!("note: the run may add {bytes} to each member of {system}, which keeps it within {limit}"));
+        let who = if service.card.keeps_versions { "the run" } else { "a point" };
+        note(&format!("note: {who} may add {bytes} to each member of {system}, which keeps it within {limit}"));
     }
 }

@@ -23,7 +23,7 @@ pub(super) struct StatusBoard {
     pub(super) changes: u64,
     /// The first leader, and each later one.
     pub(super) elections: Vec<Election>,
-    pub(super) absences: Vec<Absence>,
+    absences: Vec<Absence>,
     /// All versions that members have told, as they are upgraded.
     pub(super) versions: BTreeSet<String>,
     is_attached: bool,
@@ -35,6 +35,8 @@ pub(super) struct WatchedMember {
     pub(super) status: MemberStatus,
     /// The error of the last question.
     pub(super) error: Option<io::Error>,
+    /// The time of the question that is open.
+    pub(super) asked_at: Option<Nanos>,
     /// The number of questions that have ended.
     pub(super) asked: usize,
     /// True if several members have answered at this address.
@@ -90,17 +92,37 @@ impl StatusBoard {
         self.leader.replace(endpoint) != Some(endpoint)
     }
 
+    /// Notes the start or the end of an absence. It begins with the first question that gets no answer, or a late one.
     fn note_absence(&mut self, now: Nanos, endpoint: usize) {
+        let silence = self.silence(now, endpoint);
+        let from = self.members[endpoint].asked_at.take().unwrap_or(now);
         let open = self.absences.iter_mut().rfind(|absence| absence.endpoint == endpoint && absence.until.is_none());
         match (&self.members[endpoint].error, open) {
             // A member without a leader refuses some questions, and is there all the same.
             (Some(error), None) if error.kind() != ErrorKind::Other => {
                 let cause = if error.raw_os_error().is_some() { error.kind().to_string() } else { error.to_string() };
-                self.absences.push(Absence { endpoint, from: now, until: None, cause });
+                self.absences.push(Absence { endpoint, from, until: None, cause });
             }
             (None, Some(absence)) => absence.until = Some(now),
-            _ => {}
+            (None, None) => self.absences.extend(silence.map(|absence| Absence { until: Some(now), ..absence })),
+            (Some(_), _) => {}
         }
+    }
+
+    /// Returns the absence of an endpoint whose open question is overdue. A read in place of the status waits for any election.
+    fn silence(&self, now: Nanos, endpoint: usize) -> Option<Absence> {
+        let member = &self.members[endpoint];
+        let is_overdue = |at: &Nanos| now.saturating_since(*at) > MAX_ANSWER_NS && member.asked >= FIRST_QUESTIONS;
+        let from = member.asked_at.filter(is_overdue).filter(|_| member.error.is_none() && !member.status.is_denied)?;
+        Some(Absence { endpoint, from, until: None, cause: "silent".into() })
+    }
+
+    /// Returns all absences up to `now`, in the order of their starts.
+    pub(super) fn absences(&self, now: Nanos) -> Vec<Absence> {
+        let silent = (0..self.members.len()).filter_map(|endpoint| self.silence(now, endpoint));
+        let mut absences: Vec<Absence> = self.absences.iter().cloned().chain(silent).collect();
+        absences.sort_by_key(|absence| absence.from);
+        absences
     }
 
     /// Lists the endpoints that take requests.
@@ -137,6 +159,11 @@ impl WatchedMember {
     }
 }
 
+/// Questions that each endpoint of a user's cluster gets before the load.
+pub(super) const FIRST_QUESTIONS: usize = 3;
+/// The longest wait for a status from a member that counts as there.
+const MAX_ANSWER_NS: u64 = 1_000_000_000;
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -172,6 +199,19 @@ mod tests {
             assert!(elected(&mut board, &in_turn(1, 2)).is_empty() && board.members[0].is_shared);
             assert_eq!(elected(&mut board, &[in_turn(2, 3), in_turn(1, 2), in_turn(2, 3)].concat()).len(), 1);
         }
+    }
+
+    #[test]
+    fn a_frozen_member_is_absent_from_the_first_question_that_it_leaves_open() {
+        let mut board = StatusBoard::new(1, true);
+        elected(&mut board, &vec![(0, status(1, 1, 2)); FIRST_QUESTIONS]);
+        board.members[0].asked_at = Some(Nanos(7));
+        let times =
+            |board: &StatusBoard, now| board.absences(now).iter().map(|it| (it.from, it.until)).collect::<Vec<_>>();
+        let late = Nanos(2 * MAX_ANSWER_NS);
+        assert_eq!((times(&board, Nanos(9)), times(&board, late)), (vec![], vec![(Nanos(7), None)]));
+        board.note(late, 0, Ok(status(1, 1, 2)));
+        assert_eq!(times(&board, late + MAX_ANSWER_NS), [(Nanos(7), Some(late))]);
     }
 
     #[test]

@@ -221,7 +221,7 @@ impl Gateway {
         let max_open =
             link.connection.as_ref().and_then(MemberConnection::max_open).filter(|&most| link.open.len() >= most);
         let (held, max_open) = (max_open.is_some().into(), max_open.unwrap_or_default());
-        self.counts.add(RequestCounts { all: 1, held, max_open, expired: 0 });
+        self.counts.add(RequestCounts { all: 1, held, max_open, ..RequestCounts::default() });
         self.next_id += 1;
         link.connection.iter_mut().for_each(|connection| connection.request(self.next_id, request));
         link.open.insert(self.next_id, OpenRequest { purpose, operation, bytes });
@@ -426,6 +426,8 @@ impl Drop for Gateway {
                 break;
             }
         }
+        let open = self.links.iter().flat_map(|link| link.open.values());
+        self.counts.abandoned = open.filter(|request| request.bytes > 0).count() as u64;
         (0..self.links.len()).for_each(|index| self.hang_up(index));
         self.service.counts.lock().add(self.counts);
         self.service.history.lock().extend(self.history.take().into_iter().flatten());

@@ -43,7 +43,7 @@ mod watchers;
 use gateway::Gateway;
 use members::StartedMembers;
 pub(crate) use members::{keeper, try_hosts};
-pub(crate) use report::{RecordedOperation, SystemReport, WatchEvent};
+pub(crate) use report::{RecordedOperation, SystemReport, WatchEvent, WatcherReport};
 use service::Service;
 use upkeep::Upkeep;
 use watchers::Watchers;
@@ -296,7 +296,7 @@ impl SystemCluster {
         SystemReport {
             endpoints: addresses.iter().map(|address| address.name.clone()).collect(),
             elections: board.elections.clone(),
-            absences: board.absences.clone(),
+            absences: board.absences(control.clock().now()),
             is_forwarded: proxies.is_empty()
                 && !is_denied
                 && self.readings.iter().all(|reading| reading.leader.is_none()),
@@ -365,7 +365,7 @@ impl Cluster for SystemCluster {
         let history = std::mem::take(&mut *self.service.history.lock());
         let report = self.report();
         let last_reads = if self.is_checked { self.read_back(&history) } else { Ok(Vec::new()) };
-        let watch_events = self.watchers.end(&self.service, &history);
+        let watchers = self.watchers.end(&self.service, &history);
         let last_reads = self.remove_keys().and(last_reads).map_err(|error| self.failed(error))?;
         let system = Some(SystemReport {
             first_writes: Preload::of(&self.service.point)
@@ -373,7 +373,7 @@ impl Cluster for SystemCluster {
                 .unwrap_or_default(),
             history,
             last_reads,
-            watch_events: watch_events.map_err(|error| self.failed(error))?,
+            watchers: watchers.map_err(|error| self.failed(error))?,
             ..report
         });
         Ok(ClusterReport { nodes, elsewhere_cpu_ns, hosts, packets: self.network.end()?, system })

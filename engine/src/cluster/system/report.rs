@@ -25,8 +25,7 @@ pub(crate) struct SystemReport {
     pub(crate) allowance: Option<(u64, String)>,
     pub(crate) counts: RequestCounts,
     pub(crate) window: Option<Window>,
-    /// The events of each watcher.
-    pub(crate) watch_events: Vec<Vec<WatchEvent>>,
+    pub(crate) watchers: Vec<WatcherReport>,
     /// The command line of member 0; empty if the run did not start it.
     pub(crate) command: Vec<String>,
     /// True if the leader was not among the endpoints.
@@ -67,6 +66,16 @@ pub(crate) struct RequestCounts {
     pub(crate) max_open: usize,
     /// Requests that were refused because the login had expired.
     pub(crate) expired: u64,
+    /// Writes that a member had not answered when their client ended.
+    pub(crate) abandoned: u64,
+}
+
+/// The events that a watcher got.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct WatcherReport {
+    pub(crate) events: Vec<WatchEvent>,
+    /// True if a compaction removed events while the watcher was away, as a system may.
+    pub(crate) has_gap: bool,
 }
 
 /// A write as it reached a watcher.
@@ -99,6 +108,7 @@ impl RequestCounts {
     pub(super) fn add(&mut self, other: Self) {
         (self.all, self.held, self.expired) =
             (self.all + other.all, self.held + other.held, self.expired + other.expired);
+        self.abandoned += other.abandoned;
         self.max_open = self.max_open.max(other.max_open);
     }
 }

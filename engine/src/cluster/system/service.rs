@@ -8,7 +8,7 @@ use parking_lot::{Condvar, Mutex};
 use quorumbench_protocols::NodeId;
 use rustc_hash::FxHashMap;
 
-use super::board::StatusBoard;
+use super::board::{FIRST_QUESTIONS, StatusBoard};
 use super::guard::Guard;
 use super::report::{RecordedOperation, RequestCounts};
 use crate::cluster::control::Control;
@@ -131,6 +131,7 @@ impl Service {
             }
             // A balancer shows its members only to new connections.
             connection.take_if(|_| self.point.is_attached() && asked < FIRST_QUESTIONS);
+            self.board.lock().members[member].asked_at = Some(self.control.clock().now());
             let mut status = self.ask(member, &mut connection);
             if let Some(status) = status.as_mut().ok().filter(|status| !status.is_learner) {
                 let told = told.get_or_insert_with(|| self.ask_limits(member));
@@ -172,13 +173,9 @@ impl Service {
     }
 
     fn ask(&self, member: usize, kept: &mut Option<MemberConnection>) -> io::Result<MemberStatus> {
-        let mut connection = match kept.take().and_then(|mut open| open.turn(true).is_ok().then_some(open)) {
-            Some(open) => open,
-            None => {
-                let session = self.card.adapter.status_session(&self.settings_for(member));
-                MemberConnection::open(&self.addresses[member], session)?
-            }
-        };
+        let open = kept.take().and_then(|mut open| open.turn(true).is_ok().then_some(open));
+        let session = || self.card.adapter.status_session(&self.settings_for(member));
+        let mut connection = open.map_or_else(|| MemberConnection::open(&self.addresses[member], session()), Ok)?;
         let began = Instant::now();
         let gives_up = &mut || began.elapsed() > STATUS_PATIENCE || self.is_closed();
         let successor = self.board.lock().members[member].successor.take();
@@ -221,8 +218,6 @@ impl Service {
     }
 }
 
-/// Questions that each endpoint of a user's cluster gets before the load.
-pub(super) const FIRST_QUESTIONS: usize = 3;
 const SIZE_DELAY: Duration = Duration::from_millis(250);
 /// The pause between two questions to a member while a client waits. Each costs the member about as much as a read.
 const FAST_PAUSE: Duration = Duration::from_millis(10);

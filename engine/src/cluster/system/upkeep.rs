@@ -119,6 +119,7 @@ impl<'a> Upkeep<'a> {
             true if card.needs_keys => {
                 let end = point.load.keys.count().max(self.service.inserted_until.load(Ordering::Relaxed));
                 self.for_keys(0..end, |key| SystemRequest::Delete(key))?;
+                self.displace_recent_writes();
                 self.ask(&layout.parents().iter().rev().map(|path| SystemRequest::Delete(path)).collect::<Vec<_>>())?;
             }
             true => drop(self.ask(&[SystemRequest::DeleteAll(&layout.prefix)])?),
@@ -129,6 +130,15 @@ impl<'a> Upkeep<'a> {
             let _ = self.ask(&[SystemRequest::Delete(&point.root())]);
         }
         Ok(())
+    }
+
+    /// Frees the memory of the last large values by as many empty writes. Otherwise those of several runs would add up.
+    fn displace_recent_writes(&mut self) {
+        let Service { point, card, layout, .. } = self.service;
+        if point.payloads().largest() > MAX_KEPT_VALUE_BYTES {
+            // This fails if the point has ended before it created the node, and then it has written nothing.
+            let _ = self.ask(&vec![SystemRequest::Put(layout.prefix.trim_end_matches('/'), &[]); card.recent_writes]);
+        }
     }
 
     /// Sends a request for each key. Returns the hash of each value that was read.
@@ -204,5 +214,7 @@ impl<'a> Upkeep<'a> {
 /// Limits of the requests that are open at once, and of their values.
 const MAX_OPEN: usize = 250;
 const MAX_OPEN_BYTES: usize = 4 << 20;
+/// Values up to this size take no more room than the writes of others.
+const MAX_KEPT_VALUE_BYTES: usize = 1 << 10;
 const PATIENCE: Duration = Duration::from_secs(30);
 const PAUSE: Duration = Duration::from_millis(20);

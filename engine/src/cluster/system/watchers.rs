@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use quorumbench_protocols::NodeId;
 
-use super::report::{RecordedOperation, WatchEvent};
+use super::report::{RecordedOperation, WatchEvent, WatcherReport};
 use super::service::Service;
 use crate::packets::Network;
 use crate::systems::connection::{MemberConnection, wait};
@@ -17,7 +17,7 @@ use crate::systems::{SystemReply, SystemRequest};
 /// The watchers of a point, each with a thread, a connection, and a watch on each prefix.
 #[derive(Default)]
 pub(super) struct Watchers {
-    threads: Vec<JoinHandle<io::Result<Vec<WatchEvent>>>>,
+    threads: Vec<JoinHandle<io::Result<WatcherReport>>>,
     progress: Arc<Mutex<Progress>>,
 }
 
@@ -32,9 +32,9 @@ struct Progress {
 struct Watcher {
     service: Arc<Service>,
     progress: Arc<Mutex<Progress>>,
-    /// The last version of each prefix that it knows of; `None` until its watch is confirmed.
+    /// The last version of each prefix that it knows of; `None` until its watch is confirmed, and 0 to go on from now.
     seen: Vec<Option<u64>>,
-    events: Vec<WatchEvent>,
+    report: WatcherReport,
 }
 
 impl Watchers {
@@ -43,8 +43,12 @@ impl Watchers {
         for index in 0..service.point.watchers() {
             let (service, progress) = (service.clone(), self.progress.clone());
             let client = NodeId(service.addresses.len() as u32);
-            let watcher =
-                Watcher { seen: vec![None; service.layout.folders as usize], service, progress, events: Vec::new() };
+            let watcher = Watcher {
+                seen: vec![None; service.layout.folders as usize],
+                service,
+                progress,
+                report: WatcherReport::default(),
+            };
             let start = || thread::Builder::new().name(format!("watcher {index}")).spawn(move || watcher.run(index));
             self.threads.push(network.at(client, start)??);
         }
@@ -64,7 +68,7 @@ impl Watchers {
     }
 
     /// Waits until each watcher has the last writes of a history, and returns the events of each.
-    pub(super) fn end(&mut self, service: &Service, history: &[RecordedOperation]) -> io::Result<Vec<Vec<WatchEvent>>> {
+    pub(super) fn end(&mut self, service: &Service, history: &[RecordedOperation]) -> io::Result<Vec<WatcherReport>> {
         let mut versions = vec![0; service.layout.folders as usize];
         for write in history.iter().filter(|operation| operation.is_write) {
             let last = &mut versions[(write.key % service.layout.folders) as usize];
@@ -76,13 +80,13 @@ impl Watchers {
     }
 }
 
-fn join(thread: JoinHandle<io::Result<Vec<WatchEvent>>>) -> io::Result<Vec<WatchEvent>> {
+fn join(thread: JoinHandle<io::Result<WatcherReport>>) -> io::Result<WatcherReport> {
     thread.join().unwrap_or_else(|_| Err(io::Error::other("a watcher has panicked")))
 }
 
 impl Watcher {
     /// Watches at the members in turn, from that with this `index` on: one after the other as they fail.
-    fn run(mut self, index: usize) -> io::Result<Vec<WatchEvent>> {
+    fn run(mut self, index: usize) -> io::Result<WatcherReport> {
         let mut turn = index;
         while !self.is_done() {
             let serving: Vec<usize> = self.service.board.lock().serving().collect();
@@ -93,7 +97,7 @@ impl Watcher {
             }
             turn += 1;
         }
-        Ok(self.events)
+        Ok(self.report)
     }
 
     /// Watches until the point is over, or the member fails. A watch goes on after the last version that it has seen.
@@ -118,24 +122,28 @@ impl Watcher {
 
     fn take_replies(&mut self, connection: &mut MemberConnection) -> io::Result<()> {
         let at_ns = self.service.control.clock().now().0;
+        let mut has_ended = false;
         for (folder, reply) in connection.replies().drain(..) {
             let seen = &mut self.seen[folder as usize];
             match reply {
-                SystemReply::Watching(version) if seen.is_none() => {
-                    *seen = Some(version);
-                    self.progress.lock().begun += 1;
+                SystemReply::Watching(version) => {
+                    self.progress.lock().begun += u64::from(seen.is_none());
+                    *seen = seen.filter(|&seen| seen > 0).or(Some(version));
                 }
-                SystemReply::Watching(_) => {}
+                SystemReply::Compacted => {
+                    (*seen, self.report.has_gap) = (Some(0), true);
+                    has_ended = true;
+                }
                 SystemReply::Changed(path, version) => {
                     *seen = Some(version).max(*seen);
                     let key = path.rsplit('/').next().and_then(|digits| digits.parse().ok());
-                    self.events.extend(key.map(|key| WatchEvent { key, version, at_ns }));
+                    self.report.events.extend(key.map(|key| WatchEvent { key, version, at_ns }));
                 }
                 SystemReply::Failed(why) => return Err(io::Error::new(ErrorKind::PermissionDenied, why)),
-                _ => return Err(ErrorKind::ConnectionAborted.into()),
+                _ => has_ended = true,
             }
         }
-        Ok(())
+        if has_ended { Err(ErrorKind::ConnectionAborted.into()) } else { Ok(()) }
     }
 
     fn is_done(&self) -> bool {

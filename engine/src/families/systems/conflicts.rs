@@ -127,6 +127,9 @@ fn of_endpoints(point: &Point, card: SystemCard) -> Result<(), SettingError> {
         () if !point.chroot().split('/').skip(1).all(is_plain) => {
             refuse("endpoints", "has a path with an empty or relative part; write HOST:PORT/NAME")
         }
+        () if etcd::user(&point.settings).is_some_and(|user| user.contains([':', ' '])) => {
+            refuse("user", "has a colon or a space; write only the name, since results store it")
+        }
         () if seen.len() != point.cluster.replicas => {
             refuse("endpoints", "must name 1 to 63 members; write HOST:PORT for each")
         }

@@ -15,7 +15,7 @@ pub(super) static FAMILY: Family = Family {
     protocols: &[&etcd::CARD, &zookeeper::CARD],
     conflict: conflicts::conflict,
     preflight: conflicts::preflight,
-    notes: notes::notes,
+    run_notes: notes::notes,
     subject: "etcd, ZooKeeper",
     configs: configs!("my-etcd" "kubernetes" "systems"),
     part: Some(results::PART),

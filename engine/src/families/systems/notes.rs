@@ -3,7 +3,7 @@
 use std::env;
 
 use super::etcd;
-use crate::spec::{Point, Spec, size_text};
+use crate::spec::{OperationKind, Point, Spec, size_text};
 use crate::systems::growth::{GUESSED_BYTES, Growth};
 use crate::text::{bytes_text, thousands};
 
@@ -21,6 +21,9 @@ fn growth(spec: &Spec, points: &[&Point]) -> Option<String> {
     let (system, card) = (first.cluster.protocol, first.cluster.protocol.card().system?);
     let growths: Vec<Growth> = points.iter().map(|point| Growth::of(point, card, run)).collect();
     let keys = thousands(growths.iter().map(|growth| growth.keys).max()? as f64);
+    let has_inserts =
+        |(point, growth): (&&Point, &Growth)| growth.load.is_none() && point.shares().of(OperationKind::Insert) > 0.0;
+    let inserted = if points.iter().zip(&growths).any(has_inserts) { " and all that it inserts" } else { "" };
     let connections = growths.iter().map(|growth| growth.connections).max()?;
     let of_point = |growth: &Growth| {
         let (writes, bytes) = growth.load?;
@@ -45,7 +48,7 @@ fn growth(spec: &Spec, points: &[&Point]) -> Option<String> {
     let removal =
         card.removal.map(|command| format!(" After a crash, `{}` removes the keys.", command.replace("ROOT", &root)));
     Some(format!(
-        "{system} at {} gets up to {keys} keys below {root}, {connections} connections to each member, and {writes}. {whose} stops \
+        "{system} at {} gets up to {keys} keys{inserted} below {root}, {connections} connections to each member, and {writes}. {whose} stops \
          at {limit} (`{system}.max_bytes`).{}",
         first.endpoints().collect::<Vec<_>>().join(", "),
         removal.unwrap_or_default()

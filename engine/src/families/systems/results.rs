@@ -32,7 +32,10 @@ pub(super) const TROUBLES: &[Trouble] = &[
         "name only the leader, or log in with the role root").told(""),
     warning("login_expired", "requests were refused and sent again because their login had expired", "give tokens a longer life")
         .told(""),
-    warning("events_missing", "watchers never got some writes, which their metrics leave out", "run with --check").told(""),
+    warning("keys_left", "a silent member has writes that it may still commit, after the keys were removed",
+        "remove the keys once it is back").told(""),
+    warning("events_missing", "watchers never got some writes, which their metrics leave out; a compaction may have removed them",
+        "run with --check, which allows only that cause").told(""),
     warning("forwarded", "the leader was not among the endpoints, so writes took one more round trip", "name all members").told(""),
 ];
 
@@ -84,6 +87,7 @@ struct SystemCheckLine {
 fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Findings>, WitnessViolation> {
     let Some(report) = &measured.system else { return Ok(None) };
     let mut warnings = warnings(report);
+    warnings.extend(keys_left(point, report));
     let watch = (point.watchers() > 0).then(|| watch_line(point, report, check)).transpose()?;
     let missing = watch.as_ref().map(|watch| watch.missing).filter(|&missing| missing > 0);
     warnings.extend(
@@ -113,15 +117,23 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
     Ok(Some(Findings { value: json!(line), warnings, checked_commands, ..Findings::default() }))
 }
 
+fn keys_left(point: &Point, report: &SystemReport) -> Option<String> {
+    let writes = Some(report.counts.abandoned).filter(|&writes| writes > 0 && point.is_attached())?;
+    let (root, removal) = (point.root(), point.cluster.protocol.card().system?.removal);
+    let remedy =
+        removal.map(|command| format!("; `{}` removes them", command.replace("ROOT", &root))).unwrap_or_default();
+    Some(format!("keys_left: a silent member has {writes} writes, whose keys may yet appear below {root}{remedy}"))
+}
+
 fn watch_line(point: &Point, report: &SystemReport, check: bool) -> Result<WatchLine, WitnessViolation> {
     let is_measured = |sent_ns| report.window.is_some_and(|window| window.contains(Nanos(sent_ns)));
     let WatchFindings { delays, missing, violation } =
-        watches::examine(&report.history, &report.watch_events, point.prefixes(), is_measured);
+        watches::examine(&report.history, &report.watchers, point.prefixes(), is_measured);
     if let Some(detail) = violation.filter(|_| check) {
         return Err(WitnessViolation::OfFamily { property: "watch", detail });
     }
     Ok(WatchLine {
-        events: report.watch_events.iter().map(Vec::len).sum(),
+        events: report.watchers.iter().map(|watcher| watcher.events.len()).sum(),
         missing,
         delay_ns: Percentiles::from(&delays),
     })

@@ -3,7 +3,7 @@
 use hdrhistogram::Histogram;
 use rustc_hash::FxHashMap;
 
-use crate::cluster::{RecordedOperation, WatchEvent};
+use crate::cluster::{RecordedOperation, WatchEvent, WatcherReport};
 use crate::figures::Scale::Time;
 use crate::figures::{Figure, Needs, Table, less};
 use crate::measure::histogram;
@@ -41,12 +41,12 @@ pub(super) struct WatchFindings {
 /// that `is_measured` have a delay.
 pub(super) fn examine(
     history: &[RecordedOperation],
-    watchers: &[Vec<WatchEvent>],
+    watchers: &[WatcherReport],
     prefixes: u64,
     is_measured: impl Fn(u64) -> bool,
 ) -> WatchFindings {
     let mut found = WatchFindings { delays: histogram(), missing: 0, violation: None };
-    for (watcher, events) in watchers.iter().enumerate() {
+    for (watcher, WatcherReport { events, has_gap }) in watchers.iter().enumerate() {
         let mut note = |key: u64, version: u64, what: &str| {
             found.violation.get_or_insert_with(|| {
                 format!("the event of key {key} at revision {version} {what} watcher {watcher}")
@@ -67,9 +67,10 @@ pub(super) fn examine(
             let Some(version) = write.version else { continue };
             match arrivals.get(&(write.key, version)) {
                 Some(at_ns) if is_measured(write.sent_ns) => {
-                    found.delays.saturating_record(at_ns.saturating_sub(write.sent_ns))
+                    found.delays.saturating_record(at_ns.saturating_sub(write.sent_ns));
                 }
                 Some(_) => {}
+                None if *has_gap => found.missing += 1,
                 None => {
                     found.missing += 1;
                     note(write.key, version, "is missing at");
@@ -94,7 +95,9 @@ mod tests {
             ..RecordedOperation::default()
         };
         let events = versions.iter().map(|&version| WatchEvent { key: version, version, at_ns: version + 10 });
-        examine(&[1, 2, 3, 4].map(write), &[events.collect()], 2, |sent_ns| sent_ns > 1)
+        examine(&[1, 2, 3, 4].map(write), &[WatcherReport { events: events.collect(), has_gap: false }], 2, |sent_ns| {
+            sent_ns > 1
+        })
     }
 
     #[test]

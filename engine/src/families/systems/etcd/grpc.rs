@@ -47,7 +47,7 @@ struct CallSlot<T> {
     waker: Waker,
     call: Option<(T, AnswerFuture)>,
     /// The messages of a stream that have come since it was last polled.
-    messages: Rc<RefCell<Vec<Bytes>>>,
+    messages: Messages,
 }
 
 /// The number of messages that a call returns.
@@ -58,6 +58,7 @@ pub(super) enum Replies {
     Stream,
 }
 
+type Messages = Rc<RefCell<Vec<Bytes>>>;
 type AnswerFuture = Pin<Box<dyn Future<Output = Result<GrpcAnswer, h2::Error>>>>;
 
 impl<T: Copy> GrpcClient<T> {
@@ -158,7 +159,7 @@ impl<T: Copy> GrpcClient<T> {
 /// Returns the end of a call. A `stream` keeps its sending side open, since a proxy takes its end for that of the call.
 async fn answer(
     response: ResponseFuture,
-    stream: Option<(SendStream<Bytes>, Rc<RefCell<Vec<Bytes>>>)>,
+    stream: Option<(SendStream<Bytes>, Messages)>,
 ) -> Result<GrpcAnswer, h2::Error> {
     let (head, mut body) = response.await?.into_parts();
     let mut message = BytesMut::new();

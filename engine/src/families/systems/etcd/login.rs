@@ -8,7 +8,7 @@ use super::messages::AuthenticateRequest;
 
 /// Returns the user that the settings of a point name.
 pub(in crate::families::systems) fn user(settings: &Settings) -> Option<&str> {
-    settings.text("user").ok().filter(|&user| user != NOBODY)
+    settings.text("user").ok().filter(|user| ![NOBODY, "auto"].contains(user))
 }
 
 /// Returns the user with the password from the environment; `None` without a user. The password of `etcdctl` goes only to the

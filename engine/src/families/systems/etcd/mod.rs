@@ -53,7 +53,7 @@ const SETTINGS: [OwnSetting; 7] = [
     OwnSetting::new("key", SettingForm::Path, "auto", "the private key of the client's certificate; auto for none"),
     OwnSetting::new(
         "user",
-        SettingForm::Single,
+        SettingForm::Words,
         NOBODY,
         "the user that logs in, with the password in the variable QUORUMBENCH_PASSWORD",
     ),
@@ -67,13 +67,13 @@ const SETTINGS: [OwnSetting; 7] = [
         "watchers",
         SettingForm::Axis,
         "0",
-        "clients that watch all keys, each with a connection of its own",
+        "clients that watch all keys, each with a connection of its own; at most 256",
     ),
     OwnSetting::new(
         "prefixes",
         SettingForm::Axis,
         "1",
-        "prefixes that the keys are spread over; a watcher has a watch on each",
+        "1 to 1,000 prefixes that the keys are spread over; a watcher has a watch on each",
     ),
 ];
 

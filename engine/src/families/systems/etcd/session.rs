@@ -14,6 +14,7 @@ use super::messages::{
 };
 use crate::systems::{MemberStatus, SessionBuffers, SystemReply, SystemRequest, SystemSession};
 
+#[expect(clippy::struct_excessive_bools, reason = "the member tells each of these by itself")]
 pub(super) struct EtcdSession {
     grpc: GrpcClient<(u64, EtcdMethod)>,
     /// The address of each method, in their order.
@@ -137,9 +138,7 @@ impl EtcdSession {
             changes.map(|kv| (id, SystemReply::Changed(String::from_utf8_lossy(&kv.key).into(), kv.mod_revision))),
         );
         let reply = match () {
-            () if watch.compact_revision > 0 => {
-                Some(SystemReply::Failed("events were compacted before a watcher got them; lower the load".into()))
-            }
+            () if watch.compact_revision > 0 => Some(SystemReply::Compacted),
             () if watch.canceled => {
                 self.on_error(id, EtcdMethod::Watch, GrpcStatus { code: 0, message: watch.cancel_reason })
             }
@@ -318,7 +317,10 @@ fn reply_to_error(GrpcStatus { code, message }: GrpcStatus, prefix: &str) -> Sys
 
 /// Errors that no repetition cures, each with its remedy.
 const LASTING: [(&str, &str); 5] = [
-    ("authentication failed", "correct `etcd.user`, or the password in the variable QUORUMBENCH_PASSWORD"),
+    (
+        "authentication failed",
+        "correct `etcd.user` and the password in QUORUMBENCH_PASSWORD, or the login in the variables of etcdctl",
+    ),
     ("user name is empty", "set `etcd.user`, and its password in the variable QUORUMBENCH_PASSWORD"),
     ("database space exceeded", "compact and defragment the database, and disarm the alarm"),
     ("request is too large", "lower `load.payload`, or raise the members' --max-request-bytes"),
