@@ -133,6 +133,18 @@ fn the_config_serf_predicts_the_times_of_serf_within_a_quarter() {
 }
 
 #[test]
+fn the_config_serf_predicts_one_crash_and_many_at_once_within_15_percent() {
+    // Seconds that Serf 0.9.4 took with 16 new agents on loopback.
+    for (crashes, measured) in [(1, [1.7, 6.5, 6.7]), (8, [4.4, 11.5, 12.3])] {
+        let line = stored("serf", &format!("nodes=16 crashes={crashes} periods_after=60 trials=100")).remove(0);
+        for (stage, seconds) in ["first_detection", "declared_dead", "all_know"].into_iter().zip(measured) {
+            let predicted = mean(&line, &format!("/detection/{stage}"));
+            assert!((predicted / seconds - 1.0).abs() < 0.15, "{stage} of {crashes}: {predicted} for {seconds}");
+        }
+    }
+}
+
+#[test]
 fn lifeguard_keeps_slow_nodes_from_declaring_others_dead() {
     let [without, with] = ["false", "true"].map(|lifeguard| {
         stored("swim-false-alarms", &format!("nodes=40 loss=0 slow_nodes=4 trials=2 lifeguard={lifeguard}")).remove(0)

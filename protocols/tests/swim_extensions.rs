@@ -107,6 +107,45 @@ fn section_iv_a_nacks_show_that_the_target_is_at_fault() {
 }
 
 #[test]
+fn the_nacks_of_memberlist_are_too_late_if_two_timeouts_fill_the_period() {
+    for (ack_timeout, is_slowed) in [(SECOND * 2 / 5, false), (SECOND / 2, true)] {
+        let mut extensions = SwimExtensions::default();
+        lifeguard(&mut extensions);
+        extensions.follows_memberlist = true;
+        let config = |id| SwimConfig { ack_timeout, ..SwimConfig::new(NodeId(id), 6) };
+        let nodes = (0..6).map(|id| Swim::extended(config(id), extensions, id.into())).collect();
+        let mut group = Group { nodes, ..Group::new(6, lifeguard) };
+        group.is_cut = |from, to| from == 5 || to == 5;
+        group.run(12);
+        assert_eq!(group.nodes[..5].iter().any(|node| node.probes() < node.periods()), is_slowed, "{ack_timeout}");
+    }
+}
+
+#[test]
+fn memberlist_asks_no_suspect_for_an_indirect_ping() {
+    for (follows_memberlist, requests) in [(false, 3), (true, 0)] {
+        let mut node = node(0, 6, |extensions| extensions.follows_memberlist = follows_memberlist);
+        (1..6).for_each(|member| drop(tell(&mut node, 1, member, Suspect, 0)));
+        step(&mut node, Nanos::ZERO, Input::Timeout);
+        let due = node.deadline();
+        assert_eq!(step(&mut node, due, Input::Timeout).len(), requests);
+    }
+}
+
+#[test]
+fn memberlist_exchanges_no_list_in_its_first_interval() {
+    for (follows_memberlist, seconds) in [(false, 0..30), (true, 30..60)] {
+        let config = SwimConfig { period: 200 * SECOND, ack_timeout: 100 * SECOND, ..SwimConfig::new(NodeId(0), 6) };
+        let mut extensions = SwimExtensions::default();
+        extensions.sync_interval = 30 * SECOND;
+        extensions.follows_memberlist = follows_memberlist;
+        let mut node = Swim::extended(config, extensions, 1);
+        step(&mut node, Nanos::ZERO, Input::Timeout);
+        assert!(seconds.contains(&(node.deadline().0 / SECOND)));
+    }
+}
+
+#[test]
 fn section_iv_b_a_suspicion_shrinks_with_each_accuser_to_a_sixth() {
     // 24 - 20 log 2 / log 3 is 11.38.
     for (accusers, ms) in

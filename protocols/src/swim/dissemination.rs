@@ -49,6 +49,28 @@ impl Swim {
         known.filter_map(|member| self.members.known(member)).collect()
     }
 
+    /// Draws members to ask for an indirect ping or a list. The list must have `wanted` besides `excluded` that are not dead.
+    /// memberlist leaves out suspects too, and so may find fewer.
+    pub(super) fn draw_helpers(&mut self, wanted: usize, excluded: NodeId) -> Vec<NodeId> {
+        let SwimConfig { id, nodes, .. } = self.config;
+        let (worst, tries) = if self.extensions.follows_memberlist {
+            (Status::Alive, TRIES_PER_NODE * u64::from(nodes))
+        } else {
+            (Status::Suspect, u64::MAX)
+        };
+        let mut helpers = Vec::new();
+        for _ in 0..tries {
+            if helpers.len() == wanted {
+                break;
+            }
+            let member = NodeId(other(id.0, nodes, &mut self.prng));
+            if member != excluded && self.status(member) <= worst && !helpers.contains(&member) {
+                helpers.push(member);
+            }
+        }
+        helpers
+    }
+
     /// Sends pending updates to random members. The recently dead count too, so that they can refute their death.
     fn send_gossip(&mut self, now: Nanos, out: &mut Outbox) {
         let SwimConfig { id, nodes, period, .. } = self.config;
@@ -68,11 +90,8 @@ impl Swim {
     }
 
     fn sync_with_member(&mut self, out: &mut Outbox) {
-        loop {
-            let member = NodeId(other(self.config.id.0, self.config.nodes, &mut self.prng));
-            if self.status(member) != Status::Dead {
-                return self.send(Packet::Sync, member, out);
-            }
+        for member in self.draw_helpers(1, self.config.id) {
+            self.send(Packet::Sync, member, out);
         }
     }
 
@@ -89,5 +108,5 @@ impl Swim {
 
 /// Periods for which a dead member still gets gossip: the 30 s of memberlist's defaults.
 const MOURNING: u64 = 30;
-/// Draws for each node of the group, after which gossip stops looking for further members.
+/// Draws for each node of the group, after which memberlist stops looking for further members.
 const TRIES_PER_NODE: u64 = 3;

@@ -18,6 +18,10 @@ pub struct SwimExtensions {
     pub lifeguard: bool,
     /// Further accusers with which Lifeguard's suspicion is shortest: K in its paper.
     pub confirmations: usize,
+    /// True for three details of memberlist. A nack follows only after a whole [`ack_timeout`](super::SwimConfig::ack_timeout),
+    /// even if that is too late for the prober. No suspect is asked for an indirect ping, or for its list. The first exchange
+    /// of lists comes an interval later.
+    pub follows_memberlist: bool,
     /// True if a member refutes its death like a suspicion, instead of leaving.
     pub rejoin: bool,
     /// Interval at which a node exchanges its whole list with a member.

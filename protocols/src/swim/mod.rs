@@ -186,11 +186,12 @@ impl Swim {
         // Confirmations come from members other than the suspect and its first accuser.
         let is_confirmed = extensions.lifeguard && extensions.confirmations <= nodes as usize - 2;
         let suspicion_ns = extensions.suspicion_ns.unwrap_or(config.suspicion.saturating_mul(config.period));
+        let first_sync = first_period.later(if extensions.follows_memberlist { extensions.sync_interval } else { 0 });
         let mut prng = Prng::new(seed);
         Self {
             order: RoundRobin::new(nodes, prng.next_u64()),
             gossip: Ticker::new(first_period, extensions.gossip_interval),
-            sync: Ticker::staggered(first_period, extensions.sync_interval, &mut prng),
+            sync: Ticker::staggered(first_sync, extensions.sync_interval, &mut prng),
             reconnect: Ticker::staggered(first_period, extensions.reconnect_interval, &mut prng),
             prng,
             members,

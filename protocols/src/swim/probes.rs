@@ -78,11 +78,12 @@ impl Swim {
         }
     }
 
-    /// Plans a nack, early enough to reach the origin within its period.
+    /// Plans a nack, early enough to reach the origin within its period. memberlist sends it only after a whole timeout.
     fn await_ack(&mut self, now: Nanos, origin: NodeId, probe: u64) {
         let SwimConfig { period, ack_timeout, .. } = self.config;
         if self.extensions.lifeguard {
-            let nack_at = now.later(ack_timeout.min(period - ack_timeout) / 5 * 4);
+            let in_time = ack_timeout.min(period - ack_timeout) / 5 * 4;
+            let nack_at = now.later(if self.extensions.follows_memberlist { ack_timeout + 1 } else { in_time });
             self.relayed.push_back(Relayed { nack_at, origin, probe });
         }
     }
@@ -125,15 +126,11 @@ impl Swim {
     fn request_pings(&mut self, out: &mut Outbox) {
         let Some(Probe { number, target, .. }) = self.probe else { return };
         let wanted = if self.status(target) == Status::Dead { 0 } else { self.config.indirect.min(self.members() - 2) };
-        let mut asked = Vec::new();
-        while asked.len() < wanted {
-            let relay = NodeId(other(self.config.id.0, self.config.nodes, &mut self.prng));
-            if relay != target && self.status(relay) != Status::Dead && !asked.contains(&relay) {
-                asked.push(relay);
-                self.send(Message::PingReq { probe: number, target }.into(), relay, out);
-            }
+        let relays = self.draw_helpers(wanted, target);
+        for &relay in &relays {
+            self.send(Message::PingReq { probe: number, target }.into(), relay, out);
         }
-        let silent_relays = (wanted > 0).then_some(wanted as u64);
+        let silent_relays = (!relays.is_empty()).then_some(relays.len() as u64);
         self.probe = self.probe.map(|probe| Probe { indirect_at: Nanos::NEVER, silent_relays, ..probe });
     }
 }

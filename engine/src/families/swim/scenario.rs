@@ -112,6 +112,7 @@ fn extensions(point: &Point) -> SwimExtensions {
     extensions.reconnect_interval = nanoseconds(point, &RECONNECT_INTERVAL);
     extensions.newcomers = point.get(&NEWCOMERS);
     if point.get::<Scaling>(&SCALING) == Scaling::Memberlist {
+        extensions.follows_memberlist = extensions.lifeguard;
         // memberlist sets the timer just after a period's end, so a death is too late for the ping that begins a later period.
         extensions.suspicion_ns = Some(point.swim.period.mul_f64(suspicion_periods(point)).as_nanos() as u64 + 1);
         extensions.sync_interval *= u64::from(1 + point.cluster.nodes.div_ceil(32).next_power_of_two().ilog2());

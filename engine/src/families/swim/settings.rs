@@ -51,7 +51,7 @@ names! {
     Scaling {
         Paper = "paper": "retransmit times ln(n + 1), rounded up",
         Memberlist = "memberlist": "retransmit times log10(n + 1), rounded up; suspicion times log10 n, from 10 nodes on; \
-            sync_interval once more for each doubling beyond 32 nodes",
+            sync_interval once more for each doubling beyond 32 nodes; with lifeguard, also memberlist's late nacks and its choice of members to ask",
     }
 }
 
