@@ -66,6 +66,14 @@ fn late_heartbeats_are_a_warning_that_the_suggested_timers_end() {
     }
 }
 
+/// In this seed, a peer asks for a new prepare after its promise has brought the candidate a snapshot.
+#[test]
+#[cfg(feature = "omnipaxos")]
+fn a_candidate_of_omnipaxos_keeps_the_decided_index_of_a_promised_snapshot() {
+    let said = Desk::new("").run(&["sim", "--protocol", "omnipaxos", "--seed", "55"]);
+    assert_eq!(said.code, Some(0), "{said:?}");
+}
+
 #[test]
 fn a_dry_run_names_a_library_that_the_build_lacks() {
     let said = Desk::new("").run(&["run", "libraries", "--dry-run"]);

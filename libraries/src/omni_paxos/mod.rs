@@ -12,6 +12,7 @@ mod store;
 use std::collections::VecDeque;
 use std::fmt;
 
+use omnipaxos::ballot_leader_election::Ballot;
 use omnipaxos::messages::Message;
 use omnipaxos::messages::ballot_leader_election::{BLEMessage, HeartbeatMsg, HeartbeatReply};
 use omnipaxos::messages::sequence_paxos::{PaxosMessage, PaxosMsg};
@@ -52,6 +53,8 @@ pub struct OmniPaxos {
     stagger: u64,
     /// Ticks since this node last led or followed.
     leaderless: u64,
+    /// The highest ballot for which a promise has brought this node a snapshot.
+    snapshot_ballot: Option<Ballot>,
     window: usize,
     /// The batches submitted since the last flush.
     proposals: Vec<Batch>,
@@ -97,6 +100,7 @@ impl OmniPaxos {
             timeout,
             stagger: Prng::new(seed).below(round),
             leaderless: 0,
+            snapshot_ballot: None,
             window: config.window,
             proposals: Vec::new(),
             outgoing: Vec::new(),
@@ -132,6 +136,22 @@ impl OmniPaxos {
             self.leaderless = 0;
             self.paxos.try_become_leader();
         }
+    }
+
+    /// Returns whether a message asks for a new prepare while this node is a candidate that a promise has brought a snapshot.
+    ///
+    /// The library would forget that promise's decided index, and keep its snapshot. As leader it would then send empty suffixes
+    /// in place of decided entries. The sender asks again after an election timeout.
+    fn withdraws_snapshot(&mut self, message: &Message<Batch>) -> bool {
+        let Message::SequencePaxos(PaxosMessage { msg, .. }) = message else { return false };
+        if let PaxosMsg::Promise(promise) = msg
+            && promise.log_sync.as_ref().is_some_and(|sync| sync.decided_snapshot.is_some())
+        {
+            self.snapshot_ballot = self.snapshot_ballot.max(Some(promise.n));
+        }
+        matches!(msg, PaxosMsg::PrepareReq(_))
+            && self.snapshot_ballot == Some(self.paxos.get_promise())
+            && !self.leads()
     }
 
     fn on_durable(&mut self, now: Nanos, lsn: Lsn, out: &mut Outbox) {
@@ -236,7 +256,9 @@ impl Protocol for OmniPaxos {
         if let Message::BLE(BLEMessage { msg: HeartbeatMsg::Reply(reply), .. }) = &message {
             self.on_heartbeat(reply);
         }
-        self.paxos.handle_incoming(message);
+        if !self.withdraws_snapshot(&message) {
+            self.paxos.handle_incoming(message);
+        }
         self.has_news = true;
         Ok(())
     }
