@@ -396,6 +396,7 @@ fn bundled_configs_are_valid_and_ask_a_question() {
         ("hot-accounts", 12, 52_800),
         ("instructions", 6, 660),
         ("isolation", 18, 727_200),
+        ("kubernetes", 4, 18_000),
         ("liars", 12, 528_000),
         ("libraries", 16, 240_000),
         ("long-steps", 8, 1_088_000),
