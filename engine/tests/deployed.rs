@@ -187,6 +187,8 @@ fn behind_a_proxy_or_a_gateway_each_election_is_found_once() {
         proxy
             .args([kind, "start", "--endpoints", &members, "--listen-addr", &address])
             .env("ETCD_UNSUPPORTED_ARCH", "arm64");
+        // The proxy of 3.5 checks its own health at this address, and ends if that fails.
+        proxy.args((kind == "grpc-proxy").then(|| format!("--advertise-client-url={address}")));
         let _proxy = Server::start(&cluster.desk, &mut proxy, &address);
         let (endpoints, before) = (format!("etcd.endpoints={address}"), term(&cluster));
         let ran = run(&cluster.desk, &[&endpoints, "etcd.watchers=1"]);
@@ -256,8 +258,10 @@ fn the_load_of_kubernetes_is_one_transaction_a_write_and_one_event_for_each_watc
     let mut command = cluster.desk.command(&["run", "x.toml", "--quiet"]);
     command.args(set_arguments(&[
         &cluster.setting(),
-        "rate=200",
+        "arrival=closed",
+        "outstanding=1",
         "etcd.watchers=3",
+        "keys=uniform:40",
         "duration=3m",
         "until_answered=500",
     ]));
@@ -272,8 +276,9 @@ fn the_load_of_kubernetes_is_one_transaction_a_write_and_one_event_for_each_watc
     let [transactions, puts, reads] =
         ["Txn", "Put", "Range"].map(|method| counter(&format!("grpc_server_started_total{{grpc_method=\"{method}\"")));
     assert!(transactions >= 500.0 && puts + reads < 0.1 * transactions, "{transactions}, {puts}, {reads}");
+    // The removal of the keys may still reach a watch that is closing.
     let events = counter("etcd_debugging_mvcc_events_total") / transactions;
-    assert!((2.7..=3.0).contains(&events), "{events}");
+    assert!((2.7..=3.3).contains(&events), "{events}");
 }
 
 #[test]

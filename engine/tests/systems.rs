@@ -215,8 +215,14 @@ fn both_systems_find_preloaded_keys_and_take_every_kind_of_operation() {
         return;
     }
     let mix = ["reads=0.2", "inserts=0.05", "cas=0.3", "rmw=0.3", "keys=latest:5:2", "clients=2", "until_answered=300"];
+    // In a closed loop, the share of conflicts does not grow on a slow machine.
     let program = format!("zookeeper.program={}", zookeeper_jar());
-    for line in Story::of_text(CONFIG, &[&mix[..], &["protocol=etcd,zookeeper", &program]].concat()).lines {
+    for line in Story::of_text(
+        CONFIG,
+        &[&mix[..], &["protocol=etcd,zookeeper", "arrival=closed", "outstanding=4", &program]].concat(),
+    )
+    .lines
+    {
         assert!(line["checked"] == true && line["operations"]["empty_reads"] == 0.0, "{line}");
         assert!((0.01..0.9).contains(&number(&line, "/operations/conflicts")), "{line}");
     }

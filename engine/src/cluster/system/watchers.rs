@@ -76,6 +76,10 @@ impl Watchers {
         }
         self.progress.lock().goal = Some((versions, Instant::now() + PATIENCE));
         let ended: Vec<_> = self.threads.drain(..).map(join).collect();
+        if !ended.is_empty() && service.point.is_attached() {
+            // Until a member has noticed their end, it would send them an event for each key that is removed.
+            thread::sleep(CLOSING_TIME);
+        }
         ended.into_iter().collect()
     }
 }
@@ -156,4 +160,5 @@ impl Watcher {
 
 /// The longest wait for the last events.
 const PATIENCE: Duration = Duration::from_secs(20);
+const CLOSING_TIME: Duration = Duration::from_millis(250);
 const PAUSE: Duration = Duration::from_millis(20);
