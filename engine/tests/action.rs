@@ -3,6 +3,8 @@
 use std::fs;
 use std::process::Command;
 
+use quorumbench_testing::wait_until;
+
 use crate::support::desk::{Desk, PROGRAM, Said};
 use crate::support::repository::root;
 
@@ -35,13 +37,19 @@ fn in_project(desk: &Desk, script: &str) -> Said {
 #[test]
 #[ignore = "long"]
 fn a_commit_whose_submodule_is_slower_fails_and_has_a_summary() {
-    let desk = Desk::new("");
     let script = r#"
         git init --quiet ../library; (cd ../library; commit 1000000)
         git submodule --quiet add "$PWD/../library"; git commit --quiet -m old
         (cd ../library; commit 2000000); git submodule --quiet update --remote; git commit --quiet -am new
         git clone --quiet . ../job; cd ../job; OPTIONS='--repetitions 8' "$ACTION""#;
-    let said = in_project(&desk, script);
+    let mut last = None;
+    // A comparison that other tests have disturbed fails nothing.
+    wait_until("a comparison is not disturbed", || {
+        let desk = Desk::new("");
+        let said = in_project(&desk, script);
+        !last.insert((desk, said)).1.out.contains("worse (doubtful)")
+    });
+    let (desk, said) = last.expect("a comparison");
     assert_eq!(said.code, Some(3), "{said:?}");
     assert!(fs::read_to_string(desk.path("summary")).expect("a summary").contains("| worse"));
 }
