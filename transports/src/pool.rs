@@ -37,7 +37,7 @@ impl Pool {
 
     /// Returns an empty chunk with its full capacity, or `None` if all are in use.
     ///
-    /// It prefers the free chunk that was returned last, which is the most likely to be in the cache.
+    /// Prefers the free chunk that was returned last, which is the most likely to be in the cache.
     pub fn take(&mut self) -> Option<BytesMut> {
         self.taken = self.taken.wrapping_add(1);
         if self.taken.is_multiple_of(SHED_EVERY) {

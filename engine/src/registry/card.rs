@@ -110,6 +110,11 @@ impl SystemCard {
             variables: None,
         }
     }
+
+    /// Returns the command that removes all keys below `root`.
+    pub(crate) fn removal_below(&self, root: &str) -> Option<String> {
+        self.removal.map(|command| command.replace("ROOT", root))
+    }
 }
 
 /// The part that a protocol plays in an experiment.

@@ -116,7 +116,7 @@ impl Sweep<'_> {
         // Nothing is computed while a point in real time is measured.
         for stretch in plan.chunk_by(|one, next| is_virtual(one) == is_virtual(next)) {
             let of_stretch = stretch.iter().map(|point_run| &points[point_run.point]);
-            let threads = Some(threads_for(of_stretch, run)).filter(|&threads| threads > 1 && is_virtual(&stretch[0]));
+            let threads = is_virtual(&stretch[0]).then(|| threads_for(of_stretch, run)).filter(|&threads| threads > 1);
             let compute = |at: usize, stop: &AtomicBool, progress: &mut dyn FnMut(Phase)| {
                 let (point_run, index) = (stretch[at], stretch[at].point);
                 commands::measure(&experiment, &points[index], (point_run, &labels[index]), None, stop, progress)

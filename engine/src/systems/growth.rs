@@ -95,5 +95,5 @@ const KEY_BYTES: usize = 37;
 /// The client of `ZooKeeper` cannot list, and so cannot delete, a node with more than about 100,000 children.
 const MAX_CHILDREN: u64 = 10_000;
 const FOLDERS: u64 = 256;
-/// One for the status, and one to prepare and remove the keys.
+/// Connections beside the clients': one for the status, and one to prepare and remove the keys.
 const OWN_CONNECTIONS: usize = 2;

@@ -16,7 +16,7 @@ pub enum Flaw {
     None,
     Missing,
     Repeated,
-    /// It follows the next event.
+    /// The event comes after the next one.
     Late,
 }
 

@@ -7,8 +7,8 @@
 //! cargo bench --bench floor -- BATCH_BYTES BATCHES_OUTSTANDING tcp|quic [log]
 //! ```
 //!
-//! It prints the batches a second. With `log`, replicas do what any log of whole batches must: the leader passes a batch on once
-//! it has all of it, and keeps it until both followers have it. They keep it until a later batch could tell them so.
+//! The benchmark prints the batches a second. With `log`, replicas do what any log of whole batches must: the leader passes a batch
+//! on once it has all of it, and keeps it until both followers have it. They keep it until a later batch could tell them so.
 
 use std::collections::VecDeque;
 use std::ops::Range;

@@ -66,7 +66,7 @@ pub(super) fn set_aside(runs: &mut [StoredRun; 2]) -> usize {
     remove_single_values(runs, |axis| !of_systems.contains(axis))
 }
 
-/// Does the same for the program and the arguments of a system. They are the thing under test, as a build is for a protocol.
+/// Removes a system's program and arguments where each run has its own: they are under test, as a build is for a protocol.
 pub(super) fn set_systems_aside(runs: &mut [StoredRun; 2]) {
     let of_systems = axes_of_systems(&runs[0]);
     remove_single_values(runs, |axis| of_systems.contains(axis));

@@ -274,8 +274,7 @@ impl SystemCluster {
         let has_root = std::mem::take(&mut self.has_root);
         let removed = Upkeep::new(&self.service, &self.network, &mut || Ok(())).remove(has_root);
         let prefix = self.service.layout.prefix.trim_end_matches('/');
-        let remedy =
-            self.service.card.removal.map(|command| format!("; `{}` removes them", command.replace("ROOT", prefix)));
+        let remedy = self.service.card.removal_below(prefix).map(|command| format!("; `{command}` removes them"));
         removed.map_err(|error| {
             io::Error::other(format!("the keys below {prefix} are left: {error}{}", remedy.unwrap_or_default()))
         })

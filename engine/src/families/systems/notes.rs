@@ -45,8 +45,7 @@ fn growth(spec: &Spec, points: &[&Point]) -> Option<String> {
         None => format!("{}, or sooner at a limit that the cluster tells", size_text(GUESSED_BYTES)),
     };
     let root = first.root();
-    let removal =
-        card.removal.map(|command| format!(" After a crash, `{}` removes the keys.", command.replace("ROOT", &root)));
+    let removal = card.removal_below(&root).map(|command| format!(" After a crash, `{command}` removes the keys."));
     Some(format!(
         "{system} at {} gets up to {keys} keys{inserted} below {root}, {connections} connections to each member, and {writes}. {whose} stops \
          at {limit} (`{system}.max_bytes`).{}",

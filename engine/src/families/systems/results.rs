@@ -119,9 +119,9 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
 
 fn keys_left(point: &Point, report: &SystemReport) -> Option<String> {
     let writes = Some(report.counts.abandoned).filter(|&writes| writes > 0 && point.is_attached())?;
-    let (root, removal) = (point.root(), point.cluster.protocol.card().system?.removal);
-    let remedy =
-        removal.map(|command| format!("; `{}` removes them", command.replace("ROOT", &root))).unwrap_or_default();
+    let root = point.root();
+    let removal = point.cluster.protocol.card().system?.removal_below(&root);
+    let remedy = removal.map(|command| format!("; `{command}` removes them")).unwrap_or_default();
     Some(format!("keys_left: a silent member has {writes} writes, whose keys may yet appear below {root}{remedy}"))
 }
 

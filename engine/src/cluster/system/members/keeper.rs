@@ -1,7 +1,7 @@
 //! The keeper: the process `quorumbench keeper`, which starts, signals and watches one member on a host.
 //!
-//! It is a child of the host's agent, as a replica is, and ends with it. The member is the keeper's child, with a sweeper, as on
-//! the conductor's machine.
+//! The keeper is a child of the host's agent, as a replica is, and ends with it. The member is the keeper's child, with a sweeper,
+//! as on the conductor's machine.
 //!
 //! The keeper answers its [`Assignment`] and each [`Request`] with a `Result`. An error is its last message, and comes unasked if
 //! the member ends.
@@ -43,7 +43,7 @@ pub(super) enum Request {
     Start,
     Kill,
     Signal(i32),
-    /// Its CPU time and memory: `MemberUsage`.
+    /// The member's CPU time and memory: `MemberUsage`.
     Usage,
     /// The quotes from its output: `String`.
     LastWords,

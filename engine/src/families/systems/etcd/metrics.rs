@@ -5,7 +5,7 @@ use std::io;
 
 use crate::systems::{MemberStatus, SessionBuffers, SystemReply, SystemRequest, SystemSession, SystemSettings};
 
-/// One request of HTTP/1.0, whose answer comes without chunks.
+/// A request for `/metrics` in HTTP/1.0, so that the answer comes without chunks.
 struct MetricsQuestion {
     host: String,
     /// The id of the open request.
