@@ -2,6 +2,8 @@
 //!
 //! Threads that share a core spend up to a third of its time on switching between each other. Nodes are state machines, so one
 //! thread can run them all, and a switch is a function call.
+//!
+//! A thread polls for 200 us per node.
 
 use std::io;
 use std::sync::Arc;

@@ -1,6 +1,10 @@
 //! Divides response times into stages, from the samples of clients and leaders.
 //!
 //! Only times of one clock are subtracted from each other, so the clocks of hosts need not agree.
+//!
+//! Clients and leaders time the same sample of batches, which is all of a light load. The sample divides the mean
+//! service time, which is known of all commands. The answer of a run of one point names the longest stage, and another
+//! if it leads in the slowest hundredth.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,8 @@
 //! The rates of a run with `load.rate = "auto"`: those around the scouted tops, and those that close gaps afterwards.
+//!
+//! A curve gets every fourth step from a tenth of the lowest top among the curves; one ten times lower, for the idle
+//! latency; and its top, two steps below it and one above. Light rates with fewer than 20 commands in a window are left
+//! out.
 
 use std::sync::atomic::AtomicBool;
 

@@ -1,4 +1,10 @@
 //! Finds the top of a curve by short probes, each on a fresh cluster and without faults.
+//!
+//! A closed loop gives a guess. Probes double or halve it, and then bisect. In real time, the step above the top must
+//! fail twice. If it reached `load.in_flight_limit`, it is tried with a higher one.
+//!
+//! A probe lasts a fifth of `run.duration`, but at least 300 ms and 50 round trips. At low rates, the last ones wait
+//! for 20,000 commands, for up to 3 s, or 10 min of virtual time. With a million commands, 20 round trips suffice.
 
 use std::io;
 use std::sync::atomic::AtomicBool;

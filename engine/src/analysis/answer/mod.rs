@@ -6,6 +6,9 @@
 //! 4. Bottlenecks, and remarks.
 //!
 //! The sentences, the first chart of a report and `--json` come from the same cells.
+//!
+//! Without a grid, each figure has a sentence. The bottleneck of an overloaded point that is no curve's top follows
+//! what went wrong.
 
 use serde_json::{Value as Json, json};
 

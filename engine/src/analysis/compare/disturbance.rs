@@ -1,4 +1,7 @@
 //! Disturbances of the machine that could be mistaken for a change of the program.
+//!
+//! A run in which others took the share s of the cores' time may be slower by 1 + s. If they took a smaller share t in
+//! the other run, that is multiplied by (1 - t) / (1 - s), where 1 - s and 1 - t count as at least 0.05.
 
 use serde_json::Value as Json;
 

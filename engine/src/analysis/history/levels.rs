@@ -2,6 +2,9 @@
 //!
 //! Values are taken as logarithms, so that noise and changes are ratios. The last one or two values may be a new level or
 //! outliers. They count as a level unless earlier runs had such outliers too often.
+//!
+//! Like Bencher, the method takes Student's t for few runs; like rustc-perf, it learns from each series' own past what
+//! is noise; like Apache Otava, it looks at the whole series, and not only at the last two runs.
 
 use std::collections::BTreeSet;
 

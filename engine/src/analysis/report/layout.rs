@@ -1,4 +1,16 @@
 //! Layout of a report: the sections that come first, the panels of each plot, and the coordinates by which filters choose.
+//!
+//! - The title is the config's question, or else a question about its axes.
+//! - Lines over the numeric axes come first, and a bar chart for each metric of the answer. After lines, the bars are
+//!   folded. A phone shows only the first bar chart. The first table has the answer's first metric, and begins with the
+//!   question's.
+//! - The links at the top stay in view, and unfold their section. A badge unfolds its explanation.
+//! - Sections with the same axis follow the same filter, whose `all` shows every value. With several numeric axes, the
+//!   filter `x-axis` chooses the horizontal one. A table of results with more than 12 rows has filters of its own.
+//! - Cluster sizes stand side by side on shared scales; if nothing else differs, they are the lines of one chart. A
+//!   file has all panels of one metric. Markers and dashes tell lines apart without colour.
+//! - A saved chart is on white, and a PNG has three times the size. In a saved CSV, a name that would begin a formula
+//!   gets an apostrophe.
 
 use std::collections::BTreeMap;
 

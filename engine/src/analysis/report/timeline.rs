@@ -1,4 +1,7 @@
 //! Charts of throughput and latency over time, with elections and faults.
+//!
+//! Each point has a row. Rows with the same load share a scale, unless only one is overloaded. Events have up to eight
+//! rows of labels, and zooming in makes room for the rest.
 
 use std::collections::BTreeMap;
 use std::fs::File;

@@ -1,4 +1,7 @@
 //! Batches that go unanswered: the search for the leader, sending again, and giving up.
+//!
+//! Without a leader, a client waits at least twice as long as its last answer took, and doubles the wait each time that
+//! it leaves a replica in vain, up to 16 times `load.resend`. It leaves a silent replica only while others answer.
 
 use quorumbench_protocols::{Head, Nanos, NodeId, Payload, PeerSet, ReadMode, Recipients, Slot, Transmit};
 

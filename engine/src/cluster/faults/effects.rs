@@ -1,4 +1,9 @@
 //! The service after each fault: the outage that it began, and the throughput that it left.
+//!
+//! An outage belongs to the fault that began it, however many follow, and counts for no other. One that begins after a
+//! second of service, and four election timeouts after the last fault stopped hampering the cluster, belongs to none.
+//! The answer names the longest such outage, also in a run without faults, if it spans an election, or lasts 100 ms and
+//! ten times the median.
 
 use std::collections::BTreeSet;
 use std::ops::Range;

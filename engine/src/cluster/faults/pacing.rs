@@ -3,6 +3,11 @@
 //! A *step* is the start or the end of a fault, or the end of the window. Each step waits until the one before has taken
 //! effect, and the cluster has answered enough commands that were sent after that. So a stall of the machine delays a point,
 //! and does not change what happens in it.
+//!
+//! Starts and ends at the same time are one step, and steps keep their order. If no answers can be awaited after the
+//! last step, the window stays open for twice `load.resend` and at least 2 s, and clients then wait as long again.
+//! Otherwise clients wait for their last answers as long as they would after the whole `run.duration`, unless
+//! `load.timeout` is set.
 
 use quorumbench_protocols::quorum::majority;
 use quorumbench_protocols::{Nanos, NodeId};

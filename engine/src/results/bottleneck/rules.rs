@@ -3,6 +3,37 @@
 //! A busy resource is not yet the limit. One that gets more than a later one can take is saturated in vain, a leader that batches
 //! is busy long before its top, and any slow follower fills the window. So the rules go against the way of a batch, and the first
 //! that applies decides.
+//!
+//! Only replicas and links that a quorum needs count. The limit is:
+//!
+//! 1. The disk, if it spends 85 % of its time on bytes, syncs left out.
+//! 2. A link, if committed batches, or answers, take 85 % of its configured bandwidth.
+//! 3. The leader's card, if it sends 97 % of the time, and no follower of the quorum is as busy.
+//! 4. `batch.window`, or the outstanding commands, if they are used up, and the config's delays and syncs explain the
+//!    time within 30 %.
+//! 5. The generator, if commands queue before they are sent, or a closed loop's client is 90 % busy; unless a replica
+//!    is as saturated and busier.
+//! 6. A replica's CPU, if it is 90 % busy.
+//! 7. The cores, if nodes outnumber them, and they are 75 % busy, or the leader or a client runs or waits for one 90 %
+//!    of the time.
+//! 8. A link between replicas or the leader's card, if all frames take 85 % of it; or the disk, if bytes take 60 % of
+//!    its time.
+//! 9. A client's link, another card or a client's CPU, if the window has room, and the link or card is offered 85 % of
+//!    its bandwidth, or the client is 90 % busy.
+//!
+//! If none of these applies, it is:
+//!
+//! 1. The most utilised CPU, link, card or disk, if the whole load moves from one to the next, so that their shares add
+//!    up to 80 %, and takes five times as long as one command would.
+//! 2. `batch.window`, if it is 90 % full, batches wait for it, and commits are as quick as when idle.
+//! 3. `load.outstanding` or `load.in_flight_limit`, if it is reached, and commits are as quick as when idle.
+//! 4. A replica's CPU, if it is 80 % busy.
+//!
+//! A commit is as quick as when idle up to 2.5 times the shortest, plus 200 us. In virtual time without loss, where
+//! every speed is known, this is not asked.
+//!
+//! A test draws 200 configs in virtual time and doubles the resource that each names: throughput must rise by a tenth,
+//! or another limit be named. `scripts/bottlenecks.py` relieves a window, a link, a disk and a leader in real time.
 
 use quorumbench_protocols::Head;
 

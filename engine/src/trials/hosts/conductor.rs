@@ -1,4 +1,7 @@
 //! The conductor of a point's trials: it has the hosts greet each other, plans each trial, and waits for its figures.
+//!
+//! The hosts greet each other after each trial, and every 10 s within one. An epidemic's metrics are those at the end
+//! of its last round, however late the conductor hears of that.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
