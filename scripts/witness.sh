@@ -6,6 +6,16 @@
 #   scripts/witness.sh --test                                      the witness's own tests, which need only Python
 #
 # --counts leaves out times and CPU time, which need an idle machine. QUORUMBENCH names a program to use instead of a new build.
+#
+# Limits:
+# - In a config of your own, set run.until_answered, so that a stall cannot leave the measured window empty.
+# - Latencies of an open loop need arrival = "constant" and one client.
+# - Where nodes share threads, only their total CPU time is compared.
+# - Over uring, strace sees no log writes or syncs.
+# - Commands, messages and times are not compared over quic, which is encrypted, nor times over emulated links.
+# - The transport mem has no wire. Virtual time, other hosts and points with faults have no witness.
+# - System calls that read a clock, allocate memory, contend for a mutex or report to the conductor are neither
+#   reported nor compared.
 set -euo pipefail
 
 require() {

@@ -1,4 +1,7 @@
 //! The text of yrs, the Rust port of Yjs.
+//!
+//! The library can hold back updates whose causes it has, once an author's came out of order. So the adapter applies
+//! the held ones again after each merge.
 
 use quorumbench_protocols::crdt::Editor;
 use yrs::updates::decoder::Decode;

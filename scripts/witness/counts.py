@@ -1,6 +1,13 @@
 """Compares commands, messages, bytes, system calls and syncs, and checks that no answer precedes its sync.
 
 No range depends on how fast the machine is. Figures per command or per second are multiplied back into totals.
+
+Counts come from a run under tcpdump and strace. They cover commands, answers, messages and their bytes, wire bytes,
+system calls, log writes and their bytes, and syncs. Each node reads its counters at the edges of the measured window,
+and strace shows when. A range allows for the few packets and calls that may lie on either side of these readings.
+A count is inconclusive if the top of its range is more than 1.5 times the bottom.
+
+With synced logs, `early` counts the answers that were sent before a majority had the batch on disk. It must be 0.
 """
 
 import math

@@ -2,6 +2,17 @@
 
 A client reads its clock before a request is on the wire, and after the answer was. So no command's time is shorter than that on
 the wire, on any machine. It may be longer by the client's own work and waits, as far as /proc and the capture show them.
+
+Times and CPU time come from a second run, without strace. They must lie within these bounds:
+
+- The mean and p50 are at least those on the wire. They are at most that, plus the client's CPU time, wait for a core
+  and steal time per request, plus delays that its next request shows.
+- p90 and p99 are at least those on the wire, and have no upper bound.
+- With one command at a time, the mean, p50 and p90 are the distance between requests, give or take its jitter.
+- CPU time, and the client's wait for a core, lie between the samples of /proc just inside and just outside the window.
+
+A mean, a p50 or a CPU time is inconclusive if its range includes 0.7 or 1.5 times the figure. That happens on a busy
+machine, and where the client's own part is a third of a time or more.
 """
 
 import math

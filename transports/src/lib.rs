@@ -16,6 +16,13 @@
 //! and encrypts everything, at the cost of one more copy. A thread that serves several transports waits in
 //! [`idle`] and [`sleep`], and saves sends with [`cork`].
 //!
+//! - Payloads below `transport.gather_threshold` are copied next to their heads, which is cheaper than another entry in
+//!   a vectored write.
+//! - A payload that spans receive buffers stays in pieces while it is ordered.
+//! - A write keeps its handles until the kernel reports that it is complete.
+//! - When the pool of receive buffers is empty, the node stops reading, and flow control slows the sender.
+//! - All frames of a turn go to a peer in one send, so the send bundles of `io_uring` are not used.
+//!
 //! ```
 //! use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, Recipients, Transmit};
 //! use quorumbench_transports::{mem, Clock, Options, Transport};

@@ -4,6 +4,17 @@
 //! The library takes a write for durable when its storage returns. Here the storage returns at once, and the messages of Sequence
 //! Paxos wait instead, until all records before them are durable. A decided entry is therefore durable on a majority, and is
 //! delivered at once. The election's heartbeats promise nothing, and do not wait.
+//!
+//! - The decided index is recorded only along with entries. The leader tells followers of each decision.
+//! - A follower takes over after two to three rounds of heartbeats. A round lasts half an election timeout, so that the
+//!   shortest wait is that of other protocols. A reply counts only within its round.
+//! - The library sends lost entries again only after a reconnection. The adapter numbers the messages, and reports a
+//!   gap as a reconnection at both ends.
+//! - The library can leave a node behind: after a candidate has crashed, or after a second synchronization. The adapter
+//!   then calls `try_become_leader` or `reconnected`. `libraries/tests/omni_paxos.rs` shows both without the adapter.
+//! - A candidate can keep a promise's snapshot and forget its decided index, if that peer asks to be prepared again.
+//!   The adapter drops such requests until the candidate leads.
+//! - A snapshot holds the state machine's last snapshot, and the batches after it.
 
 mod entry;
 mod session;

@@ -3,6 +3,17 @@
 //! openraft is a set of async tasks, not a state machine. Each node runs them on its own [`runtime`]: a step queues input,
 //! and a flush polls the tasks until all of them wait. Its RPCs are frames ([`client`], [`server`]), its writes are records,
 //! and the entries that it applies are deliveries ([`storage`]).
+//!
+//! - Channels are the library's default ones, and appends use its pipelined `stream_append`.
+//! - A follower campaigns after a lease and then a timeout. The adapter gives them two thirds and one to two thirds of
+//!   the election timeout, so that the shortest wait is that of other protocols.
+//! - The library counts in whole milliseconds, and waits at most one heartbeat for the reply to one.
+//! - The library trims its log only after a snapshot. The adapter asks for one after 5,000 slots, the library's
+//!   default, once they also outweigh the last one.
+//! - A leader without a majority pauses its heartbeats (`quorum_loss_probe_interval`) and its retries, so that the
+//!   others can elect one.
+//! - A stream of appends waits half an election timeout for a reply, longer than the library suggests, so that it
+//!   outlasts a retransmission.
 
 use std::fmt;
 use std::sync::Arc;

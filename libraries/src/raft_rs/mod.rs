@@ -2,6 +2,12 @@
 //!
 //! The adapter follows the library's loop for asynchronous writes. A flush takes one `Ready`, records its state and entries, and calls
 //! `advance_append_async`; [`Input::Durable`] becomes `on_persist_ready`, and frees the messages that waited for it.
+//!
+//! - Pre-vote and check-quorum are on, and an append has up to 1 MiB.
+//! - The library counts time in ticks, eight for each heartbeat. Election timeouts are drawn from the seed, so the
+//!   simulator replays them.
+//! - `cluster.commit_notice` sets the library's `skip_bcast_commit`.
+//! - The library's `batch_append` can give an append the wrong index after a rejection. The adapter drops such a one.
 
 mod reads;
 mod store;

@@ -20,7 +20,7 @@ pub struct SwimExtensions {
     pub confirmations: usize,
     /// True for three details of memberlist. A nack follows only after a whole [`ack_timeout`](super::SwimConfig::ack_timeout),
     /// even if that is too late for the prober. No suspect is asked for an indirect ping, or for its list. The first exchange
-    /// of lists comes an interval later.
+    /// of lists comes an interval later: one to two intervals after the start.
     pub follows_memberlist: bool,
     /// True if a member refutes its death like a suspicion, instead of leaving.
     pub rejoin: bool,

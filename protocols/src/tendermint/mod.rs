@@ -12,7 +12,10 @@
 //! - A replica that stays in a round for half a timeout sends the votes that it knows of that round and the one before.
 //!   The proposer offers its block again, and sends it to those that lack it.
 //! - A repeated proposal carries its prevotes.
-//! - A proposer's blocks shrink when one is not decided in its round, and grow again with each that is.
+//! - A block has at most 8 MiB. When one of 16 KiB or more is not decided in its round, its proposer lowers that limit
+//!   to a quarter, down to 256 KiB. Each one that is decided raises the limit by half its size. So a backlog is not
+//!   proposed again and again in vain.
+//! - Replicas announce their heights once a heartbeat.
 //! - A replica that is behind asks for decided blocks with their precommits, or gets a snapshot, which it cannot verify.
 
 use std::collections::{BTreeMap, VecDeque};

@@ -39,6 +39,8 @@
 //! | no panic | a protocol's own assertions hold | the runner |
 //! | liveness | a healed majority answers everything, with one leader | the world |
 //!
+//! In Paxos, "election safety" means that a ballot has at most one leader.
+//!
 //! Slot order is the witness of linearizability here: "replies do not contradict", "real-time order" and "linearizable
 //! reads" together say that clients received the results of a single map that executes everything in slot order. At the end
 //! of a seed, the clients' history is also searched without this witness, and without stale reads: "linearizability".
