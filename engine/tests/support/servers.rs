@@ -7,6 +7,7 @@ use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
+use std::time::Duration;
 use std::{env, fs};
 
 use quorumbench_testing::{skip, wait_until};
@@ -177,6 +178,8 @@ impl ZooKeeper {
         let server = Server::start(&desk, &mut command, &address);
         let status = || {
             let (mut socket, mut text) = (TcpStream::connect(&address).ok()?, String::new());
+            // A server that is still starting may neither answer nor close the connection.
+            socket.set_read_timeout(Some(Duration::from_secs(1))).ok()?;
             socket.write_all(b"srvr").and_then(|()| socket.read_to_string(&mut text)).ok().map(|_| text)
         };
         wait_until("it serves", || status().is_some_and(|text| text.contains("Mode")));
