@@ -310,3 +310,14 @@ fn etcd_restarts_from_a_log_on_its_own_disk_and_the_output_begins_with_it() {
     assert!(whole(&desk.stored("points.jsonl"))["faults"][0]["catch_up_ns"].is_number());
     assert_eq!(fs::read_dir(desk.path("disk")).expect("a folder").count(), 0);
 }
+
+#[test]
+fn a_password_in_the_key_user_is_refused_and_not_repeated() {
+    let config = "name = 'x'\ncluster.protocol = 'etcd'\netcd.endpoints = '127.0.0.1:1'";
+    for (text, set) in
+        [(format!("{config}\netcd.user = 'me:s3cret'"), None), (config.into(), Some("etcd.user=me:s3cret".into()))]
+    {
+        let error = Spec::parse(&text, "x.toml", set.as_slice()).expect_err("a colon").to_string();
+        assert!(error.contains("has a colon") && error.contains("me:***") && !error.contains("s3cret"), "{error}");
+    }
+}

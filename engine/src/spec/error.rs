@@ -121,8 +121,9 @@ impl fmt::Display for SpecError {
     }
 }
 
-/// Replaces the password of each `USER:PASSWORD@HOST` by as many stars.
+/// Replaces the password of each `USER:PASSWORD@HOST`, and of `user = USER:PASSWORD`, by as many stars.
 fn without_passwords(text: &str) -> String {
+    let text = without_password_of_user(text).unwrap_or_else(|| text.into());
     let masked = |part: &str| {
         let login = part.strip_suffix('@')?;
         let start = login.rfind([' ', ',', '=', '/', '"', '\'']).map_or(0, |before| before + 1);
@@ -130,6 +131,14 @@ fn without_passwords(text: &str) -> String {
         Some(format!("{before}{}@", "*".repeat(password.chars().count())))
     };
     text.split_inclusive('@').map(|part| masked(part).unwrap_or_else(|| part.into())).collect()
+}
+
+/// Masks all that follows the colon in the value of the key `user`; `None` if the text has no such value.
+fn without_password_of_user(text: &str) -> Option<String> {
+    let mut rests = text.match_indices("user").map(|(at, key)| &text[at + key.len()..]);
+    let value = rests.find_map(|rest| rest.trim_start().strip_prefix('='))?.trim_start_matches([' ', '"', '\'', '[']);
+    let password = value[value.find([':', '"', '\'', ','])?..].strip_prefix(':')?;
+    Some(format!("{}{}", &text[..text.len() - password.len()], "*".repeat(password.chars().count())))
 }
 
 /// An error message and a suggestion, not yet tied to a place.

@@ -219,3 +219,23 @@ fn judge(point: &Point, measured: &Measured, found: &HistoryFindings) -> Result<
         None => violated("linearizability", stale),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::spec::Spec;
+
+    #[test]
+    fn writes_that_a_users_member_may_still_commit_are_named_with_their_removal() {
+        let mut report = SystemReport::default();
+        let warning = |endpoints: &str, report: &SystemReport| {
+            let config = format!("name = 'x'\ncluster.protocol = 'etcd'\netcd.endpoints = '{endpoints}'");
+            keys_left(&Spec::parse(&config, "x.toml", &[]).expect("a config").points()[0], report)
+        };
+        assert_eq!(warning("127.0.0.1:1", &report), None);
+        report.counts.abandoned = 3;
+        let text = warning("127.0.0.1:1", &report).expect("a warning");
+        assert!(text.contains("3 writes, whose keys may yet appear below /quorumbench; `etcdctl del"), "{text}");
+        assert_eq!(warning("auto", &report), None, "started members are removed with their keys");
+    }
+}
