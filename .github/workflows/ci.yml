@@ -11,8 +11,8 @@ env:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    # Three times what `.ci/run` takes on two cores.
-    timeout-minutes: 90
+    # Twice what `.ci/run` takes on two slow cores.
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v5
       # A fixed version, because each release of Clippy has new lints.

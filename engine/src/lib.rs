@@ -115,6 +115,9 @@ pub mod cli;
 mod program;
 pub mod schema;
 
+#[cfg(feature = "fuzzing")]
+#[doc(hidden)]
+pub use families::fuzzing;
 /// The allocator that the built-in protocols are measured with. A [`Program`] makes it the global one.
 pub use mimalloc::MiMalloc as Allocator;
 pub use program::Program;

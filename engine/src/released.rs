@@ -128,7 +128,7 @@ pub enum Applies {
     Digests,
     /// With gossip or SWIM on a real transport.
     Hosts,
-    /// With gossip of more than one round.
+    /// With gossip whose nodes can crash: all of it.
     Lasting,
     /// With gossip whose nodes choose partners.
     Partners,

@@ -18,6 +18,8 @@ mod everybody;
 mod external;
 mod faults;
 mod files;
+#[cfg(feature = "fuzzing")]
+mod fuzzed;
 #[cfg(feature = "thorough")]
 mod gossip_agreement;
 mod gossip_links;

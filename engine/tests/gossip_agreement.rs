@@ -52,6 +52,7 @@ fn variants() -> Vec<Gossip> {
     [
         rules(rumors),
         rules("style = 'direct-mail', loss = [0.0, 0.3]"),
+        rules("style = 'direct-mail', loss = 0.1, crash = 0.02, join = [0.0, 0.02]"),
         rules("style = 'anti-entropy', exchange = ['push', 'pull', 'push-pull'], fanout = [1, 2], loss = [0.0, 0.1]"),
         rules("style = 'anti-entropy', exchange = ['push', 'pull', 'push-pull'], judging = 'arrival', fanout = [1, 2]"),
         rules(
@@ -216,7 +217,7 @@ fn for_each<T: Sync>(items: &[T], each: impl Fn(&T) + Sync) {
 /// Compares the implementations for every `each`-th variant.
 fn agree(trials: u64, each: usize) {
     let variants = variants();
-    assert_eq!(variants.len(), 343);
+    assert_eq!(variants.len(), 345);
     let variants: Vec<_> = variants.into_iter().step_by(each).collect();
     let furthest = AtomicUsize::new(0);
     for_each(&variants, |gossip| {

@@ -224,7 +224,7 @@ fn coordinates_are_full_and_in_their_shortest_form() {
             .points()[0];
     let expected = serde_json::json!({
         "protocol": "raft", "replicas": 3, "groups": 1, "leader": "auto", "transport": "uring", "machine": "null", "threads": "own", "wait": "block",
-        "placement": "threads", "observers": 0, "entry": "leader", "liar": "none", "client_timeout": "0s",
+        "placement": "threads", "observers": 0, "entry": "leader", "liar": "none", "client_timeout": "0s", "policy": "none",
         "election_timeout": "300ms", "heartbeat": "50ms",
         "snapshot_slots": 1_048_576, "snapshot_bytes": "256MiB", "snapshot_basis": "auto", "durability": "none",
         "commands": 64, "bytes": "64KiB", "linger": "1500us",
@@ -407,6 +407,7 @@ fn bundled_configs_are_valid_and_ask_a_question() {
         ("minority", 6, 127_200),
         ("my-etcd", 6, 21_000),
         ("notifications", 8, 195_200),
+        ("overload", 5, 124_000),
         ("partial-partition", 18, 918_000),
         ("paxos-duel", 12, 105_600),
         ("payload-sweep", 18, 108_000),

@@ -111,7 +111,7 @@ fn the_check_finds_an_acknowledged_write_that_a_split_lost() {
 #[ignore = "long"]
 fn a_client_waits_no_longer_than_its_limit() {
     let story = Story::checked("client-timeout", &VIRTUAL);
-    story.says("Share of the load answered within load.timeout (availability) by client_timeout: ");
+    story.says("Share of the load that was neither given up nor turned away (availability) by client_timeout: ");
     // Two fifths of the commands in 2 of 5 s wait for the end of the split, and others for an election.
     for (limit, limit_ns, shares) in [("100ms", 1e8, 0.72..0.86), ("1s", 1e9, 0.88..0.95), ("3s", 3e9, 1.0..1.1)] {
         let point = story.points.iter().find(|point| point.axis("client_timeout") == limit).expect("a point");

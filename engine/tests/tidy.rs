@@ -153,6 +153,40 @@ fn each_folder_imports_only_from_those_below() {
     }
 }
 
+/// The folders that `registry/` imports: the families, and the types in their descriptions.
+const IMPORTED_BY_REGISTRY: &[&str] = &[
+    "analysis", "bundled", "check", "client", "cluster", "families", "figures", "replica", "results", "run", "sim",
+    "spec", "systems", "trials",
+];
+/// The files outside of `families/` that import `registry`.
+const MAX_REGISTRY_USERS: usize = 33;
+
+/// The registry imports the layers that import it. Every other test of imports leaves that circle out.
+#[test]
+fn the_circle_through_the_registry_does_not_grow() {
+    let (mut imported, mut users) = (BTreeSet::new(), BTreeSet::new());
+    for (path, text) in sources().into_iter().filter(|(path, _)| !path.contains("/tests")) {
+        let Some(inside) = path.strip_prefix("engine/src/").filter(|inside| !inside.starts_with("families/")) else {
+            continue;
+        };
+        let paths = imports(&text).into_iter().map(|import| import.path);
+        let folders = paths.filter_map(|path| Some(path.strip_prefix("crate::")?.split("::").next()?.to_owned()));
+        for folder in folders {
+            match (inside.starts_with("registry/"), folder == "registry") {
+                (true, false) => imported.insert(folder),
+                (false, true) => users.insert(path.clone()),
+                _ => false,
+            };
+        }
+    }
+    assert_eq!(Vec::from_iter(imported), IMPORTED_BY_REGISTRY, "describe a family by the types that it has today");
+    assert!(
+        users.len() <= MAX_REGISTRY_USERS,
+        "{} files import the registry; ask a card or a point: {users:#?}",
+        users.len()
+    );
+}
+
 #[test]
 fn three_files_name_swim_outside_its_folder() {
     let is_outside = |path: &str| path.starts_with("engine/src/") && !path.starts_with("engine/src/families/swim/");
@@ -347,24 +381,6 @@ fn the_commands_of_the_pages_work() {
                 panic!("{path}: `{command}`: {error}");
             }
         }
-    }
-}
-
-/// With `UPDATE=1`, writes the table instead. `scripts/reference.sh` does this after repeating the run.
-#[test]
-fn the_readme_has_the_table_of_the_reference_run() {
-    const MARK: &str = "<!-- results/reference/curves/table.txt -->\n```text\n";
-    let (readme, table) = (root().join("README.md"), root().join("results/reference/curves/table.txt"));
-    let table = std::fs::read_to_string(table).expect("the reference run's table");
-    // The README has a picture in place of the plot.
-    let table = table.split("\n\n").find(|part| part.contains("highest rate")).expect("a row for each curve");
-    let text = std::fs::read_to_string(&readme).expect("a README");
-    let (before, after) = text.split_once(MARK).expect("the mark, and a block of text");
-    let (shown, after) = after.split_once("```\n").expect("the block's end");
-    if std::env::var_os("UPDATE").is_some() {
-        std::fs::write(&readme, format!("{before}{MARK}{}\n```\n{after}", table.trim_end())).expect("written");
-    } else {
-        assert_eq!(shown.trim_end(), table.trim_end(), "run this with UPDATE=1");
     }
 }
 

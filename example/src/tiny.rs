@@ -54,6 +54,7 @@ pub(crate) struct Tiny {
     /// Messages, each with the record that it waits for.
     held: VecDeque<(Lsn, NodeId, Head, Payload)>,
     deadline: Nanos,
+    elections: u64,
 }
 
 #[derive(Debug)]
@@ -94,6 +95,7 @@ impl Protocol for Tiny {
             durable: Lsn::ZERO,
             held: VecDeque::new(),
             deadline: Nanos::ZERO,
+            elections: 0,
         }
     }
 
@@ -166,6 +168,10 @@ impl Protocol for Tiny {
     fn leader(&self) -> Option<NodeId> {
         self.leader
     }
+
+    fn counters(&self) -> Vec<(&'static str, u64)> {
+        vec![("elections", self.elections), ("records", self.written.0)]
+    }
 }
 
 impl Tiny {
@@ -209,6 +215,7 @@ impl Tiny {
         if has_just_started && (self.term > 0 || self.config.first_leader != Some(self.config.id)) {
             return;
         }
+        self.elections += 1;
         self.enter(self.term + 1, Some(self.config.id), out);
         self.send(self.config.id, VOTE, &[], Payload::EMPTY);
         for id in self.config.peers().iter() {

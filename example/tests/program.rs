@@ -75,6 +75,28 @@ fn its_settings_are_axes_beside_raft() {
     }
 }
 
+/// Each of three replicas records each batch once, and a leader that is killed makes one election necessary.
+#[test]
+fn its_counters_are_metrics() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let config = r#"
+        name = "counted"
+        cluster = { protocol = "tiny", transport = "sim" }
+        batch = { commands = 1 }
+        load = { arrival = "constant", rate = 1000 }
+        run = { warmup = "100ms", duration = "1s" }
+    "#;
+    fs::write(folder.path().join("it.toml"), config).expect("written");
+    let (code, text) = run_in(folder.path(), "run it.toml --out a --slo count.elections<=0,per-command.records<=3.01");
+    assert!(code == 0 && text.contains("count.records"), "{text}");
+    assert_eq!(run_in(folder.path(), "run it.toml --out b --slo per-command.records<2.99").0, 4);
+    let (_, csv) = run_in(folder.path(), "export a --format csv --metric count.records");
+    assert!(csv.contains("count.records,3000"), "{csv}");
+    let killed = format!("{config}faults = [{{ at = '1ms', kind = 'kill', target = 'leader' }}]");
+    fs::write(folder.path().join("it.toml"), killed).expect("written");
+    assert_eq!(run_in(folder.path(), "run it.toml --out c --slo count.elections<=0").0, 4);
+}
+
 #[test]
 fn its_processes_recover_from_their_logs() {
     let folder = tempfile::tempdir().expect("a folder");

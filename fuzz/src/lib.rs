@@ -1,7 +1,10 @@
 //! Fuzz targets, one module for each. The crates' tests also run this code, without a fuzzer.
 
+pub mod frames;
 pub mod framing;
+pub mod inputs;
 pub mod quic;
 #[path = "../../transports/tests/support/relay.rs"]
 mod relay;
+pub mod replies;
 pub mod wal;

@@ -155,6 +155,12 @@ pub trait Protocol: Sized {
         None
     }
 
+    /// Counts of the protocol's own events since this node was created, each with its name. The increase of each in the measured
+    /// window, over all replicas, becomes the metrics `count.NAME` and `per-command.NAME`.
+    fn counters(&self) -> Vec<(&'static str, u64)> {
+        Vec::new()
+    }
+
     /// Sets the time in which a built-in protocol counts for its [`notes`](Self::notes).
     #[doc(hidden)]
     fn count_during(&mut self, _window: Range<Nanos>) {}

@@ -185,6 +185,10 @@ impl<P: Protocol> Protocol for Twins<P> {
         self.first.kept()
     }
 
+    fn counters(&self) -> Vec<(&'static str, u64)> {
+        self.first.counters()
+    }
+
     fn count_during(&mut self, window: Range<Nanos>) {
         self.first.count_during(window);
     }

@@ -196,8 +196,7 @@ impl Limits {
         let groups = groups(std::slice::from_ref(run))?;
         let limited: Vec<Figure> = self.figures().collect();
         let missed = |limit: &Limit| {
-            let group =
-                groups.iter().find(|group| group.family.figures().any(|figure| figure == limit.figure.overall()))?;
+            let group = groups.iter().find(|group| group.family.has(limit.figure))?;
             let mut judged: Vec<&Point> = contenders(&group.points, |point| point);
             if judged.is_empty() {
                 return Some(format!("no point has {}", limit.figure.name));
@@ -255,8 +254,7 @@ impl Limits {
     }
 
     fn first_miss(&self, step: &Step<'_>) -> Option<String> {
-        let mut limits =
-            self.limits.iter().filter(|limit| COMMANDS.figures().any(|figure| figure == limit.figure.overall()));
+        let mut limits = self.limits.iter().filter(|limit| COMMANDS.has(limit.figure));
         let limited: Vec<Figure> = self.figures().collect();
         limits
             .find_map(|limit| step.points.iter().find_map(|point| limit.missed_by(point, &limited)))

@@ -5,7 +5,7 @@ use serde_json::Value as Json;
 use super::estimate::Estimate;
 use super::lists::grouped;
 use super::points::Point;
-use crate::figures::{Figure, Table};
+use crate::figures::{COMMANDS, Figure, Table};
 use crate::results::FaultLine;
 
 /// A point, or one of its faults.
@@ -44,12 +44,10 @@ pub(super) fn rows<'a>(table: &Table, points: &[&'a Point]) -> Vec<Row<'a>> {
 /// Returns the figures that some row has: those that are `asked` for, and those up to a rank.
 pub(super) fn columns(table: &Table, rows: &[Row<'_>], asked: &[Figure], max_rank: u8) -> Vec<Figure> {
     let has = |figure: Figure| rows.iter().any(|row| row.estimate(figure).is_some());
-    table
-        .figures
-        .iter()
-        .copied()
-        .filter(|&figure| (figure.rank <= max_rank || asked.contains(&figure)) && has(figure))
-        .collect()
+    let is_first = table.figures.first() == COMMANDS.tables[0].figures.first();
+    let counters = Figure::of_counters(rows.iter().filter(|_| is_first).flat_map(|row| &row.point.lines));
+    let figures = table.figures.iter().copied().chain(counters);
+    figures.filter(|&figure| (figure.rank <= max_rank || asked.contains(&figure)) && has(figure)).collect()
 }
 
 impl Row<'_> {

@@ -352,7 +352,7 @@ impl Lane {
                 }
                 self.on_redirect(now, frame.head.from, sequence, leader, shared);
             }
-            Some(Request::Busy { sequence }) => self.postpone(now, sequence, shared),
+            Some(Request::Busy { sequence }) => self.on_busy(now, frame.head.from, sequence, shared),
             Some(Request::Submit | Request::Read { .. }) => {}
             None if frame.head.kind == PING => self.on_echo(now, frame.head.from, shared),
             None => {

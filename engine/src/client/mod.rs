@@ -176,6 +176,11 @@ impl Client {
         self
     }
 
+    /// Searches at replica 0 instead of the home, so that proposers begin to compete only under load.
+    pub(crate) fn search_at_first(&mut self) {
+        self.lanes.iter_mut().for_each(|lane| lane.route.target = NodeId(0));
+    }
+
     /// Gives up a batch once `timeout` has passed since its first command was meant to be sent. Its commands count as
     /// unanswered, and whether they were executed stays unknown.
     #[must_use]
@@ -207,6 +212,11 @@ impl Client {
     /// Prefers near replicas where any may serve a batch, by the round trip to each. Call it before [`at_home_at`](Self::at_home_at).
     pub(crate) fn prefer_near(&mut self, distances: &[Duration]) {
         self.lanes.iter_mut().for_each(|lane| lane.route.prefer_near(distances));
+    }
+
+    /// Lets a batch fail that its leader turns away, instead of sending it again.
+    pub(crate) fn fail_when_busy(&mut self) {
+        self.shared.sheds = true;
     }
 
     /// Adds the fate of each batch to the timeline.

@@ -33,6 +33,8 @@ pub(crate) struct Shared {
     pub(crate) setbacks: Vec<(Setback, Payload)>,
     /// The time after which a command is given up, if there is a limit.
     pub(super) timeout: Option<Duration>,
+    /// True if a batch fails that its leader turns away. Otherwise it is sent again.
+    pub(super) sheds: bool,
     /// The source of all commands, in place of the lanes' streams.
     pub(super) planner: Option<Box<Planner>>,
     /// The bytes of each value, if the kinds of the streams' commands are recorded.
@@ -67,6 +69,7 @@ impl Shared {
             probe_at: Nanos::NEVER,
             setbacks: Vec::new(),
             timeout: None,
+            sheds: false,
             planner: None,
             value_bytes: None,
         }

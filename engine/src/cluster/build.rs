@@ -15,7 +15,7 @@ use super::setup::NodeSetup;
 use super::work::Prices;
 use crate::load::preload::Preload;
 use crate::replica::machine::{Bank, Kv, Machine, Null};
-use crate::replica::node::{MemoryLog, Node, SnapshotPolicy, StorageMode};
+use crate::replica::node::{MemoryLog, Node, Shedding, SnapshotPolicy, StorageMode};
 use crate::spec::liar::LiarName;
 use crate::spec::{EntryName, MachineName, Point};
 
@@ -237,6 +237,7 @@ fn node<P: Protocol, M: Machine>(
         .in_group(group)
         .with_snapshots(snapshots(point, id))
         .with_forwarding(point.cluster.entry == EntryName::Forward);
+    node.shedding = Shedding::of(point).map(Box::new);
     // With the other machines, commands take less time than a further turn. In virtual time their costs decide.
     if point.is_virtual() {
         let Prices { turn, slot, command, .. } = Prices::of(point);

@@ -171,6 +171,8 @@ pub(crate) struct Measured {
     pub(crate) other_outage: Option<crate::measure::Outage>,
     /// The measurements of each node that only its family reads.
     pub(crate) notes: Vec<Vec<u8>>,
+    /// The protocol's own counters, for each node.
+    pub(crate) counts: Vec<crate::replica::node::Counts>,
     /// `None` unless the point's protocol is a system.
     pub(crate) system: Option<SystemReport>,
 }
@@ -236,6 +238,7 @@ pub(crate) fn measure_placed(
     let hosts = report.hosts.clone();
     let stalls::Stalls(stalls) = report.nodes.iter().map(|node| &node.stalls).collect();
     let notes = report.nodes.iter_mut().map(|node| std::mem::take(&mut node.notes)).collect();
+    let counts = report.nodes.iter().map(|node| node.counts.clone()).collect();
     let longest_wait = control.longest_wait().zip(control.window());
     let regions = RegionTimes::all(point, &report.nodes);
     let work =
@@ -269,6 +272,7 @@ pub(crate) fn measure_placed(
         operations,
         other_outage,
         notes,
+        counts,
         system: report.system,
     })
 }
@@ -290,6 +294,19 @@ fn begin_preloading(point: &Point, control: &Control) -> Result<(), DriveError> 
     Err(DriveError::at("load.preload")(std::io::Error::other(format!(
         "only {fit} of {keys} keys fit into this machine's free memory; lower `load.keys` or `load.preload_limit`"
     ))))
+}
+
+/// Gives replica 0 one frame in each heartbeat.
+#[cfg(feature = "fuzzing")]
+pub(crate) fn feed_replica(point: &Point, frames: &[quorumbench_protocols::Frame]) {
+    let storage = crate::replica::node::StorageMode::Immediate;
+    let mut replica = build::build(point, quorumbench_protocols::NodeId(0), 1, storage);
+    replica.turn(Nanos(1));
+    for (step, frame) in (1..).zip(frames) {
+        replica.inbox().push(frame.clone());
+        replica.turn(Nanos(step * point.cluster.heartbeat.as_nanos() as u64));
+        replica.transmits().clear();
+    }
 }
 
 /// Adds the causes that only a protocol from elsewhere has to a lack of answers.

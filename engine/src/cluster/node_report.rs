@@ -11,7 +11,7 @@ use super::stalls::Stalls;
 use crate::check::witness::{ClientTrace, ReplicaTrace};
 use crate::load::samples::Samples;
 use crate::measure::{ClientTimes, OperationRecording, Recording, Staleness, histogram};
-use crate::replica::node::{Leading, NodeStats};
+use crate::replica::node::{Counts, Leading, NodeStats};
 
 /// Resources that threads used between two moments.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,6 +68,8 @@ pub(super) struct NodeReport {
     /// Samples of a client, and those of a replica for each consensus group.
     pub(super) samples: Samples<ClientTimes>,
     pub(super) leading: Vec<Leading>,
+    /// The protocol's own counters in the window, since the replica's last start.
+    pub(super) counts: Counts,
     /// Statistics in the window.
     pub(super) stats: NodeStats,
     /// Statistics from start to end.

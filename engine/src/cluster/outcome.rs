@@ -77,6 +77,11 @@ impl Outcome {
         Offer::of(point, &self.faults).map(|offer| offer.per_second(0..self.window_ns))
     }
 
+    /// Returns the commands due in the window that a leader turned away for good. They alone have no response time.
+    pub(crate) fn shed(&self, point: &Point) -> u64 {
+        if point.sheds() { self.recording.tally.intended - self.recording.response.len() } else { 0 }
+    }
+
     /// Returns the longest wait of a client's thread for a core, as a share of the window.
     pub fn client_core_wait(&self) -> Option<f64> {
         self.clients.core_wait_ns.map(|waited_ns| waited_ns as f64 / self.window_ns as f64)

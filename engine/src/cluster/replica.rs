@@ -12,7 +12,7 @@ use crate::load::footprint::Footprint;
 use crate::measure::{Staleness, Window, histogram};
 use crate::registry;
 use crate::replica::machine::Machine;
-use crate::replica::node::{Leading, MemoryLog, Node, NodeStats, TurnWork};
+use crate::replica::node::{Counts, Leading, MemoryLog, Node, NodeStats, TurnWork};
 use crate::replica::reconfiguration::{Reconfiguration, WantedVoters};
 use crate::replica::rollback::{Rollback, UncommittedTail};
 use crate::replica::store::{Coordination, Store};
@@ -56,6 +56,9 @@ pub(super) trait Replica: Send {
     fn take_leading(&mut self) -> Vec<Leading> {
         Vec::new()
     }
+
+    /// Adds the increase of its protocol's own counters in the window of the sampling.
+    fn add_counts(&self, _: &mut Counts) {}
 
     /// Ends the measurement of staleness.
     fn take_staleness(&mut self) -> Option<Staleness> {
@@ -203,6 +206,10 @@ impl<P: Protocol + Send, M: Machine> Replica for Node<P, M> {
 
     fn take_leading(&mut self) -> Vec<Leading> {
         vec![Self::take_leading(self)]
+    }
+
+    fn add_counts(&self, counts: &mut Counts) {
+        Self::add_counts(self, counts);
     }
 
     fn take_notes(&mut self) -> Vec<u8> {

@@ -127,6 +127,9 @@ pub(super) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions
             client.place(group, point.voters_of(group), NodeId(point.first_leader(group).unwrap_or_default() as u32));
         }
     }
+    if point.sheds() {
+        client.fail_when_busy();
+    }
     if record.fates {
         client.keep_fates();
     }
@@ -151,18 +154,25 @@ pub(super) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions
     if let Some(entry) = point.entry_of(index) {
         client = client.entering_at(NodeId(entry as u32));
     }
+    // Reads beside the log would wait for a share of the writes' time.
+    let bounds_batches = point.has_auto_window && point.reads_apart().is_none();
+    let usual_window = if bounds_batches { batch.window.min(PARTIAL_BATCHES * load.clients) } else { batch.window };
     match home {
-        None => {
-            // Reads beside the log would wait for a share of the writes' time.
-            let bounds_batches = point.has_auto_window && point.reads_apart().is_none();
-            let window = if bounds_batches { batch.window.min(PARTIAL_BATCHES * load.clients) } else { batch.window };
-            client.with_window(window, load.clients).with_resources(resources_of(point, id.0 as usize))
-        }
+        None => client.with_window(usual_window, load.clients).with_resources(resources_of(point, id.0 as usize)),
         Some(home) => {
-            let window = if point.cluster.protocol.is_chain() { batch.window } else { 1 };
+            let window = match point.cluster.protocol {
+                protocol if protocol.is_chain() => batch.window,
+                protocol if protocol.is_guest() => usual_window,
+                // Basic Paxos decides one slot at a time.
+                _ => 1,
+            };
             let homes: Vec<_> = (0..load.clients).map(|client| point.home_of(client)).collect();
             let sharers = homes.iter().map(|home| homes.iter().filter(|other| *other == home).count()).max();
-            client.with_window(window, sharers.unwrap_or(1)).at_home_at(home)
+            let mut client = client.with_window(window, sharers.unwrap_or(1)).at_home_at(home);
+            if point.cluster.backoff.is_zero() {
+                client.search_at_first();
+            }
+            client
         }
     }
 }

@@ -158,7 +158,8 @@ impl RunningNode for RunningReplica {
 
     fn report(mut self: Box<Self>) -> NodeReport {
         self.meter.merged(self.replica.take_staleness().as_ref());
-        let counted = NodeReport { writes: self.replica.writes(), ..self.meter.report(self.replica.stats()) };
+        let mut counted = NodeReport { writes: self.replica.writes(), ..self.meter.report(self.replica.stats()) };
+        self.replica.add_counts(&mut counted.counts);
         let (applied, notes) = (self.replica.take_traces(), self.replica.take_notes());
         NodeReport {
             timings: Some(self.meter.timings),

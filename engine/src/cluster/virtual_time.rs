@@ -434,6 +434,7 @@ impl Cluster for World {
                     node.writes = replica.writes();
                     node.notes = replica.take_notes();
                     node.leading = replica.take_leading();
+                    replica.add_counts(&mut node.counts);
                     node.disk_ns = member.disk_ns;
                     node.applied = replica.take_traces();
                     node.applied.extend(member.past_traces);

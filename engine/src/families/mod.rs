@@ -3,6 +3,8 @@
 mod chains;
 pub(crate) mod consensus;
 mod editing;
+#[cfg(feature = "fuzzing")]
+pub mod fuzzing;
 pub(crate) mod gossip;
 mod liars;
 mod libraries;

@@ -86,8 +86,9 @@ const RESULTS: &[Figure] = &[
     less("p99.99", "/response_ns/p99_99", Time, "99.99th percentile of latencies").rank(ON_REQUEST),
     less("max", "/response_ns/max", Time, "longest latency").rank(ON_REQUEST),
     less("mean", "/response_ns/mean", Time, "mean latency").rank(ON_REQUEST),
-    more("availability", "/availability", Share, "share of the load answered within load.timeout")
-        .rank(1).compared().only_with("load.timeout"),
+    more("availability", "/availability", Share, "share of the load that was neither given up nor turned away")
+        .rank(1).compared().only_with("load.timeout or shedding.policy"),
+    less("shed", "/shed", Number, "commands that a leader turned away").rank(1).summed().unless_zero(),
     less("errors", "/errors", Number, "commands that got no answer in time").rank(2).summed().unless_zero(),
     less("cpu", "/cost/cpu_ns_per_command", Time, "CPU time of a command").rank(4).compared(),
     less("replica-cpu", "/cost/replica_cpu_ns_per_command", Time, "replicas' CPU time for a command"),

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use parking_lot::Mutex;
 use serde_json::Value as Json;
 
+use super::counters::{self, COUNTERS, CounterFigure};
 use super::void;
 use crate::text::{NONE, bytes_text, folded, rate_text, share_text, thousands, three_digits, time_text};
 
@@ -222,6 +223,21 @@ impl Figure {
         })
     }
 
+    /// Returns the figure of a protocol's own counter, by a name such as `count.retries`; `None` for any other name.
+    pub(super) fn of_counter(name: &str) -> Option<Self> {
+        let CounterFigure { name, place, definition } = CounterFigure::named(name)?;
+        Some(less(interned(name), interned(place), Scale::Number, interned(definition)).rank(1))
+    }
+
+    /// Returns the figures of all counters that any of these lines has.
+    pub(crate) fn of_counters<'a>(lines: impl IntoIterator<Item = &'a Json>) -> Vec<Self> {
+        counters::names_in(lines).iter().filter_map(|name| Self::of_counter(name)).collect()
+    }
+
+    pub(super) fn is_of_counter(self) -> bool {
+        self.place.starts_with(COUNTERS)
+    }
+
     pub(crate) fn region(self) -> Option<&'static str> {
         self.name.split_once('@').map(|(_, region)| region)
     }
@@ -338,7 +354,7 @@ impl Figure {
     pub(crate) fn title(self) -> String {
         if self.name == "throughput" {
             self.unit.name().to_owned()
-        } else if self.name.contains('@') {
+        } else if self.name.contains('@') || self.is_of_counter() {
             self.name.to_owned()
         } else {
             self.name.replace('-', " ")

@@ -9,12 +9,14 @@ use crate::registry::{self, flattened};
 use crate::text::table_cell;
 
 mod commands;
+mod counters;
 mod figure;
 mod kind;
 mod operations;
 
 pub(crate) use commands::COMMANDS;
 pub use commands::POINT_SCHEMA;
+pub(crate) use counters::counter_name;
 pub(crate) use figure::{Combine, IN_REPORTS, ON_REQUEST, Scale, less, more};
 pub use figure::{Figure, Unit};
 pub(crate) use kind::{Curve, Growth, Needs, ResultKind, Table};
@@ -35,6 +37,12 @@ impl ResultKind {
     pub(crate) fn of(line: &Json) -> &'static Self {
         RESULT_KINDS.iter().copied().find(|kind| line.get(kind.key).is_some()).unwrap_or(&COMMANDS)
     }
+
+    /// Returns whether lines of this kind can have a figure. Those of regions and counters are in no table.
+    pub(crate) fn has(&self, figure: Figure) -> bool {
+        let is_open = figure.region().is_some() || figure.is_of_counter();
+        is_open && self.key == COMMANDS.key || self.figures().any(|each| each == figure)
+    }
 }
 
 impl Figure {
@@ -51,14 +59,16 @@ impl Figure {
     };
 
     /// Returns the figure with this name, or with this head of a column. Letter case is free, and `_` counts as `-`.
-    /// `p99@tokyo` is that of the clients in one region.
+    /// `p99@tokyo` is that of the clients in one region, and `count.NAME` that of a protocol's own counter.
     pub fn named(name: &str) -> Option<Self> {
         if let Some((name, region)) = name.split_once('@') {
             return Self::named(name)?.in_region(region.trim());
         }
         let name = name.trim().to_lowercase().replace(['_', ' '], "-");
         let name = ALIASES.iter().find(|(alias, _)| *alias == name).map_or(name.as_str(), |(_, own)| own);
-        Self::all().find(|figure| figure.name == name || name.contains('/') && figure.title() == name)
+        Self::all()
+            .find(|figure| figure.name == name || name.contains('/') && figure.title() == name)
+            .or_else(|| Self::of_counter(name))
     }
 
     /// Returns the figure with a name that the program itself has written.
@@ -67,11 +77,6 @@ impl Figure {
             .find(|figure| figure.name == name)
             .or_else(|| Self::named(name))
             .unwrap_or_else(|| panic!("{name} is no metric"))
-    }
-
-    /// Returns the figure of all regions together, which a table has.
-    pub(crate) fn overall(self) -> Self {
-        self.name.split_once('@').map_or(self, |(name, _)| Self::known(name))
     }
 
     pub(crate) fn all() -> impl Iterator<Item = Self> {
@@ -91,6 +96,8 @@ impl Figure {
     pub(crate) fn needs(self) -> Needs {
         if self.region().is_some() {
             return Needs::Regions;
+        } else if self.is_of_counter() {
+            return Needs::Commands;
         }
         let mut tables = RESULT_KINDS.iter().copied().flat_map(|kind| kind.tables);
         tables.find(|table| table.figures.contains(&self)).expect("each metric is in a table").needs
@@ -114,7 +121,8 @@ pub(crate) fn described_figures(lines: &[Json]) -> Json {
             "repetitions": figure.combine.name(),
         })
     };
-    Figure::all().filter(|figure| lines.iter().any(|line| figure.of(line).is_some())).map(describe).collect()
+    let measured = Figure::all().filter(|figure| lines.iter().any(|line| figure.of(line).is_some()));
+    measured.chain(Figure::of_counters(lines)).map(describe).collect()
 }
 
 /// Lists all figures with their definitions, for `quorumbench list figures`.
@@ -169,10 +177,11 @@ const INTRODUCTION: &str = "\
 
 `quorumbench list metrics --markdown` prints this page.
 
-A metric has the same name in [questions, limits and comparisons](answers.md#figures). Those with \\* are compared by default. The unit is that of
+A metric has the same name in [questions, limits and comparisons](answers.md#metrics). Those with \\* are compared by default. The unit is that of
 exports; one without a unit is a count. *Repetitions* says how their values become one. The last column is the place in a line of
 `points.jsonl`, where `*` is a fault: of several, the worst counts. With clients in several [regions](regions.md), a latency or `errors`
-of one region is named as in `p99@tokyo`.
+of one region is named as in `p99@tokyo`. A [protocol's own counter](own-protocol.md#counters) gives `count.NAME`, its increase in the window
+over all replicas, and `per-command.NAME`.
 ";
 
 /// Returns a figure by its index in all tables.

@@ -100,7 +100,7 @@ pub struct Tally {
     pub late: u64,
     /// The number of commands in flight integrated over the window, in command-nanoseconds.
     pub in_flight_ns: u128,
-    /// The sum of service times of commands answered in the window.
+    /// The sum of service times of commands answered, or turned away, in the window.
     pub service_sum_ns: u128,
 }
 
@@ -310,6 +310,18 @@ impl Recorder {
             self.tally.unanswered += commands;
             self.close_intervals(now);
             self.took(now, intended, sent, commands);
+        }
+    }
+
+    /// Records commands that were sent at `sent` and are turned away. They have no response time: so quick a failure would flatter
+    /// the percentiles.
+    pub(crate) fn shed(&mut self, now: Nanos, intended: Nanos, sent: Nanos, commands: u64) {
+        self.abandoned(now, commands);
+        if self.window.contains(now) {
+            self.tally.service_sum_ns += u128::from(now.saturating_since(sent)) * u128::from(commands);
+        }
+        if self.counts(now, intended) {
+            self.tally.intended += commands;
         }
     }
 

@@ -137,6 +137,8 @@ pub(crate) struct Trials {
     pub(crate) faults: &'static str,
     /// `None` if its nodes use no transport.
     pub(crate) serve_host: Option<ServeHost>,
+    #[cfg(feature = "fuzzing")]
+    pub(crate) feed_host: Option<fn(&Point, &[quorumbench_protocols::Frame])>,
 }
 
 /// A protocol or setting that a point needs to have a family's figures.

@@ -17,13 +17,15 @@ use zerocopy::{FromBytes, Immutable, IntoBytes};
 use super::reconfiguration::Reconfiguration;
 use crate::load::batch::BatchHead;
 use crate::load::probe::LeaderProbe;
-use crate::load::request::{Request, WindowLoad};
+use crate::load::request::Request;
 use crate::replica::machine::Machine;
 use crate::replica::rollback::UncommittedTail;
 use crate::replica::session::{Seen, Sessions};
 
 mod admission;
+mod answers;
 mod backlog;
+mod counters;
 mod forwarding;
 mod members;
 mod memory_log;
@@ -31,16 +33,19 @@ mod probes;
 mod reads;
 mod sampling;
 mod service;
+mod shedding;
 mod snapshots;
 mod stages;
 mod trace;
 mod work;
 
-use admission::Admission;
+pub(crate) use counters::Counts;
+use counters::OwnCounters;
 use forwarding::Forwarding;
 pub(crate) use memory_log::MemoryLog;
 use reads::ReadQueue;
-use service::{Answer, Applier, Service};
+use service::{Applier, Service};
+pub(crate) use shedding::Shedding;
 pub use snapshots::SnapshotPolicy;
 use stages::StageTimer;
 pub(crate) use stages::{LeaderTimes, Leading};
@@ -65,6 +70,8 @@ pub struct Node<P, M> {
     reads: ReadQueue,
     /// `None` if followers redirect clients.
     forwarding: Option<Forwarding>,
+    /// `None` if a leader takes every batch.
+    pub(crate) shedding: Option<Box<Shedding>>,
     /// The node that an operator wants as the leader.
     transfer_to: Option<NodeId>,
     /// The membership change that an operator wants.
@@ -90,6 +97,7 @@ pub struct Node<P, M> {
     turn_start: (Nanos, u64),
     pub(crate) tail: UncommittedTail,
     timer: StageTimer,
+    counters: OwnCounters,
 }
 
 /// When a node's records are durable.
@@ -121,7 +129,7 @@ pub struct NodeStats {
     pub duplicates: u64,
     /// Frames that no correct peer sends.
     pub malformed: u64,
-    /// Batches refused because too many are waiting.
+    /// Batches refused because too many are waiting, or beyond the limit of `[shedding]`.
     pub busy: u64,
     /// Times the node saw leadership move to another node.
     pub leader_changes: u64,
@@ -182,6 +190,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             outbox: Outbox::default(),
             reads: ReadQueue::default(),
             forwarding: None,
+            shedding: None,
             transfer_to: None,
             change: None,
             reconfiguration: Reconfiguration::None,
@@ -197,6 +206,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             turn_start: (Nanos::ZERO, 0),
             tail: UncommittedTail::default(),
             timer: StageTimer::default(),
+            counters: OwnCounters::default(),
         }
     }
 
@@ -233,6 +243,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
 
     /// Processes all input, flushes the protocol, applies what it delivers, and answers clients.
     pub fn turn(&mut self, now: Nanos) {
+        self.counters.before_turn(now, &self.protocol);
         let led_by = self.protocol.leader();
         self.stats.turns += 1;
         self.turn_start = (now, self.handled());
@@ -455,8 +466,8 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         let Some(head) = batch else {
             return self.on_probe(frame);
         };
-        // Leaderless protocols keep no order between batches: each replica proposes those it receives.
-        let head = if P::LEADERLESS { BatchHead { after: 0, ..head } } else { head };
+        // No order is kept between batches if each replica proposes those it receives, or if some are turned away.
+        let head = if P::LEADERLESS || self.shedding.is_some() { BatchHead { after: 0, ..head } } else { head };
         let (client, sequence) = (frame.from, head.sequence);
         if let Some(Request::Read { mode, .. }) = request {
             self.on_read(mode, sequence, Frame { head: *frame, body });
@@ -466,12 +477,16 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             self.say(client, Request::Redirect { sequence, leader: self.protocol.leader() });
             return;
         }
+        if let Some(shedding) = &mut self.shedding
+            && shedding.refuses(self.turn_start.0, &head, self.service.admission.as_ref(), &self.service.sessions)
+        {
+            return self.say_busy(client, sequence);
+        }
         self.on_received(&head);
         let admission = self.service.admission.get_or_insert_default();
         match self.service.sessions.seen(&head) {
             Seen::New if self.service.waiting.len() + admission.early() >= MAX_WAITING => {
-                self.stats.busy += 1;
-                self.say(client, Request::Busy { sequence });
+                self.say_busy(client, sequence);
             }
             Seen::New if admission.take_next(&head) => self.service.waiting.push_back(body),
             // A resent batch whose first copy is still in flight: that copy will be answered. Queueing both would fill a
@@ -542,39 +557,6 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         let (id, leads) = (self.id, self.leads());
         let Self { protocol, outbox, service, stats, tail, .. } = self;
         ((protocol, outbox), Applier { service, stats, tail, id, now, leads, is_leaderless: P::LEADERLESS })
-    }
-
-    fn answer(&mut self) {
-        let commit_ns = self.service.admission.as_ref().map_or(0, Admission::commit_ns);
-        let load = WindowLoad { commit_ns, waiting: self.service.waiting.len() as u64 };
-        for Answer { client, first, batches, results } in self.service.answers.drain(..) {
-            let head = Request::Applied { first, batches, slot: self.service.delivered }.head(self.id);
-            let head = load.put_in(Head { group: self.group, ..head });
-            self.outbox.transmit(Recipients::One(client), head, results.into());
-        }
-    }
-
-    /// Redirects the clients of all waiting batches if this node does not lead.
-    fn redirect_waiting(&mut self) {
-        if self.service.admission.is_none() || self.leads() {
-            return;
-        }
-        self.timer.abandon(self.turn_start.0);
-        let early = self.service.admission.take().into_iter().flat_map(Admission::into_early);
-        for batch in std::mem::take(&mut self.service.waiting).into_iter().chain(early) {
-            self.redirect(&batch);
-        }
-    }
-
-    /// Redirects a batch's client to the leader.
-    fn redirect(&mut self, batch: &Payload) {
-        let Some(head) = BatchHead::read(batch) else { return };
-        self.say(NodeId(head.client), Request::Redirect { sequence: head.sequence, leader: self.protocol.leader() });
-    }
-
-    fn say(&mut self, client: NodeId, request: Request) {
-        let head = Head { group: self.group, ..request.head(self.id) };
-        self.outbox.transmit(Recipients::One(client), head, Payload::EMPTY);
     }
 }
 

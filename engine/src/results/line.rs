@@ -1,7 +1,7 @@
 //! The stored line of a point with commands: its result, and the parts that only some runs have.
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
@@ -9,6 +9,7 @@ use serde_json::{Map, Value as Json};
 
 use super::PointResult;
 use super::bottleneck::Bottleneck;
+use super::counters::OwnCount;
 use super::operations::ByOperation;
 use super::regions::ByRegion;
 use crate::cluster::{Nodes, Stages, Stall};
@@ -49,6 +50,9 @@ pub(crate) struct PointLine<'a> {
     /// Response times and outcomes by the kind of operation; absent for a load without keys.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) operations: Option<ByOperation>,
+    /// The protocol's own counters, by name; absent without any.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) counters: BTreeMap<String, OwnCount>,
     /// The bottleneck; absent with faults, and for an open loop that kept up.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) limit: Option<Bottleneck>,
@@ -103,6 +107,7 @@ impl<'a> PointLine<'a> {
             nodes: None,
             regions: None,
             operations: None,
+            counters: BTreeMap::new(),
             limit: None,
             saturated: None,
             effects: timeline.map(|timeline| timeline.effects.clone()).unwrap_or_default(),

@@ -4,6 +4,7 @@
 //! the host's description.
 
 mod bottleneck;
+mod counters;
 mod encode;
 mod latest;
 mod line;
@@ -20,6 +21,7 @@ mod trials;
 pub mod warnings;
 
 pub(crate) use bottleneck::{Bottleneck, Resource};
+pub(crate) use counters::OwnCount;
 pub use encode::{decode_histogram, encode_histogram};
 pub(crate) use encode::{log_head, log_line};
 pub(crate) use latest::{RESULTS, latest_runs};

@@ -43,11 +43,11 @@ pub struct PointResult {
     pub commands: u64,
     /// The part of `commands` that was never answered. The time until each was given up is in the histograms.
     pub errors: u64,
-    /// Share of `commands` that were answered within `load.timeout`; absent without that limit. In a closed loop, each weighs
-    /// as much as the time that it took.
+    /// Share of `commands` that were answered within `load.timeout`, and not shed; absent without either limit. In a closed loop,
+    /// each weighs as much as the time that it took.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub availability: Option<f64>,
-    /// Commands dropped by the generator. Always 0: it sends them late instead.
+    /// Commands that a leader turned away, and whose clients did not send them again. They have no response time.
     pub shed: u64,
     /// Commands that were due while too many were in flight, and went out later.
     pub late: u64,

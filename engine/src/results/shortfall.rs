@@ -45,9 +45,14 @@ impl PointResult {
         self.warnings.iter().any(|warning| code_of(warning) == code)
     }
 
+    /// Returns the commands due in the window that no leader turned away.
+    fn taken(&self) -> u64 {
+        self.commands.saturating_sub(self.shed)
+    }
+
     /// Returns the share by which the answers in the window fall short of the commands that were due in it.
     fn missing_share(&self) -> f64 {
-        1.0 - self.completed_per_s * self.window_ns as f64 / 1e9 / self.commands.max(1) as f64
+        1.0 - self.completed_per_s * self.window_ns as f64 / 1e9 / self.taken().max(1) as f64
     }
 
     /// Returns whether response times grew as the missing answers imply. Answers are also missing after a short stall at the
@@ -82,7 +87,7 @@ impl PointResult {
 /// by the root of the mean number of batches, times their size. Near its capacity a queue is longer at times and gets short
 /// again; a queue that only grows is longest at the end.
 fn falls_behind(point: &PointResult) -> bool {
-    let (sent, answered) = (point.commands as f64, point.completed_per_s * point.window_ns as f64 / 1e9);
+    let (sent, answered) = (point.taken() as f64, point.completed_per_s * point.window_ns as f64 / 1e9);
     // Little's law.
     let in_flight = point.completed_per_s * point.response_ns.mean / 1e9;
     let chance = 3.0 * (2.0 * in_flight * point.cost.commands_per_slot.max(1.0)).sqrt();

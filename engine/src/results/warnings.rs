@@ -14,6 +14,7 @@ use crate::text::{rate_text, thousands, time_or_none, time_text};
 // The codes that several files name. `analysis::doubts` has the table of all.
 pub(crate) const BUSY_MACHINE: &str = "busy_machine";
 pub(crate) const GENERATOR_LIMITED: &str = "generator_limited";
+pub(crate) const LIVELOCK: &str = "livelock";
 pub(crate) const NOT_LINEARIZABLE: &str = "not_linearizable";
 pub(crate) const OVERLOADED: &str = "overloaded";
 pub(crate) const UNCHECKED: &str = "unchecked";
@@ -240,6 +241,7 @@ fn overloaded(point: &Point, outcome: &Outcome) -> Option<Warning> {
     let offered = outcome.offered_per_s(point)? * outcome.window_ns as f64 / 1e9;
     // Random arrivals differ from the offered number: allow three standard deviations.
     let intended = (outcome.recording.tally.intended as f64).max(offered - 3.0 * offered.sqrt()).min(offered);
+    let intended = intended - outcome.shed(point) as f64;
     let share = outcome.recording.tally.completed as f64 / intended;
     let warning =
         if outcome.recording.tally.is_void() { Warning::NoneInTime { share } } else { Warning::Overloaded { share } };
@@ -273,7 +275,7 @@ fn fell_behind(point: &Point, outcome: &Outcome) -> Option<Warning> {
 fn applied_too_few(point: &Point, outcome: &Outcome) -> bool {
     let has_all = point.cluster.protocol.has_log() && !point.cluster.protocol.is_system() && !point.is_sharded();
     let logged = if point.reads_apart().is_some() { 1.0 - point.load.reads } else { 1.0 };
-    let due = outcome.recording.tally.intended as f64 * logged;
+    let due = outcome.recording.tally.intended as f64 * logged - outcome.shed(point) as f64;
     has_all && outcome.faults.is_empty() && is_short(outcome.busiest.commands as f64, due)
 }
 

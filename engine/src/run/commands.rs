@@ -13,8 +13,10 @@ use crate::host;
 use crate::host::instructions::Instructions;
 use crate::measure::live::Live;
 use crate::registry::{self, Findings};
-use crate::results::warnings::{NOT_LINEARIZABLE, OVERLOADED, UNCHECKED, Warning, early_overload, warnings};
-use crate::results::{Bottleneck, ByOperation, ByRegion, FamilyParts, PointLine, PointResult, Resource, code_of};
+use crate::results::warnings::{LIVELOCK, NOT_LINEARIZABLE, OVERLOADED, UNCHECKED, Warning, early_overload, warnings};
+use crate::results::{
+    Bottleneck, ByOperation, ByRegion, FamilyParts, OwnCount, PointLine, PointResult, Resource, code_of,
+};
 use crate::run::figures;
 use crate::run::finished::{Finished, RunError};
 use crate::run::job::{Experiment, Job, PointRun};
@@ -78,11 +80,13 @@ pub(super) fn store(mut job: Job<'_>, examined: Examined) -> Result<(), RunError
     let instructions = count(&mut job)?;
     let (result, measured, parts) = evaluate(&mut job, examined)?;
     let limit = Bottleneck::find(job.point, &measured, &result, job.references.disk_under(job.point)?.as_ref());
-    let Measured { outcome, hosts, stalls, stages, nodes, regions, operations, other_outage, .. } = measured;
+    let limit = limit.filter(|_| !result.is_warned(LIVELOCK));
+    let Measured { outcome, hosts, stalls, stages, nodes, regions, operations, other_outage, counts, .. } = measured;
     let hosts = hosts.map(|hosts| placed::line(job.point, &hosts));
     let mut line = PointLine::of(&result, &outcome.recording, hosts);
     line.instructions = instructions;
     line.stalls = stalls;
+    line.counters = OwnCount::all(&counts, outcome.recording.tally.completed);
     line.regions = ByRegion::of(&regions);
     line.operations = operations.map(|operations| ByOperation::of(job.point, &operations, &outcome.recording));
     (line.stages, line.nodes) = (stages, Some(nodes));

@@ -1,5 +1,7 @@
 //! Converts measurements into the results that are stored.
 
+use std::time::Duration;
+
 use serde_json::{Map, Value as Json};
 
 use super::job::PointRun;
@@ -42,7 +44,7 @@ pub(super) fn result(
         commands: tally.intended,
         errors: tally.unanswered,
         availability: availability(point, outcome),
-        shed: 0,
+        shed: outcome.shed(point),
         late: tally.late,
         resent: tally.resent,
         checked: false,
@@ -83,8 +85,8 @@ pub(super) fn result(
 /// weighs as much as the time that it took, and the time of a client that is down is lost.
 fn availability(point: &Point, outcome: &Outcome) -> Option<f64> {
     let Recording { tally, response, .. } = &outcome.recording;
-    let timeout = point.load.timeout.filter(|_| tally.intended > 0)?;
-    let failed = tally.unanswered as f64 / tally.intended as f64;
+    let timeout = point.load.timeout.or(point.sheds().then_some(Duration::MAX)).filter(|_| tally.intended > 0)?;
+    let failed = (tally.unanswered + outcome.shed(point)) as f64 / tally.intended as f64;
     if point.load.arrival.is_open() || tally.is_void() {
         return Some(1.0 - failed);
     }

@@ -3,8 +3,9 @@
 use crate::cluster::{Event, EventKind, Outcome};
 use crate::measure::Outage;
 use crate::results::PointResult;
+use crate::results::warnings::LIVELOCK;
 use crate::spec::{Point, duration_text};
-use crate::text::thousands;
+use crate::text::{thousands, time_text};
 
 /// The most that a leader has in flight to one follower: the protocols' private `MAX_WINDOWS_SENT` and `MAX_SLOTS_SENT`.
 const FOLLOWER_WINDOWS: usize = 8;
@@ -14,7 +15,7 @@ pub(super) fn warnings(point: &Point, outcome: &Outcome, result: &PointResult) -
     let protocol = point.cluster.protocol;
     let has_distances = point.has_links() && protocol.has_leader() && !protocol.is_floor() && !protocol.is_system();
     let window = has_distances.then(|| slow_recovery(point, outcome).or_else(|| far_follower(point, outcome)));
-    let proposers = more_proposers(point, outcome, result);
+    let proposers = livelock(point, outcome).or_else(|| more_proposers(point, outcome, result));
     let resend = resend_limited(point, outcome);
     [window.flatten(), proposers, resend, idle_cpu(point), partly_preloaded(point)].into_iter().flatten()
 }
@@ -87,10 +88,29 @@ fn resend_limited(point: &Point, outcome: &Outcome) -> Option<String> {
     })
 }
 
+/// Warns if proposers overtook each other without end (*Paxos Made Simple*, section 2.4). Without a majority, each begins a round
+/// only once an election timeout.
+fn livelock(point: &Point, outcome: &Outcome) -> Option<String> {
+    let (rounds, slots) = (outcome.together.rounds, outcome.busiest.slots);
+    let timeouts = outcome.window_ns / point.cluster.election_timeout.as_nanos() as u64 + 1;
+    let explained = timeouts * point.cluster.replicas as u64 * u64::from(point.cluster.groups);
+    (rounds > explained + MAX_ROUNDS_PER_SLOT * slots).then(|| {
+        format!(
+            "{LIVELOCK}: {} rounds of phase 1, one every {}, decided {} slots, with a cluster.backoff of {}; raise it",
+            thousands(rounds as f64),
+            time_text(outcome.window_ns as f64 / rounds as f64),
+            thousands(slots as f64),
+            duration_text(point.cluster.backoff)
+        )
+    })
+}
+
+const MAX_ROUNDS_PER_SLOT: u64 = 100;
+
 /// Warns if resent batches made replicas compete that were not meant to propose.
 fn more_proposers(point: &Point, outcome: &Outcome, result: &PointResult) -> Option<String> {
     let proposers = outcome.totals.iter().filter(|stats| stats.rounds > 0).count();
-    let meant = point.cluster.proposers * usize::from(point.cluster.groups);
+    let meant = point.homes() * usize::from(point.cluster.groups);
     (proposers > meant && result.resent > 0 && result.cost.rounds_per_slot? > 1.2).then(|| {
         format!(
             "more_proposers: {proposers} replicas proposed, because clients moved on after load.resend; raise it if no fault \

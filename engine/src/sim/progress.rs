@@ -55,7 +55,12 @@ impl<P: CheckedProtocol> World<P> {
         let healthy = self.healthy.iter().copied();
         let leaders: Vec<_> = healthy.filter(|&at| Replica::leads(&self.replicas[at])).collect();
         if leaders.len() != 1 && !P::LEADERLESS {
-            return Some(format!("{} of them are leaders", leaders.len()));
+            let hint = if leaders.len() == self.healthy.len() {
+                "; a protocol without a leader sets `const LEADERLESS`"
+            } else {
+                ""
+            };
+            return Some(format!("{} of them are leaders{hint}", leaders.len()));
         }
         let members = leaders.first().and_then(|&leader| self.replicas[leader].members());
         if members.is_some_and(|members| !members.outgoing.is_empty()) {

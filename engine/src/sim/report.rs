@@ -100,10 +100,13 @@ pub fn failure(outcome: &SeedOutcome, failure: &Failure, replay: &str) -> String
     }
     if outcome.scenario.follower_reads {
         let commands = if outcome.scenario.forwards { "forward" } else { "redirect" };
-        line(format_args!("followers answer reads and {commands} commands; {} are observers", cluster.observers));
+        line(format_args!("followers answer reads and {commands} commands"));
+    }
+    if cluster.observers > 0 {
+        line(format_args!("observers the last {} of the replicas", cluster.observers));
     }
     let quorums = cluster.quorums;
-    if quorums != Quorums::majorities(cluster.replicas) {
+    if quorums != Quorums::majorities(cluster.voters()) {
         line(format_args!("quorums   {} promise, {} accept", quorums.phase1(), quorums.phase2()));
     }
     let drawn = outcome.scenario.fault_names();

@@ -159,6 +159,7 @@ impl Scenario {
         let may_observe = any_node || !(abilities.members || abilities.quorums);
         if abilities.observers && may_observe && overrides.cluster.is_none() {
             cluster.observers = observers(&mut root.fork(8), cluster.replicas);
+            cluster.quorums = Quorums::majorities(cluster.voters());
         }
         if abilities.quorums && overrides.cluster.is_none() {
             cluster.quorums = quorums(&mut root.fork(21), cluster.voters());

@@ -7,7 +7,7 @@ use toml::de::DeTable;
 
 use super::conflict::Conflict;
 use super::key::Draft;
-use super::keys::{PROTOCOL, RATE};
+use super::keys::{POLICY, PROTOCOL, RATE};
 use super::point::Point;
 use super::value::{AUTO, Value};
 
@@ -77,6 +77,8 @@ fn obstacle(point: &Point) -> Option<String> {
     let protocol = point.cluster.protocol;
     if point.is_attached() {
         return Some(format!("your own {protocol} cluster, which it would overload on purpose"));
+    } else if point.limits_load() {
+        return Some(format!("{POLICY}, whose leader turns the excess away"));
     }
     protocol
         .is_chain()

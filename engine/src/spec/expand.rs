@@ -298,11 +298,17 @@ fn stores_have_no_log(point: &Point) -> Option<Conflict> {
 
 fn proposers_exist(point: &Point) -> Option<Conflict> {
     let (proposers, replicas, clients) = (point.cluster.proposers, point.cluster.replicas, point.load.clients);
-    let (key, most) = if proposers > replicas { (&REPLICAS, replicas) } else { (&CLIENTS, clients) };
-    (proposers > most).then(|| Conflict {
+    let voters = point.most_proposers();
+    let (key, most) = match () {
+        () if proposers > replicas => (&REPLICAS, format!("{REPLICAS} {replicas}")),
+        () if proposers > voters => (&OBSERVERS, format!("the {voters} voters that {OBSERVERS} leaves")),
+        () if proposers > clients => (&CLIENTS, format!("{CLIENTS} {clients}")),
+        () => return None,
+    };
+    Some(Conflict {
         keys: [&PROPOSERS, key],
-        message: format!("{PROPOSERS} {proposers} is more than {key} {most}"),
-        help: format!("it can be at most {}", replicas.min(clients)),
+        message: format!("{PROPOSERS} {proposers} is more than {most}"),
+        help: format!("it can be at most {}", voters.min(clients)),
     })
 }
 

@@ -159,7 +159,7 @@ impl Key {
         Self { apply, ..self }
     }
 
-    pub(super) const fn or_auto(self) -> Self {
+    pub(crate) const fn or_auto(self) -> Self {
         Self { takes_auto: true, ..self }
     }
 

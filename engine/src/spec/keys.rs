@@ -8,12 +8,13 @@ use std::time::Duration;
 
 use serde_json::{Map, Value as Json};
 
+use super::condition::Allows::{Name, Names};
 use super::conditions::{
     WITH_CLIENT_LINKS, WITH_CLOSED_LOOP, WITH_COMMIT_NOTICE, WITH_DISK, WITH_ELECTIONS, WITH_GROUPS, WITH_HOSTS,
     WITH_JITTER, WITH_KV, WITH_LEADER, WITH_LEADER_READS, WITH_LIARS, WITH_LOG, WITH_LOSS, WITH_NODE_LINKS,
     WITH_NODE_SOCKETS, WITH_OBSERVERS, WITH_OPEN_LOOP, WITH_PACKETS, WITH_PROPOSERS, WITH_QUIC, WITH_QUORUMS,
-    WITH_REAL_LINKS, WITH_REAL_TIME, WITH_REGIONS, WITH_REORDER, WITH_SOCKETS, WITH_STREAMS, WITH_SYNCS, WITH_TCP,
-    WITH_TRIALS, WITH_URING, WITH_VIRTUAL_LINKS, WITH_VIRTUAL_TIME,
+    WITH_REAL_LINKS, WITH_REAL_TIME, WITH_REGIONS, WITH_REORDER, WITH_SHEDDING, WITH_SOCKETS, WITH_STREAMS, WITH_SYNCS,
+    WITH_TCP, WITH_TRIALS, WITH_URING, WITH_VIRTUAL_LINKS, WITH_VIRTUAL_TIME,
 };
 use super::key::{
     BATCH_BYTES, DAY, HOUR, Key, MINUTE, SECOND, Syntax, axis, count, duration, key, places, size, sync_times, table,
@@ -28,6 +29,7 @@ use super::operations::{OnConflict, PreloadName};
 use super::own_keys::own_key;
 use super::payloads::Payloads;
 use super::point::{Arrival, MAX_HOSTS, Point};
+use super::shedding::{OnRejection, Policy};
 use super::sync_times::SyncTimes;
 use super::value::{Kind, Value};
 use super::window::MAX_SLOTS;
@@ -156,8 +158,8 @@ table! {
         SNAPSHOT_BYTES = axis("snapshot_bytes", size(1, 1 << 40), "256MiB") => cluster.snapshot_bytes;
         /// the slots and bytes that count towards the next snapshot
         SNAPSHOT_BASIS = axis("snapshot_basis", Kind::Choice(SnapshotBasis::CHOICES), "auto") => cluster.snapshot_basis;
-        /// replicas that propose; clients are spread over them
-        PROPOSERS = axis("proposers", count(1, 63), "1").only(WITH_PROPOSERS) => cluster.proposers;
+        /// replicas that propose; clients are spread over them; auto for all voters that can have a client, which is the default with a protocol of your own
+        PROPOSERS = axis("proposers", count(1, 63), "1").or_auto().only(WITH_PROPOSERS) => cluster.proposers;
         /// the mean pause of a proposer that was overtaken; with 0us proposers may compete for ever
         BACKOFF = axis("backoff", duration(Duration::ZERO, MINUTE), "1ms").only(WITH_PROPOSERS) => cluster.backoff;
         /// the way in which replica 0 lies, from the start
@@ -221,6 +223,20 @@ table! {
         /// most commands in flight; those due beyond it are sent late, and counted
         IN_FLIGHT_LIMIT = axis("in_flight_limit", count(1, IN_FLIGHT), "65536")
             .only(WITH_OPEN_LOOP) => load.in_flight_limit;
+    }
+    "shedding" {
+        /// the limit beyond which the leader of each group turns batches for its log away
+        POLICY = axis("policy", Kind::Choice(Policy::CHOICES), "none").only(WITH_SHEDDING).of_family();
+        /// commands that a leader has taken and not yet applied, from which on it turns batches away
+        MAX_QUEUE = axis("max_queue", count(1, IN_FLIGHT), "1000").when(&POLICY, Name(Policy::Queue.name())).of_family();
+        /// commands a second that a leader takes
+        MAX_RATE = axis("max_rate", Kind::Number { min: 0.001, max: 1e9 }, "10_000")
+            .when(&POLICY, Name(Policy::Rate.name())).of_family();
+        /// time for which a leader saves up the rate that it does not use: the size of its token bucket
+        MAX_BURST = axis("max_burst", duration(Duration::ZERO, MINUTE), "10ms").when(&POLICY, Name(Policy::Rate.name())).of_family();
+        /// what a client does with a batch that is turned away
+        ON_REJECTION = axis("on_rejection", Kind::Choice(OnRejection::CHOICES), "fail")
+            .when(&POLICY, Names(|name| name != Policy::None.name())).of_family();
     }
     "reads" {
         /// how reads are answered; if they bypass the log, a batch has only reads or only writes

@@ -6,10 +6,11 @@ use quorumbench_protocols::ReadMode;
 use quorumbench_protocols::quorum::Quorums;
 
 use super::conflict::Conflict;
-use super::keys::{CLIENT_REGIONS, DELAY, ELECTION_TIMEOUT, LEADER, NEAREST, REPLICAS, RESEND, ROUND_TRIPS};
+use super::keys::{CLIENT_REGIONS, DELAY, ELECTION_TIMEOUT, LEADER, NEAREST, PROPOSERS, REPLICAS, RESEND, ROUND_TRIPS};
 use super::names::{EntryName, ProtocolName};
 use super::point::{FirstLeader, Point};
 use super::units::duration_text;
+use super::value::Value;
 
 impl Point {
     /// Number of voters, which are the first replicas.
@@ -74,7 +75,16 @@ impl Point {
     /// Returns the number of replicas over which clients are spread, where none leads.
     pub(crate) fn homes(&self) -> usize {
         let protocol = self.cluster.protocol;
-        if protocol.merges() || protocol.is_chain() { self.cluster.replicas } else { self.cluster.proposers }
+        match self.coordinate(&PROPOSERS) {
+            _ if protocol.merges() || protocol.is_chain() => self.cluster.replicas,
+            Some(Value::Auto) => self.most_proposers().min(self.load.clients),
+            _ => self.cluster.proposers,
+        }
+    }
+
+    /// Returns the number of replicas that are no observers, and at least 1 in a config that is yet to be refused.
+    pub(super) fn most_proposers(&self) -> usize {
+        self.cluster.replicas.saturating_sub(self.cluster.observers).max(1)
     }
 
     /// Returns the mode that clients ask for if they send reads in batches of their own.

@@ -3,10 +3,14 @@
 use super::conflict::Conflict;
 use super::distribution::KeyPattern;
 use super::key::Key;
-use super::keys::{CAS, INSERTS, MACHINE, ON_CONFLICT, PAYLOAD, PRELOAD, PRELOAD_LIMIT, PROTOCOL, READS, RMW, YCSB};
+use super::keys::{
+    CAS, INSERTS, MACHINE, ON_CONFLICT, ON_REJECTION, PAYLOAD, POLICY, PRELOAD, PRELOAD_LIMIT, PROTOCOL, READS, RMW,
+    YCSB,
+};
 use super::names::MachineName;
 use super::operations::{OnConflict, OperationKind, PreloadName};
 use super::point::Point;
+use super::shedding::{OnRejection, Policy};
 use crate::text::joined;
 
 impl Point {
@@ -23,6 +27,15 @@ impl Point {
     pub(crate) fn has_plain_operations(&self) -> bool {
         let is_plain = |kind| matches!(kind, OperationKind::Read | OperationKind::Write);
         self.shares().kinds().all(is_plain) && self.operations.payloads.is_none()
+    }
+
+    pub(crate) fn limits_load(&self) -> bool {
+        self.get::<Policy>(&POLICY) != Policy::None
+    }
+
+    /// Returns whether the commands fail that a leader turns away.
+    pub(crate) fn sheds(&self) -> bool {
+        self.limits_load() && self.get::<OnRejection>(&ON_REJECTION) == OnRejection::Fail
     }
 
     /// Returns whether the keys are written before the load begins.

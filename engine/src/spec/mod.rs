@@ -69,6 +69,7 @@ mod properties;
 mod protocol;
 pub(crate) mod reference;
 mod regions;
+pub(crate) mod shedding;
 mod sync_times;
 mod units;
 pub(crate) mod value;

@@ -7,9 +7,10 @@ use super::expand;
 use super::files;
 use super::key::Key;
 use super::keys::{
-    self, CLIENT_DELAY, CLIENT_REGIONS, CLIENTS, DELAY, NODES, PROPOSERS, REGIONS, REPLICAS, ROUND_TRIPS,
+    self, CLIENT_DELAY, CLIENT_REGIONS, CLIENTS, DELAY, NODES, PROPOSERS, PROTOCOL, REGIONS, REPLICAS, ROUND_TRIPS,
 };
 use super::matrix::Matrix;
+use super::names::ProtocolName;
 use super::regions::{EVERY_REGION, MAX_PLACES, Regions, listed};
 use super::value::Value;
 use crate::text::folded;
@@ -67,8 +68,13 @@ fn picked(text: &str, settings: &[Vec<Value>], notes: &mut Vec<String>) -> Resul
 }
 
 /// Gives each place of `network.client_regions` as many clients, and a proposer, unless the config has their numbers. All points
-/// get the same, so that rows are alike.
+/// get the same, so that rows are alike. Beside a leaderless protocol from elsewhere, the proposers are `auto`.
 pub(super) fn assume_clients(settings: &mut [Vec<Value>], is_given: impl Fn(&Key) -> bool) {
+    let is_own = |value: &Value| matches!(value.get::<ProtocolName>(), it if it.is_guest() && it.is_leaderless());
+    let has_own = settings[keys::position(&PROTOCOL)].iter().any(is_own);
+    if has_own && !is_given(&PROPOSERS) {
+        settings[keys::position(&PROPOSERS)] = vec![Value::Auto];
+    }
     if settings[keys::position(&CLIENT_REGIONS)] == [Value::Auto] {
         return;
     }
@@ -79,9 +85,9 @@ pub(super) fn assume_clients(settings: &mut [Vec<Value>], is_given: impl Fn(&Key
         let even = (most..=MAX_PLACES).find(|clients| places.iter().all(|&places| clients.is_multiple_of(places)));
         settings[keys::position(&CLIENTS)] = vec![Value::Count(even.unwrap_or(most) as u64)];
     }
-    if !is_given(&PROPOSERS) && most > 1 {
-        let fewest =
-            [&CLIENTS, &REPLICAS].into_iter().flat_map(|key| &settings[keys::position(key)]).map(Value::count).min();
+    if !is_given(&PROPOSERS) && !has_own && most > 1 {
+        let voters = drafts.iter().map(|draft| draft.point.most_proposers());
+        let fewest = voters.chain(settings[keys::position(&CLIENTS)].iter().map(Value::count)).min();
         settings[keys::position(&PROPOSERS)] = vec![Value::Count(fewest.unwrap_or(1) as u64)];
         expand::reset_if_idle(&PROPOSERS, settings);
     }

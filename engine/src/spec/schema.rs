@@ -24,7 +24,7 @@ pub fn config_schema() -> Json {
     let tuned = json!({"type": "array", "minItems": 1, "items": {"enum": names}});
     root["properties"]["tune"] = with(tuned, "description", keys::TUNE.doc);
     let figures: Vec<&str> = Figure::all().map(|figure| figure.name).collect();
-    let figures = json!({"anyOf": [{"enum": figures}, {"type": "string", "pattern": "@"}]});
+    let figures = json!({"anyOf": [{"enum": figures}, {"type": "string", "pattern": "@|^(count|per-command)[.]"}]});
     let text = json!({"type": "string"});
     for (key, item) in [(&keys::FIGURES, figures), (&keys::BY, text.clone()), (&keys::REFERENCE, text)] {
         let list = json!({"anyOf": [item, {"type": "array", "items": item}]});

@@ -162,7 +162,7 @@ fn observed(line: &Json, point: Option<&PointResult>, slo: &Slo, aim: Aim) -> Ob
         throughput: point.completed_per_s,
         figures,
         overloaded: point.is_overloaded(),
-        lost: point.errors + point.shed,
+        lost: point.errors,
         generator,
     }
 }

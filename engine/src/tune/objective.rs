@@ -40,7 +40,7 @@ impl Aim {
     pub(super) fn kind(self, spec: &Spec) -> Goal {
         let has_commands = match self {
             Self::Goal(goal) => return goal,
-            Self::Metric(figure) => COMMANDS.figures().any(|each| each == figure.overall()),
+            Self::Metric(figure) => COMMANDS.has(figure),
             Self::Key(_) => spec.points()[0].cluster.protocol.orders(),
         };
         if has_commands { Goal::MaxThroughput } else { Goal::MinTraffic }

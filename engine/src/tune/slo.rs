@@ -259,11 +259,7 @@ fn condition(text: &str, goal: Goal) -> Result<Condition, SloError> {
     let named = |name: &str| Figure::named(own(name).map_or(name, |(_, figure)| figure));
     let limit = Limit::parse(text, example, named).map_err(SloError)?;
     let name = own(text.split(['<', '>']).next().unwrap_or_default().trim()).map_or(limit.figure.name, |(own, _)| own);
-    let fitting = if COMMANDS.figures().any(|figure| figure == limit.figure.overall()) {
-        Goal::MaxThroughput
-    } else {
-        Goal::MinTraffic
-    };
+    let fitting = if COMMANDS.has(limit.figure) { Goal::MaxThroughput } else { Goal::MinTraffic };
     if fitting != goal {
         return Err(SloError(format!("`{name}` needs the goal {fitting}, not {goal}")));
     }

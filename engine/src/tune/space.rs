@@ -268,6 +268,11 @@ fn example_keys(spec: &Spec) -> Vec<&'static Key> {
 
 /// Returns the rate of the config, if the search keeps it.
 fn own_rate(spec: &Spec, aim: Aim) -> Result<Option<f64>, String> {
+    if matches!(aim, Aim::Goal(Goal::MaxThroughput)) && spec.points().iter().any(Point::limits_load) {
+        return Err(format!(
+            "the goal {aim} with `shedding.policy`, whose leader turns the excess away: use min-p99 or min-shed"
+        ));
+    }
     if matches!(aim, Aim::Goal(_)) || aim.kind(spec) == Goal::MinTraffic {
         return Ok(None);
     }

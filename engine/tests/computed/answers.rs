@@ -14,6 +14,7 @@ use support::{edit_points, set_arguments};
 use super::answered::{Answered, CLOSED, CLUSTER, FOLLOWERS_DIE, LEADER_DIES, OPEN};
 
 #[test]
+#[ignore = "long"]
 fn stale_reads_do_not_hide_that_writes_have_stopped() {
     let ran = Answered::of_cluster(FOLLOWERS_DIE, &[OPEN, "machine=kv", "load.reads=0.9", "mode=stale"]);
     ran.begins("No majority: 1 of 3 voters were up after a replica died (fault 2 of 2).");

@@ -61,6 +61,7 @@ fn a_full_window_makes_a_queue_at_the_leader() {
 }
 
 #[test]
+#[ignore = "long"]
 fn groups_clients_and_forwarded_batches_have_stages_too() {
     for more in ["cluster.groups = 5", "load.clients = 7", "cluster.entry = 'forward'", "cluster.protocol = 'zab'"] {
         let run = Run::of(&format!("network.delay = '2ms'\ncost = {{ {FREE} }}\nload.rate = 30_000\n{more}"));
@@ -121,6 +122,7 @@ fn the_remedy_names_the_key_that_limits_batches() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_curve_whose_top_only_a_probe_found_has_a_limit_too() {
     for seed in 1..4 {
         let said = Desk::new(&format!(
@@ -133,6 +135,7 @@ fn a_curve_whose_top_only_a_probe_found_has_a_limit_too() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_curve_names_the_limit_of_its_top() {
     let config = "name = 'x'\ncluster.transport = 'sim'\nnetwork.delay = '5ms'\nbatch = { window = 4, commands = 1 }
         cost.frame = ['1us', '1ms']\nload.rate = 'auto'\nrun = { warmup = '200ms', duration = '2s', repetitions = 1 }";

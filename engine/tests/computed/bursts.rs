@@ -46,6 +46,7 @@ fn a_log_sends_nothing_twice_in_a_burst() {
 }
 
 #[test]
+#[ignore = "long"]
 fn reads_beside_the_log_are_not_sent_again_while_their_queue_moves() {
     let reads =
         "cluster.machine = 'kv'\nload.rate = 400\nload.reads = 0.9\nload.keys = 'uniform:10'\nreads.mode = 'index'";

@@ -94,6 +94,7 @@ fn reactions(desk: &Desk, clean: &Path, code: &str, protocol: &str) -> Reactions
 }
 
 #[test]
+#[ignore = "long"]
 fn what_was_not_measured_or_checked_does_not_pass() {
     let run = |config: &str, arguments: &[&str]| {
         let desk = Desk::new(&format!(

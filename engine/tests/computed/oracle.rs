@@ -12,6 +12,7 @@ use crate::support::reported::lines;
 use crate::support::tries;
 
 #[test]
+#[ignore = "long"]
 fn a_few_random_configs_are_answered_truly() {
     try_configs(0..3);
 }

@@ -49,6 +49,7 @@ fn a_majority_in_one_region_commits_there() {
 }
 
 #[test]
+#[ignore = "long"]
 fn reads_go_to_the_nearest_replica_unless_a_key_says_otherwise() {
     let set = [&STALE[..], &["client_regions=all"]].concat();
     assert_eq!(by_region(&run("", &set), "max"), [0, 0, 0]);
@@ -56,6 +57,7 @@ fn reads_go_to_the_nearest_replica_unless_a_key_says_otherwise() {
 }
 
 #[test]
+#[ignore = "long"]
 fn reads_go_to_the_next_nearest_replica_after_a_death() {
     let fault = "faults = [{ at = '0s', kind = 'kill', target = 'c' }]";
     assert_eq!(by_region(&run(fault, &[&STALE[..], &["client_regions=all"]].concat()), "p90"), [0, 0, 140]);

@@ -33,7 +33,17 @@ fn times_and_log_records_are_those_of_the_documented_table() {
         ("scheme=saga handover=true", [5, 5], [3, 3], 7),
         ("scheme=saga rollback=1", [6, 6], [2, 2], 7),
         ("scheme=saga handover=true rollback=1", [9, 9], [2, 2], 11),
+        ("scheme=saga rollback=1 failing_step=1", [2, 2], [0, 0], 3),
+        ("scheme=saga rollback=1 failing_step=2", [4, 4], [1, 1], 5),
+        ("scheme=saga rollback=1 failing_step=2 decide=first marks=true", [4, 4], [1, 1], 5),
+        ("scheme=saga rollback=1 failing_step=2 handover=true", [5, 5], [1, 1], 7),
         ("scheme=tcc rollback=1", [1, 2], [1, 1], 6),
+        ("scheme=outbox rollback=1", [1, 1], [0, 0], 2),
+        ("scheme=half-message rollback=1", [2, 3], [0, 0], 4),
+        ("scheme=2pc work=before rollback=1", [1, 2], [1, 1], 6),
+        ("scheme=2pc work=before read_only=1", [3, 4], [1, 1], 9),
+        ("scheme=2pc work=before read_only=2", [3, 4], [1, 1], 8),
+        ("scheme=3pc rollback=1", [2, 3], [0, 0], 5),
         ("scheme=outbox", [1, 3], [1, 2], 5),
         ("scheme=half-message", [2, 4], [1, 2], 6),
         ("scheme=notify", [1, 2], [1, 2], 4),
@@ -49,6 +59,20 @@ fn times_and_log_records_are_those_of_the_documented_table() {
             assert_near(line, &format!("/settlement/theory/{theory}"), expected, 0.0001);
         }
         assert_near(line, "/transactions/per_user/records", records.into(), 0.0);
+        assert_near(line, "/settlement/theory/records", records.into(), 0.0);
+    }
+}
+
+#[test]
+fn the_share_of_local_transactions_that_fails_is_rolled_back() {
+    let set = "scheme=[3pc,saga,outbox,half-message,notify] participants=3 rollback=0.5 failing_step=2 arrival=constant \
+               rate=2000 duration=400ms";
+    for line in story("", set).lines {
+        assert_near(&line, "/settlement/theory/rollbacks", 400.0, 0.0);
+        assert_near(&line, "/transactions/counts/rollbacks", 400.0, 0.1);
+        let compensated =
+            if line["axes"]["scheme"] == "saga" { number(&line, "/transactions/counts/rollbacks") } else { 0.0 };
+        assert_near(&line, "/settlement/compensated", compensated, 0.0);
     }
 }
 
@@ -158,6 +182,11 @@ fn money_is_conserved_under_seeded_faults() {
         "scheme=tcc serial=true decide=first step=1ms vote_timeout=30ms",
         "scheme=saga rollback=0.3 marks=true",
         "scheme=saga rollback=0.3 decide=first step=1ms",
+        "scheme=saga rollback=0.3 decide=first failing_step=1",
+        "scheme=saga rollback=0.3 handover=true failing_step=2",
+        "scheme=outbox rollback=0.3",
+        "scheme=half-message rollback=0.3",
+        "scheme=2pc work=before read_only=1 vote_timeout=30ms",
         "scheme=saga rollback=0.3 handover=true relay=1ms",
         "scheme=outbox failures=0.1 relay=2ms",
         "scheme=half-message failures=0.1",
@@ -166,14 +195,14 @@ fn money_is_conserved_under_seeded_faults() {
         "scheme=2pc serial=true step=1ms vote_timeout=30ms",
     ];
     let (mut in_doubt, mut barred, mut restored) = (0, 0, 0);
-    for seed in 0..60 {
+    for seed in 0..90 {
         let mut prng = Prng::new(seed as u64);
         let faults = draw_faults(&mut prng);
         let set = format!(
             "seed={seed} {} protocol={} replicas=5 copies=3 participants={} election_timeout=40ms heartbeat=10ms \
              snapshot_slots=30 jitter=300us loss=0.005 clients=2 outstanding=6 accounts=60 audits=0.1 cross=0.8 recheck=30ms",
             schemes[seed % schemes.len()],
-            ["raft", "multipaxos", "zab"][seed % 3],
+            ["raft", "multipaxos", "zab"][seed / schemes.len() % 3],
             2 + prng.below(2),
         );
         let ran = run(&set, &faults).remove(0);
@@ -227,7 +256,11 @@ fn idle_keys_and_short_timeouts_are_refused_with_their_cause() {
         ("scheme=saga handover=true marks=true", "does nothing with `transactions.handover` true"),
         ("scheme=saga handover=true decide=first", "`transactions.handover` to false"),
         ("scheme=outbox tries=3", "\"tcc\" or \"notify\""),
-        ("scheme=outbox rollback=0.1", "`transactions.rollback` does nothing"),
+        ("scheme=implicit rollback=0.1", "`transactions.rollback` does nothing"),
+        ("scheme=saga failing_step=1", "`transactions.failing_step` does nothing"),
+        ("scheme=saga rollback=1 failing_step=3", "it can be at most 2"),
+        ("scheme=2pc work=before read_only=2", "it can be at most 1"),
+        ("scheme=3pc cross=0 rollback=0.1", "never rolls back"),
         ("scheme=implicit serial=true", "`transactions.serial` does nothing"),
         ("scheme=notify cross=0 reconcile=1s", "does nothing with `transactions.cross` 0"),
         ("scheme=tcc serial=true step=125ms", "every attempt would abort"),

@@ -136,7 +136,8 @@ fn only_the_floor_shows_audits_a_transfer_half_done() {
     for ran in run(&format!("{ALL} audits=0.3 accounts=12 jitter=1ms clients=4 outstanding=4 rollback=0.2"), &[]) {
         let (counts, rules) = (ran.result.counts, ran.point.transactions.rules);
         assert!(counts.audits > 0 && ran.history.is_ok(), "{rules:?}: {counts:?}");
-        assert_eq!([counts.anomalies > 0, counts.rollbacks > 0], [rules.scheme == Scheme::None, rules.is_xa()]);
+        let rolls_back = rules.is_xa() || rules.scheme == Scheme::ThreePhase;
+        assert_eq!([counts.anomalies > 0, counts.rollbacks > 0], [rules.scheme == Scheme::None, rolls_back]);
     }
 }
 

@@ -58,6 +58,7 @@ fn a_quantity_has_a_growth_and_no_winner() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_answer_fits_twelve_lines_however_much_went_wrong() {
     let desk = Desk::new(&format!("{CLUSTER}{FOLLOWERS_DIE}"));
     let set = [

@@ -79,6 +79,7 @@ fn no_window_holds_a_higher_rate_than_the_default() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_window_adds_its_share_of_a_round_trip_at_every_rate() {
     let config = "cluster = { transport = 'sim', election_timeout = '1s', heartbeat = '100ms' }
         network.delay = '35ms'

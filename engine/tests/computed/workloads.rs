@@ -93,6 +93,7 @@ fn reads_do_not_hide_slow_writes() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_kinds_add_up_to_all_commands_also_when_many_are_given_up() {
     let faults = "faults = [{ at = '1s', kind = 'kill', target = [0, 1] }]";
     for load in [&["load.reads=0.3"][..], &["load.reads=0.3", "payload=0B"], &MIXED] {

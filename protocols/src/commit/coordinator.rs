@@ -14,7 +14,9 @@ use script::Stage;
 pub struct Plan {
     /// One part for each participant.
     pub parts: Vec<(Participant, Part)>,
-    /// The application rolls back after its work. Only XA, TCC and sagas give it the chance.
+    /// The application rolls back. With XA and TCC it does so after all work. Otherwise one local transaction fails: a
+    /// [step](Sequencing::failing_step) of a saga, the debit of a message, or the last branch of three-phase commit. The floor, and
+    /// schemes that work and prepare in their first round, ignore it.
     pub rolls_back: bool,
 }
 
@@ -124,6 +126,10 @@ impl Coordinator {
             (Phase::Asking | Phase::Working | Phase::Preparing, Reply::Refused(reason)) => {
                 self.on_end(from, Outcome::Abort);
                 return self.finish(Verdict::Aborted(reason), out);
+            }
+            (Phase::Preparing, Reply::Finished(Outcome::Abort)) if self.failing_branch() == Some(from) => {
+                self.on_end(from, Outcome::Abort);
+                return self.finish(Verdict::Aborted(Reason::Rollback), out);
             }
             (Phase::Preparing, Reply::Prepared(sum)) => self.sum += sum,
             (Phase::Preparing | Phase::Finishing, Reply::ReadOnly(sum)) => {
@@ -258,7 +264,7 @@ impl Coordinator {
     fn next_phase(&mut self, out: &mut Commands) {
         match self.phase {
             _ if self.unsent > 0 => self.send_next_part(out),
-            Phase::Asking => self.send_parts(Phase::Preparing, out),
+            Phase::Asking => self.precommit(out),
             Phase::Preparing if self.plan.rolls_back && self.rules.scheme == Scheme::Tcc => {
                 self.finish(Verdict::Aborted(Reason::Rollback), out);
             }
@@ -276,6 +282,20 @@ impl Coordinator {
             Phase::Applying => self.finish(self.refusal.map_or(Verdict::Committed, Verdict::Aborted), out),
             Phase::Deciding | Phase::Finishing | Phase::Script(_) => {}
         }
+    }
+
+    /// Sends the work of three-phase commit: `PreCommit`. A branch whose work fails never prepares, so recovery aborts too.
+    fn precommit(&mut self, out: &mut Commands) {
+        self.send_parts(Phase::Preparing, out);
+        if let Some((_, command)) = out.last_mut().filter(|_| self.failing_branch().is_some()) {
+            *command = Command::Bar;
+        }
+    }
+
+    /// Returns the branch of three-phase commit whose work fails: the last one, if it writes.
+    fn failing_branch(&self) -> Option<Participant> {
+        let &(last, part) = self.plan.parts.last()?;
+        (self.plan.rolls_back && self.rules.scheme == Scheme::ThreePhase && !part.is_read_only()).then_some(last)
     }
 
     fn has_decision_record(&self) -> bool {

@@ -73,6 +73,8 @@ pub struct Sequencing {
     pub marks: bool,
     /// A saga is a choreography: each step has a row of its own, and starts the next by an event through the broker.
     pub handover: bool,
+    /// The step that fails in a saga that rolls back, counted from 0; `None` for the last.
+    pub failing_step: Option<u8>,
 }
 
 /// The costs of a transfer that commits at its first attempt. A round takes commands through the participants' logs.
@@ -115,6 +117,7 @@ impl Sequencing {
             serial: self.serial && matches!(scheme, Scheme::None | Scheme::TwoPhase | Scheme::Tcc),
             marks: self.marks && is_saga && !self.handover,
             handover: self.handover && is_saga,
+            failing_step: self.failing_step.filter(|_| is_saga),
         }
     }
 }
@@ -145,7 +148,7 @@ impl Rules {
 
     /// Returns the [`costs`](Self::costs) with this order of calls.
     pub fn costs_with(self, sequencing: Sequencing, n: u32) -> Costs {
-        let Sequencing { serial, marks, handover } = sequencing.within(self.scheme);
+        let Sequencing { serial, marks, handover, .. } = sequencing.within(self.scheme);
         let unlocked = Costs { questions: 0, rounds_answered: 1, rounds_settled: 1, awaited_records: n, records: n };
         let locked = Costs { rounds_settled: 2, records: 2 * n, ..unlocked };
         let costs = match self.scheme {

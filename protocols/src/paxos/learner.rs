@@ -72,7 +72,7 @@ impl Learner {
             snapshots: Snapshots::new(config, 0),
             arriving: Arriving::default(),
             stalled: 0,
-            others: (0..config.voters.end()).map(|_| Other::default()).collect(),
+            others: (0..(config.voters | config.observers).end()).map(|_| Other::default()).collect(),
             lacking: PeerSet::EMPTY,
             sending: PeerSet::EMPTY,
             ahead: None,

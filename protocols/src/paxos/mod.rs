@@ -14,6 +14,9 @@
 //!
 //! A proposer may die after some node has accepted its value. Nobody can know whether that value is chosen, so a node
 //! that has accepted it and hears nothing more for a while proposes it again.
+//!
+//! Observers ([`Config::observers`]) are only learners (section 2.3). They see neither phase, and get each chosen value from its
+//! proposer in one message.
 
 mod acceptor;
 mod ballot;
@@ -61,11 +64,20 @@ struct Site {
     id: NodeId,
     group: u16,
     voters: PeerSet,
+    /// All other nodes, observers included.
     peers: PeerSet,
     mutant: Switch,
 }
 
 impl Site {
+    fn is_voter(&self) -> bool {
+        self.voters.contains(self.id)
+    }
+
+    fn other_voters(&self) -> Recipients {
+        Recipients::Peers(self.voters.without(self.id))
+    }
+
     fn head(&self, message: Message) -> Head {
         Head { group: self.group, from: self.id, ..message.head() }
     }
@@ -122,6 +134,10 @@ impl Paxos {
         if message.answers().is_some_and(|id| id != self.site.id) {
             return Err(malformed("the answer is for another node's ballot"));
         }
+        let is_of_round = matches!(message, Message::Prepare(_) | Message::Accept(_)) || message.answers().is_some();
+        if is_of_round && !(self.site.is_voter() && self.site.voters.contains(from)) {
+            return Err(malformed("an observer takes no part in rounds"));
+        }
         match message {
             Message::Prepare(proposal) => {
                 if self.is_at(from, proposal.slot, out) {
@@ -148,6 +164,8 @@ impl Paxos {
             Message::Learn(Proposal { slot, ballot }) => {
                 if slot == self.slot() {
                     self.learn(ballot, &frame.body, out);
+                } else if !self.site.is_voter() {
+                    self.learner.hear(from, slot);
                 }
             }
             Message::Chunk(chunk) => {
@@ -189,7 +207,7 @@ impl Paxos {
         let accepted = accepted.map(|ballot| Accepted { ballot, kind: DeliveryKind::Batch, body: body.clone() });
         if let Some((ballot, value)) = self.proposer.on_promise(from, ballot, accepted, self.site.voters) {
             let proposal = Proposal { slot, ballot };
-            self.site.send(Recipients::Peers(self.site.peers), Message::Accept(proposal), value.clone(), out);
+            self.site.send(self.site.other_voters(), Message::Accept(proposal), value.clone(), out);
             self.acceptor.on_accept(&self.site, proposal, &value, &mut self.journal, out);
             self.timer.rearm(now);
         }
@@ -202,7 +220,9 @@ impl Paxos {
         if let Some(value) = self.proposer.on_accepted(from, ballot, self.site.voters) {
             self.learn(ballot, &value, out);
             let standing = self.learner.standing(&self.journal);
-            self.site.send(Recipients::Peers(self.site.peers), standing, Payload::EMPTY, out);
+            self.site.send(self.site.other_voters(), standing, Payload::EMPTY, out);
+            let observers = Recipients::Peers(self.site.peers.minus(self.site.voters));
+            self.site.send(observers, Message::Learn(Proposal { slot, ballot }), value, out);
         }
     }
 
@@ -281,7 +301,7 @@ impl Paxos {
         match message {
             Message::Promise(promise) if self.proposer.ballot() == Some(promise.ballot) => {
                 let prepare = Message::Prepare(Proposal { slot: promise.slot, ballot: promise.ballot });
-                self.site.send(Recipients::Peers(self.site.peers), prepare, Payload::EMPTY, out);
+                self.site.send(self.site.other_voters(), prepare, Payload::EMPTY, out);
                 self.on_promise(now, to, &promise, &body, out);
             }
             Message::Accepted(proposal) => self.on_accepted(to, proposal, out),
@@ -347,7 +367,7 @@ impl Paxos {
 impl Protocol for Paxos {
     const LEADERLESS: bool = true;
     const SNAPSHOT_RECORD: Option<u8> = Some(SNAPSHOT);
-    const FEATURES: &'static [Feature] = &[Feature::StaleReads, Feature::PartialLinks];
+    const FEATURES: &'static [Feature] = &[Feature::StaleReads, Feature::Observers, Feature::PartialLinks];
 
     fn new(config: &Config, seed: u64) -> Self {
         Self {
@@ -355,7 +375,7 @@ impl Protocol for Paxos {
                 id: config.id,
                 group: config.group,
                 voters: config.voters,
-                peers: config.peers(),
+                peers: (config.voters | config.observers).without(config.id),
                 mutant: config.mutant,
             },
             proposer: Proposer::new(config, seed),
@@ -379,7 +399,7 @@ impl Protocol for Paxos {
     fn step(&mut self, now: Nanos, input: Input<'_>, out: &mut Outbox) -> Result<(), Malformed> {
         match input {
             Input::Frame(frame) => return self.on_frame(now, frame, out),
-            Input::Submit(value) => self.proposer.submit(value),
+            Input::Submit(value) if self.site.is_voter() => self.proposer.submit(value),
             Input::Durable(lsn) => self.journal.on_durable(lsn),
             Input::Timeout => self.on_timeout(now, out),
             Input::Snapshot { slot, body } => self.take_snapshot(slot, body, out),
@@ -389,7 +409,7 @@ impl Protocol for Paxos {
             Input::Reconfigure(change) => {
                 out.refused.push(Refusal { change, why: "Paxos does not support changes of membership" });
             }
-            Input::Transfer(_) => {}
+            Input::Submit(_) | Input::Transfer(_) => {}
         }
         Ok(())
     }
@@ -406,12 +426,12 @@ impl Protocol for Paxos {
     }
 
     fn room(&self) -> usize {
-        usize::from(self.proposer.has_room())
+        usize::from(self.proposer.has_room() && self.site.is_voter())
     }
 
-    /// Always this node, because every node proposes.
+    /// This node, because every voter proposes; `None` at an observer.
     fn leader(&self) -> Option<NodeId> {
-        Some(self.site.id)
+        self.site.is_voter().then_some(self.site.id)
     }
 
     fn wants_snapshot(&self) -> bool {

@@ -112,6 +112,25 @@ fn tcc_sagas_and_messages_keep_their_promises_and_end_in_every_order() {
 }
 
 #[test]
+fn a_saga_is_compensated_whichever_step_fails() {
+    let (_, plans, faults) = transfers().into_iter().find(|(name, ..)| *name == "a rollback").expect("a case");
+    for (rules, mut sequencing) in variants().into_iter().filter(|(rules, _)| rules.scheme == Scheme::Saga) {
+        for step in 0..2 {
+            sequencing.failing_step = Some(step);
+            let found = search(Banks::new(rules, plans.clone()).sequenced(sequencing), faults);
+            assert!(found.violated.is_none() && found.unfinished.is_empty(), "{rules:?}, {sequencing:?}: {found:?}");
+        }
+    }
+}
+
+#[test]
+fn three_phase_commit_aborts_work_that_fails_even_if_its_coordinator_dies() {
+    let banks = Banks::new(Rules::of(Scheme::ThreePhase), vec![Plan { rolls_back: true, ..transfer() }]);
+    let found = search(banks, Faults { coordinator_crashes: 1, ..Faults::NONE });
+    assert!(found.violated.is_none() && found.blocked == 0, "{found:?}");
+}
+
+#[test]
 fn the_floor_is_not_atomic() {
     assert!(search(Banks::new(Rules::of(Scheme::None), vec![transfer()]), Faults::NONE).violated.is_some());
 }

@@ -66,7 +66,11 @@ pub(super) fn merge(failed: Vec<ComparisonRow>, rows: &mut Vec<ComparisonRow>) -
 
 /// Returns the share of a repetition's commands that failed: all, if it answered none.
 pub(crate) fn failed_share(line: &Json) -> Option<f64> {
-    if void(line).is_some() { Some(1.0) } else { Some(line["errors"].as_f64()? / line["commands"].as_f64()?.max(1.0)) }
+    if void(line).is_some() {
+        return Some(1.0);
+    }
+    let failed = line["errors"].as_f64()? + line["shed"].as_f64().unwrap_or_default();
+    Some(failed / line["commands"].as_f64()?.max(1.0))
 }
 
 fn metric() -> Metric {

@@ -91,7 +91,7 @@ pub(super) fn cut_off(result: &PointResult, effects: &[Effect]) -> Option<Found>
 
 /// Finds throughput that fell, unless commands were left unanswered anyway.
 pub(super) fn fell(result: &PointResult, effects: &[Effect]) -> Option<Found> {
-    let is_told = result.offered_per_s.is_some() && result.errors > 0;
+    let is_told = result.offered_per_s.is_some() && result.errors + result.shed > 0;
     let fallen = effects.iter().enumerate().filter(|(_, effect)| effect.fell && !is_told);
     let rates = fallen.filter_map(|(index, effect)| Some((index, effect.expected_per_s?, effect.completed_per_s?)));
     let (index, from, to) = rates.min_by(|a, b| a.2.total_cmp(&b.2))?;

@@ -11,7 +11,7 @@ use crate::figures::{Figure, void};
 use crate::measure::Effect;
 use crate::registry;
 use crate::results::warnings::{
-    BUSY_MACHINE, GENERATOR_LIMITED, NOT_LINEARIZABLE, OVERLOADED, UNCHECKED, commands_beyond, is_mostly_lag,
+    BUSY_MACHINE, GENERATOR_LIMITED, LIVELOCK, NOT_LINEARIZABLE, OVERLOADED, UNCHECKED, commands_beyond, is_mostly_lag,
 };
 use crate::results::{Bottleneck, FaultLine, PointResult, Resource, warning_of};
 use crate::spec::FaultName;
@@ -55,6 +55,8 @@ const SERVICE: &[Trouble] = &[
     found("cut_off", Commands(faults::cut_off)),
     found("other_outage", Line(faults::other_outage)).of_overload(),
     warning("resend_limited", "an outage ended only when clients sent again", "lower load.resend").told(""),
+    warning(LIVELOCK, "proposers of basic Paxos overtook each other, and hardly decided anything", "raise cluster.backoff")
+        .told("Livelock: "),
     found("void", Line(no_result)).marks(Failing, "without a valid result").of_overload(),
     warning(NOT_LINEARIZABLE, "--check found a violation that the point's settings allow", "use settings that promise linearizability")
         .told("Not linearizable: "),
@@ -72,6 +74,7 @@ const SERVICE: &[Trouble] = &[
     harm(ERRORS, Some("/commands"), UNANSWERED).of_overload(),
     warning("unanswered", "commands were given up; their time so far is counted", "raise load.timeout, or lower the load")
         .marks(Failing, UNANSWERED).unless_shared().measured_by(ERRORS).of_overload(),
+    harm(&["shed", "availability"], Some("/commands"), "turned commands away").of_overload(),
     found(GIVEN_UP, Source::Figure).marks(Failing, "counts commands that were given up").reaches(is_given_up).untold(),
     harm(&["unsettled"], None, "left transactions unsettled").of_overload(),
     found("fell", Commands(faults::fell)),

@@ -59,8 +59,7 @@ impl ExportArgs {
             return Err(Failure::usage("this format exports whole results, not single metrics: leave --metric out"));
         }
         let named = Figure::all().filter(|figure| self.metrics.contains(figure));
-        let named = named.chain(self.metrics.iter().copied().filter(|figure| figure.region().is_some()));
-        let figures = if self.metrics.is_empty() { self.format.usual_figures() } else { named.collect() };
+        let named = named.chain(self.metrics.iter().copied().filter(|figure| !Figure::ALL.contains(figure)));
         let mut paths = results::runs_in(&self.runs);
         if !self.format.takes_several() {
             // An interleaved run is represented by its new build.
@@ -73,6 +72,7 @@ impl ExportArgs {
             runs.dedup_by(|one, other| one.manifest == other.manifest && one.points == other.points);
             one_experiment(&runs)?;
         }
+        let figures = if self.metrics.is_empty() { self.format.usual_figures(&runs) } else { named.collect() };
         let documents = if self.wide { wide_of(&runs, &figures) } else { export_of(&runs, self.format, &figures) };
         if !documents.is_empty() {
             notes(&runs, self.format, &figures).iter().for_each(|line| note(&format!("note: {line}")));

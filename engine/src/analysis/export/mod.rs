@@ -74,15 +74,19 @@ impl Format {
     }
 
     /// Returns the figures to export if none are named. Services that draw each figure get those that are compared by default.
-    fn usual_figures(self) -> Vec<Figure> {
-        Figure::all().filter(|figure| figure.by_default || matches!(self, Self::Csv | Self::Prometheus)).collect()
+    fn usual_figures(self, runs: &[StoredRun]) -> Vec<Figure> {
+        let counters = Figure::of_counters(runs.iter().flat_map(|run| run.points.values().flatten()));
+        Figure::all()
+            .chain(counters)
+            .filter(|figure| figure.by_default || matches!(self, Self::Csv | Self::Prometheus))
+            .collect()
     }
 }
 
 /// Exports runs, which are sorted from the oldest to the newest, as one file, or several if the format [does
 /// so](Format::makes_several). Returns no file if the runs have no data for the format.
 pub fn export(runs: &[StoredRun], format: Format) -> Vec<ExportFile> {
-    export_of(runs, format, &format.usual_figures())
+    export_of(runs, format, &format.usual_figures(runs))
 }
 
 /// Exports these figures, in the formats that have figures.

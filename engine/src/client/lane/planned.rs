@@ -108,6 +108,12 @@ impl Lane {
         self.planned.sent.remove(&sequence).iter().flatten().for_each(|progress| progress.give_up(now, recorder));
     }
 
+    pub(super) fn shed_planned(&mut self, now: Nanos, sequence: u64, recorder: &mut Recorder) {
+        for progress in self.planned.sent.remove(&sequence).unwrap_or_default() {
+            recorder.shed(now, progress.intended, progress.start.map_or(now, |start| start.sent), 1);
+        }
+    }
+
     /// Gives up the commands that are due.
     pub(in crate::client) fn give_up_due(&self, now: Nanos, recorder: &mut Recorder) {
         self.planned.due.iter().for_each(|progress| progress.give_up(now, recorder));

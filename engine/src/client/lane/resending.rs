@@ -58,7 +58,32 @@ impl Lane {
         }
     }
 
-    pub(super) fn postpone(&mut self, now: Nanos, sequence: u64, shared: &mut Shared) {
+    /// Handles a batch that is turned away: it fails if the client sheds, and otherwise waits to be sent again.
+    #[cold]
+    pub(super) fn on_busy(&mut self, now: Nanos, from: NodeId, sequence: u64, shared: &mut Shared) {
+        self.route.on_answer(from);
+        let fails = |flight: &&mut Flight| shared.sheds && !flight.answered && !flight.reads && flight.commands > 0;
+        let (Some(flight), Stage::Loading { recorder, .. }) =
+            (self.flights.get_mut(sequence).filter(fails), &mut shared.stage)
+        else {
+            return self.postpone(now, sequence, shared);
+        };
+        flight.refusals = flight.refusals.saturating_add(1);
+        if shared.keeps_fates {
+            recorder.ended(now, shared.options.id, flight.sent, flight.commands, flight.ending());
+        }
+        flight.answered = true;
+        shared.in_flight -= flight.commands as usize;
+        self.waits[0].gave_up(now);
+        let sent = flight.sent;
+        if shared.planner.is_some() {
+            self.shed_planned(now, sequence, recorder);
+        } else {
+            self.flights.each_intended(sequence, |intended, commands| recorder.shed(now, intended, sent, commands));
+        }
+    }
+
+    fn postpone(&mut self, now: Nanos, sequence: u64, shared: &mut Shared) {
         if let Some(flight) = self.flights.get_mut(sequence) {
             flight.redirects = 0;
             flight.refused = true;

@@ -13,7 +13,7 @@ use crate::load::batch::BatchHead;
 use crate::load::footprint::Footprint;
 use crate::measure::Window;
 use crate::replica::machine::Machine;
-use crate::replica::node::{Leading, MemoryLog, Node, NodeStats, TurnWork};
+use crate::replica::node::{Counts, Leading, MemoryLog, Node, NodeStats, TurnWork};
 
 mod journal;
 
@@ -214,6 +214,10 @@ impl<P: Protocol + Send, M: Machine> Replica for Groups<P, M> {
 
     fn take_leading(&mut self) -> Vec<Leading> {
         self.nodes.iter_mut().map(Node::take_leading).collect()
+    }
+
+    fn add_counts(&self, counts: &mut Counts) {
+        self.nodes.iter().for_each(|node| node.add_counts(counts));
     }
 
     fn keep_trace(&mut self) {

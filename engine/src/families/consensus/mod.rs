@@ -28,7 +28,7 @@ pub(super) static FAMILY: Family = Family {
 pub(super) static FAULTS: Family = Family {
     subject: "failover, partitions",
     configs: configs! {
-        "failover" "failover-long" "slow-follower" "split-brain" "minority" "client-timeout" "lost-majority"
+        "failover" "failover-long" "slow-follower" "split-brain" "minority" "client-timeout" "overload" "lost-majority"
         "partial-partition" "lose-a-zone" "rolling-restart" "members"
     },
     ..Family::EMPTY

@@ -7,7 +7,7 @@ use serde::Deserialize;
 
 /// A position within a section, the number of characters deleted there, and the text inserted.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-pub(super) struct Edit(pub(super) usize, pub(super) usize, pub(super) String);
+pub(in crate::families) struct Edit(pub(super) usize, pub(super) usize, pub(super) String);
 
 /// An endless stream of edits of one section.
 #[derive(Clone, Debug)]

@@ -6,7 +6,7 @@ mod keys;
 mod results;
 #[cfg(test)]
 mod tests;
-mod trace;
+pub(super) mod trace;
 mod typing;
 
 use crate::bundled::configs;

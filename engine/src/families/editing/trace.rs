@@ -46,7 +46,7 @@ pub(super) fn load(path: &Path) -> Result<Arc<[Edit]>, String> {
 }
 
 /// Returns the edits of a trace, if they lead to its final text.
-pub(super) fn parse(bytes: &[u8]) -> Result<Vec<Edit>, String> {
+pub(in crate::families) fn parse(bytes: &[u8]) -> Result<Vec<Edit>, String> {
     let mut unpacked = Vec::new();
     let json = if bytes.starts_with(GZIP) {
         let read = MultiGzDecoder::new(bytes).take(MAX_TRACE.bytes() + 1).read_to_end(&mut unpacked);

@@ -53,13 +53,15 @@ table! {
         RUMORS = axis("rumors", count(1, 1024), "1").only(WITH_CONTACTS) => gossip.rumors;
         /// share of the nodes that crash in a cycle
         CRASH = axis("crash", Kind::Number { min: 0.0, max: 0.9 }, "0.0")
-            .when(&STYLE, Names(|name| name != Style::DirectMail.name()))
+            .only(WITH_GOSSIP)
             .released_as(Applies::Lasting) => gossip.crash;
         /// share of the nodes that join in a cycle, as long as that many are down; they know nothing
         JOIN = axis("join", Kind::Number { min: 0.0, max: 0.9 }, "0.0").when(&CRASH, AboveDefault)
             .released_as(Applies::Crash) => gossip.join;
         /// nodes, of cluster.nodes, that are absent at first and then join, knowing nothing
-        NEWCOMERS = axis("newcomers", count(0, 100_000), "0").only(WITH_CONTACTS) => gossip.newcomers;
+        NEWCOMERS = axis("newcomers", count(0, 100_000), "0")
+            .when(&STYLE, Names(|name| Style::named(name).is_some_and(|style| style.has_contacts() || style == Style::DirectMail)))
+            .released_as(Applies::Epidemic) => gossip.newcomers;
         /// cycles after which the newcomers join
         NEWCOMERS_AFTER = axis("newcomers_after", count(1, 10_000), "40")
             .when(&NEWCOMERS, AboveDefault)

@@ -28,6 +28,8 @@ pub(super) static FAMILY: Family = Family {
         estimate: |point| point.gossip.takes(point),
         faults: "its faults are `gossip.crash` and `gossip.loss`",
         serve_host: Some(serve::<hosts::Progress>),
+        #[cfg(feature = "fuzzing")]
+        feed_host: Some(crate::trials::hosts::feed::<hosts::Progress>),
     }),
     subject: "gossip",
     configs: configs! {

@@ -96,6 +96,12 @@ impl Gossip {
         self.style == Style::AntiEntropy || self.anti_entropy_every > 0
     }
 
+    /// Returns whether a trial lasts until its last cycle, because nodes join all the time and know nothing. Direct mail lasts as
+    /// long as anti-entropy, so that the two compare.
+    pub(super) fn lasts_to_the_end(&self) -> bool {
+        self.join > 0.0 && (self.has_digests() || self.style == Style::DirectMail)
+    }
+
     /// Returns whether nodes know only some of the others.
     pub fn is_partial(&self) -> bool {
         self.view == View::Partial || self.style == Style::Plumtree

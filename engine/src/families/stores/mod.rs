@@ -27,6 +27,8 @@ pub(super) static FAMILY: Family = Family {
         estimate: conflicts::estimate,
         faults: "its faults are keys of [replication]",
         serve_host: None,
+        #[cfg(feature = "fuzzing")]
+        feed_host: None,
     }),
     subject: "CRDTs",
     configs: configs!("gossip-digests" "gossip-deletion" "crdt" "replicas-that-merge"),

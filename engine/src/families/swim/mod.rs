@@ -34,6 +34,8 @@ pub(super) static FAMILY: Family = Family {
         estimate: conflicts::estimate,
         faults: "its faults are `swim.crashes`, `swim.slow_nodes` and `swim.split_nodes`",
         serve_host: Some(serve::<hosts::FailureDetection>),
+        #[cfg(feature = "fuzzing")]
+        feed_host: Some(crate::trials::hosts::feed::<hosts::FailureDetection>),
     }),
     subject: "failure detection",
     configs: configs!("swim" "swim-false-alarms" "swim-real" "swim-split" "serf" "tune-swim"),

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use quorumbench_protocols::commit::{Members, Scheme};
 
-use super::keys::{ACCOUNTS, CROSS, PARTICIPANTS, RECHECK, ROLLBACK, VOTE_TIMEOUT};
+use super::keys::{ACCOUNTS, CROSS, FAILING_STEP, PARTICIPANTS, READ_ONLY, RECHECK, ROLLBACK, VOTE_TIMEOUT};
 use super::settings::Transactions;
 use super::timing::{Transfer, Trips};
 use crate::spec::conflict::{Conflict, excluded};
-use crate::spec::keys::{BYTES, COPIES, ENTRY, GROUPS, LINGER, MACHINE, PAYLOAD, PROTOCOL};
+use crate::spec::keys::{BYTES, COPIES, ENTRY, GROUPS, LINGER, MACHINE, PAYLOAD, POLICY, PROTOCOL};
 use crate::spec::{Batch, Key, MachineName, Point, duration_text};
 use crate::text::time_text;
 
@@ -29,6 +29,15 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
     } else if cross > 0.0 && participants > groups {
         let help = format!("set it to at least {participants}, or {CROSS} to 0");
         (&GROUPS, format!("{groups}, too few for {PARTICIPANTS} {participants}"), help)
+    } else if let Some(step) = point.get::<Option<u16>>(&FAILING_STEP).filter(|&step| step > participants) {
+        (
+            &FAILING_STEP,
+            format!("{step}, beyond {PARTICIPANTS} {participants}"),
+            format!("it can be at most {participants}"),
+        )
+    } else if point.get::<u16>(&READ_ONLY) >= participants {
+        let wrong = format!("that leaves none of {PARTICIPANTS} {participants} to write");
+        (&READ_ONLY, wrong, format!("it can be at most {}", participants - 1))
     } else if point.transactions.customers(groups) == 0 {
         (&ACCOUNTS, format!("{accounts}: each group needs two"), format!("set it to at least {}", 2 * groups))
     } else if point.batch.bytes < min_bytes {
@@ -46,7 +55,7 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
         );
         let recheck = duration_text(point.transactions.recheck);
         (&RECHECK, format!("{recheck}, so short that recovery would take running transactions for abandoned"), help)
-    } else if cross == 0.0 && !point.transactions.rules.scheme.has_locks() && point.transactions.rollback > 0.0 {
+    } else if cross == 0.0 && !point.transactions.rules.is_xa() && point.transactions.rollback > 0.0 {
         return excluded(
             point,
             &[&ROLLBACK],
@@ -55,7 +64,7 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
         );
     } else {
         let why = format!("{bank}, whose coordinators write and time their own commands");
-        return excluded(point, &[&PAYLOAD, &LINGER, &ENTRY], &MACHINE, &why);
+        return excluded(point, &[&PAYLOAD, &LINGER, &ENTRY, &POLICY], &MACHINE, &why);
     };
     Some(Conflict { keys: [key, &MACHINE], message: format!("{bank} with {key} {wrong}"), help })
 }

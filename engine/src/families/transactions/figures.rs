@@ -77,7 +77,7 @@ const MISHAPS: &[Figure] = &[
     less("blocked", "/transactions/counts/blocked", Number, "users who waited long for locked accounts").rank(2).unless_zero(),
     less("timeouts", "/transactions/counts/timeouts", Number, "attempts that lacked a vote for too long").rank(3).unless_zero(),
     less("rollbacks", "/transactions/counts/rollbacks", Number, "attempts that the application rolled back")
-        .rank(4).unless_zero(),
+        .rank(1).unless_zero().theory("/settlement/theory/rollbacks"),
     less("unsettled", "/transactions/unsettled", Number, "transactions that never settled").rank(0).summed().unless_zero(),
     less("split", "/transactions/split", Number, "transactions that committed at one participant and aborted at another")
         .rank(0).summed().unless_zero(),

@@ -38,8 +38,14 @@ table! {
         ACCOUNTS = axis("accounts", count(2, 1_000_000_000), "1_000_000").only(WITH_BANK) => transactions.accounts;
         /// share of transactions that read a customer's accounts in all groups, and check their sum
         AUDITS = axis("audits", SHARE, "0.0").only(WITH_BANK) => transactions.audits;
-        /// share of transactions that the application rolls back after its work
+        /// share of transactions that fail: XA and TCC roll back after their work, and otherwise one local transaction fails
         ROLLBACK = axis("rollback", SHARE, "0.0").only(WITH_ROLLBACKS) => transactions.rollback;
+        /// the step of a saga that fails in a rollback, counted from 1; auto for the last
+        FAILING_STEP = axis("failing_step", count(1, Members::MAX as u64), "auto").or_auto()
+            .only(when(&ROLLBACK, AboveZero).within(&WITH_SAGAS));
+        /// participants of a transfer that only read an account, and so leave at their vote
+        READ_ONLY = axis("read_only", count(0, Members::MAX as u64 - 1), "0")
+            .only(when(&WORK, Name(Work::Before.name())).within(&WITH_CROSSING));
         /// time from its start after which a coordinator stops waiting for votes
         VOTE_TIMEOUT = axis("vote_timeout", duration(Duration::from_millis(1), MINUTE), "250ms")
             .when(&SCHEME, Names(|name| is_among(name, &[Scheme::TwoPhase, Scheme::ThreePhase, Scheme::Tcc])))
@@ -76,8 +82,9 @@ const WITH_RECOVERY: Condition = when(&SCHEME, Names(|name| name != Scheme::None
 const WITH_RETRIES: Condition =
     when(&SCHEME, Names(|name| !is_among(name, &[Scheme::None, Scheme::Saga]))).released_as(Applies::Locks);
 const WITH_ROLLBACKS: Condition = when(&WORK, Name(Work::Before.name()))
-    .or(&SCHEME, Names(|name| is_among(name, &[Scheme::Tcc, Scheme::Saga])))
+    .or(&SCHEME, Names(|name| !is_among(name, &[Scheme::None, Scheme::TwoPhase, Scheme::Implicit])))
     .released_as(Applies::Xa);
+const WITH_SAGAS: Condition = when(&SCHEME, Name(Scheme::Saga.name()));
 const WITH_RECORD: Condition =
     when(&SCHEME, Names(|name| is_among(name, &[Scheme::TwoPhase, Scheme::Tcc, Scheme::Saga])));
 const WITH_DECIDER: Condition = when(&SCHEME, Names(|name| is_among(name, &[Scheme::TwoPhase, Scheme::Tcc])))

@@ -3,6 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::keys::READ_ONLY;
 use super::recording::{TransactionCounts, TransactionRecording};
 use super::timing::{Transfer, Trips};
 use crate::results::Percentiles;
@@ -28,7 +29,7 @@ pub struct TransactionResult {
     pub split: u64,
     /// Transactions that were not settled when the run ended.
     pub unsettled: u64,
-    /// Predicted figures; null with audits or rollbacks, or if only some transfers cross participants.
+    /// Predicted figures; null with audits, rollbacks or branches that only read, or if only some transfers cross participants.
     pub theory: Option<TransactionTheory>,
 }
 
@@ -98,7 +99,7 @@ impl TransactionTheory {
     /// Returns the predictions for a point. `measured_branches` held locks on average.
     fn of(point: &Point, measured_branches: f64) -> Option<Self> {
         let settings = point.transactions;
-        if settings.audits + settings.rollback + settings.cross.fract() > 0.0 {
+        if settings.audits + settings.rollback + settings.cross.fract() > 0.0 || point.get::<u16>(&READ_ONLY) > 0 {
             return None;
         }
         let transfer = Transfer::of(point);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use quorumbench_protocols::commit::{Decider, Rules, Scheme, Sequencing, Termination, Work};
 use serde::{Deserialize, Serialize};
 
-use super::keys::{FAILURES, HANDOVER, MARKS, RECONCILE, RELAY, SERIAL, STEP, TRIES};
+use super::keys::{FAILING_STEP, FAILURES, HANDOVER, MARKS, RECONCILE, RELAY, SERIAL, STEP, TRIES};
 use crate::spec::Point;
 use crate::spec::names::choices;
 
@@ -70,6 +70,7 @@ impl CallSettings {
         sequencing.serial = point.get(&SERIAL);
         sequencing.marks = point.get(&MARKS);
         sequencing.handover = point.get(&HANDOVER);
+        sequencing.failing_step = point.get::<Option<u16>>(&FAILING_STEP).map(|step| step as u8 - 1);
         Self {
             sequencing,
             step: point.get(&STEP),

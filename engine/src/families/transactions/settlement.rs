@@ -57,11 +57,13 @@ struct SettlementTheory {
     answered_ns: Option<u64>,
     /// Median time until settled, likewise.
     settled_ns: Option<u64>,
-    /// Mean log records of a transaction, for schemes without locks.
+    /// Mean log records of a transaction. Under locks, all must be transfers across participants, and retries are left out.
     records: Option<f64>,
     /// Wrong audits without faults: a share of `1 - exp(-λ W / C)`, for λ transfers a second that are half done for W, among C customers.
     anomalies: Option<f64>,
-    /// Compensated steps: all but the last of each saga that rolls back, without faults other than restarts.
+    /// Transactions that the application rolls back, without faults.
+    rollbacks: Option<f64>,
+    /// Compensated steps: those before the failing one of each saga that rolls back, without faults other than restarts.
     compensated: Option<f64>,
     /// Repeated calls, without faults.
     repeated: Option<f64>,
@@ -120,7 +122,8 @@ impl<'a> Mix<'a> {
         let usual = self.usual();
         let payees = f64::from(self.transfer.participants - 1);
         let transfers = self.in_window(self.crossing);
-        let fallible = transfers.map(|transfers| transfers * if scheme == Scheme::Tcc { payees + 1.0 } else { payees });
+        let calls_each = if scheme == Scheme::Tcc { payees + 1.0 } else { payees * (1.0 - settings.rollback) };
+        let fallible = transfers.map(|transfers| transfers * calls_each);
         let undisturbed = fallible.filter(|_| self.point.faults().is_empty() && !self.is_taken_over());
         let exhausted = calls.failures.powf(calls.tries.into());
         let retried = if scheme == Scheme::Notify { calls.failures - exhausted } else { calls.failures };
@@ -138,11 +141,14 @@ impl<'a> Mix<'a> {
         SettlementTheory {
             answered_ns: usual.map(|timing| timing.answered.as_nanos() as u64),
             settled_ns: usual.filter(|_| calls.failures == 0.0).map(|timing| timing.settled.as_nanos() as u64),
-            records: (!scheme.has_locks()).then_some(records),
+            records: (!scheme.has_locks() || self.crossing >= 1.0).then_some(records),
             anomalies: self.anomalies(),
+            rollbacks: self
+                .in_window(settings.rollback * if settings.rules.is_xa() { 1.0 } else { self.crossing })
+                .filter(|_| self.point.faults().is_empty()),
             compensated: transfers
                 .filter(|_| scheme == Scheme::Saga && keeps_load)
-                .map(|sagas| sagas * settings.rollback * payees),
+                .map(|sagas| sagas * settings.rollback * f64::from(self.transfer.steps_before_failure())),
             repeated: undisturbed
                 .filter(|_| (scheme.has_script() || scheme == Scheme::Tcc) && calls.failures < 1.0)
                 .map(|fallible| fallible * retried / (1.0 - calls.failures)),

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use quorumbench_protocols::commit::{Costs, Scheme};
+use quorumbench_protocols::commit::{Costs, Decider, Scheme};
 
+use super::keys::READ_ONLY;
 use super::settings::CallSettings;
 use crate::spec::Point;
 
@@ -78,7 +79,10 @@ impl<'a> Transfer<'a> {
         let settings = point.transactions;
         let calls = CallSettings::of(point);
         let participants = if settings.cross > 0.0 { u32::from(settings.participants) } else { 1 };
-        Self { point, calls, participants, costs: settings.rules.costs_with(calls.sequencing, participants) }
+        let mut costs = settings.rules.costs_with(calls.sequencing, participants);
+        // A branch that only reads is not told the outcome (XA, section 2.3.2).
+        costs.records -= point.get::<u32>(&READ_ONLY);
+        Self { point, calls, participants, costs }
     }
 
     /// Returns the way of a transfer that commits.
@@ -116,36 +120,49 @@ impl<'a> Transfer<'a> {
         Timing { voted, answered, settled, held, half_done, records: costs.records }
     }
 
-    /// Returns the way of a transfer that the application rolls back, for TCC and sagas.
+    /// Returns the way of a transfer that the application rolls back; `None` if the scheme has no such way. A local transaction
+    /// that fails takes no time to work.
     pub(super) fn rolled_back(&self, trips: Trips) -> Option<Timing> {
+        let Trips { question, round } = trips;
         let committed = self.committed(trips);
-        let Timing { answered, settled, half_done, records, .. } = committed;
-        let CallSettings { sequencing, step, relay, .. } = self.calls;
-        let payees = self.participants - 1;
-        match self.point.transactions.rules.scheme {
-            _ if payees == 0 => None,
-            // A rollback needs no decision record.
-            Scheme::Tcc => Some(Timing {
-                answered: answered.saturating_sub(trips.round),
-                settled: settled.saturating_sub(trips.round),
-                records: records - 1,
-                ..committed
-            }),
-            // The last step of a rollback is barred, and takes no time to work.
-            Scheme::Saga => {
-                let rounds = payees * (1 + u32::from(sequencing.handover));
-                let undoing = trips.round * rounds + relay / 2 * payees;
-                let answered = answered.saturating_sub(step) + undoing;
-                Some(Timing {
-                    answered,
-                    settled: answered,
-                    half_done: half_done + undoing,
-                    records: records + rounds,
-                    ..committed
-                })
-            }
-            _ => None,
+        let rules = self.point.transactions.rules;
+        let ended =
+            |answered, settled, records| Timing { answered, settled, half_done: Duration::ZERO, records, ..committed };
+        let without = |rounds: u32, records| {
+            let answered = committed.answered.saturating_sub(round * rounds);
+            ended(answered, answered + round, records)
+        };
+        match rules.scheme {
+            _ if self.participants == 1 => None,
+            // A rollback needs no decision record, and that of XA no votes either.
+            Scheme::Tcc => Some(without(1, 2 * self.participants)),
+            Scheme::TwoPhase => rules.is_xa().then(|| without(2, 2 * self.participants)),
+            Scheme::ThreePhase => Some(ended(question + round, question + 2 * round, 2 * self.participants - 1)),
+            Scheme::Saga => Some(self.compensated(round, committed)),
+            Scheme::Outbox | Scheme::Notify => Some(ended(round, round, 2)),
+            Scheme::HalfMessage => Some(ended(2 * round, 3 * round, 4)),
+            Scheme::None | Scheme::Implicit => None,
         }
+    }
+
+    /// The steps that a saga compensates when it rolls back.
+    pub(super) fn steps_before_failure(&self) -> u32 {
+        self.calls.sequencing.failing_step.map_or(self.participants - 1, u32::from)
+    }
+
+    /// Returns the way of a saga that rolls back.
+    fn compensated(&self, round: Duration, committed: Timing) -> Timing {
+        let CallSettings { sequencing, step, relay, .. } = self.calls;
+        let steps = self.steps_before_failure();
+        let marks = u32::from(sequencing.marks || sequencing.handover);
+        let rounds_back_and_forth = steps * (2 + marks + u32::from(sequencing.handover));
+        let half_done = round * rounds_back_and_forth + (step + relay) * steps;
+        let has_opening = self.point.transactions.rules.decider == Decider::Central && !sequencing.handover;
+        let other_rounds = 1 + u32::from(has_opening);
+        let answered = half_done + round * other_rounds;
+        let closings = if sequencing.handover { self.participants - 1 } else { 1 };
+        let records = rounds_back_and_forth + other_rounds + closings;
+        Timing { answered, settled: answered, half_done, records, ..committed }
     }
 
     /// Returns a lower bound of the slowest way without a fault: every relay takes its whole interval.

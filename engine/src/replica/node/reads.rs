@@ -100,8 +100,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
     pub(super) fn on_read(&mut self, mode: ReadMode, sequence: u64, frame: Frame) {
         let client = frame.head.from;
         if !self.reads.push(mode, frame) {
-            self.stats.busy += 1;
-            self.say(client, Request::Busy { sequence });
+            self.say_busy(client, sequence);
         }
     }
 

@@ -4,18 +4,24 @@ use std::ops::Range;
 
 use quorumbench_protocols::{Nanos, Protocol};
 
-use super::Node;
 use super::admission::Admission;
 use super::stages::{LeaderTimes, Leading, StageTimer};
+use super::{Counts, Node};
 use crate::load::batch::BatchHead;
 use crate::load::samples::BatchId;
 use crate::replica::machine::Machine;
 
 impl<P: Protocol, M: Machine> Node<P, M> {
-    /// Samples the batches that arrive from the window's beginning on. The node is one of so many `groups` of its replica.
+    /// Samples the batches that arrive from the window's beginning on, and reads the protocol's counters at its ends. The node is one of so many `groups` of its replica.
     pub(crate) fn sample_during(&mut self, window: Range<Nanos>, groups: usize) {
+        self.counters.count_during(window.clone());
         self.timer.window = window;
         self.timer.leading.samples.sharers = groups as u64;
+    }
+
+    /// Adds the increase of the protocol's own counters in the window.
+    pub(crate) fn add_counts(&self, counts: &mut Counts) {
+        self.counters.add_to(counts, &self.protocol);
     }
 
     /// Returns whether the last turn has applied a sampled batch, and so needs [`end_turn`](Self::end_turn).

@@ -32,7 +32,7 @@ use crate::text::shortened;
 
 pub(crate) mod cli;
 mod output;
-mod printed;
+pub(crate) mod printed;
 
 use printed::PrintedPoint;
 

@@ -14,7 +14,7 @@ use crate::text::files::MAX_OUTPUT;
 
 /// Sum of a program's lines about one point.
 #[derive(Debug)]
-pub(super) struct PrintedPoint {
+pub(crate) struct PrintedPoint {
     pub(super) axes: Map<String, Json>,
     pub(super) window_ns: f64,
     pub(super) responses: Histogram<u64>,
@@ -24,7 +24,7 @@ pub(super) struct PrintedPoint {
 }
 
 /// Parses lines. Several of one point are intervals that follow each other, and add up.
-pub(super) fn points<'a>(lines: impl Iterator<Item = &'a str>) -> Result<Vec<PrintedPoint>, String> {
+pub(crate) fn points<'a>(lines: impl Iterator<Item = &'a str>) -> Result<Vec<PrintedPoint>, String> {
     let mut points: Vec<PrintedPoint> = Vec::new();
     let mut places = BTreeMap::new();
     for line in lines {

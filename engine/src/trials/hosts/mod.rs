@@ -86,6 +86,17 @@ pub(crate) fn conduct<F: Hosted>(
     Ok(Costs { real: Real { interference, ..real }, machines: None })
 }
 
+/// Gives the first host one frame in each eighth of a cycle.
+#[cfg(feature = "fuzzing")]
+pub(crate) fn feed<F: Hosted>(point: &Point, frames: &[quorumbench_protocols::Frame]) {
+    let point = as_cluster::<F>(point);
+    let step_ns = F::cycle(&point).as_nanos() as u64 / 8;
+    let mut host = F::host(0, &point, &Plan { number: 1, first_cycle: Nanos(step_ns), seed: 1 }, &|| Nanos::ZERO);
+    for (step, frame) in (1..).zip(frames) {
+        host.handle(&|| Nanos(step * step_ns), &mut vec![frame.clone()], &mut HostOutput::default());
+    }
+}
+
 /// Converts the point to the form that the cluster's code expects: one replica per host, and no clients.
 fn as_cluster<F: Hosted>(point: &Point) -> Point {
     let mut point = remote::of(point).map_or_else(|| point.on_cores(1, core_ids().len()), |all| all.as_cluster(point));

@@ -92,17 +92,22 @@ impl Coordinator {
     }
 
     /// Sends a step. `Bar` takes its place where it must not happen any more, unless it has: in the check-back of a half
-    /// message, and at the end of a saga that rolls back.
+    /// message, and for a local transaction that fails.
     fn step(&mut self, step: u8, out: &mut Commands) {
         let (to, part) = self.plan.parts[usize::from(step)];
         let command = match self.rules.scheme {
             Scheme::HalfMessage if self.is_replay => Command::Bar,
-            Scheme::Saga if self.plan.rolls_back && self.is_last(step) => Command::Bar,
+            _ if self.plan.rolls_back && self.fails(step) => Command::Bar,
             _ if step == 0 && !self.has_central_row() => Command::Open(self.row(), Some(Side::Debit)),
             _ if self.sequencing.handover && !self.is_last(step) => Command::Open(self.row(), Some(Side::Credit)),
             _ => Command::Apply(part),
         };
         self.call(Stage::Step(step), to, command, out);
+    }
+
+    /// Returns whether this step is the one that fails in a rollback. A script with messages has only its first.
+    fn fails(&self, step: u8) -> bool {
+        self.rules.scheme.has_messages() || self.sequencing.failing_step == Some(step) || self.is_last(step)
     }
 
     fn on_step(&mut self, step: u8, out: &mut Commands) {

@@ -40,8 +40,7 @@ impl Gossip {
     /// interest.
     fn cycles(&self, nodes: usize) -> f64 {
         let most = if self.crash > 0.0 { Self::last_cycle(nodes) as f64 } else { f64::INFINITY };
-        // Nodes that join know nothing, so the epidemic never ends early.
-        if self.has_digests() && self.join > 0.0 {
+        if self.lasts_to_the_end() {
             return most;
         }
         let nodes = nodes as f64;

@@ -124,13 +124,10 @@ impl<'a> VirtualTime<'a> {
         let ends_cycle = self.next_at().0 / CYCLE > self.cycle;
         match self.gossip.style {
             _ if ends_cycle && self.cycle - (self.first - 1) >= self.overlay.last_cycle() => true,
-            _ if self.overlay.awaits_newcomers() => false,
+            _ if self.overlay.awaits_newcomers() || self.gossip.lasts_to_the_end() => false,
             _ if self.gossip.has_digests() => {
                 let is_under_way = self.trips.carry_updates();
-                ends_cycle
-                    && self.spreading == 0
-                    && self.gossip.join == 0.0
-                    && self.updates.are_settled(self.overlay.alive(), is_under_way)
+                ends_cycle && self.spreading == 0 && self.updates.are_settled(self.overlay.alive(), is_under_way)
             }
             // Nodes with nothing left to send still have their turns before the next broadcast.
             Style::Plumtree => ends_cycle && self.spreading == 0,

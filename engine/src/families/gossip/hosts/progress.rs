@@ -84,10 +84,10 @@ impl Hosted for Progress {
         let is_quiet = self.is_quiet(hosts);
         match &self.gossip {
             _ if hosts.iter().all(|host| host.is_last) => true,
-            _ if hosts[0].awaits_newcomers => false,
-            // While nodes join, some never know the updates. Rumors beside anti-entropy must have died out too.
+            gossip if hosts[0].awaits_newcomers || gossip.lasts_to_the_end() => false,
+            // Rumors beside anti-entropy must have died out too.
             gossip if gossip.has_digests() => {
-                gossip.join == 0.0 && (is_quiet || gossip.anti_entropy_every == 0) && are_settled(hosts, is_quiet)
+                (is_quiet || gossip.anti_entropy_every == 0) && are_settled(hosts, is_quiet)
             }
             _ => is_quiet,
         }

@@ -27,6 +27,7 @@ mod asynchronous;
 mod bits;
 mod history;
 mod interest;
+mod mail;
 mod median;
 mod members;
 mod newcomers;
@@ -95,17 +96,10 @@ impl<'a> Population<'a> {
     /// Runs one epidemic from beginning to end. Returns `None` if `go_on`, called in every cycle, returns false.
     pub fn trial(&mut self, mut prng: Prng, go_on: &dyn Fn() -> bool) -> Option<EpidemicTrial> {
         match &mut self.algorithm {
-            Algorithm::Mail => go_on().then(|| mail(self.nodes as u64 - 1, self.gossip.loss, &mut prng)),
+            Algorithm::Mail => mail::trial(self.nodes, self.gossip, &mut prng, go_on),
             Algorithm::Contacts(spread) => spread.trial(prng, go_on),
             Algorithm::Median(median) => median.trial(prng, go_on),
             Algorithm::Tree(tree) => tree.trial(prng, go_on),
         }
     }
-}
-
-/// Runs direct mail: the origin sends the update to every other node, and each message may be lost (Demers et al. 1987,
-/// section 1.2).
-fn mail(others: u64, loss: f64, prng: &mut Prng) -> EpidemicTrial {
-    let arrived = if loss > 0.0 { (0..others).filter(|_| prng.unit() >= loss).count() as u64 } else { others };
-    EpidemicTrial { arrivals: vec![arrived], sent: others, contacts: others, ..EpidemicTrial::default() }
 }

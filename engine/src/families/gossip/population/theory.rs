@@ -16,7 +16,9 @@ pub(super) fn of(nodes: usize, gossip: &Gossip, traffic: f64) -> Theory {
         && gossip.rounds == Rounds::Synchronous
         && gossip.acts == Acts::NextCycle;
     match gossip.style {
-        Style::DirectMail => Theory { rounds_last: Some(1.0), residue: Some(gossip.loss), residue_of_traffic: None },
+        Style::DirectMail => {
+            Theory { rounds_last: Some(1.0), residue: Some(missed_mail(nodes, gossip)), residue_of_traffic: None }
+        }
         _ if !plain => Theory::default(),
         Style::AntiEntropy => Theory {
             rounds_last: (gossip.fanout == 1).then(|| rounds(nodes, gossip.exchange)),
@@ -33,6 +35,15 @@ pub(super) fn of(nodes: usize, gossip: &Gossip, traffic: f64) -> Theory {
             residue_of_traffic: (gossip.exchange == Exchange::Push).then(|| (-traffic).exp()),
         },
     }
+}
+
+/// Returns the share of the nodes that are up at the end, and lack a direct mail: all but those that got it and never crashed.
+fn missed_mail(nodes: usize, gossip: &Gossip) -> f64 {
+    let cycles = if gossip.lasts_to_the_end() { Gossip::last_cycle(nodes) } else { 1 };
+    let stays = 1.0 - gossip.crash;
+    let up = (0..cycles).fold(1.0, |up: f64, _| up * stays + gossip.join.min(1.0 - up));
+    let never_down = (1.0 - gossip.newcomers as f64 / nodes as f64) * stays.powf(cycles as f64) / up;
+    gossip.loss + (1.0 - gossip.loss) * (1.0 - never_down)
 }
 
 /// Returns the rounds until every node knows the update. Push: Pittel, *On Spreading a Rumor* (1987). Pull, once half of the

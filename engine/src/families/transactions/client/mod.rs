@@ -79,7 +79,7 @@ pub(super) fn workload(point: &Point, client: NodeId, seed: u64, is_traced: bool
     point.has_transactions().then(|| -> Box<dyn Workload> {
         Box::new(TransactionManager {
             health: Health::default(),
-            transfers: Transfers::new(settings, point.cluster.groups, seed),
+            transfers: Transfers::new(point, seed),
             coordinators: Coordinators::new(point, client, &Prng::new(seed), is_traced),
             groups: vec![Group::default(); point.cluster.groups.into()],
             window: point.batch.window.div_ceil(point.load.clients),

@@ -3,7 +3,8 @@
 use quorumbench_protocols::Prng;
 use quorumbench_protocols::commit::{Bank, Part, Participant, Plan};
 
-use crate::spec::Transactions;
+use super::super::keys::READ_ONLY;
+use crate::spec::{Point, Transactions};
 
 /// A seeded stream of transactions.
 ///
@@ -14,14 +15,21 @@ pub(super) struct Transfers {
     settings: Transactions,
     /// All groups, in any order.
     groups: Vec<Participant>,
+    /// The participants of a transfer that only read.
+    readers: u16,
     prng: Prng,
 }
 
 const MAX_AMOUNT: u64 = 100;
 
 impl Transfers {
-    pub(super) fn new(settings: Transactions, groups: u16, seed: u64) -> Self {
-        Self { settings, groups: (0..groups).collect(), prng: Prng::new(seed) }
+    pub(super) fn new(point: &Point, seed: u64) -> Self {
+        Self {
+            settings: point.transactions,
+            groups: (0..point.cluster.groups).collect(),
+            readers: point.get(&READ_ONLY),
+            prng: Prng::new(seed),
+        }
     }
 
     /// Draws the next transaction.
@@ -33,7 +41,7 @@ impl Transfers {
         } else if self.prng.unit() < self.settings.cross {
             self.across(account, amount)
         } else {
-            vec![(self.group(0), Part::one(account, -amount).and(account ^ 1, amount))]
+            vec![(self.group(0), within(account, amount))]
         };
         Plan { parts, rolls_back: self.prng.unit() < self.settings.rollback }
     }
@@ -44,13 +52,17 @@ impl Transfers {
         parts.map(|part| part.is_read_only().then_some(2 * Bank::OPENING_BALANCE)).sum()
     }
 
-    /// Returns a transfer in which `payer` pays `amount` to an account at each other participant.
+    /// Returns a transfer in which `payer` pays `amount` to an account at each other participant that writes. Without any, it pays
+    /// the customer's second account.
     fn across(&mut self, payer: u32, amount: i32) -> Vec<(Participant, Part)> {
-        let payees = self.settings.participants - 1;
-        let mut parts = Vec::with_capacity(self.settings.participants.into());
-        parts.push((self.group(0), Part::one(payer, -amount * i32::from(payees))));
-        for nth in 1..=payees {
+        let participants = self.settings.participants;
+        let payees = participants - 1 - self.readers;
+        let debit = if payees > 0 { Part::one(payer, -amount * i32::from(payees)) } else { within(payer, amount) };
+        let mut parts = Vec::with_capacity(participants.into());
+        parts.push((self.group(0), debit));
+        for nth in 1..participants {
             let payee = if self.settings.audits > 0.0 { payer ^ self.prng.below(2) as u32 } else { self.account() };
+            let amount = if nth <= payees { amount } else { 0 };
             // A row has one credit for all payees.
             let shared = parts.get(1).filter(|_| self.settings.rules.scheme.has_script()).map(|&(_, credit)| credit);
             parts.push((self.group(nth.into()), shared.unwrap_or(Part::one(payee, amount))));
@@ -68,4 +80,9 @@ impl Transfers {
         self.groups.swap(nth, drawn);
         self.groups[nth]
     }
+}
+
+/// Returns a transfer between the two accounts that a customer has in one group.
+fn within(account: u32, amount: i32) -> Part {
+    Part::one(account, -amount).and(account ^ 1, amount)
 }

@@ -1,0 +1,36 @@
+//! Entries to private parsers, for the targets in `fuzz/`.
+
+use quorumbench_protocols::Frame;
+
+use super::editing;
+use crate::cluster::feed_replica;
+use crate::registry;
+use crate::run::external::printed;
+use crate::spec::Point;
+use crate::systems::{SystemSession, SystemSettings};
+
+/// Gives a replica of the point, or a host of its trials, one frame in each turn.
+pub fn feed(point: &Point, frames: &[Frame]) {
+    match registry::trials_of(point.cluster.protocol) {
+        Some(trials) => trials.feed_host.into_iter().for_each(|feed| feed(point, frames)),
+        None => feed_replica(point, frames),
+    }
+}
+
+/// Returns a session of each kind that the point's system has.
+pub fn sessions(point: &Point) -> Vec<Box<dyn SystemSession>> {
+    let Some(card) = point.cluster.protocol.card().system else { return Vec::new() };
+    let settings = SystemSettings::of(point);
+    let questions = card.limit_questions.iter().map(|question| question(&settings));
+    [card.adapter.session(&settings), card.adapter.status_session(&settings)].into_iter().chain(questions).collect()
+}
+
+/// Returns whether the bytes are an editing trace.
+pub fn is_trace(bytes: &[u8]) -> bool {
+    editing::trace::parse(bytes).is_ok()
+}
+
+/// Returns whether the text is an output of a program that `measure` takes.
+pub fn is_printed(text: &str) -> bool {
+    printed::points(text.lines()).is_ok()
+}
