@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Takes the reference runs anew: what results/reference/ holds, and the README's table and picture come from. Four minutes
+# Takes the reference runs anew: what results/reference/ holds, and the README's picture comes from. Four minutes
 # and a build, on a machine with nothing else to do; `quorumbench doctor` says whether this is one.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -11,7 +11,7 @@ take() { # NAME CONFIG [--set KEY=VALUE]...
     local name=$1 config=$2 kept=results/reference/$1
     shift 2
     mkdir -p "$out/$name" "$kept"
-    ${CARGO_TARGET_DIR:-target}/release/quorumbench run "bench-configs/$config" --out "$out/$name" "$@" >"$out/$name/table.txt"
+    ${CARGO_TARGET_DIR:-target}/release/quorumbench run "$config" --out "$out/$name" "$@" >"$out/$name/table.txt"
     rm -f "$kept"/*
     cp "$out/$name"/*/{manifest.json,points.jsonl,intervals.csv} "$kept"
     # Removes the local paths.
@@ -20,10 +20,11 @@ take() { # NAME CONFIG [--set KEY=VALUE]...
     ${CARGO_TARGET_DIR:-target}/release/quorumbench report "$kept" --out "$out/$name/report.html" --svg "$kept"
 }
 
-take quickstart quickstart.toml
-take curves curves.toml --set repetitions=7
-# The README needs only the curves.
+take quickstart quickstart
+take curves curves --set repetitions=7
 rm results/reference/curves/{answer,percentiles}-*.svg
-take gossip gossip-scale.toml --set nodes=[1_000,10_000,100_000]
-# The README's table.
-UPDATE=1 cargo test --locked --quiet -p quorumbench --test all -- tidy::the_readme_has_the_table_of_the_reference_run
+take gossip gossip-scale --set nodes=[1_000,10_000,100_000]
+# The README's config, of which it shows only the curves.
+sed -n '/^```toml$/,/^```$/{/^```/!p}' README.md >"$out/size.toml"
+take size "$out/size.toml"
+find results/reference/size -name '*.svg' ! -name latency-1-1.svg -delete

@@ -1,4 +1,5 @@
-//! Follows `docs/tutorial.md` as a reader would: saves its config, runs its commands, and finds the output that it quotes.
+//! Follows `docs/tutorial.md` and the README's sample as a reader would: saves the config, runs the commands, and finds the output
+//! that is quoted.
 
 use crate::support;
 
@@ -18,13 +19,24 @@ struct CodeBlock<'a> {
 #[test]
 #[ignore = "long"]
 fn the_commands_of_the_tutorial_print_what_it_quotes() {
-    let page = fs::read_to_string(root().join("docs/tutorial.md")).expect("the tutorial");
+    follow(&fs::read_to_string(root().join("docs/tutorial.md")).expect("the tutorial"));
+}
+
+#[test]
+#[ignore = "long"]
+fn the_readmes_config_gives_the_answer_that_it_quotes() {
+    let readme = fs::read_to_string(root().join("README.md")).expect("a README");
+    let (sample, _) = readme.split_once("\n## ").expect("a section after the sample");
+    follow(&sample.replacen("```text", "```sh\nquorumbench run size.toml\n```\n```text", 1));
+}
+
+fn follow(page: &str) {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let mut printed = String::new();
     let mut quotes = 0;
-    for CodeBlock { language, text } in code_blocks(&page) {
+    for CodeBlock { language, text } in code_blocks(page) {
         match language {
-            "toml" => fs::write(folder.path().join("zones.toml"), text).expect("written"),
+            "toml" => fs::write(folder.path().join("size.toml"), text).expect("written"),
             "sh" => printed = text.lines().map(|command| run_in_shell(command, folder.path())).collect(),
             "text" => {
                 assert!(unwrapped(&printed).contains(&unwrapped(text)), "quoted:\n{text}\nprinted:\n{printed}");
@@ -33,7 +45,7 @@ fn the_commands_of_the_tutorial_print_what_it_quotes() {
             _ => panic!("this test cannot check a block of the language `{language}`"),
         }
     }
-    assert!(quotes > 0, "the tutorial quotes no output");
+    assert!(quotes > 0, "the page quotes no output");
 }
 
 fn code_blocks(page: &str) -> impl Iterator<Item = CodeBlock<'_>> {
