@@ -104,6 +104,19 @@ fn the_program_chooses_alike_for_all_transports_machines_and_logs() {
 }
 
 #[test]
+fn large_values_over_sockets_unpin_all_points_of_a_config_with_too_few_cores() {
+    for (set, expected) in [
+        (["transport=[mem,tokio-tcp]", "payload=[16B,8KiB]"], "off"),
+        (["transport=tokio-tcp", "payload=8191B"], "spread"),
+        (["transport=tokio-tcp", "payload=99.9% 16B + 0.1% 16KiB"], "spread"),
+        (["transport=mem", "payload=8KiB"], "spread"),
+    ] {
+        let (_, points) = sweep(&set);
+        assert!(!points.is_empty() && points.iter().all(|point| point.chosen["pin"] == expected), "{set:?}");
+    }
+}
+
+#[test]
 fn a_choice_that_differs_between_rows_stands_in_the_table() {
     let (said, _) = sweep(&["commands=[1,8]", "pin=[auto,off]"]);
     let names = |line: &str| line.split_whitespace().take(3).collect::<Vec<_>>().join(" ");

@@ -108,7 +108,7 @@ names! {
 names! {
     /// Assignment of nodes' threads to cores.
     Pin {
-        Auto = "auto": "spread; but off at every point of a config that has logs on a disk, and more nodes than cores",
+        Auto = "auto": "spread; but off at every point of a config that has more nodes than cores, and either logs on a disk or values of 8 KiB or more over sockets",
         Spread = "spread": "each thread on a core of its own; where there are too few, round robin over them",
         Off = "off": "wherever the kernel puts it, which may differ from run to run",
     }

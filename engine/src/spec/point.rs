@@ -76,9 +76,9 @@ pub struct Point {
     /// Values of the families' keys that differ from their defaults: each key's coordinate, and the value as TOML.
     #[serde(default)]
     pub(super) family_values: Vec<(String, String)>,
-    /// Most nodes of any point of the config that has logs on a disk; 0 without one.
+    /// Most nodes of any point of the config that would load cores unevenly if it were pinned; 0 without one.
     #[serde(default)]
-    pub(super) most_nodes_with_logs: usize,
+    pub(super) most_uneven_nodes: usize,
     /// The percentiles of `cost.sync`, unless it is one duration.
     #[serde(default)]
     pub(super) sync_spread: Option<SyncTimes>,
@@ -181,11 +181,9 @@ impl Point {
     /// Returns how threads are pinned on a machine: as configured, or what [`Pin::Auto`] means there. On one machine that is
     /// the same for all points of a config.
     pub(crate) fn pin_on(&self, cores: usize, nodes: usize) -> Pin {
-        // With more nodes than cores, a thread pinned to the core of one that writes a log would wait while another core is
-        // free.
         let most = if self.cluster.placement == Placement::Hosts { nodes } else { usize::MAX };
         match self.cluster.pin {
-            Pin::Auto if self.most_nodes_with_logs.min(most) > cores => Pin::Off,
+            Pin::Auto if self.most_uneven_nodes.min(most) > cores => Pin::Off,
             Pin::Auto => Pin::Spread,
             chosen => chosen,
         }

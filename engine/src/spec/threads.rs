@@ -6,11 +6,22 @@ use super::keys::{ARRIVAL, DURABILITY, EMULATION, PLACEMENT, THREADS, TRANSPORT,
 use super::names::{Durability, Emulation, Placement, ThreadsName, TransportName};
 use super::point::Point;
 
-/// Tells each point the size of the largest cluster with logs, so that all are pinned alike.
+/// The mean size of values from which copying them takes most of a node's time. On two cores, pinning costs nothing with 4 KiB,
+/// and a sixth of the throughput with 64 KiB.
+const MIN_LARGE_VALUE_BYTES: usize = 8 << 10;
+
+/// Tells each point the size of the largest cluster with an uneven load, so that all are pinned alike.
 pub(super) fn lay(drafts: &mut [Draft]) {
-    let with_logs = drafts.iter().filter(|draft| draft.point.storage.durability != Durability::None);
-    let most = with_logs.map(|draft| draft.point.nodes()).max().unwrap_or_default();
-    drafts.iter_mut().for_each(|draft| draft.point.most_nodes_with_logs = most);
+    let uneven = drafts.iter().filter(|draft| has_uneven_load(&draft.point));
+    let most = uneven.map(|draft| draft.point.nodes()).max().unwrap_or_default();
+    drafts.iter_mut().for_each(|draft| draft.point.most_uneven_nodes = most);
+}
+
+/// Returns whether a pinned thread would often wait for its core while another is idle: beside one that writes a log, or beside a
+/// leader of large values, which makes half of all copies to and from sockets.
+fn has_uneven_load(point: &Point) -> bool {
+    let has_large_values = point.cluster.transport.has_sockets() && point.payloads().mean() >= MIN_LARGE_VALUE_BYTES;
+    point.storage.durability != Durability::None || (has_large_values && !point.shares_threads())
 }
 
 /// Refuses shared threads for nodes that need their own.
