@@ -5,6 +5,7 @@ use std::fs::{self, File};
 use std::path::Path;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use quorumbench_protocols::{Frame, Head, NodeId, Payload, Recipients, Transmit};
 use quorumbench_testing::{PATIENCE, or_skip};
 use quorumbench_transports::gather::Gather;
@@ -31,6 +32,22 @@ fn echo(mut node: Uring, clock: Clock) {
     while node.counters().lost_connections == 0 {
         node.recv(clock.now() + SECOND, &mut inbox).expect("receives");
         inbox.drain(..).for_each(|frame| send(&mut node, 1, frame.head.words[0]));
+    }
+}
+
+/// Waits until the echo answers, and nothing is on its way.
+fn meet(zero: &mut Uring, clock: Clock) {
+    let mut inbox = Vec::new();
+    while inbox.is_empty() {
+        assert!(clock.now().0 < PATIENCE_NS, "they do not meet");
+        send(zero, 0, 0);
+        zero.recv(clock.now() + 1_000_000, &mut inbox).expect("receives");
+    }
+    // Answers keep their order, so none is on its way after this one.
+    send(zero, 0, u64::MAX);
+    while inbox.last().is_none_or(|frame| frame.head.words[0] != u64::MAX) {
+        assert!(clock.now().0 < PATIENCE_NS, "no answer");
+        zero.recv(clock.now() + SECOND, &mut inbox).expect("receives");
     }
 }
 
@@ -71,18 +88,8 @@ fn one_enter_sends_and_waits() {
     let Some(_) = or_skip("io_uring", probe()) else { return };
     let clock = Clock::start();
     let (mut zero, other) = pair::join(clock, &Options::default(), move |one| echo(one, clock));
+    meet(&mut zero, clock);
     let mut inbox = Vec::new();
-    while inbox.is_empty() {
-        assert!(clock.now().0 < PATIENCE_NS, "they do not meet");
-        send(&mut zero, 0, 0);
-        zero.recv(clock.now() + 1_000_000, &mut inbox).expect("receives");
-    }
-    // Answers keep their order, so none is on its way after this one.
-    send(&mut zero, 0, u64::MAX);
-    while inbox.last().is_none_or(|frame| frame.head.words[0] != u64::MAX) {
-        assert!(clock.now().0 < PATIENCE_NS, "no answer");
-        zero.recv(clock.now() + SECOND, &mut inbox).expect("receives");
-    }
     let before = zero.counters();
     for number in 1..=ROUNDS {
         inbox.clear();
@@ -92,6 +99,24 @@ fn one_enter_sends_and_waits() {
     }
     let spent = zero.counters().since(before);
     assert!(spent.syscalls <= ROUNDS + ROUNDS / 100, "one a round trip: {} in {ROUNDS}", spent.syscalls);
+    drop(zero);
+    other.join().expect("the echo ends well");
+}
+
+#[test]
+fn a_frame_that_fills_the_socket_is_finished_without_other_events() {
+    let Some(_) = or_skip("io_uring", probe()) else { return };
+    let (clock, options) = (Clock::start(), Options::default());
+    let (mut zero, other) = pair::join(clock, &options, move |one| echo(one, clock));
+    meet(&mut zero, clock);
+    // A long wait ends the polling, which would notice any completion.
+    let mut inbox = Vec::new();
+    zero.recv(clock.now() + SECOND / 100, &mut inbox).expect("receives");
+    let head = Head { kind: 1, body_len: options.max_body as u32, words: [7; 6], ..Head::default() };
+    let body = Bytes::from(vec![0; options.max_body]).into();
+    zero.send(&mut vec![Transmit { to: Recipients::One(NodeId(1)), head, body }]).expect("sends");
+    zero.recv(clock.now() + PATIENCE_NS, &mut inbox).expect("receives");
+    assert_eq!(inbox.iter().map(|frame| frame.head.words[0]).collect::<Vec<_>>(), [7]);
     drop(zero);
     other.join().expect("the echo ends well");
 }

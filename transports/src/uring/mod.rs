@@ -3,7 +3,7 @@
 //! Each connection receives into its own chunks, in order, so frames are sliced where the kernel put them. Outgoing
 //! frames are gathered per peer, with one write under way per socket. [`Transport::recv`] submits the writes and waits
 //! in the same call. Socket writes never wait for room, so they complete on submission, and the call waits for one
-//! completion more than there are such writes. File writes take longer, and their completions end the wait too.
+//! completion more than there are small writes. The completions of large writes and of file writes end the wait.
 //!
 //! `ring` is the boundary to the kernel, and the only file here with `unsafe`. `connection` handles one socket, `peers`
 //! opens and closes connections, and `files` writes to files.

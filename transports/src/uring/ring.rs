@@ -38,7 +38,7 @@ pub(super) struct Ring {
     /// Borrows `*inner`, and is gone before it.
     submitter: Submitter<'static>,
     inner: NonNull<IoUring>,
-    /// Writes queued since the last enter that always complete on submission. A wait for another event must ask for
+    /// Small writes queued since the last enter, which complete on submission. A wait for another event must ask for
     /// that many more completions.
     inline_writes: usize,
     /// Times that the kernel was entered.
@@ -58,6 +58,8 @@ pub(super) struct Completion {
 const SUBMISSIONS: u32 = 256;
 /// Receives of many connections may complete in one enter. Beyond this the kernel keeps them back.
 const COMPLETIONS: u32 = 4096;
+/// The most bytes that a new socket takes at once. A larger write may leave a rest to be written, so its completion ends a wait.
+const MAX_SMALL_WRITE_BYTES: usize = 32 << 10;
 
 impl Ring {
     /// A ring for the calling thread.
@@ -91,7 +93,7 @@ impl Ring {
         Ok(Capabilities { incremental, zero_copy })
     }
 
-    /// Submits what is queued, and waits for something to happen other than writes that are over at once.
+    /// Submits what is queued, and waits for something to happen other than small writes.
     pub(super) fn enter(&mut self, patience: Patience) -> io::Result<()> {
         let inline = std::mem::take(&mut self.inline_writes);
         let wait = patience != Patience::None && !self.has_completions();
@@ -370,7 +372,7 @@ impl SendOp {
         // when the write is complete, and in `abandon`, when none is under way.
         unsafe { ring.push(entry, Op::Write, self.tag) }?;
         self.load.out = true;
-        ring.inline_writes += usize::from(!self.patient);
+        ring.inline_writes += usize::from(!self.patient && self.asked <= MAX_SMALL_WRITE_BYTES);
         Ok(())
     }
 
