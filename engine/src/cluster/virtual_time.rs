@@ -263,8 +263,6 @@ impl World {
         }
         member.reading.cpu_ns += cost;
         member.reading.sends += sends;
-        member.reading.counters.sent_frames += sent;
-        member.reading.counters.sent_bytes += sent_bytes;
         let leads = matches!(&member.actor, Actor::Replica(replica) if replica.leader() == Some(id));
         if leads && !member.leads {
             self.control.hear(Notice::Event { at: now, kind: EventKind::Leader, node: id });
@@ -305,8 +303,13 @@ impl World {
         let bytes = Head::BYTES + transmit.body.len();
         for to in transmit.to.iter() {
             let frame = Frame { head: transmit.head, body: transmit.body.clone() };
-            if !self.pass(departs, from, to.0 as usize, bytes, What::Frame(frame)) {
-                self.members[from].reading.counters.dropped_frames += 1;
+            let passes = self.pass(departs, from, to.0 as usize, bytes, What::Frame(frame));
+            let counters = &mut self.members[from].reading.counters;
+            if passes {
+                counters.sent_frames += 1;
+                counters.sent_bytes += bytes as u64;
+            } else {
+                counters.dropped_frames += 1;
             }
         }
     }

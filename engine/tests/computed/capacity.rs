@@ -45,6 +45,24 @@ fn a_card_holds_over_links_that_lose_packets() {
     assert_near(&run("", &[&SATURATED, &["loss=0.001", "duration=5s"]]), "/completed_per_s", &[5684.0], 0.1);
 }
 
+/// The open slots of 32 MiB take about one election timeout over a card, and those of 128 MiB four. No batch times out.
+#[test]
+fn every_protocol_recovers_with_large_values_in_flight_and_without_a_flood_of_copies() {
+    let kill = "faults = [{ at = '1s', kind = 'kill', target = 'leader' }]";
+    let load = ["arrival=closed", "outstanding=[32,128]", "payload=1MiB", "card=1Gbit", "warmup=3s", "duration=10s"];
+    let lines = stored(&run(kill, &[&load, &["protocol=raft,multipaxos,zab", "resend=10s"]]));
+    assert_eq!(lines.len(), 6);
+    for line in lines {
+        let number = |place: &str| line.pointer(place).and_then(Json::as_f64).expect(place);
+        let (axes, outstanding) = (&line["axes"], number("/axes/outstanding"));
+        let crossing_ns = outstanding * f64::from(1 << 20) * 8.0;
+        assert!(number("/faults/0/gap_ns") < 1.5e9 + 2.0 * crossing_ns, "{axes}: {}", line["faults"]);
+        assert_eq!(line["errors"], 0, "{axes}");
+        assert!(number("/resent") <= 4.0 * outstanding, "{axes}: {}", line["resent"]);
+        assert!(number("/nodes/leader_bytes_per_s") <= 125e6, "{axes}: {}", line["nodes"]);
+    }
+}
+
 #[test]
 fn clients_share_the_card_of_the_replica_that_they_send_to() {
     let ran = run("", &[&SATURATED, &["protocol=echo", "replicas=1", "clients=8"]]);

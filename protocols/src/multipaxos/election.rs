@@ -12,7 +12,7 @@
 //! one. A candidate keeps its ballot until it is preempted itself, so outbidding it once is enough.
 
 use super::leader::Leader;
-use super::message::Prepare;
+use super::message::{Prepare, Promise};
 use super::scout::Scout;
 use super::{MultiPaxos, State};
 use crate::io::Outbox;
@@ -66,6 +66,17 @@ impl MultiPaxos {
             self.replica.promise_due = Some(from);
             self.replica.timer.rearm(now);
             self.state = State::Follower(super::Follower::new(None, now));
+        }
+    }
+
+    /// Phase 1b at a candidate. At an acceptor, the promise of its candidate means that phase 1 makes progress.
+    pub(super) fn on_promise(&mut self, now: Nanos, from: NodeId, promise: &Promise) {
+        match &mut self.state {
+            State::Scout(scout) => scout.on_promise(&mut self.replica, from, promise),
+            State::Follower(_) if promise.ballot == self.replica.promised && from == promise.ballot.node => {
+                self.replica.timer.rearm(now);
+            }
+            State::Follower(_) | State::Leader(_) => {}
         }
     }
 

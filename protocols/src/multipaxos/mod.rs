@@ -201,11 +201,7 @@ impl MultiPaxos {
                     scout.on_report(&self.replica, from, &report, &frame.body);
                 }
             }
-            Message::Promise(promise) => {
-                if let State::Scout(scout) = &mut self.state {
-                    scout.on_promise(&mut self.replica, from, &promise);
-                }
-            }
+            Message::Promise(promise) => self.on_promise(now, from, &promise),
             Message::Preempted { ballot, led } => {
                 self.replica.seen = self.replica.seen.max(ballot);
                 self.on_preempted(now, ballot, led, out);

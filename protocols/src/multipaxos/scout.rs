@@ -21,6 +21,8 @@ pub(super) struct Scout {
     retry_at: Nanos,
     /// Number of times that the candidate asked.
     tries: usize,
+    /// The reports and decided slots that the candidate had when it last asked.
+    progress: u64,
     /// The answers by node id.
     answers: Vec<Answer>,
     /// The value of the highest ballot in each slot.
@@ -60,6 +62,7 @@ impl Scout {
             asked: false,
             retry_at: now.later(replica.heartbeat),
             tries: 0,
+            progress: 0,
             answers: vec![Answer::default(); replica.voters.end()],
             adopted: BTreeMap::new(),
         }
@@ -127,8 +130,23 @@ impl Scout {
                 let prepare = Prepare { ballot: self.ballot, from, transfer: self.transfer };
                 replica.send(Recipients::Peers(silent), Message::Prepare(prepare), out);
             }
+            self.announce_progress(replica, out);
         }
         self.is_promised(replica) || self.catch_up(replica, out)
+    }
+
+    /// Keeps the acceptors from campaigning in a long phase 1, for as long as values arrive. Large values take longer than an
+    /// election timeout, and each new candidate would be sent all of them again. The message is this node's own promise.
+    fn announce_progress(&mut self, replica: &Replica, out: &mut Outbox) {
+        let reports: usize = self.answers.iter().map(|answer| answer.reported.len()).sum();
+        let before = std::mem::replace(&mut self.progress, replica.log.last().0 + reports as u64);
+        let is_long =
+            self.tries > 1 && replica.heartbeat.saturating_mul(self.tries as u64) > replica.timer.shortest() / 2;
+        if is_long && self.progress > before {
+            let (decided, from) = (replica.log.last(), replica.acceptor.next());
+            let promise = Promise { ballot: self.ballot, decided, from, count: 0 };
+            replica.send(Recipients::Peers(replica.peers), Message::Promise(promise), out);
+        }
     }
 
     /// Returns whether a quorum has promised, and this node has everything that they know to be decided. Their reports

@@ -15,6 +15,9 @@ use crate::load::probe::{LeaderProbe, PING};
 const PINGS_PER_RESEND: u64 = 10;
 /// The longest wait for an answer, as a multiple of that time. An outage would otherwise lengthen the next one.
 const MAX_BACKOFF: u64 = 16;
+/// The size from which a refused batch waits for a leader's answer to a probe. Copies of such batches after each short pause
+/// would fill the links that the election needs.
+const MIN_LARGE_BATCH_BYTES: usize = 8 << 10;
 
 impl Lane {
     /// Handles a replica that does not lead, or that leads and lacks this batch. Resends the batch at once if the leader is
@@ -84,10 +87,14 @@ impl Lane {
     }
 
     fn postpone(&mut self, now: Nanos, sequence: u64, shared: &mut Shared) {
+        let is_probing = self.is_leaderless && self.route.home.is_none();
         if let Some(flight) = self.flights.get_mut(sequence) {
+            let awaits_leader = is_probing
+                && flight.body.len() >= MIN_LARGE_BATCH_BYTES
+                && flight.needs_leader(shared.options.anywhere);
             flight.redirects = 0;
             flight.refused = true;
-            flight.retry_at = now + SEARCH_PAUSE_NS;
+            flight.retry_at = now + if awaits_leader { shared.patience_ns() } else { SEARCH_PAUSE_NS };
             self.retries.add(flight.retry_at, sequence);
             shared.retry_by(flight.retry_at);
         }
