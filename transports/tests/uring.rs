@@ -4,6 +4,8 @@
 use std::fs::{self, File};
 use std::path::Path;
 use std::sync::Arc;
+use std::thread;
+use std::time::Duration;
 
 use bytes::Bytes;
 use quorumbench_protocols::{Frame, Head, NodeId, Payload, Recipients, Transmit};
@@ -17,6 +19,8 @@ use quorumbench_transports::{Clock, Mesh, Options, Role, Transport};
 mod pair;
 
 const ROUNDS: u64 = 1000;
+/// The number of a frame after which the echo reads nothing for a while. It gets no answer.
+const PAUSE: u64 = ROUNDS + 1;
 const SECOND: u64 = 1_000_000_000;
 const PATIENCE_NS: u64 = PATIENCE.as_nanos() as u64;
 
@@ -31,7 +35,12 @@ fn echo(mut node: Uring, clock: Clock) {
     let mut inbox: Vec<Frame> = Vec::new();
     while node.counters().lost_connections == 0 {
         node.recv(clock.now() + SECOND, &mut inbox).expect("receives");
-        inbox.drain(..).for_each(|frame| send(&mut node, 1, frame.head.words[0]));
+        for frame in inbox.drain(..) {
+            match frame.head.words[0] {
+                PAUSE => thread::sleep(Duration::from_millis(500)),
+                number => send(&mut node, 1, number),
+            }
+        }
     }
 }
 
@@ -109,9 +118,10 @@ fn a_frame_that_fills_the_socket_is_finished_without_other_events() {
     let (clock, options) = (Clock::start(), Options::default());
     let (mut zero, other) = pair::join(clock, &options, move |one| echo(one, clock));
     meet(&mut zero, clock);
-    // A long wait ends the polling, which would notice any completion.
+    send(&mut zero, 0, PAUSE);
+    // Polling and the timer of the hello would end the next wait too. This one outlasts both.
     let mut inbox = Vec::new();
-    zero.recv(clock.now() + SECOND / 100, &mut inbox).expect("receives");
+    zero.recv(clock.now() + SECOND / 5, &mut inbox).expect("receives");
     let head = Head { kind: 1, body_len: options.max_body as u32, words: [7; 6], ..Head::default() };
     let body = Bytes::from(vec![0; options.max_body]).into();
     zero.send(&mut vec![Transmit { to: Recipients::One(NodeId(1)), head, body }]).expect("sends");
