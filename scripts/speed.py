@@ -3,8 +3,9 @@
 
     cargo build --release --features libraries && scripts/speed.py [TABLE]...
 
-Each turn measures every row of a table once, in a random order. A ratio is the geometric mean of those of the turns, with its
-95 % interval. The samples are kept in results/reference/speed. Logs are written below the current folder.
+Each turn measures every row of a table once, in a random order; rows of one size follow each other. A sample is taken again if
+the hypervisor stole over 2 % of its time. A ratio is the geometric mean of those of the turns, with its 95 % interval. The
+samples are kept in results/reference/speed. Logs are written below the current folder.
 """
 
 import argparse
@@ -12,13 +13,17 @@ import csv
 import json
 import math
 import multiprocessing
+import os
 import random
 import re
 import subprocess
 import sys
 import tempfile
+import time
 from collections import defaultdict
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
 from pathlib import Path
 from statistics import fmean, median, quantiles, stdev
 
@@ -34,6 +39,12 @@ batch = { commands = 64, bytes = "2MiB" }
 load = { arrival = "closed", outstanding = 1024, payload = "16B" }
 run = { warmup = "300ms", duration = "600ms" }
 """
+SWEEP = """
+name = "sweep"
+cluster = { protocol = ["raft", "multipaxos", "zab"], transport = "sim", replicas = [3, 5, 7, 9] }
+load = { rate = [20000, 40000, 60000] }
+run = { warmup = "50ms", duration = "250ms" }
+"""
 # The warm-up writes many of the million keys.
 KV = "machine=kv warmup=1s"
 HEAD_BYTES = 64
@@ -46,6 +57,8 @@ SYNCED = "durability=fsync window=4096 warmup=2500ms duration=1s"
 # segments before the warm-up ends, and at least 64 times the outstanding bytes, which they record again after each snapshot.
 DISK_ROWS = [(16, 1024, 16), (16, 16384, 32), (1000, 384, 32), (1000, 4096, 256)]
 SEGMENTS = 4
+MAX_STOLEN_SHARE = 0.02
+MAX_TRIES = 20
 # Student's t for 95 %, by the degrees of freedom.
 STUDENT = [math.inf, 12.71, 4.30, 3.18, 2.78, 2.57, 2.45, 2.36, 2.31, 2.26, 2.23, 2.20, 2.18, 2.16, 2.14, 2.13]
 
@@ -55,15 +68,33 @@ Rows = dict[str, Callable[[], Sample]]
 Samples = dict[str, dict[str, list[float]]]
 
 
-def measure(*settings: str, config: str = CONFIG) -> dict:
-    """Returns the result of one point."""
+@dataclass
+class Run:
+    points: list[dict]
+    seconds: float
+    peak_mib: float
+
+
+def run(*settings: str, config: str = CONFIG, cores: list[int] | None = None) -> Run:
+    """Runs a config, on all cores unless some are given."""
     with tempfile.TemporaryDirectory(dir=".") as folder:
         Path(folder, "speed.toml").write_text(config)
+        taskset = ["taskset", "--cpu-list", ",".join(map(str, cores))] if cores else []
         command = [OPTIONS.program.resolve(), "run", "speed.toml", "--out", "out", *(f"--set={each}" for each in settings)]
-        ran = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
-        if ran.returncode != 0:
-            sys.exit(f"{settings}: exit code {ran.returncode}\n{ran.stderr}")
-        return json.loads(next(Path(folder).glob("out/*/points.jsonl")).read_text())
+        began = time.monotonic()
+        with subprocess.Popen([*taskset, *command], cwd=folder, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as program:
+            errors = program.stderr.read().decode()
+            _, status, usage = os.wait4(program.pid, 0)
+        seconds = time.monotonic() - began
+        if status != 0:
+            sys.exit(f"{settings}: exit code {os.waitstatus_to_exitcode(status)}\n{errors}")
+        lines = next(Path(folder).glob("out/*/points.jsonl")).read_text().splitlines()
+        return Run([json.loads(line) for line in lines], seconds, usage.ru_maxrss / 1024)
+
+
+def measure(*settings: str, config: str = CONFIG) -> dict:
+    """Returns the result of one point."""
+    return run(*settings, config=config).points[0]
 
 
 def sample_of(point: dict) -> Sample:
@@ -129,7 +160,13 @@ class Settings:
 class Sizes:
     """Transports beside each other and beside their floors, by the size of a value."""
 
-    RATIOS = (("uring", "tokio-tcp"), ("uring", "bare tcp"), ("uring", "bare tcp log"), ("quic", "bare quic"))
+    RATIOS = (
+        ("uring", "tokio-tcp"),
+        ("uring", "bare tcp"),
+        ("uring", "bare tcp log"),
+        ("tokio-tcp", "bare tcp log"),
+        ("quic", "bare quic"),
+    )
 
     def rows(self) -> Rows:
         rows = {}
@@ -157,11 +194,55 @@ class LargeAmongSmall:
         return rows | {"1MB": row_of("payload=1MB commands=1 outstanding=1")}
 
     def text(self, samples: Samples) -> str:
-        lines = []
-        for each, row in samples.items():
-            ratio = ratio_text(row["p99_us"], samples["16B"]["p99_us"])
-            lines.append([f"`{each}`", *(spread_text(row[name]) for name in ("per_s", "p50_us", "p99_us")), ratio])
-        return markdown(["`payload`", "commands/s", "p50, us", "p99, us", "ratio"], lines)
+        added = [mixed - small for mixed, small in zip(samples[LARGE_MIX]["p99_us"], samples["16B"]["p99_us"])]
+        low, middle, high = (10 * round(us / 10) for us in quantiles(added, method="inclusive"))
+        added_texts = {LARGE_MIX: f"{middle:,.0f} ({low:,.0f} to {high:,.0f})"}
+        lines = [
+            [f"`{each}`", *(spread_text(row[name]) for name in ("per_s", "p50_us", "p99_us")), added_texts.get(each, "")]
+            for each, row in samples.items()
+        ]
+        return markdown(["`payload`", "commands/s", "p50, us", "p99, us", "added to p99, us (quartiles)"], lines)
+
+
+class Memory:
+    """The peak memory of a whole run."""
+
+    SETTINGS = ("replicas=3", "replicas=60", "replicas=60 transport=tokio-tcp", "replicas=60 machine=kv keys=uniform:100")
+
+    def rows(self) -> Rows:
+        return {each: lambda each=each: {"peak_mib": run(*each.split()).peak_mib} for each in self.SETTINGS}
+
+    def text(self, samples: Samples) -> str:
+        base = samples[self.SETTINGS[0]]["peak_mib"]
+        lines = [[f"`{each}`", spread_text(row["peak_mib"]), ratio_text(row["peak_mib"], base)] for each, row in samples.items()]
+        return markdown(["settings", "peak memory, MiB", "ratio"], lines)
+
+
+class Sweep:
+    """A sweep in virtual time on one core and on two. Its floor is a whole sweep on each of the two at once."""
+
+    def __init__(self) -> None:
+        self.figures: list[Sample] = []
+
+    def rows(self) -> Rows:
+        first, second = sorted(os.sched_getaffinity(0))[:2]
+        placements = {"one core": [[first]], "two cores": [[first, second]], "a sweep on each of two cores": [[first], [second]]}
+        return {name: lambda cores=cores: self.measure(cores) for name, cores in placements.items()}
+
+    def measure(self, cores_of_runs: list[list[int]]) -> Sample:
+        with ThreadPoolExecutor() as threads:
+            runs = list(threads.map(lambda cores: run(config=SWEEP, cores=cores), cores_of_runs))
+        for each in runs:
+            figures = [sample_of(point) for point in each.points]
+            self.figures = self.figures or figures
+            if figures != self.figures:
+                sys.exit("the figures of a sweep in virtual time differ between two runs")
+        return {"per_min": sum(60 * len(each.points) / each.seconds for each in runs)}
+
+    def text(self, samples: Samples) -> str:
+        base = samples["one core"]["per_min"]
+        lines = [[each, spread_text(row["per_min"]), ratio_text(row["per_min"], base)] for each, row in samples.items()]
+        return markdown(["computed on", "points a minute", "ratio"], lines)
 
 
 class Logs:
@@ -204,19 +285,38 @@ TABLES = {
     "25-replicas": Settings("replicas=25", *protocols("star", "raft", "multipaxos", "zab")),
     "liars": Settings("replicas=4", "protocol=raft", *(f"protocol=tendermint signatures={it}" for it in ("none", "ed25519"))),
     "sizes": Sizes(),
+    "pinning": Settings("payload=1MiB commands=1 outstanding=32", "pin=off", "pin=spread"),
     "large-among-small": LargeAmongSmall(),
     "logs": Logs(),
+    "memory": Memory(),
+    "sweep": Sweep(),
     "libraries-1": Settings("commands=1", *protocols("omnipaxos", "raft-rs", "openraft", "raft", "star")),
     "libraries-64": Settings("", *protocols("omnipaxos", "raft-rs", "openraft", "raft", "star")),
 }
+
+
+def stolen_seconds() -> float:
+    """Returns the time that the hypervisor has kept a core from running, as the mean of the cores."""
+    steal_ticks = int(Path("/proc/stat").read_text().split()[8])
+    return steal_ticks / os.sysconf("SC_CLK_TCK") / os.cpu_count()
+
+
+def undisturbed(row: Callable[[], Sample]) -> Sample:
+    for _ in range(MAX_TRIES):
+        began, stolen = time.monotonic(), stolen_seconds()
+        sample = row()
+        if stolen_seconds() - stolen <= MAX_STOLEN_SHARE * (time.monotonic() - began):
+            return sample
+    print(f"warning: the hypervisor disturbed {MAX_TRIES} tries of a sample; the last one is kept", file=sys.stderr)
+    return sample
 
 
 def take_samples(name: str) -> None:
     rows = TABLES[name].rows()
     taken = defaultdict(list)
     for _ in range(OPTIONS.turns):
-        for row in random.sample(list(rows), len(rows)):
-            taken[row].append(rows[row]())
+        for row in sorted(random.sample(list(rows), len(rows)), key=lambda row: row.rpartition(": ")[0]):
+            taken[row].append(undisturbed(rows[row]))
     STORE.mkdir(parents=True, exist_ok=True)
     with open(STORE / f"{name}.csv", "w", newline="") as file:
         writer = csv.writer(file, lineterminator="\n")
