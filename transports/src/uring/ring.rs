@@ -27,7 +27,7 @@ use rustix::io::Errno;
 use rustix::net::SendFlags;
 
 use super::capabilities::Capabilities;
-use super::operation::{self, FileEnd, Op, Patience, Received, Tag};
+use super::operation::{self, FileEnd, MAX_SMALL_WRITE_BYTES, Op, Patience, Received, Tag};
 use crate::framing::Framer;
 use crate::link::Link;
 use crate::storage::{Begun, MAX_RUNS};
@@ -58,8 +58,6 @@ pub(super) struct Completion {
 const SUBMISSIONS: u32 = 256;
 /// Receives of many connections may complete in one enter. Beyond this the kernel keeps them back.
 const COMPLETIONS: u32 = 4096;
-/// The most bytes that a new socket takes at once. A larger write may leave a rest to be written, so its completion ends a wait.
-const MAX_SMALL_WRITE_BYTES: usize = 32 << 10;
 
 impl Ring {
     /// A ring for the calling thread.
