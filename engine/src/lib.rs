@@ -74,6 +74,8 @@ mod text;
 
 mod figures;
 
+mod settings;
+
 pub mod spec;
 
 pub mod bundled;
@@ -97,6 +99,7 @@ pub mod cluster;
 pub mod results;
 
 pub mod progress;
+mod runner;
 
 pub mod sim;
 mod trials;
@@ -117,7 +120,7 @@ pub mod schema;
 
 #[cfg(feature = "fuzzing")]
 #[doc(hidden)]
-pub use families::fuzzing;
+pub mod fuzzing;
 /// The allocator that the built-in protocols are measured with. A [`Program`] makes it the global one.
 pub use mimalloc::MiMalloc as Allocator;
 pub use program::Program;

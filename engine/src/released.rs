@@ -27,10 +27,6 @@ pub(crate) mod spec {
     pub use crate::families::transactions::settings::Transactions;
 }
 
-pub(crate) mod measure {
-    pub use crate::families::transactions::recording::{TransactionCounts, TransactionRecording};
-}
-
 pub(crate) mod check {
     /// Verifies the transactions of a measured run, over all of its consensus groups.
     pub mod transactions {

@@ -6,7 +6,6 @@ use super::compare::statistics::{Design, least_observations, median, median_inte
 use super::lists::bounds;
 use super::points::Point;
 use crate::figures::{Combine, Figure, ResultKind, Scale};
-use crate::results::PointResult;
 use crate::results::warnings::{MIN_TAIL, commands_beyond};
 
 /// A figure over the repetitions of a point.
@@ -87,11 +86,4 @@ fn trials_interval(figure: Figure, line: &Json) -> Option<[f64; 2]> {
     let (mean, half) = figure.of(line).zip(figure.half_interval(line))?;
     let most = if figure.scale == Scale::Share { 1.0 } else { f64::INFINITY };
     Some([(mean - half).max(0.0), (mean + half).min(most)])
-}
-
-impl PointResult {
-    /// Returns true if the generator could send late unintentionally: commands had a schedule, and batches do not linger.
-    pub(crate) fn has_lag(&self) -> bool {
-        !self.is_virtual() && self.axis("arrival") != "closed" && ["", "0s"].contains(&&*self.axis("linger"))
-    }
 }

@@ -5,10 +5,10 @@ use serde_json::{Map, Value as Json, json};
 
 use super::answer::{curve_name, described, label, stored_axes};
 use super::curves::{Curve, Step};
-use super::doubts::failing;
 use super::lists::{distinct, listed};
 use super::points::{BadLine, Group, LED_BY, Point, RATE, contenders, groups};
 use crate::figures::{COMMANDS, Combine, Figure, Scale};
+use crate::results::doubts::failing;
 use crate::results::warnings::commands_beyond;
 use crate::results::{StoredRun, WORLD};
 use crate::spec::{OperationKind, Spec, duration_ns, figure_help, size_bytes};

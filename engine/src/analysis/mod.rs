@@ -6,7 +6,7 @@ mod breakdowns;
 pub mod compare;
 mod curves;
 mod defaults;
-pub(crate) mod doubts;
+mod doubts;
 pub(crate) mod estimate;
 pub mod export;
 pub(crate) mod gaps;

@@ -4,9 +4,9 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use crate::analysis::doubts::reference as warnings;
 use crate::bundled::{self, BundledConfig};
 use crate::figures;
+use crate::results::doubts::reference as warnings;
 use crate::spec::reference;
 use crate::text::console::{Failure, print};
 use crate::text::program;

@@ -12,7 +12,7 @@ use super::retries::Retries;
 use super::route::Route;
 use super::spacing::{Limits, Spacing};
 use super::{ClientOptions, PROBE_PAUSE_NS, Shared, Stage};
-use crate::check::witness::{Asked, ClientTrace, Served, digest};
+use crate::client::trace::{Asked, ClientTrace, Served};
 use crate::load::CommandStream;
 use crate::load::batch::{BatchHead, Writer};
 use crate::load::planner::Planner;
@@ -20,7 +20,8 @@ use crate::load::probe::{LeaderProbe, PING};
 use crate::load::request::{Request, WindowLoad};
 use crate::load::samples::BatchId;
 use crate::measure::{Recorder, Stream, Wait, WaitTimer};
-use crate::spec::OperationKind;
+use crate::replica::trace::digest;
+use crate::settings::OperationKind;
 
 mod kinds;
 mod planned;

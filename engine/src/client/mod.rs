@@ -14,14 +14,14 @@ use bytes::BytesMut;
 use quorumbench_protocols::{Frame, Nanos, NodeId, PeerSet, ReadMode, Transmit};
 use quorumbench_transports::pool::Pool;
 
-use crate::check::witness::ClientTrace;
+use crate::client::trace::ClientTrace;
 use crate::load::batch::BatchHead;
 use crate::load::planner::Planner;
 use crate::load::surge::Surge;
 use crate::load::{Arrivals, CommandStream};
 use crate::measure::live::Slot;
 use crate::measure::{Answers, OperationRecording, Past, Recorder, Recording, Window, histogram};
-use crate::spec::{FaultKind, OperationKind, Shares};
+use crate::settings::{OperationKind, Shares};
 
 mod flights;
 mod lane;
@@ -31,6 +31,7 @@ mod route;
 mod sending;
 mod shared;
 mod spacing;
+pub(crate) mod trace;
 mod workload;
 
 pub(crate) use lane::Lane;
@@ -239,19 +240,19 @@ impl Client {
         self.lanes.iter_mut().for_each(|lane| lane.on_connection(now, peer, up, &mut self.shared));
     }
 
-    /// Begins or ends a change of the load, or a pause or the death of a client with a workload. Returns whether the client
-    /// stopped or went on.
-    pub(crate) fn set_fault(&mut self, now: Nanos, kind: FaultKind, on: bool) -> bool {
-        if let Some(surge) = Surge::of(kind, now) {
-            if let Stage::Loading { pace: Pace::Open(arrivals), .. } = &mut self.shared.stage {
-                arrivals.set_surge(surge, on);
-                self.keep_distance();
-            }
-            return false;
+    /// Begins or ends a change of an open loop's rate.
+    pub(crate) fn set_surge(&mut self, surge: Surge, on: bool) {
+        if let Stage::Loading { pace: Pace::Open(arrivals), .. } = &mut self.shared.stage {
+            arrivals.set_surge(surge, on);
+            self.keep_distance();
         }
+    }
+
+    /// Begins or ends the pause of a client with a workload, or else its crash. Returns whether the client stopped or went on.
+    pub(crate) fn set_stopped(&mut self, now: Nanos, is_pause: bool, on: bool) -> bool {
         let Some(workload) = &mut self.workload else { return false };
         let health = workload.health();
-        let state = if kind == FaultKind::Pause { &mut health.is_paused } else { &mut health.is_down };
+        let state = if is_pause { &mut health.is_paused } else { &mut health.is_down };
         let was_on = std::mem::replace(state, on);
         if health.is_down {
             workload.forget(now, &mut self.shared);

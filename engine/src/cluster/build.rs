@@ -13,10 +13,11 @@ use super::orders::AppliedSlots;
 use super::replica::{MeasuredStore, Replica};
 use super::setup::NodeSetup;
 use super::work::Prices;
-use crate::load::preload::Preload;
 use crate::replica::machine::{Bank, Kv, Machine, Null};
 use crate::replica::node::{MemoryLog, Node, Shedding, SnapshotPolicy, StorageMode};
+use crate::spec::keys::{MAX_BURST, MAX_QUEUE, MAX_RATE, POLICY};
 use crate::spec::liar::LiarName;
+use crate::spec::shedding::Policy;
 use crate::spec::{EntryName, MachineName, Point};
 
 /// The functions that build replicas of one protocol.
@@ -136,7 +137,7 @@ fn restart_as<P: Protocol + Send + 'static>(
 /// Writes the point's first keys into a replica that has taken no turn. Its log has only the writes after these, so each
 /// incarnation needs them. `goes_on` gets the number of keys in each step.
 pub(super) fn preload(point: &Point, id: NodeId, replica: &mut dyn Replica, goes_on: &mut dyn FnMut(u64) -> bool) {
-    let Some(preload) = Preload::of(point) else { return };
+    let Some(preload) = point.preload() else { return };
     for group in point.groups_of(id) {
         preload.each_batch(group, |head, body| {
             replica.preload(group, head, body);
@@ -237,7 +238,7 @@ fn node<P: Protocol, M: Machine>(
         .in_group(group)
         .with_snapshots(snapshots(point, id))
         .with_forwarding(point.cluster.entry == EntryName::Forward);
-    node.shedding = Shedding::of(point).map(Box::new);
+    node.shedding = shedding(point).map(Box::new);
     // With the other machines, commands take less time than a further turn. In virtual time their costs decide.
     if point.is_virtual() {
         let Prices { turn, slot, command, .. } = Prices::of(point);
@@ -254,6 +255,15 @@ fn node<P: Protocol, M: Machine>(
 const MAX_COMMANDS_BEFORE_OUTPUT: u64 = 64;
 /// A follower's pause before it applies the rest, so that a leader on its core can answer first.
 const STEP_PAUSE_NS: u64 = 30_000;
+
+/// Returns the limit of a point's leaders; `None` if they take every batch.
+fn shedding(point: &Point) -> Option<Shedding> {
+    match point.get(&POLICY) {
+        Policy::None => None,
+        Policy::Queue => Some(Shedding::by_queue(point.get(&MAX_QUEUE))),
+        Policy::Rate => Some(Shedding::by_rate(point.get(&MAX_RATE), point.get(&MAX_BURST))),
+    }
+}
 
 /// Returns when one group's node takes snapshots. The configured sizes are for a replica, and each group has an equal share.
 fn snapshots(point: &Point, id: NodeId) -> SnapshotPolicy {

@@ -20,8 +20,9 @@ use crate::load::CommandStream;
 use crate::measure::histogram;
 use crate::packets::Network;
 use crate::process::ports::{ReservedPort, bind, reserve};
+use crate::replica::machine::bank::commands::{MAX_COMMAND_BYTES, max_answer_bytes};
 use crate::replica::machine::{Kv, Version};
-use crate::spec::{Arrival, Batch, Emulation, MachineName, Mover, Point, Transactions, TransportName};
+use crate::spec::{Arrival, Batch, Emulation, MachineName, Mover, Point, TransportName};
 
 /// Everything a node needs to join a transport. It is made before the node's thread starts, so that every address is known
 /// and every port is bound before the first node dials.
@@ -191,7 +192,7 @@ fn longest_answer(point: &Point) -> usize {
         return 0;
     }
     if point.has_transactions() {
-        return Transactions::max_answer_bytes(point.batch.commands);
+        return max_answer_bytes(point.batch.commands);
     }
     let shortest = Batch::PREFIX_BYTES + CommandStream::KV_OVERHEAD;
     let commands = point.batch.commands.min(point.batch.bytes / shortest);
@@ -205,7 +206,7 @@ fn longest_answer(point: &Point) -> usize {
 /// Returns the most bytes that one node may have queued for another: slots that a follower lacks, a client's commands, or
 /// their answers. A frame that a link drops arrives only after a resend, or never with the floor protocols.
 fn bytes_on_the_way(point: &Point) -> usize {
-    let value = if point.has_transactions() { Transactions::MAX_COMMAND_BYTES } else { point.load.payload };
+    let value = if point.has_transactions() { MAX_COMMAND_BYTES } else { point.load.payload };
     let command = point.command_overhead().max(Batch::PREFIX_BYTES + CommandStream::KV_OVERHEAD) + value;
     let frame = Head::BYTES + Batch::HEADER_BYTES;
     let batch = point.batch.bytes.min(Batch::HEADER_BYTES + point.batch.commands * command);

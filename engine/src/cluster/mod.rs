@@ -15,7 +15,6 @@ use quorumbench_transports::{Clock, socket};
 
 use crate::check::witness::Trace;
 use crate::host::{self, CoreTimes, Root};
-use crate::load::footprint::Footprint;
 use crate::measure::live::Live;
 use crate::measure::{OperationRecording, Window};
 use crate::packets::Network;
@@ -23,6 +22,7 @@ use crate::registry;
 use crate::remote::{self, HostsReport};
 use crate::spec::{Placement, Point, ProtocolName, Run};
 use crate::text::{program, thousands};
+use footprint::Footprint;
 
 pub use crate::spec::{Fault, FaultKind, Target};
 
@@ -33,6 +33,7 @@ pub(crate) mod counting;
 pub(crate) mod endpoint;
 mod event;
 mod faults;
+pub(crate) mod footprint;
 mod groups;
 mod log;
 pub(crate) mod loops;

@@ -5,10 +5,10 @@ use quorumbench_protocols::crdt::Stamp;
 use quorumbench_protocols::deltas::Propagation;
 use quorumbench_protocols::{Config, Frame, LogSize, Lsn, Nanos, NodeId, Payload, PeerSet, Protocol, Record, Transmit};
 
+use super::footprint::Footprint;
 use super::orders::{AppliedSlots, ReplicaStatus};
 use crate::check::witness::ReplicaTrace;
 use crate::load::batch::{BatchHead, Commands};
-use crate::load::footprint::Footprint;
 use crate::measure::{Staleness, Window, histogram};
 use crate::registry;
 use crate::replica::machine::Machine;

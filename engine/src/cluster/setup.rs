@@ -3,15 +3,15 @@
 use quorumbench_protocols::{Nanos, NodeId, Prng, ReadMode};
 use serde::{Deserialize, Serialize};
 
+use super::footprint::Footprint;
 use super::resources::resources_of;
 use crate::client::{Client, ClientOptions, Pace};
-use crate::host;
-use crate::load::footprint::Footprint;
-use crate::load::planner::Planner;
-use crate::load::preload::Preload;
+use crate::load::keys::KeyChooser;
+use crate::load::planner::{PlannedMix, Planner};
 use crate::load::{Arrivals, CommandStream, Mix, Schedule};
-use crate::registry;
-use crate::spec::{Arrival, MachineName, PARTIAL_BATCHES, Point, Transactions};
+use crate::replica::machine::bank::commands::MAX_COMMAND_BYTES;
+use crate::spec::{Arrival, KeyPattern, Keys, MachineName, PARTIAL_BATCHES, Point};
+use crate::{host, registry};
 
 /// Optional records that nodes keep.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -102,7 +102,7 @@ pub(super) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions
     let mix = match point.cluster.machine {
         MachineName::Null => Mix::Opaque { payload: load.payload },
         MachineName::Text => Mix::Opaque { payload: 0 },
-        MachineName::Bank => Mix::Opaque { payload: Transactions::MAX_COMMAND_BYTES },
+        MachineName::Bank => Mix::Opaque { payload: MAX_COMMAND_BYTES },
         MachineName::Kv => {
             // A swap is as long as a put whose value also has the expected version.
             let payload = load.payload + if point.swaps() { size_of::<u64>() } else { 0 };
@@ -110,10 +110,10 @@ pub(super) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions
         }
     };
     let mut commands = CommandStream::new(mix, seed);
-    commands.preload = Preload::of(point);
+    commands.preload = point.preload();
     let mut client = Client::new(options, commands).with_timeout(load.timeout);
     let index = id.0 as usize - point.cluster.replicas;
-    if let Some(planner) = Planner::of(point, index, seed) {
+    if let Some(planner) = planner(point, index, seed) {
         client.plan_with(planner, point.full_batch());
     }
     if point.cluster.machine == MachineName::Kv {
@@ -194,3 +194,33 @@ pub(super) fn pace(point: &Point, index: usize, seed: u64) -> impl FnOnce(Nanos)
         }
     }
 }
+
+/// Returns the planner of a point's client; `None` if a [`CommandStream`], which is faster, can draw
+/// its load.
+fn planner(point: &Point, client: usize, seed: u64) -> Option<Planner> {
+    let (has_keys, groups) = (point.cluster.machine == MachineName::Kv, point.cluster.groups);
+    let has_plain_keys = match point.key_pattern() {
+        KeyPattern::Plain(Keys::Uniform { count }) => {
+            count.is_multiple_of(groups.into()) || count >= MIN_EVEN_KEYS * u64::from(groups)
+        }
+        KeyPattern::Plain(_) => groups == 1,
+        _ => false,
+    };
+    if has_plain_keys && point.has_plain_operations() {
+        return None;
+    }
+    let mix = PlannedMix {
+        shares: point.shares(),
+        payloads: point.payloads(),
+        on_conflict: point.on_conflict(),
+        has_keys,
+        preloaded_keys: point.preloaded_keys(),
+        groups,
+        reads_apart: point.reads_apart().is_some(),
+        batch_bytes: point.batch.bytes,
+    };
+    Some(Planner::new(mix, KeyChooser::new(point.key_pattern(), client, point.load.clients, groups), seed))
+}
+
+/// Fewest uniform keys of a group at which one more or less does not matter.
+const MIN_EVEN_KEYS: u64 = 100;

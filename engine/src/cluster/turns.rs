@@ -8,6 +8,7 @@ use quorumbench_transports::{ConnectionChange, Counters, Transport};
 
 use super::build::ReplicaWithLog;
 use super::event::EventKind;
+use super::faults::set_client_fault;
 use super::log::Log;
 use super::meter::Meter;
 use super::node_report::NodeReport;
@@ -264,7 +265,7 @@ impl RunningNode for RunningClient {
         while self.window.is_some()
             && let Some(Order::Fault { kind, on }) = orders.take()
         {
-            if client.set_fault(now, kind, on) {
+            if set_client_fault(client, now, kind, on) {
                 control.note(EventKind::of_fault(kind, on), client.id());
             }
         }

@@ -12,7 +12,7 @@ use quorumbench_transports::ConnectionChange;
 
 use super::control::{Begun, Control, Notice};
 use super::event::EventKind;
-use super::faults::{ActiveFaults, FaultTarget};
+use super::faults::{ActiveFaults, FaultTarget, set_client_fault};
 use super::meter::CounterSnapshot;
 use super::orders::{Order, ReplicaStatus};
 use super::outcome::ClusterReport;
@@ -510,7 +510,7 @@ impl FaultTarget for World {
                 member.faults.follow(self.now, order, NodeId(index as u32), &mut **replica, received)
             }
             (Actor::Client(client), Order::Fault { kind, on }) => {
-                client.set_fault(self.now, kind, on).then(|| EventKind::of_fault(kind, on))
+                set_client_fault(client, self.now, kind, on).then(|| EventKind::of_fault(kind, on))
             }
             (Actor::Client(_), _) => None,
         };

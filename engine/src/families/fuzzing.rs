@@ -5,7 +5,6 @@ use quorumbench_protocols::Frame;
 use super::editing;
 use crate::cluster::feed_replica;
 use crate::registry;
-use crate::run::external::printed;
 use crate::spec::Point;
 use crate::systems::{SystemSession, SystemSettings};
 
@@ -28,9 +27,4 @@ pub fn sessions(point: &Point) -> Vec<Box<dyn SystemSession>> {
 /// Returns whether the bytes are an editing trace.
 pub fn is_trace(bytes: &[u8]) -> bool {
     editing::trace::parse(bytes).is_ok()
-}
-
-/// Returns whether the text is an output of a program that `measure` takes.
-pub fn is_printed(text: &str) -> bool {
-    printed::points(text.lines()).is_ok()
 }

@@ -6,8 +6,6 @@ use bytes::{Bytes, BytesMut};
 use quorumbench_protocols::Payload;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-use crate::spec::Batch;
-
 /// Header of a batch: its identity, and what its client has received and expects.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, FromBytes, IntoBytes, Immutable, KnownLayout)]
@@ -26,13 +24,11 @@ pub struct BatchHead {
     pub after: u32,
 }
 
-const _: () = assert!(BatchHead::BYTES == Batch::HEADER_BYTES, "configs are validated against this size");
-
 impl BatchHead {
     /// Bytes before the first command.
     pub const BYTES: usize = size_of::<Self>();
     /// Bytes before each command, which hold its length.
-    pub const PREFIX: usize = Batch::PREFIX_BYTES;
+    pub const PREFIX: usize = 4;
     /// Largest distance between a client's newest batch and its oldest unanswered one.
     pub const MAX_AHEAD: u64 = 1 << 20;
 

@@ -10,7 +10,7 @@ use super::command::{DrawnCommand, FILLER};
 use super::kv::KvCommand;
 use super::preload::Preload;
 use super::zipf::Zipf;
-use crate::spec::{Batch, Keys};
+use crate::settings::Keys;
 
 /// Kind of the commands.
 #[derive(Clone, Copy, Debug)]
@@ -53,8 +53,6 @@ pub struct CommandStream {
     /// The contents of the store before the first command.
     pub(crate) preload: Option<Preload>,
 }
-
-const _: () = assert!(CommandStream::KV_OVERHEAD == Batch::KEY_BYTES, "configs are validated against this size");
 
 impl CommandStream {
     /// Bytes of a key-value command besides its value.

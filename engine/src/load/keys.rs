@@ -3,7 +3,7 @@
 use quorumbench_protocols::Prng;
 
 use super::zipf::Zipf;
-use crate::spec::{KeyPattern, Keys};
+use crate::settings::{KeyPattern, Keys};
 
 /// The keys of a client. Like a process of YCSB, it knows only its own inserts, and only once they are answered.
 #[derive(Debug)]

@@ -7,7 +7,6 @@ mod arrivals;
 pub mod batch;
 pub(crate) mod command;
 mod commands;
-pub(crate) mod footprint;
 pub(crate) mod keys;
 pub(crate) mod kv;
 pub(crate) mod outcomes;
@@ -17,7 +16,7 @@ pub(crate) mod probe;
 pub mod request;
 pub(crate) mod samples;
 pub(crate) mod surge;
-mod zipf;
+pub(crate) mod zipf;
 
 pub use arrivals::{Arrivals, Schedule};
 pub use commands::{CommandStream, Mix};

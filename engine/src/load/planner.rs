@@ -11,7 +11,7 @@ use super::keys::KeyChooser;
 use super::kv::Status;
 use super::outcomes::Outcome;
 use super::preload::Preload;
-use crate::spec::{KeyPattern, Keys, MachineName, OnConflict, OperationKind, Payloads, Point, Shares};
+use crate::settings::{OnConflict, OperationKind, Payloads, Shares};
 
 /// A source of operations. They wait in a queue for each consensus group until one queue has a batch. So batches are as full as
 /// with one group, and each group gets the share of its keys.
@@ -60,33 +60,6 @@ impl Planner {
         let queues = (0..mix.groups).map(|_| Default::default()).collect();
         let versions = (mix.shares.of(OperationKind::Cas) > 0.0).then(FxHashMap::default);
         Self { mix, keys, prng: Prng::new(seed), queues, versions }
-    }
-
-    /// Returns the planner of a point's client; `None` if a [`CommandStream`](super::CommandStream), which is faster, can draw
-    /// its load.
-    pub(crate) fn of(point: &Point, client: usize, seed: u64) -> Option<Self> {
-        let (has_keys, groups) = (point.cluster.machine == MachineName::Kv, point.cluster.groups);
-        let has_plain_keys = match point.key_pattern() {
-            KeyPattern::Plain(Keys::Uniform { count }) => {
-                count.is_multiple_of(groups.into()) || count >= MIN_EVEN_KEYS * u64::from(groups)
-            }
-            KeyPattern::Plain(_) => groups == 1,
-            _ => false,
-        };
-        if has_plain_keys && point.has_plain_operations() {
-            return None;
-        }
-        let mix = PlannedMix {
-            shares: point.shares(),
-            payloads: point.payloads(),
-            on_conflict: point.on_conflict(),
-            has_keys,
-            preloaded_keys: point.preloaded_keys(),
-            groups,
-            reads_apart: point.reads_apart().is_some(),
-            batch_bytes: point.batch.bytes,
-        };
-        Some(Self::new(mix, KeyChooser::new(point.key_pattern(), client, point.load.clients, groups), seed))
     }
 
     pub(crate) fn mix(&self) -> &PlannedMix {
@@ -158,9 +131,6 @@ impl Planner {
         Operation { kind, command: DrawnCommand { verb, key, value_bytes, version: self.prng.next_u64() } }
     }
 }
-
-/// Fewest uniform keys of a group at which one more or less does not matter.
-const MIN_EVEN_KEYS: u64 = 100;
 
 impl Operation {
     /// Returns the bytes of its command in a batch.

@@ -5,24 +5,18 @@ use quorumbench_protocols::Payload;
 
 use super::batch::{BatchHead, Writer};
 use super::command::{DrawnCommand, Verb};
-use crate::spec::{Payloads, Point};
+use crate::settings::Payloads;
 
 /// The keys from 0 on, each with a value that follows from the key alone. So every replica, and the check, can write them
 /// without a message.
 #[derive(Clone, Debug)]
 pub(crate) struct Preload {
     pub(crate) keys: u64,
-    payloads: Payloads,
-    groups: u16,
+    pub(crate) payloads: Payloads,
+    pub(crate) groups: u16,
 }
 
 impl Preload {
-    /// Returns `None` for a store that begins empty.
-    pub(crate) fn of(point: &Point) -> Option<Self> {
-        let keys = point.preloaded_keys();
-        (keys > 0).then(|| Self { keys, payloads: point.payloads(), groups: point.cluster.groups })
-    }
-
     /// Returns the version of a key's first value.
     pub(crate) fn version_of(key: u64) -> u64 {
         (key + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15)

@@ -2,8 +2,6 @@
 
 use quorumbench_protocols::Nanos;
 
-use crate::spec::FaultKind;
-
 /// A time in which the rate is multiplied.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Surge {
@@ -16,12 +14,6 @@ pub(crate) struct Surge {
 }
 
 impl Surge {
-    /// Returns the surge that a fault begins at `from`, if it changes the load.
-    pub(crate) fn of(kind: FaultKind, from: Nanos) -> Option<Self> {
-        let FaultKind::Load { factor, ramp } = kind else { return None };
-        Some(Self { from, until: Nanos::NEVER, factor: factor.get(), ramp_ns: ramp.as_nanos() as u64 })
-    }
-
     /// Returns the product of the factors that these surges have at a time.
     pub(crate) fn factor_at(surges: &[Self], at: Nanos) -> f64 {
         let factor = |surge: &Self| {

@@ -9,8 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::load::samples::Samples;
 use crate::measure::live::Slot;
-pub use crate::released::measure::*;
-use crate::spec::OperationKind;
+use crate::settings::OperationKind;
 
 mod answers;
 mod effect;
@@ -22,6 +21,7 @@ mod packed;
 mod samples;
 mod staleness;
 mod timeline;
+pub(crate) mod transactions;
 pub(crate) mod v2;
 mod waits;
 
@@ -36,6 +36,7 @@ pub use packed::Packed;
 pub(crate) use samples::ClientTimes;
 pub use staleness::Staleness;
 pub use timeline::{BIN_NS, Bin, SLICE_NS, Timeline};
+pub use transactions::{TransactionCounts, TransactionRecording};
 pub(crate) use waits::{MIN_WAIT_NS, Stream, Wait, WaitTimer};
 
 /// The measurements of one client at a point.

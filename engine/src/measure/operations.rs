@@ -4,7 +4,7 @@ use hdrhistogram::Histogram;
 use serde::{Deserialize, Serialize};
 
 use super::v2;
-use crate::spec::{OperationKind, Shares};
+use crate::settings::{OperationKind, Shares};
 
 /// The operations of one or more clients. The most frequent kind is not recorded: it is the rest of all response times.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -4,16 +4,8 @@ use std::time::{Duration, Instant};
 
 use crate::cluster::Phase;
 use crate::measure::live::Figures;
+use crate::runner::observer::Planned;
 use crate::text::{thousands, time_text};
-
-/// Point that will be run.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Planned {
-    /// Coordinates, as the config writes them.
-    pub axes: Vec<(String, String)>,
-    /// Minimum duration.
-    pub lasts: Duration,
-}
 
 /// Status of a run, as displays show it.
 #[derive(Clone, Debug, Default)]

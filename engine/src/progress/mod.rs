@@ -12,19 +12,18 @@ use crate::cluster::Phase;
 use crate::figures::{Figure, ResultKind, Unit};
 use crate::measure::live::{Gauge, Live};
 use crate::results::{ConvergenceResult, DetectionResult, EpidemicResult, PointResult};
+use crate::runner::observer::is_same_cause;
 use crate::text::console::{note, shown};
 use crate::text::terminal::{line_width, width, wrap};
 use crate::text::{prefix, thousands};
 
 mod forecast;
 pub mod metrics;
-mod observer;
 #[cfg(feature = "tui")]
 pub mod tui;
 
-pub use forecast::{Forecast, Planned, Status};
-pub(crate) use observer::is_same_cause;
-pub use observer::{NoObserver, Observer};
+pub use crate::runner::observer::{NoObserver, Observer, Planned};
+pub use forecast::{Forecast, Status};
 
 use metrics::Metrics;
 #[cfg(feature = "tui")]

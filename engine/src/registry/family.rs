@@ -7,7 +7,6 @@ use schemars::{Schema, SchemaGenerator};
 use serde_json::Value as Json;
 
 use super::Card;
-use crate::analysis::doubts::Trouble;
 use crate::bundled::BundledConfig;
 use crate::check::witness::{Trace, WitnessViolation};
 use crate::client::Workload;
@@ -15,7 +14,8 @@ use crate::cluster::{Measured, Outcome};
 use crate::figures::{ResultKind, Table};
 use crate::replica::store::Coordination;
 use crate::results::PointResult;
-use crate::run::runner::Runner;
+use crate::results::doubts::Trouble;
+use crate::runner::Runner;
 use crate::spec::conflict::Conflict;
 use crate::spec::{Key, Point, Spec};
 use crate::trials::hosts::ServeHost;

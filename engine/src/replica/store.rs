@@ -16,7 +16,7 @@ use crate::load::request::Request;
 use crate::replica::machine::{Registers, SplitWrites};
 use crate::replica::node::{NodeStats, TurnWork};
 use crate::replica::session::{Seen, Sessions};
-use crate::spec::MachineName;
+use crate::settings::MachineName;
 
 /// A replica of a last-writer-wins map. It is driven like a [`Node`](super::node::Node), by the same clients.
 #[derive(Debug)]

@@ -5,6 +5,7 @@
 
 mod bottleneck;
 mod counters;
+pub(crate) mod doubts;
 mod encode;
 mod latest;
 mod line;

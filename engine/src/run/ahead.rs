@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 
 use crossbeam::channel::{Receiver, Sender, unbounded};
 
+use crate::cluster::footprint::Footprint;
 use crate::host;
-use crate::load::footprint::Footprint;
 use crate::spec::{Point, Run};
 
 /// The results of a list of tasks, which other threads compute. `P` is the progress of a task, and `T` its result.

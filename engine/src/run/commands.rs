@@ -6,24 +6,22 @@ use std::sync::atomic::AtomicBool;
 use quorumbench_protocols::ReadMode;
 use serde_json::Value as Json;
 
-use crate::analysis::doubts::named;
 use crate::check::witness::{Claim, Trace, WitnessViolation};
 use crate::cluster::{self, Extras, Measured, Phase};
 use crate::host;
 use crate::host::instructions::Instructions;
 use crate::measure::live::Live;
 use crate::registry::{self, Findings};
+use crate::results::doubts::named;
 use crate::results::warnings::{LIVELOCK, NOT_LINEARIZABLE, OVERLOADED, UNCHECKED, Warning, early_overload, warnings};
 use crate::results::{
     Bottleneck, ByOperation, ByRegion, FamilyParts, OwnCount, PointLine, PointResult, Resource, code_of,
 };
-use crate::run::figures;
-use crate::run::finished::{Finished, RunError};
-use crate::run::job::{Experiment, Job, PointRun};
-use crate::run::placed;
-use crate::run::references::References;
-use crate::run::runner::Runner;
-use crate::run::{settings, stalls};
+use crate::run::{figures, placed, settings, stalls};
+use crate::runner::Runner;
+use crate::runner::finished::{Finished, RunError};
+use crate::runner::job::{Experiment, Job, PointRun};
+use crate::runner::references::References;
 use crate::spec::liar::LiarName;
 use crate::spec::{Placement, Point};
 

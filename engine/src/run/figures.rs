@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use serde_json::{Map, Value as Json};
 
-use super::job::PointRun;
 use crate::cluster::{self, FaultReport, LinkLine, Outcome, PacketsReport, Usage};
 use crate::host::disk::Disk;
 use crate::measure::{Effect, Recording, Staleness};
@@ -13,6 +12,7 @@ use crate::results::{
     CommandCost, EventLine, FaultLine, Histograms, Leaders, LinkStats, POINT_SCHEMA, Packets, Percentiles, PointResult,
     Polling, StorageStats, TransactionResult, encode_histogram,
 };
+use crate::runner::job::PointRun;
 use crate::spec::keys::PRELOAD;
 use crate::spec::{Emulation, FaultKind, Mover, Point, PreloadName, Value};
 

@@ -6,24 +6,21 @@ use std::time::SystemTime;
 
 use serde_json::{Value as Json, json};
 
-use crate::bundled;
 use crate::cluster::{self, DriveError};
-use crate::host;
 use crate::host::doctor::Watch;
 use crate::host::fingerprint::{fingerprint_hash, fingerprint_of};
 use crate::results::RunDir;
 use crate::spec::{CounterName, Emulation, Mover, Point, question};
 use crate::text::shortened;
+use crate::{bundled, host};
 
 mod ahead;
 pub(crate) mod cli;
 mod commands;
 pub(crate) mod external;
 mod figures;
-pub(crate) mod finished;
 mod guests;
 pub(crate) mod hosts;
-pub(crate) mod job;
 mod ladder;
 mod notes;
 mod order;
@@ -31,9 +28,7 @@ mod output;
 mod placed;
 mod plan;
 mod rates;
-pub(crate) mod references;
 mod resume;
-pub(crate) mod runner;
 mod scout;
 mod settings;
 mod stalls;
@@ -43,11 +38,11 @@ mod sweep;
 pub use crate::progress::NoObserver as Silence;
 pub use crate::progress::{NoObserver, Observer};
 pub use crate::results::store::ResumeError;
-pub use finished::{FailedPoint, Finished, RunError};
-pub use job::Experiment;
+pub use crate::runner::finished::{FailedPoint, Finished, RunError};
+pub use crate::runner::job::Experiment;
+use crate::runner::references::References;
 pub(crate) use notes::notes;
 use order::plan;
-use references::References;
 pub use resume::StoppedRun;
 use sweep::{Sweep, described_points, hosts_of};
 
@@ -142,9 +137,9 @@ fn manifest(experiment: &Experiment<'_>, points: &[Point], watch: &Watch) -> Jso
 
 #[cfg(test)]
 mod tests {
-    use super::job::PointRun;
-    use super::references::without_protocol;
     use super::*;
+    use crate::runner::job::PointRun;
+    use crate::runner::references::without_protocol;
     use crate::spec::{ProtocolName, Spec};
 
     fn spec() -> Spec {

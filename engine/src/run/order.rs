@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use quorumbench_protocols::Prng;
 
-use super::job::PointRun;
-use super::references::without_protocol;
+use crate::runner::job::PointRun;
+use crate::runner::references::without_protocol;
 use crate::spec::{Point, ProtocolName, Run, Spec};
 
 /// Returns the order of a run: repetition by repetition, so that compared points are interleaved. Within a

@@ -7,7 +7,6 @@
 use std::sync::atomic::AtomicBool;
 
 use super::ahead::{Ahead, threads_for};
-use super::finished::RunError;
 use super::ladder;
 use super::scout::{self, scout};
 use crate::analysis::gaps::Gap;
@@ -15,6 +14,7 @@ use crate::cluster::DriveError;
 use crate::progress::Scouting;
 use crate::results::Shortfall;
 use crate::results::scouted::ScoutedCurve;
+use crate::runner::finished::RunError;
 use crate::spec::{CurveRates, Point, Run, Spec};
 use crate::text::three_digits;
 

@@ -10,15 +10,14 @@ use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
 use super::commands::runner_of;
-use super::guests;
-use super::job::PointRun;
 use super::sweep::{LOGS, Sweep, points_in};
-use super::{Experiment, Finished, Observer, References, ResumeError, described, plan, watch};
+use super::{Experiment, Finished, Observer, References, ResumeError, described, guests, plan, watch};
 use crate::analysis::compare::INTERLEAVED;
 use crate::host::doctor::{doubts, findings_of};
 use crate::host::fingerprint::differences_to;
 use crate::results::scouted::SCOUTED;
 use crate::results::{ReadError, RunDir, read_lines, read_manifest};
+use crate::runner::job::PointRun;
 use crate::spec::{Point, Spec};
 
 /// Stored run that may be unfinished: [`open`](Self::open) it, see whether it is [finished](Self::finished), and

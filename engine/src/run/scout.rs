@@ -11,12 +11,12 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use super::figures;
-use super::job::PointRun;
 use super::ladder::{self, DOUBLE, Search};
 use crate::cluster::{self, DriveError, Outcome};
 use crate::results::scouted::{Probe, ScoutedCurve};
 use crate::results::warnings::warnings;
 use crate::results::{PointResult, Shortfall};
+use crate::runner::job::PointRun;
 use crate::spec::{Arrival, CurveRates, Point, Run, Spec};
 
 /// Scouts the curve that a point of `spec` stands for. `probing` receives the rate of the current probe, every few milliseconds.

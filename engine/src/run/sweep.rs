@@ -9,11 +9,8 @@ use serde_json::{Value as Json, json};
 
 use super::ahead::{Ahead, threads_for};
 use super::commands::{self, Examined};
-use super::finished::{Finished, RunError};
-use super::job::{Experiment, Job, PointRun};
 use super::order::{lasts, plan};
 use super::rates;
-use super::references::References;
 use crate::analysis::gaps::gaps;
 use crate::analysis::limits::Limits;
 use crate::cluster::Phase;
@@ -23,6 +20,9 @@ use crate::progress::{Observer, Planned, Scouting};
 use crate::remote::{self, Hosts};
 use crate::results::scouted::SCOUTED;
 use crate::results::{Ending, RunDir, StoredRun};
+use crate::runner::finished::{Finished, RunError};
+use crate::runner::job::{Experiment, Job, PointRun};
+use crate::runner::references::References;
 use crate::spec::{Placement, Point, Run, Spec};
 use crate::text::json_text;
 

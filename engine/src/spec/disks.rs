@@ -3,9 +3,9 @@
 use super::error::{Complaint, SpecError};
 use super::key::{Draft, Key, count};
 use super::keys::{self, PROTOCOL, REPLICAS, TRANSPORT};
-use super::point::{Point, VirtualDisk};
-use super::sync_times::SyncTimes;
+use super::point::Point;
 use super::tables::{Given, List, keys_of_list};
+use crate::settings::{SyncTimes, VirtualDisk};
 
 impl Point {
     /// Returns a replica's disk in virtual time.

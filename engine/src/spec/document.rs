@@ -2,14 +2,13 @@
 
 use toml::de::{DeTable, DeValue};
 
-use super::disks;
-use super::error::{Complaint, Mistakes, Source, SpecError, brief, nearest};
-use super::fault;
+use super::error::{Complaint, Mistakes, Source, SpecError, nearest};
 use super::key::Key;
 use super::keys::{self, point_keys};
-use super::links;
 use super::scalar::described;
 use super::tables::{self, List, Written};
+use super::{disks, fault, links};
+use crate::settings::quoting::brief;
 
 /// Settings of a document in their order, and its lists of tables.
 pub(super) struct Document<'a> {

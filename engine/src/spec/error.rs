@@ -4,6 +4,8 @@ use std::error::Error;
 use std::fmt;
 use std::ops::Range;
 
+use crate::settings::quoting::{WORD_CHARS, kind_of_invisible, printable};
+
 /// A mistake in a config or an override, with its place and a suggested correction.
 ///
 /// Displayed as `file:line:column: message; help`, followed by the source line with carets below the place.
@@ -207,41 +209,10 @@ impl Excerpt {
     }
 }
 
-/// Replaces control characters, which a terminal would obey, and tabs, which would misplace the carets.
-fn printable(c: char) -> char {
-    match c {
-        '\t' => ' ',
-        c if c.is_control() || kind_of_invisible(c).is_some() => char::REPLACEMENT_CHARACTER,
-        c => c,
-    }
-}
-
 /// Finds the first character that editors do not show, or show as an ordinary space, and names it.
 fn invisible(text: &str) -> Option<(usize, String)> {
     let name = |(at, c): (usize, char)| Some((at, format!("U+{:04X}, {}", u32::from(c), kind_of_invisible(c)?)));
     text.char_indices().find_map(name)
-}
-
-fn kind_of_invisible(c: char) -> Option<&'static str> {
-    match c {
-        '\u{a0}' | '\u{2007}' | '\u{202f}' => Some("a no-break space"),
-        '\u{ad}' => Some("a soft hyphen"),
-        '\u{2000}'..='\u{200a}' | '\u{205f}' | '\u{3000}' => Some("a space that is no ordinary one"),
-        '\u{200b}' => Some("a zero width space"),
-        '\u{200c}' | '\u{200d}' | '\u{2060}' => Some("a joiner without width"),
-        '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => Some("a mark of direction"),
-        '\u{feff}' => Some("a byte-order mark"),
-        _ => None,
-    }
-}
-
-/// Shortens `text` for a message, and keeps it on one line.
-pub(super) fn brief(text: &str) -> String {
-    let mut brief: String = text.chars().take(WORD_CHARS).map(printable).collect();
-    if text.chars().nth(WORD_CHARS).is_some() {
-        brief.push_str("...");
-    }
-    brief
 }
 
 /// Finds the candidate that `word` is probably a misspelling of.
@@ -262,12 +233,10 @@ const MAX_MISTAKES: usize = 10;
 /// Characters of a source line that an error shows.
 const LINE_CHARS: usize = 100;
 
-/// Characters of a user's word that a message repeats.
-const WORD_CHARS: usize = 60;
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::settings::quoting::brief;
 
     fn shown(text: &str, at: Range<usize>) -> String {
         Source { file: "x".into(), text }.error(&at, None, Complaint::new("wrong").help("right")).to_string()

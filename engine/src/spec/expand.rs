@@ -8,27 +8,20 @@ use quorumbench_transports::peers::HELLO_PATIENCE_NS;
 
 use super::condition::Rule;
 use super::conflict::{Conflict, excluded};
-use super::copies;
 use super::key::{BATCH_BYTES, Draft, Key, MAX_POINTS};
 use super::keys::{
     self, ARRIVAL, BASE_PORT, BIND, BYTES, CARD, CLIENT_DELAY, CLIENTS, DELAY, DISK_BANDWIDTH, DURABILITY,
     ELECTION_TIMEOUT, EMULATION, GROUPS, HEARTBEAT, HOSTS, KEYS, LOSS, MODE, OBSERVERS, PAYLOAD, PHASE1, PHASE2,
     PLACEMENT, PROPOSERS, PROTOCOL, REORDER, REPLICAS, SYNC, TRANSPORT, TURN, point_keys,
 };
-use super::leader;
 use super::links::lost_from_streams;
-use super::load;
 use super::names::{Durability, Emulation, MachineName, Placement, ProtocolName, ReadsMode, TransportName};
-use super::netem;
-use super::places;
 use super::point::{Batch, MAX_HOSTS, Point};
 use super::rules::listed;
-use super::systems;
-use super::tcp;
-use super::units::{duration_text, size_text};
 use super::value::Value;
-use super::workloads;
+use super::{copies, leader, load, netem, places, systems, tcp, workloads};
 use crate::registry;
+use crate::settings::units::{duration_text, size_text};
 use crate::text::joined;
 
 /// Expands the settings (parallel to the table) into all combinations, with later keys varying fastest.

@@ -2,7 +2,7 @@
 
 use serde_json::{Deserializer, Value as Json};
 
-use super::sync_times::SyncTimes;
+use crate::settings::SyncTimes;
 
 /// Returns the times of the one job that synced. The error completes "cannot read FILE: ".
 pub(super) fn sync_times(text: &str) -> Result<SyncTimes, String> {

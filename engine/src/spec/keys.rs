@@ -25,16 +25,15 @@ use super::names::{
     Placement, ProtocolName, QuicCongestion, QuicStreams, ReadsMode, SnapshotBasis, TCP, TRANSPORTS, ThreadsName, Wait,
 };
 use super::notice::NoticeName;
-use super::operations::{OnConflict, PreloadName};
+use super::operations::PreloadName;
 use super::own_keys::own_key;
-use super::payloads::Payloads;
 use super::point::{Arrival, MAX_HOSTS, Point};
 use super::shedding::{OnRejection, Policy};
-use super::sync_times::SyncTimes;
 use super::value::{Kind, Value};
 use super::window::MAX_SLOTS;
 use crate::figures::Figure;
 use crate::registry;
+use crate::settings::{OnConflict, Payloads, SyncTimes};
 
 impl Point {
     /// All coordinates, varied or not, by coordinate name and in the shortest form of a config: `"64B"`, `64`, `"poisson"`.

@@ -9,8 +9,8 @@ use super::conflict::Conflict;
 use super::keys::{CLIENT_REGIONS, DELAY, ELECTION_TIMEOUT, LEADER, NEAREST, PROPOSERS, REPLICAS, RESEND, ROUND_TRIPS};
 use super::names::{EntryName, ProtocolName};
 use super::point::{FirstLeader, Point};
-use super::units::duration_text;
 use super::value::Value;
+use crate::settings::units::duration_text;
 
 impl Point {
     /// Number of voters, which are the first replicas.

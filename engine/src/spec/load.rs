@@ -1,16 +1,17 @@
 //! Properties of a point's load that follow from several keys, and loads that are refused.
 
 use super::conflict::Conflict;
-use super::distribution::KeyPattern;
 use super::key::Key;
 use super::keys::{
     CAS, INSERTS, MACHINE, ON_CONFLICT, ON_REJECTION, PAYLOAD, POLICY, PRELOAD, PRELOAD_LIMIT, PROTOCOL, READS, RMW,
     YCSB,
 };
 use super::names::MachineName;
-use super::operations::{OnConflict, OperationKind, PreloadName};
+use super::operations::PreloadName;
 use super::point::Point;
 use super::shedding::{OnRejection, Policy};
+use crate::load::preload::Preload;
+use crate::settings::{KeyPattern, OnConflict, OperationKind};
 use crate::text::joined;
 
 impl Point {
@@ -60,6 +61,12 @@ impl Point {
             () if self.cluster.protocol.is_system() => self.load.keys.count(),
             () => self.load.keys.count().min(fit),
         }
+    }
+
+    /// Returns the writes before the load; `None` for a store that begins empty.
+    pub(crate) fn preload(&self) -> Option<Preload> {
+        let keys = self.preloaded_keys();
+        (keys > 0).then(|| Preload { keys, payloads: self.payloads(), groups: self.cluster.groups })
     }
 
     /// Estimates the memory of a key and its value in all replicas that have it.

@@ -5,8 +5,9 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::Duration;
 
-use super::error::{brief, nearest};
+use super::error::nearest;
 use super::regions::{Regions, name_of};
+use crate::settings::quoting::brief;
 use crate::text::{folded, joined};
 
 mod cells;

@@ -52,7 +52,6 @@
 
 // Values and typed settings. Each group of modules imports only from itself and the groups before it.
 mod any_path;
-mod distribution;
 mod environment;
 mod error;
 mod fault_kinds;
@@ -63,15 +62,12 @@ mod matrix;
 pub(crate) mod names;
 mod network;
 mod operations;
-mod payloads;
 mod point;
 mod properties;
 mod protocol;
 pub(crate) mod reference;
 mod regions;
 pub(crate) mod shedding;
-mod sync_times;
-mod units;
 pub(crate) mod value;
 mod ycsb;
 
@@ -130,9 +126,11 @@ use error::{Complaint, Source};
 use keys::point_keys;
 use tables::{List, Row};
 
+pub use crate::settings::Keys;
+pub(crate) use crate::settings::units::{duration_ns, size_bytes};
+pub use crate::settings::units::{duration_text, size_text};
+pub(crate) use crate::settings::{KeyPattern, OnConflict, OperationKind, Payloads, Shares, SyncTimes, rounded};
 pub(crate) use auto_rate::{CurveRates, curve_id, sets_auto_rate, without_auto_rate};
-pub(crate) use distribution::KeyPattern;
-pub use distribution::Keys;
 pub use error::SpecError;
 pub(crate) use error::nearest;
 pub(crate) use estimate::protocols_with_trials;
@@ -147,18 +145,13 @@ pub use names::{
 };
 pub(crate) use names::{CounterName, TRANSPORTS, ThreadsName};
 pub use network::{Link, LinkEnd, Network, Way};
-pub(crate) use operations::{OnConflict, OperationKind, PreloadName, Shares};
+pub(crate) use operations::PreloadName;
 pub(crate) use own_keys::kind_of;
-pub(crate) use payloads::Payloads;
-pub(crate) use point::VirtualDisk;
 pub use point::{Arrival, Batch, Cluster, Cost, FirstLeader, Load, Point, Reads, Run, Storage, TransportOptions};
 pub use protocol::RegisteredProtocol;
 pub(crate) use question::{MAX_FIGURES, Question, figure_help, is_of_question, without_question};
 pub use regions::Regions;
 pub use schema::config_schema;
-pub(crate) use sync_times::{SyncTimes, rounded};
-pub(crate) use units::{duration_ns, size_bytes};
-pub use units::{duration_text, size_text};
 pub use value::{Kind, Value};
 pub(crate) use window::PARTIAL_BATCHES;
 pub(crate) use ycsb::is_ycsb_property;

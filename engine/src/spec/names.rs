@@ -7,6 +7,8 @@ pub use quorumbench_transports::quic::{Cipher, Congestion as QuicCongestion, Str
 pub use quorumbench_transports::shape::Distribution as JitterDistribution;
 
 pub use super::protocol::{ExperimentKind, ProtocolName};
+use crate::settings::OnConflict;
+pub use crate::settings::{MachineName, SnapshotBasis};
 
 /// Lets keys choose the variants of these enums by name.
 macro_rules! choices {
@@ -17,6 +19,7 @@ macro_rules! choices {
 pub(crate) use choices;
 
 choices!(ProtocolName, Wait, Cipher, QuicCongestion, QuicStreams, JitterDistribution);
+choices!(MachineName, SnapshotBasis, OnConflict);
 
 /// Declares an enum of names that keys choose between, and that can be stored in results.
 macro_rules! names {
@@ -74,25 +77,6 @@ names! {
     Mover {
         Tun = "tun": "a process of our own, between TUN devices: seeded, and the same on every kernel",
         Netem = "netem": "the kernel's netem, on a veth pair between any two nodes; needs iproute2",
-    }
-}
-
-names! {
-    /// State machine to which delivered commands are applied.
-    MachineName {
-        Null = "null": "drops every command: ordering alone is measured",
-        Kv = "kv": "a map from keys to values, with reads and writes",
-        Bank = "bank": "accounts: clients run transactions over the groups, by the rules in [transactions]",
-        Text = "text": "a shared text: each command is its replica's next edit, by the rules in [text]",
-    }
-}
-
-names! {
-    /// Slots and bytes that count towards a replica's next snapshot.
-    SnapshotBasis {
-        Auto = "auto": "`delivered` with a log on a disk, otherwise `kept`",
-        Kept = "kept": "those still in the log: while all replicas keep up, it is trimmed without snapshots",
-        Delivered = "delivered": "all delivered since the last snapshot, as needed to trim a log on a disk",
     }
 }
 

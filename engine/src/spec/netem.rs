@@ -10,7 +10,7 @@ use super::keys::{
 use super::names::{Emulation, JitterDistribution, Mover};
 use super::network::{Network, Way};
 use super::point::Point;
-use super::units::{duration_text, size_text};
+use crate::settings::units::{duration_text, size_text};
 
 /// Longest jitter that `netem` draws evenly. It reduces a 32-bit random number modulo the jitter's range in nanoseconds; up
 /// to this limit the mean is within 1.2 % of the configured one.

@@ -13,16 +13,16 @@ use toml::de::DeValue;
 
 use super::document::{keys_of, syntax, unknown_key};
 use super::error::{Complaint, Source, SpecError};
-use super::fault;
 use super::key::{Key, Syntax};
-use super::keys;
 use super::scalar::scalar;
 use super::tables::Written;
 use super::value::{AUTO, Kind};
+use super::{fault, keys};
+use crate::settings::quoting::brief;
 
 /// Wraps an override as a source; errors name it as it was typed.
 pub(super) fn source(text: &str) -> Source<'_> {
-    Source { file: format!("--set {}", super::error::brief(text)), text }
+    Source { file: format!("--set {}", brief(text)), text }
 }
 
 /// Returns the keys of all tables that have the name which an override sets.
@@ -42,7 +42,7 @@ pub(super) fn read<'a>(source: &'a Source<'a>, has_effect: &dyn Fn(&Key) -> bool
         _ => find(name.trim()),
     };
     let key = key.map_err(|complaint| {
-        let full = Some(super::error::brief(name.trim()));
+        let full = Some(brief(name.trim()));
         source.error(&trimmed(name, 0), full, complaint)
     })?;
     let at = trimmed(value, name.len() + 1);

@@ -9,18 +9,18 @@ use quorumbench_protocols::quorum::{self, Quorums};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::distribution::Keys;
 use super::fault_kinds::Fault;
 use super::names::{
     ArrivalName, Cipher, CounterName, Durability, Emulation, EntryName, MachineName, Mover, Pin, Placement,
     ProtocolName, QuicCongestion, QuicStreams, ReadsMode, SnapshotBasis, ThreadsName, TransportName, Wait,
 };
 use super::network::Network;
-use super::operations::{OnConflict, Operations, Shares};
-use super::payloads::Payloads;
-use super::sync_times::SyncTimes;
+use super::operations::Operations;
 use super::value::{FromValue, Value};
+use crate::load::CommandStream;
+use crate::load::batch::BatchHead;
 use crate::released::spec::{Crdt, Database, Gossip, Replication, Swim, Transactions};
+use crate::settings::{Keys, OnConflict, Payloads, Shares, SyncTimes, VirtualDisk};
 
 /// A combination of the values that a config lists.
 ///
@@ -303,13 +303,13 @@ pub struct Batch {
 
 impl Batch {
     /// Bytes of a batch before its first command.
-    pub const HEADER_BYTES: usize = 24;
+    pub const HEADER_BYTES: usize = BatchHead::BYTES;
 
     /// Bytes before each command: its length.
-    pub const PREFIX_BYTES: usize = 4;
+    pub const PREFIX_BYTES: usize = BatchHead::PREFIX;
 
     /// Bytes of a key-value command besides the value that it writes.
-    pub(crate) const KEY_BYTES: usize = 11;
+    pub(crate) const KEY_BYTES: usize = CommandStream::KV_OVERHEAD;
 }
 
 /// `[load]`: workload of the clients.
@@ -485,14 +485,6 @@ pub struct Cost {
     pub sync: Duration,
     /// Disk bandwidth in bytes a second, on top of each sync; `None` for unlimited.
     pub disk_bandwidth: Option<usize>,
-}
-
-/// The disk of one replica in virtual time.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct VirtualDisk {
-    pub(crate) sync: SyncTimes,
-    /// Bytes a second; `None` for unlimited.
-    pub(crate) bandwidth: Option<usize>,
 }
 
 /// `[run]`: duration, repetitions and seed.

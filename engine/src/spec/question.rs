@@ -3,15 +3,15 @@
 use serde_json::{Map, Value as Json};
 use toml::de::DeTable;
 
-use super::error::{Complaint, SpecError, brief, nearest};
-use super::fault;
-use super::keys;
+use super::error::{Complaint, SpecError, nearest};
 use super::scalar::scalar;
 use super::tables::Written;
 use super::tune::axis;
-use super::units::duration_ns;
 use super::value::Value;
+use super::{fault, keys};
 use crate::figures::Figure;
+use crate::settings::quoting::brief;
+use crate::settings::units::duration_ns;
 
 /// Most figures of a question.
 pub(crate) const MAX_FIGURES: usize = 3;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::units::{self, DURATIONS, duration_text};
+use crate::settings::units::{self, DURATIONS, duration_text};
 use crate::text::folded;
 
 /// Regions and the round-trip times between them, written `virginia-ireland 68ms, virginia-tokyo 145ms, ireland-tokyo

@@ -10,16 +10,15 @@ use quorumbench_protocols::PeerSet;
 use quorumbench_protocols::names::Choice;
 use toml::de::DeValue;
 
-use super::distribution::KeyPattern;
-use super::error::{Complaint, brief, nearest};
+use super::error::{Complaint, nearest};
 use super::key::{Key, Syntax};
-use super::payloads::Payloads;
 use super::point::Point;
 use super::regions::{EVERY_REGION, MAX_PLACES, Regions, name_of, typed_name};
-use super::sync_times::SyncTimes;
-use super::units::{self, BadAmount, Unit};
 use super::value::{AUTO, EXACT, FromValue, Kind, MAJORITY, MAX_PATH, OFF, UNLIMITED, Value};
 use super::ycsb::YcsbWorkload;
+use crate::settings::quoting::brief;
+use crate::settings::units::{self, BadAmount, Unit};
+use crate::settings::{KeyPattern, Payloads, SyncTimes};
 
 impl Key {
     /// Returns the default; `None` for a required key.

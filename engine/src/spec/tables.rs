@@ -6,15 +6,16 @@ use std::ops::Range;
 use serde_json::{Map, Value as Json};
 use toml::de::{DeTable, DeValue};
 
-use super::error::{Complaint, Mistakes, Source, SpecError, brief, nearest};
+use super::error::{Complaint, Mistakes, Source, SpecError, nearest};
 use super::key::{Key, Syntax};
 use super::matrix::Matrix;
 use super::regions::EVERY_REGION;
 use super::scalar::described;
-use super::sync_times::SyncTimes;
 use super::value::{AUTO, FromValue, Kind, Value};
 use super::ycsb::YcsbWorkload;
 use super::{files, fio};
+use crate::settings::SyncTimes;
+use crate::settings::quoting::brief;
 
 /// Value of a key as written: a scalar, or a list of scalars.
 #[derive(Debug)]

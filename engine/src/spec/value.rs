@@ -10,10 +10,9 @@ use quorumbench_protocols::Setting;
 use quorumbench_protocols::names::Choice;
 use serde_json::Value as Json;
 
-use super::distribution::{KeyPattern, Keys};
-use super::payloads::Payloads;
 use super::regions::Regions;
-use super::units::{duration_text, limit_text, size_text};
+use crate::settings::units::{duration_text, limit_text, size_text};
+use crate::settings::{KeyPattern, Keys, Payloads, SyncTimes};
 
 /// Type and range of a key's values. Its text completes "must be ...".
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -277,6 +276,15 @@ impl FromValue for Payloads {
         match value {
             Value::Label(text) => Self::parse(text, u64::MAX).ok(),
             _ => usize::from_value(value).map(Self::constant),
+        }
+    }
+}
+
+impl FromValue for SyncTimes {
+    fn from_value(value: &Value) -> Option<Self> {
+        match value {
+            Value::Label(text) => Self::parse(text).ok(),
+            _ => Duration::from_value(value).map(Self::constant),
         }
     }
 }

@@ -5,9 +5,11 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use super::distribution::{EXPONENT, KeyPattern, Keys, MAX_KEYS};
-use super::error::{brief, nearest};
+use super::error::nearest;
 use super::properties::{self, Property};
+use crate::settings::distribution::{EXPONENT, MAX_KEYS};
+use crate::settings::quoting::brief;
+use crate::settings::{KeyPattern, Keys};
 
 /// The properties that decide a load. It is written as the nearest built-in workload, and the properties that differ from it:
 /// `workloada recordcount=5000`.

@@ -5,9 +5,9 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::Observation;
-use crate::analysis::doubts::named;
 use crate::analysis::limits::Limit;
 use crate::figures::{COMMANDS, Figure};
+use crate::results::doubts::named;
 use crate::results::warnings::OVERLOADED;
 use crate::spec::Spec;
 

@@ -13,7 +13,7 @@ use quorumbench_protocols::mutant::{Mutant, Switch};
 use quorumbench_protocols::{Head, Lsn, Nanos, Prng, Record};
 
 use super::fault::{Injected, SimFault};
-use crate::spec::{SyncTimes, VirtualDisk};
+use crate::settings::{SyncTimes, VirtualDisk};
 
 mod journal;
 

@@ -1,5 +1,4 @@
-//! Tools for simulations: a queue of events in virtual time, the network and disks that cause them, and trials that run in
-//! parallel.
+//! Tools for simulations: a queue of events in virtual time, and the network and disks that cause them.
 
 pub(crate) mod cards;
 mod congestion;
@@ -9,4 +8,3 @@ pub(crate) mod network;
 pub(crate) mod queue;
 mod sender;
 pub(crate) mod streams;
-pub(crate) mod trials;

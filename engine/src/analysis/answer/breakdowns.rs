@@ -3,10 +3,10 @@
 use super::curves::Curves;
 use super::words::{at, label};
 use crate::analysis::breakdowns::{BREAKDOWNS, Breakdown};
-use crate::analysis::doubts::LOWER_BOUNDS;
 use crate::analysis::points::{Group, Point, contenders};
 use crate::figures::Figure;
 use crate::results::WORLD;
+use crate::results::doubts::LOWER_BOUNDS;
 use crate::text::joined;
 
 /// Returns a sentence for each of the first points with several parts, and of a curve for its lightest load.

@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::troubles::has_outage;
 use super::words::{capitalized, coordinate};
-use crate::analysis::doubts::{Doubt, LOWER_BOUNDS, Severity};
 use crate::analysis::estimate::Estimate;
 use crate::analysis::lists::{bounds, distinct, grouped};
 use crate::analysis::points::{Group, LED_BY, LOAD, Point, Varied, contenders, value_text};
 use crate::figures::{Figure, ResultKind};
 use crate::registry;
+use crate::results::doubts::{Doubt, LOWER_BOUNDS, Severity};
 use crate::results::{Coordinates, WORLD};
 use crate::spec::{MAX_FIGURES, Question};
 use crate::text::joined;

@@ -3,10 +3,10 @@
 use super::cells::{Cell, Cells, Row};
 use super::difference::{Difference, Evidence};
 use super::words::at;
-use crate::analysis::doubts::Severity;
 use crate::analysis::lists::{bounds, distinct};
 use crate::analysis::points::{amount, contenders};
 use crate::figures::Figure;
+use crate::results::doubts::Severity;
 use crate::spec::duration_ns;
 use crate::text::{bytes_text, joined, short_time_text, three_digits};
 

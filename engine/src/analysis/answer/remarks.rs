@@ -3,10 +3,10 @@
 use super::cells::Cells;
 use super::troubles::is_served;
 use super::words::capitalized;
-use crate::analysis::doubts::{Telling, troubles};
 use crate::analysis::lists::bounds;
 use crate::analysis::points::{Group, Point, RATE, value_text};
 use crate::figures::Figure;
+use crate::results::doubts::{Telling, troubles};
 use crate::results::{Resource, warning_of};
 
 pub(super) fn sentences(group: &Group, parts: &[Vec<Cells<'_>>]) -> Vec<String> {

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use super::words::{self, at, capitalized, described, label};
 use crate::analysis::curves::{Curve, Step};
-use crate::analysis::doubts::{Found, Source, Telling, Trouble, named, stored_stall, troubles};
 use crate::analysis::points::{Group, Point};
 use crate::figures::{Combine, Figure};
+use crate::results::doubts::{Found, Source, Telling, Trouble, named, stored_stall, troubles};
 use crate::results::warnings::NOT_LINEARIZABLE;
 use crate::results::{Coordinates, PointResult, WORLD};
 

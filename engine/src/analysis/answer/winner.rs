@@ -3,10 +3,10 @@
 use super::cells::{Cell, Cells, Row};
 use super::difference::{Difference, Evidence};
 use super::words::{self, described, label};
-use crate::analysis::doubts::Severity;
 use crate::analysis::lists::{distinct, grouped};
 use crate::analysis::points::contenders;
 use crate::figures::{Figure, Unit};
+use crate::results::doubts::Severity;
 use crate::text::joined;
 
 /// The result of a row.

@@ -1,14 +1,13 @@
 //! Interleaves the measurements of two builds, for machines whose speed changes over time.
 
 use std::collections::BTreeSet;
-use std::env;
 use std::fs::{self, File};
 use std::io::{self, BufRead as _, Read as _};
 use std::path::{Path, PathBuf};
 use std::process::{self, Child, Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{env, thread};
 
 use rustix::fs::{StatVfsMountFlags, getxattr, statvfs};
 use rustix::io::Errno;
@@ -17,10 +16,10 @@ use side::Side;
 
 use crate::bundled;
 use crate::host::MEASURED_COMMIT;
-use crate::progress::is_same_cause;
 use crate::remote::passed_to_children;
 pub use crate::results::SIDES;
 use crate::results::{Ending, StoredRun, shared_unasked};
+use crate::runner::observer::is_same_cause;
 use crate::spec::{is_of_question, sets_auto_rate, without_auto_rate, without_question};
 use crate::text::console::exit::{INVALID, USAGE};
 use crate::text::console::note;

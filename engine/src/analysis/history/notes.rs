@@ -8,9 +8,9 @@ use super::series::RunValue;
 use super::verdict::Tracked;
 use crate::analysis::compare::statistics::median;
 use crate::analysis::defaults::ChangedDefault;
-use crate::analysis::doubts::warned;
 use crate::figures::void;
 use crate::results::StoredRun;
+use crate::results::doubts::warned;
 
 /// Removes the changes for the better after which more commands failed, since failing is quick. Returns a note for each.
 pub(super) fn drop_gains_by_failing(tracked: &mut Tracked, readings: &[Reading<'_>]) -> Vec<String> {

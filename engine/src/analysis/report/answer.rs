@@ -7,9 +7,9 @@ use serde_json::Value as Json;
 use super::document::{Badge, BadgeLevel, REPORT_SCHEMA, ReportDocument, Section};
 use super::layout::PageLayout;
 use crate::analysis::answer::Answer;
-use crate::analysis::doubts::warned;
 use crate::analysis::points::{BadLine, Group, run_names};
 use crate::analysis::summary::doubts::checked;
+use crate::results::doubts::warned;
 use crate::results::{PointResult, StoredRun, WORLD};
 use crate::text::joined;
 

@@ -6,7 +6,7 @@ use super::document::{
     TableRow,
 };
 use super::material::ChartCoordinate;
-use super::plot::Charts;
+use super::plot::{Charts, heading_of, label_of};
 use crate::analysis::history::{Change, RunValue, Tracked, Tracking, Verdict, percent_text};
 use crate::analysis::lists::{distinct, grouped};
 use crate::text::joined;
@@ -76,7 +76,7 @@ fn chart(tracked: &Tracked) -> (Chart, Vec<String>) {
         let text = format!("{}: {size} {how} {}", change.direction(), names[change.at]);
         Mark { x: place(change.at), key: 0, text, repetition: 0 }
     };
-    let y = Axis::around(&metric.label(), ReportUnit::of(metric), dots.iter().map(|dot| dot.y));
+    let y = Axis::around(&label_of(metric), ReportUnit::of(metric), dots.iter().map(|dot| dot.y));
     let every = values.len().div_ceil(MAX_TICKS);
     let mut ticks: Vec<f64> = (0..values.len()).rev().step_by(every).map(place).collect();
     ticks.reverse();
@@ -87,7 +87,10 @@ fn chart(tracked: &Tracked) -> (Chart, Vec<String>) {
         ChartSeries { key: 0, dense: dots.len() > MAX_MARKERS, dots },
         ChartSeries { key: 1, dense: true, dots: levels },
     ];
-    (Chart { title: metric.heading("commit"), x, y, series, marks: tracked.changes.iter().map(mark).collect() }, names)
+    (
+        Chart { title: heading_of(metric, "commit"), x, y, series, marks: tracked.changes.iter().map(mark).collect() },
+        names,
+    )
 }
 
 /// Returns the beginning of a run's commit, or its day if the commits do not tell the runs apart.

@@ -5,7 +5,7 @@ use super::doubts::Overloads;
 use super::extent::{self, Spread};
 use super::layout::PageLayout;
 use super::material::{Arrangement, Direction, Panel};
-use super::plot::{Content, Plot, dots};
+use super::plot::{Content, Plot, dots, heading_of, label_of};
 use crate::analysis::curves::curve_of;
 use crate::analysis::lists::{grouped, median};
 use crate::analysis::points::{Group, LED_BY, LOAD, Point};
@@ -43,8 +43,8 @@ fn plot(Arrangement { legend, panels, .. }: &Arrangement<'_>, measure: Figure, o
     let rates = dots(&contents).map(|dot| Spread { value: dot.x, range: dot.x_range, is_overloaded: false });
     let x = Axis::fitting("commands/s answered", ReportUnit::PerSecond, &extent::of(ReportUnit::PerSecond, rates));
     let unit = ReportUnit::of(measure);
-    let y = Axis::log(&measure.label(), unit, extent::of_heights(unit, dots(&contents)));
-    Plot::new(measure.heading("throughput"), &x, &y, contents)
+    let y = Axis::log(&label_of(measure), unit, extent::of_heights(unit, dots(&contents)));
+    Plot::new(heading_of(measure, "throughput"), &x, &y, contents)
 }
 
 /// Returns lines through the points, sorted by load.

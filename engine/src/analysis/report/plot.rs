@@ -51,22 +51,20 @@ impl FromIterator<ChartSeries> for Content {
     }
 }
 
-impl Figure {
-    /// Returns the title of a plot of this figure `over` an axis.
-    pub(super) fn heading(self, over: &str) -> String {
-        let comma = if self.definition.split(' ').count() > 3 { "," } else { "" };
-        let mut heading = format!("{}{comma} by {over}", self.definition);
-        // A percentile keeps its small letter.
-        if !heading[1..].starts_with(|letter: char| letter.is_ascii_digit()) {
-            heading[..1].make_ascii_uppercase();
-        }
-        heading
+/// Returns the title of a plot of a figure `over` an axis.
+pub(super) fn heading_of(figure: Figure, over: &str) -> String {
+    let comma = if figure.definition.split(' ').count() > 3 { "," } else { "" };
+    let mut heading = format!("{}{comma} by {over}", figure.definition);
+    // A percentile keeps its small letter.
+    if !heading[1..].starts_with(|letter: char| letter.is_ascii_digit()) {
+        heading[..1].make_ascii_uppercase();
     }
+    heading
+}
 
-    /// Returns the label of an axis with this figure.
-    pub(super) fn label(self) -> String {
-        if self.percentile().is_some() { format!("latency, {}", self.name) } else { self.title() }
-    }
+/// Returns the label of an axis with a figure.
+pub(super) fn label_of(figure: Figure) -> String {
+    if figure.percentile().is_some() { format!("latency, {}", figure.name) } else { figure.title() }
 }
 
 /// Returns the dots of all panels.

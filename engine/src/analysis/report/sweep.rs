@@ -6,7 +6,7 @@ use super::document::{Axis, Dot, LegendEntry, ReportUnit, Section};
 use super::doubts::{OVERLOADED, Overloads};
 use super::layout::PageLayout;
 use super::material::{Arrangement, Line};
-use super::plot::{Content, Plot, dots};
+use super::plot::{Content, Plot, dots, heading_of, label_of};
 use super::quantity::{Quantity, key_of};
 use super::{extent, latency};
 use crate::analysis::answer::{Cells, parts};
@@ -96,7 +96,13 @@ impl<'a> Sweep<'a> {
         for &figure in self.figures.iter().filter(|&&figure| !self.has_own_section(figure, quantity)) {
             if arrangement.points().any(|point| self.cells.contains_key(&(figure.name, &point.at))) {
                 let contents = self.contents(figure, quantity, arrangement);
-                plots.extend(plot(figure.heading(&quantity.axis.label), &figure.label(), figure, quantity, contents));
+                plots.extend(plot(
+                    heading_of(figure, &quantity.axis.label),
+                    &label_of(figure),
+                    figure,
+                    quantity,
+                    contents,
+                ));
             }
         }
         plots

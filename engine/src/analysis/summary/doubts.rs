@@ -2,12 +2,11 @@
 
 use std::fmt::Write as _;
 
-use crate::analysis::doubts::{Trouble, named};
 use crate::analysis::lists::{grouped, listed};
 use crate::analysis::points::{Group, Point};
 use crate::figures::Figure;
 use crate::registry::{self, Checked};
-use crate::results::warnings::{GENERATOR_LIMITED, NOT_LINEARIZABLE, UNCHECKED, is_mostly_lag};
+use crate::results::warnings::{GENERATOR_LIMITED, NOT_LINEARIZABLE, UNCHECKED};
 use crate::results::{Percentiles, PointResult, WORLD, code_of};
 use crate::text::prefix;
 use crate::text::terminal::wrap;
@@ -159,24 +158,6 @@ fn is_noted(row: &Point, code: &str) -> bool {
         "too_few_samples" | UNCHECKED => false,
         GENERATOR_LIMITED if ["p50", "p99"].iter().any(|name| row.is_doubted(Figure::known(name))) => false,
         _ => row.results.iter().any(|run| run.doubts().any(|warning| code_of(warning) == code)),
-    }
-}
-
-impl PointResult {
-    /// Returns true if the commands were verified to be linearizable. Older versions did not count them.
-    pub(crate) fn is_verified(&self) -> bool {
-        self.checked && (self.checked_commands > 0 || self.completed_per_s > 0.0) && !self.is_warned(UNCHECKED)
-    }
-
-    /// Returns the warnings that the run's configured faults do not explain.
-    fn doubts(&self) -> impl Iterator<Item = &String> {
-        let is_expected = |trouble: &Trouble| self.faults.iter().any(trouble.follows_from);
-        self.warnings.iter().filter(move |warning| !named(code_of(warning)).is_some_and(is_expected))
-    }
-
-    /// Returns true if the generator's own delay makes up most of a response time, at the percentile that `of` takes.
-    fn is_mostly_lag(&self, of: fn(Percentiles) -> u64) -> bool {
-        self.has_lag() && is_mostly_lag(of(self.response_ns), of(self.send_lag_ns))
     }
 }
 

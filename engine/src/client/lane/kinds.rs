@@ -9,7 +9,7 @@ use crate::load::kv::{RESULT_OVERHEAD, Status};
 use crate::load::outcomes::outcomes;
 use crate::load::{CommandStream, KvCommand};
 use crate::measure::{OutcomeCounts, Recorder};
-use crate::spec::OperationKind::{self, Read, Write};
+use crate::settings::OperationKind::{self, Read, Write};
 
 /// A batch that ends now.
 pub(super) struct EndedBatch<'a> {

@@ -1,5 +1,6 @@
 //! Faults of a measured cluster: their schedule, their injection into replicas, and their effects.
 
+mod clients;
 mod done;
 mod effects;
 mod inject;
@@ -11,6 +12,7 @@ mod recovery;
 mod report;
 mod roster;
 
+pub(super) use clients::set_client_fault;
 pub(super) use effects::Evidence;
 pub(super) use inject::{ActiveFaults, FaultInjector};
 pub(crate) use observed::OBSERVED;

@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use quorumbench_protocols::Nanos;
 
+use super::clients::surge_of;
 use super::report::FaultReport;
 use crate::load::surge::Surge;
 use crate::measure::BIN_NS;
@@ -22,7 +23,7 @@ impl Offer {
         let time = |at: i64| Nanos(at.max(0).cast_unsigned());
         let surge = |fault: &FaultReport| {
             let until = fault.until_ns.map_or(Nanos::NEVER, time);
-            Some(Surge { until, ..Surge::of(fault.kind, time(fault.at_ns?))? })
+            Some(Surge { until, ..surge_of(fault.kind, time(fault.at_ns?))? })
         };
         Some(Self { rate: point.load.arrival.rate()?, surges: faults.iter().filter_map(surge).collect() })
     }

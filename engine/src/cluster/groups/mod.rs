@@ -6,11 +6,11 @@
 
 use quorumbench_protocols::{Frame, Lsn, Nanos, NodeId, Payload, Protocol, Record, Transmit};
 
+use super::footprint::Footprint;
 use super::orders::{AppliedSlots, ReplicaStatus};
 use super::replica::Replica;
 use crate::check::witness::ReplicaTrace;
 use crate::load::batch::BatchHead;
-use crate::load::footprint::Footprint;
 use crate::measure::Window;
 use crate::replica::machine::Machine;
 use crate::replica::node::{Counts, Leading, MemoryLog, Node, NodeStats, TurnWork};

@@ -22,7 +22,6 @@ use super::orders::{Order, ReplicaStatus, Shared};
 use super::outcome::ClusterReport;
 use super::running::Cluster;
 use super::setup::{NodeSetup, RecordOptions};
-use crate::load::preload::Preload;
 use crate::packets::{LinkFault, LinkLoss, Network};
 use crate::process::error::DriveError;
 use crate::registry::SystemCard;
@@ -367,7 +366,10 @@ impl Cluster for SystemCluster {
         let watchers = self.watchers.end(&self.service, &history);
         let last_reads = self.remove_keys().and(last_reads).map_err(|error| self.failed(error))?;
         let system = Some(SystemReport {
-            first_writes: Preload::of(&self.service.point)
+            first_writes: self
+                .service
+                .point
+                .preload()
                 .map(|it| report::first_writes(&it, &history))
                 .unwrap_or_default(),
             history,

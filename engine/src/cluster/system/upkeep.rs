@@ -62,7 +62,7 @@ impl<'a> Upkeep<'a> {
         }
         let warm_up_writes = if point.is_attached() { 0 } else { card.warm_up_writes };
         self.for_keys((0..point.load.keys.count()).cycle().take(warm_up_writes), |key| SystemRequest::Put(key, &[]))?;
-        Preload::of(point).map_or(Ok(()), |preload| self.preload(&preload))
+        point.preload().map_or(Ok(()), |preload| self.preload(&preload))
     }
 
     fn preload(&mut self, preload: &Preload) -> io::Result<()> {

@@ -7,13 +7,13 @@ use serde_json::json;
 use super::editors::EditorName;
 use super::keys::{EDITOR, is_editing};
 use super::typing::TypingNotes;
-use crate::analysis::doubts::{Trouble, warning};
 use crate::check::witness::WitnessViolation;
 use crate::cluster::Measured;
 use crate::figures::Scale::{Bytes, Number, Time};
 use crate::figures::{Figure, Needs, Table, less};
 use crate::registry::{Checked, Findings, LinePart, Requirement};
 use crate::results::PointResult;
+use crate::results::doubts::{Trouble, warning};
 use crate::spec::{MachineName, Point};
 
 pub(super) const PART: LinePart =

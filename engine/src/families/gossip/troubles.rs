@@ -1,6 +1,6 @@
 //! Troubles of epidemics, which every answer names.
 
-use crate::analysis::doubts::{Source, Trouble, found, harm, warning};
+use crate::results::doubts::{Source, Trouble, found, harm, warning};
 
 #[rustfmt::skip]
 pub(super) const TROUBLES: &[Trouble] = &[

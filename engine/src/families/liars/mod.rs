@@ -7,12 +7,12 @@ use schemars::{JsonSchema, SchemaGenerator};
 use serde::Serialize;
 use serde_json::{Value as Json, json};
 
-use crate::analysis::doubts::{Found, Severity, Source, Trouble, found, harm};
 use crate::check::witness::{Trace, WitnessViolation};
 use crate::cluster::Measured;
 use crate::figures::Scale::Number;
 use crate::figures::{Figure, Needs, Table, less};
 use crate::registry::{Family, Findings, LinePart, Requirement};
+use crate::results::doubts::{Found, Severity, Source, Trouble, found, harm};
 use crate::results::warnings::NOT_LINEARIZABLE;
 use crate::spec::Point;
 use crate::spec::conflict::{Conflict, excluded};

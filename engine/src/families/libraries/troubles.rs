@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use crate::analysis::doubts::{Severity, Trouble, warning};
 use crate::results::PointResult;
+use crate::results::doubts::{Severity, Trouble, warning};
 use crate::spec::{Point, duration_text};
 
 pub(super) const TROUBLES: &[Trouble] = &[warning(

@@ -6,10 +6,10 @@ use super::crdt::converge;
 use crate::cluster::DriveError;
 use crate::host::cores;
 use crate::results::{CONVERGENCE_SCHEMA, ConvergenceResult};
-use crate::run::finished::{Finished, RunError};
-use crate::run::job::{Job, PointRun};
-use crate::run::references::References;
-use crate::run::runner::Runner;
+use crate::runner::Runner;
+use crate::runner::finished::{Finished, RunError};
+use crate::runner::job::{Job, PointRun};
+use crate::runner::references::References;
 use crate::spec::Point;
 
 pub(super) struct Reconciliation;

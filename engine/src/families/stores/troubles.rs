@@ -2,7 +2,7 @@
 
 use serde_json::Value as Json;
 
-use crate::analysis::doubts::{Found, Severity, Source, Trouble, found, harm};
+use crate::results::doubts::{Found, Severity, Source, Trouble, found, harm};
 
 pub(super) const TROUBLES: &[Trouble] = &[
     harm(&["resurrected"], None, "brought deleted items back"),

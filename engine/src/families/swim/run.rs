@@ -10,10 +10,10 @@ use crate::cluster::DriveError;
 use crate::host::cores;
 use crate::results::warnings::{Warning, of_epidemic};
 use crate::results::{DETECTION_SCHEMA, Detection, DetectionResult, TrialsLine};
-use crate::run::finished::{Finished, RunError};
-use crate::run::job::{Job, PointRun};
-use crate::run::references::References;
-use crate::run::runner::Runner;
+use crate::runner::Runner;
+use crate::runner::finished::{Finished, RunError};
+use crate::runner::job::{Job, PointRun};
+use crate::runner::references::References;
 use crate::spec::Point;
 
 pub(super) struct FailureDetection;

@@ -2,7 +2,7 @@
 
 use serde_json::Value as Json;
 
-use crate::analysis::doubts::{Found, Source, Trouble, found, harm};
+use crate::results::doubts::{Found, Source, Trouble, found, harm};
 
 pub(super) const TROUBLES: &[Trouble] = &[
     harm(&["false-deaths"], None, "declared running nodes dead"),

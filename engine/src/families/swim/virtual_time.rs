@@ -9,7 +9,7 @@ use super::nodes::{Nodes, Share};
 use super::observed::Observed;
 use super::tally::Tally;
 use crate::spec::Point;
-use crate::virtual_time::trials;
+use crate::trials::parallel;
 
 /// Runs all trials of a point in virtual time. Results do not depend on the number of `threads`. Returns `None` if
 /// `interrupted`.
@@ -25,7 +25,7 @@ pub(super) fn in_virtual_time<'a>(
         trial(point, &Prng::new(seed).fork(index as u64), Switch::default(), go_on)
     };
     let take = &mut |_, observed| tally.add(&observed);
-    trials::run(point.swim.trials, threads, interrupted, progress, &|| numbered, take).then_some(tally)
+    parallel::run(point.swim.trials, threads, interrupted, progress, &|| numbered, take).then_some(tally)
 }
 
 /// Runs one trial in virtual time. Returns `None` if `go_on`, called between events, returns false.

@@ -9,12 +9,12 @@ use serde_json::json;
 
 use super::check::{self, HistoryFindings};
 use super::watches::{self, WatchFindings};
-use crate::analysis::doubts::{Trouble, warning};
 use crate::check::linearizability::Verdict;
 use crate::check::witness::WitnessViolation;
 use crate::cluster::{EventKind, Measured, SystemReport};
 use crate::registry::{Findings, LinePart};
 use crate::results::Percentiles;
+use crate::results::doubts::{Trouble, warning};
 use crate::results::warnings::NOT_LINEARIZABLE;
 use crate::spec::Point;
 use crate::text::{joined, thousands};

@@ -10,13 +10,13 @@ use quorumbench_protocols::Payload;
 use quorumbench_protocols::commit::{Bank, History, Participant, Scheme, Span, TxnId, Verdict};
 use serde::{Deserialize, Serialize};
 
-use super::commands::{BankCommand, BankResult, decode};
-use super::recording::TransactionRecording;
 use crate::check::witness::{Applied, Asked, Trace, WitnessViolation, content, digest};
 use crate::cluster::Outcome;
 use crate::load::batch::{BatchHead, Commands};
+use crate::measure::transactions::TransactionRecording;
 use crate::registry::Checked;
 use crate::replica::machine::Machine;
+use crate::replica::machine::bank::commands::{BankCommand, BankResult, decode};
 use crate::results::PointResult;
 use crate::spec::Point;
 use crate::text::joined;

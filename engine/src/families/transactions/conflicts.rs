@@ -7,6 +7,7 @@ use quorumbench_protocols::commit::{Members, Scheme};
 use super::keys::{ACCOUNTS, CROSS, FAILING_STEP, PARTICIPANTS, READ_ONLY, RECHECK, ROLLBACK, VOTE_TIMEOUT};
 use super::settings::Transactions;
 use super::timing::{Transfer, Trips};
+use crate::replica::machine::bank::commands::MAX_COMMAND_BYTES;
 use crate::spec::conflict::{Conflict, excluded};
 use crate::spec::keys::{BYTES, COPIES, ENTRY, GROUPS, LINGER, MACHINE, PAYLOAD, POLICY, PROTOCOL};
 use crate::spec::{Batch, Key, MachineName, Point, duration_text};
@@ -19,7 +20,7 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
     }
     let Transactions { participants, accounts, cross, .. } = point.transactions;
     let (protocol, groups) = (point.cluster.protocol, point.cluster.groups);
-    let min_bytes = Batch::HEADER_BYTES + Batch::PREFIX_BYTES + Transactions::MAX_COMMAND_BYTES;
+    let min_bytes = Batch::HEADER_BYTES + Batch::PREFIX_BYTES + MAX_COMMAND_BYTES;
     let bank = format!("{MACHINE} \"{}\"", MachineName::Bank);
     let (key, wrong, help): (&'static Key, String, String) = if !protocol.has_log() {
         let help = format!("use a consensus protocol; {COPIES} = 1 leaves out replication");

@@ -2,12 +2,9 @@
 
 pub(crate) mod check;
 mod client;
-mod commands;
 mod conflicts;
 mod figures;
 mod keys;
-mod machine;
-pub(crate) mod recording;
 pub(crate) mod results;
 pub(crate) mod settings;
 mod settlement;

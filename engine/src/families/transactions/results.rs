@@ -4,8 +4,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::keys::READ_ONLY;
-use super::recording::{TransactionCounts, TransactionRecording};
 use super::timing::{Transfer, Trips};
+use crate::measure::transactions::{TransactionCounts, TransactionRecording};
 use crate::results::Percentiles;
 use crate::spec::Point;
 

@@ -45,19 +45,6 @@ pub(super) struct CallSettings {
 }
 
 impl Transactions {
-    /// The most bytes of a command to a participant.
-    pub(crate) const MAX_COMMAND_BYTES: usize = 72;
-
-    /// The most bytes of a reply, or of one undecided transaction.
-    pub(super) const MAX_RESULT_BYTES: usize = 40;
-    /// The most transactions in a list of undecided ones. The next list has the others.
-    pub(super) const MAX_UNDECIDED: usize = 4096;
-
-    /// Returns the most bytes in the answers to a batch of so many commands.
-    pub(crate) const fn max_answer_bytes(commands: usize) -> usize {
-        (commands + Self::MAX_UNDECIDED) * Self::MAX_RESULT_BYTES
-    }
-
     /// The number of customers. Each has two accounts in every group.
     pub(crate) fn customers(&self, groups: u16) -> u32 {
         self.accounts / 2 / u32::from(groups)

@@ -8,9 +8,9 @@ use schemars::{JsonSchema, SchemaGenerator};
 use serde::Serialize;
 use serde_json::json;
 
-use super::recording::{CallCounts, TransactionRecording};
 use super::timing::{Timing, Transfer, Trips};
 use crate::cluster::{Fault, FaultKind, Measured, Target};
+use crate::measure::transactions::{CallCounts, TransactionRecording};
 use crate::registry::{Findings, LinePart};
 use crate::spec::Point;
 

@@ -3,8 +3,8 @@
 use quorumbench_protocols::commit::Scheme;
 
 use super::timing::Transfer;
-use crate::analysis::doubts::{Trouble, harm, warning};
 use crate::results::PointResult;
+use crate::results::doubts::{Trouble, harm, warning};
 use crate::spec::{Point, Transactions, duration_text};
 use crate::text::{thousands, time_text};
 

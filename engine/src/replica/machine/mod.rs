@@ -7,6 +7,7 @@ use quorumbench_protocols::Payload;
 
 use crate::load::batch::{BatchHead, Commands};
 
+pub(crate) mod bank;
 mod kv;
 mod lookahead;
 mod null;

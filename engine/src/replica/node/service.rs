@@ -215,7 +215,7 @@ impl<M: Machine> Applier<'_, M> {
 }
 
 /// Returns a copy with the last bit flipped.
-pub(super) fn spoiled(body: &Payload) -> Payload {
+fn spoiled(body: &Payload) -> Payload {
     let mut bytes = body.pieces().concat();
     bytes.last_mut().into_iter().for_each(|last| *last ^= 1);
     Bytes::from(bytes).into()

@@ -8,9 +8,6 @@ use quorumbench_protocols::Nanos;
 use super::admission::Admission;
 use crate::load::batch::BatchHead;
 use crate::replica::session::Sessions;
-use crate::spec::Point;
-use crate::spec::keys::{MAX_BURST, MAX_QUEUE, MAX_RATE, POLICY};
-use crate::spec::shedding::Policy;
 
 /// A leader's limit. The batch that crosses it is still taken, so that no batch is too large for good.
 #[derive(Debug)]
@@ -31,19 +28,14 @@ pub(crate) enum Shedding {
 }
 
 impl Shedding {
-    /// Returns the limit of a point; `None` if its leaders take every batch.
-    pub(crate) fn of(point: &Point) -> Option<Self> {
-        match point.get(&POLICY) {
-            Policy::None => None,
-            Policy::Queue => {
-                Some(Self::Queue { max_commands: point.get(&MAX_QUEUE), batches: VecDeque::new(), commands: 0 })
-            }
-            Policy::Rate => Some(Self::Rate {
-                command_ns: 1e9 / point.get::<f64>(&MAX_RATE),
-                burst_ns: point.get::<Duration>(&MAX_BURST).as_nanos() as f64,
-                full_at_ns: 0.0,
-            }),
-        }
+    /// Limits the commands that wait.
+    pub(crate) fn by_queue(max_commands: u64) -> Self {
+        Self::Queue { max_commands, batches: VecDeque::new(), commands: 0 }
+    }
+
+    /// Limits the commands per second, with a bucket that holds those of `burst`.
+    pub(crate) fn by_rate(max_rate: f64, burst: Duration) -> Self {
+        Self::Rate { command_ns: 1e9 / max_rate, burst_ns: burst.as_nanos() as f64, full_at_ns: 0.0 }
     }
 
     /// Returns whether a batch is beyond the limit. A copy of one that was `taken` is no new work, and neither is a client's

@@ -12,7 +12,7 @@ use super::Node;
 use super::service::Taking;
 use crate::replica::machine::Machine;
 use crate::replica::session::Sessions;
-use crate::spec::SnapshotBasis;
+use crate::settings::SnapshotBasis;
 
 /// The thresholds at which a node takes a snapshot by itself: slots or bytes, whichever is reached first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,17 +1,14 @@
 //! A node in virtual time, running the floors: the smallest protocols there are.
 
-use super::service::spoiled;
 use super::*;
-use crate::check::witness::{Trace, WitnessViolation};
 use crate::load::batch::Writer;
 use crate::replica::machine::{Kv, KvCommand, Null};
-use crate::spec::{MachineName, SnapshotBasis};
+use crate::settings::SnapshotBasis;
 use bytes::{Bytes, BytesMut};
-use quorumbench_protocols::Config;
 use quorumbench_protocols::floors::{Echo, Star};
 use quorumbench_protocols::raft::Raft;
 use quorumbench_protocols::raft::membership::RaftMembers;
-use quorumbench_protocols::{Deliver, DeliveryKind};
+use quorumbench_protocols::{Config, Deliver, DeliveryKind};
 use std::sync::Arc;
 
 fn submit(client: u32, sequence: u64) -> Frame {
@@ -323,37 +320,4 @@ fn a_frame_of_another_group_is_malformed_and_answers_say_their_own() {
     node.turn(Nanos(1));
     assert_eq!((node.stats().malformed, node.stats().slots), (2, 0), "it waits for the ones before it");
     assert!(node.transmits().iter().all(|said| said.head.group == 4) && !node.transmits().is_empty());
-}
-
-/// A leader and its followers, traced as by `run --check`. One batch is changed on the way to a follower.
-#[test]
-fn a_follower_that_applies_other_bytes_under_a_batchs_name_is_found_in_the_traces() {
-    let traces = |spoils: bool| {
-        let mut nodes = [0, 1, 2].map(|id| node::<Star>(id, 2));
-        nodes.iter_mut().for_each(Node::keep_trace);
-        nodes[0].inbox.push(submit(3, 0));
-        for turn in 1..20 {
-            for from in 0..nodes.len() {
-                nodes[from].turn(Nanos(turn * 100_000_000));
-                for Transmit { to, head, body } in std::mem::take(nodes[from].transmits()) {
-                    for to in to.iter().filter(|to| to.0 < 3) {
-                        let body = if spoils && to.0 == 2 { spoiled(&body) } else { body.clone() };
-                        nodes[to.0 as usize].inbox.push(Frame { head, body });
-                    }
-                }
-            }
-            nodes[0].inbox.push(submit(3, 0));
-        }
-        let mut trace = Trace::default();
-        for node in &mut nodes {
-            trace.add_replica(node.id, node.take_trace());
-        }
-        trace
-    };
-    let honest = traces(false);
-    let applied: Vec<_> = honest.replicas.iter().map(|replica| (replica.applied.len(), replica.stored.len())).collect();
-    assert_eq!(applied, [(1, 1); 3]);
-    assert_eq!(honest.replicas[0].applied, honest.replicas[2].applied);
-    let Err(breach) = traces(true).verify(MachineName::Null) else { panic!("replica 2 applied something else") };
-    assert!(matches!(breach, WitnessViolation::Diverged { replicas: [0, 2], .. }), "{breach}");
 }

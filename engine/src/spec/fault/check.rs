@@ -9,6 +9,7 @@ use super::setting::{
 };
 use super::{members, network, nodes, shards, systems};
 use crate::registry;
+use crate::settings::units::duration_text;
 use crate::spec::error::{Complaint, Mistakes, SpecError};
 use crate::spec::fault_kinds::{Fault, FaultName, Target};
 use crate::spec::key::{Draft, Key, MAX_POINTS};
@@ -16,7 +17,6 @@ use crate::spec::keys::{self, DURABILITY, DURATION, PLACEMENT, PROTOCOL, SYNC};
 use crate::spec::names::{Durability, Placement, ProtocolName};
 use crate::spec::point::{Point, Run};
 use crate::spec::tables::Given;
-use crate::spec::units::duration_text;
 use crate::text::joined;
 
 /// Returns each draft once for each scenario, with its faults and the spare replicas that they add. A case is left out where

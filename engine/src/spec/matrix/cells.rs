@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use crate::spec::error::brief;
-use crate::spec::units::{self, DURATIONS};
+use crate::settings::quoting::brief;
+use crate::settings::units::{self, DURATIONS};
 
 /// A cell with its place, both counted from 1.
 #[derive(Debug)]

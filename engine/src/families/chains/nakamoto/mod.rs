@@ -13,13 +13,13 @@ use serde_json::json;
 use zerocopy::FromBytes;
 
 use super::keys::{CONFIRMATIONS, INTERVAL, NAKAMOTO, WEIGHT, first_share};
-use crate::analysis::doubts::{Source, Trouble, found};
 use crate::bundled::configs;
 use crate::check::witness::WitnessViolation;
 use crate::cluster::Measured;
 use crate::figures::Scale::{Number, Share};
 use crate::figures::{Figure, Needs, Table, less};
 use crate::registry::{Card, Family, Findings, LinePart, Requirement, Role};
+use crate::results::doubts::{Source, Trouble, found};
 use crate::spec::conflict::{Conflict, excluded};
 use crate::spec::keys::{ELECTION_TIMEOUT, LIAR, PROTOCOL, REPLICAS, SNAPSHOT_BASIS, SNAPSHOT_SLOTS};
 use crate::spec::liar::LiarName;

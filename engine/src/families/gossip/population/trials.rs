@@ -10,7 +10,7 @@ use super::{EpidemicTrial, Population, theory};
 use crate::families::gossip::results::Reach;
 use crate::results::{Epidemic, Spread};
 use crate::spec::{Gossip, Style};
-use crate::virtual_time::trials;
+use crate::trials::parallel;
 
 /// Progress of a point's trials.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -73,7 +73,7 @@ pub(crate) fn epidemic_of<T: FnMut(Prng, &dyn Fn() -> bool) -> Option<EpidemicTr
         split.set(tally.split());
     };
     let told = &mut |finished| progress(TrialProgress { finished, split: split.get() });
-    trials::run(gossip.trials, threads, interrupted, told, &numbered, take).then(|| (tally.epidemic(), tally.reach()))
+    parallel::run(gossip.trials, threads, interrupted, told, &numbered, take).then(|| (tally.epidemic(), tally.reach()))
 }
 
 /// Adds counts by round to their sums, which grow to as many rounds.

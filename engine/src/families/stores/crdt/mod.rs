@@ -38,7 +38,7 @@ use quorumbench_protocols::{NodeId, Prng};
 
 use crate::results::Convergence;
 use crate::spec::{self, CrdtType, DeletionName, DigestName, Point, ProtocolName, SyncName};
-use crate::virtual_time::trials;
+use crate::trials::parallel;
 use trial::{Plan, Remains, Trial};
 use workload::{Drawn, key, value};
 
@@ -67,7 +67,7 @@ pub fn converge(
     // Sorted by number, whichever trial ended first, so that floating-point sums are the same to the last bit.
     let mut all = BTreeMap::new();
     let mut take = |index, trial| _ = all.insert(index, trial);
-    let finished = trials::run(point.replication.trials, threads, interrupted, progress, &|| &one, &mut take);
+    let finished = parallel::run(point.replication.trials, threads, interrupted, progress, &|| &one, &mut take);
     finished.then(|| tally::convergence(point.cluster.nodes, &all.into_values().collect::<Vec<_>>()))
 }
 

@@ -8,14 +8,14 @@ use quorumbench_protocols::commit::{
 use quorumbench_protocols::{Nanos, NodeId, Prng};
 
 use super::super::check::Note;
-use super::super::commands::{CommandQueue, encode};
-use super::super::recording::{CallFates, TransactionCounts, TransactionRecording};
 use super::super::settings::{CallSettings, Transactions};
 use super::courier::{Courier, Held};
 use super::locked::LockedBranches;
 use super::unsettled::Unsettled;
 use super::users::{User, Users};
 use crate::measure::Window;
+use crate::measure::transactions::{CallFates, TransactionCounts, TransactionRecording};
+use crate::replica::machine::bank::commands::{CommandQueue, encode};
 use crate::spec::Point;
 
 /// Runs and measures transactions. The caller sends `outgoing` and takes `dismissed` in each turn.

@@ -9,8 +9,8 @@ use std::time::Duration;
 use quorumbench_protocols::commit::{Command, Members, Participant, Reply, Scheme, TxnId};
 use quorumbench_protocols::{Nanos, Prng};
 
-use super::super::recording::CallFates;
 use super::super::settings::CallSettings;
+use crate::measure::transactions::CallFates;
 
 /// Holds back commands and replies until their time.
 #[derive(Debug)]

@@ -11,12 +11,12 @@ use quorumbench_protocols::commit::{Members, Scheme, TxnId};
 use quorumbench_protocols::{Frame, Nanos, NodeId, Prng};
 
 use super::check::Note;
-use super::commands::{BankResult, read_call, take_reply};
 use crate::client::{CHUNK_BYTES, Health, Lane, Pace, Setback, Shared, Stage, TURN_COMMANDS, Workload};
 use crate::load::batch::{BatchHead, Commands};
 use crate::load::request::Request;
 use crate::measure::Ending;
-use crate::spec::{Point, Transactions};
+use crate::replica::machine::bank::commands::{BankResult, MAX_COMMAND_BYTES, read_call, take_reply};
+use crate::spec::Point;
 
 mod coordinators;
 mod courier;
@@ -266,7 +266,7 @@ impl TransactionManager {
     /// Sends a group its commands, or its questions if `reads` is set.
     fn send(&mut self, now: Nanos, to: u16, reads: bool, lane: &mut Lane, shared: &mut Shared) {
         let Group { awaited, silent_since, .. } = &mut self.groups[usize::from(to)];
-        let command_bytes = BatchHead::PREFIX + Transactions::MAX_COMMAND_BYTES;
+        let command_bytes = BatchHead::PREFIX + MAX_COMMAND_BYTES;
         while let queue = self.coordinators.outgoing[usize::from(to)].queue(reads)
             && queue.len() > 0
             && (reads || awaited.len() < self.window || queue.len() >= shared.full_batch)

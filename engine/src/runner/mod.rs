@@ -2,10 +2,15 @@
 
 use serde_json::Value as Json;
 
-use crate::run::finished::{Finished, RunError};
-use crate::run::job::Job;
-use crate::run::references::References;
+use self::finished::{Finished, RunError};
+use self::job::Job;
+use self::references::References;
 use crate::spec::Point;
+
+pub(crate) mod finished;
+pub(crate) mod job;
+pub(crate) mod observer;
+pub(crate) mod references;
 
 /// A kind of experiment: how its points are measured and stored.
 pub(crate) trait Runner: Sync {

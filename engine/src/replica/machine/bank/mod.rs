@@ -5,10 +5,11 @@ use std::hint::black_box;
 use bytes::BytesMut;
 use quorumbench_protocols::commit::{Bank, Call, Command};
 
-use super::commands::{BankCommand, BankResult, MAX_ROWS, decode, encode, read_call, write_reply};
-use super::settings::Transactions;
+use self::commands::{BankCommand, BankResult, MAX_ROWS, MAX_UNDECIDED, decode, encode, read_call, write_reply};
 use crate::load::batch::{BatchHead, Commands};
 use crate::replica::machine::Machine;
+
+pub(crate) mod commands;
 
 impl Machine for Bank {
     fn apply(&mut self, head: &BatchHead, commands: Commands<'_>, results: &mut BytesMut) {
@@ -51,7 +52,7 @@ fn unfinished(bank: &Bank, before_ns: u64) -> BankResult {
         return BankResult::Rows(rows);
     }
     let undecided = bank.undecided().filter(|(_, scope)| scope.began_ns < before_ns);
-    BankResult::Undecided(undecided.take(Transactions::MAX_UNDECIDED).collect())
+    BankResult::Undecided(undecided.take(MAX_UNDECIDED).collect())
 }
 
 /// Returns a batch's commands, and reads the balances that they need. In a loop of their own, the cache misses overlap.

@@ -2,20 +2,17 @@
 
 use serde_json::{Value as Json, json};
 
-use super::points::Point;
 use crate::figures::Figure;
-use crate::results::PointResult;
-use crate::results::warnings::GENERATOR_LIMITED;
+use crate::results::warnings::{GENERATOR_LIMITED, UNCHECKED, is_mostly_lag};
+use crate::results::{Percentiles, PointResult, code_of};
 
 mod faults;
 pub(crate) mod reference;
 mod table;
 mod trouble;
 
-pub(super) use table::LOWER_BOUNDS;
-pub(crate) use table::{named, troubles};
-pub(crate) use trouble::{Found, Severity, Source, Trouble, found, harm, warning};
-pub(super) use trouble::{Telling, stored_stall};
+pub(crate) use table::{FLAGGED, LOWER_BOUNDS, POLLED, named, troubles};
+pub(crate) use trouble::{Found, Severity, Source, Telling, Trouble, found, harm, stored_stall, warning};
 
 /// A trouble that reaches a figure.
 pub(crate) struct Doubt {
@@ -61,31 +58,10 @@ pub(crate) fn failing(lines: &[Json], figure: Figure, limited: &[Figure]) -> Opt
 
 impl Doubt {
     /// Returns whether these other doubts have at least half as much of the same trouble, and so still compare.
-    pub(super) fn is_shared_by(&self, others: &[Self]) -> bool {
+    pub(crate) fn is_shared_by(&self, others: &[Self]) -> bool {
         let is_like =
             |other: &Self| other.trouble.code == self.trouble.code && 2.0 * other.found.weight() >= self.found.weight();
         self.trouble.compares_if_shared && others.iter().any(is_like)
-    }
-}
-
-impl Point {
-    pub(super) fn doubts(&self, figure: Figure) -> Vec<Doubt> {
-        doubts(&self.lines, Some(figure))
-    }
-
-    /// Returns the stored text of the warnings that put a figure in doubt, or without one the point.
-    pub(super) fn warned(&self, figure: Option<Figure>) -> Vec<String> {
-        let void = self.results.iter().any(|result| result.completed_per_s == 0.0);
-        let void = void.then(|| "void: nothing was answered inside the window".to_owned());
-        let texts = warned(&self.lines, figure).into_iter();
-        void.into_iter().chain(texts.map(|doubt| format!("{}: {}", doubt.trouble.code, doubt.found.text))).collect()
-    }
-
-    /// Returns true if a figure has a doubt that its neighbours in a table need not have.
-    pub(super) fn is_doubted(&self, figure: Figure) -> bool {
-        let is_own =
-            |code| [table::FLAGGED, table::POLLED].contains(&code) || code == GENERATOR_LIMITED && !self.is_closed();
-        self.doubts(figure).iter().any(|doubt| is_own(doubt.trouble.code))
     }
 }
 
@@ -93,5 +69,26 @@ impl PointResult {
     /// Returns true if other points cannot be judged by this one, because a warning puts its figures in doubt.
     pub fn is_doubtful(&self) -> bool {
         !warned(&[json!({"warnings": self.warnings})], None).is_empty()
+    }
+
+    /// Returns true if the commands were verified to be linearizable. Older versions did not count them.
+    pub(crate) fn is_verified(&self) -> bool {
+        self.checked && (self.checked_commands > 0 || self.completed_per_s > 0.0) && !self.is_warned(UNCHECKED)
+    }
+
+    /// Returns the warnings that the run's configured faults do not explain.
+    pub(crate) fn doubts(&self) -> impl Iterator<Item = &String> {
+        let is_expected = |trouble: &Trouble| self.faults.iter().any(trouble.follows_from);
+        self.warnings.iter().filter(move |warning| !named(code_of(warning)).is_some_and(is_expected))
+    }
+
+    /// Returns true if the generator's own delay makes up most of a response time, at the percentile that `of` takes.
+    pub(crate) fn is_mostly_lag(&self, of: fn(Percentiles) -> u64) -> bool {
+        self.has_lag() && is_mostly_lag(of(self.response_ns), of(self.send_lag_ns))
+    }
+
+    /// Returns true if the generator could send late unintentionally: commands had a schedule, and batches do not linger.
+    pub(crate) fn has_lag(&self) -> bool {
+        !self.is_virtual() && self.axis("arrival") != "closed" && ["", "0s"].contains(&&*self.axis("linger"))
     }
 }

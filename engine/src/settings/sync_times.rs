@@ -1,4 +1,4 @@
-//! The spread of a disk's sync times, given by percentiles.
+//! A disk in virtual time, and the spread of its sync times, given by percentiles.
 
 use std::fmt;
 use std::time::Duration;
@@ -6,7 +6,14 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::units::{duration_ns, duration_text};
-use super::value::{FromValue, Value};
+
+/// The disk of one replica in virtual time.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct VirtualDisk {
+    pub(crate) sync: SyncTimes,
+    /// Bytes a second; `None` for unlimited.
+    pub(crate) bandwidth: Option<usize>,
+}
 
 /// A distribution of sync times, written `p50 1ms, p99 8ms, max 40ms`.
 ///
@@ -32,12 +39,12 @@ impl SyncTimes {
     }
 
     /// Returns whether a text begins like percentiles.
-    pub(super) fn is_meant(text: &str) -> bool {
+    pub(crate) fn is_meant(text: &str) -> bool {
         text.trim().split(SEPARATORS).next().is_some_and(|name| percent(name).is_some())
     }
 
     /// Parses percentiles. The error completes "cannot be ...: ".
-    pub(super) fn parse(text: &str) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str) -> Result<Self, String> {
         let parts = text.split([',', ';', '\n']).map(str::trim).filter(|part| !part.is_empty());
         let percentile = |part: &str| {
             let unfit = || format!("`{part:.40}` does not have the form `p99 8ms`");
@@ -97,15 +104,6 @@ impl SyncTimes {
         let [p50, p99] =
             [50.0, 99.0].map(|percent| Percentile { percent, ns: rounded(all.quantile_ns(percent / 100.0)) });
         (all.0.len() > MAX_SHOWN).then(|| format!("{p50}, {p99}"))
-    }
-}
-
-impl FromValue for SyncTimes {
-    fn from_value(value: &Value) -> Option<Self> {
-        match value {
-            Value::Label(text) => Self::parse(text).ok(),
-            _ => Duration::from_value(value).map(Self::constant),
-        }
     }
 }
 

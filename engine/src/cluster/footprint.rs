@@ -2,7 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::spec::{Arrival, Keys, MachineName, OperationKind, Point, Run};
+use crate::settings::{Keys, MachineName, OperationKind};
+use crate::spec::{Arrival, Point, Run};
 
 /// The keys that a key-value machine is expected to gain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -64,8 +65,8 @@ mod tests {
 
     use quorumbench_protocols::Prng;
 
-    use super::super::zipf::Zipf;
     use super::*;
+    use crate::load::zipf::Zipf;
     use crate::spec::Spec;
 
     #[test]

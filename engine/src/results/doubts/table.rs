@@ -27,12 +27,12 @@ pub(crate) fn named(code: &str) -> Option<&'static Trouble> {
 }
 
 /// The code of a figure that stands over a doubtful floor, or leaves out the slowest cases.
-pub(super) const FLAGGED: &str = "flagged";
+pub(crate) const FLAGGED: &str = "flagged";
 /// The code of a CPU time that lacks the cost of many sleeps.
-pub(super) const POLLED: &str = "polled";
+pub(crate) const POLLED: &str = "polled";
 
 /// The codes of figures that are only lower bounds, because the run or the client gave up first.
-pub(in crate::analysis) const LOWER_BOUNDS: [&str; 2] = [ENDLESS, GIVEN_UP];
+pub(crate) const LOWER_BOUNDS: [&str; 2] = [ENDLESS, GIVEN_UP];
 const ENDLESS: &str = "endless";
 const GIVEN_UP: &str = "given_up";
 

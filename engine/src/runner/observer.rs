@@ -1,8 +1,8 @@
 //! Interface for following the progress of a run.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use super::Planned;
 use crate::cluster::Phase;
 use crate::measure::live::Live;
 use crate::results::{ConvergenceResult, DetectionResult, EpidemicResult, PointResult};
@@ -35,6 +35,15 @@ pub trait Observer {
     fn converged(&mut self, _result: &ConvergenceResult) {}
     /// Reports that a point of failure detection is finished and stored.
     fn detected(&mut self, _result: &DetectionResult) {}
+}
+
+/// Point that will be run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Planned {
+    /// Coordinates, as the config writes them.
+    pub axes: Vec<(String, String)>,
+    /// Minimum duration.
+    pub lasts: Duration,
 }
 
 /// Observer that ignores everything.

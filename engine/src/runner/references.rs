@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use super::finished::RunError;
-use crate::analysis::doubts::warned;
 use crate::figures::Figure;
 use crate::host::at_home;
 use crate::host::disk::Disk;
 use crate::host::instructions::Instructions;
 use crate::remote;
+use crate::results::doubts::warned;
 use crate::results::warnings::Warning;
 use crate::results::{Floor, Percentiles, PointResult};
 use crate::spec::{Durability, FirstLeader, Point, ProtocolName, Spec};
@@ -22,9 +22,9 @@ pub(crate) struct References {
     /// the first leader of each.
     floors: BTreeMap<(ProtocolName, usize, String), Vec<(FirstLeader, Figures)>>,
     /// Disks by folder, whether writes bypass the page cache, and number of logs.
-    pub(super) disks: BTreeMap<(PathBuf, bool, usize), Disk>,
+    pub(crate) disks: BTreeMap<(PathBuf, bool, usize), Disk>,
     /// Instructions by the index of the point, which all its repetitions share.
-    pub(super) instructions: BTreeMap<usize, Option<Instructions>>,
+    pub(crate) instructions: BTreeMap<usize, Option<Instructions>>,
 }
 
 /// Throughput and response times of a floor, or of a point above it.
@@ -46,7 +46,7 @@ struct Ratios {
 impl References {
     /// Returns the properties of the disk under a point's logs, measured while nothing else runs; `None` without logs
     /// on a disk.
-    pub(super) fn disk_under(&mut self, point: &Point) -> Result<Option<Disk>, RunError> {
+    pub(crate) fn disk_under(&mut self, point: &Point) -> Result<Option<Disk>, RunError> {
         let storage = &point.storage;
         let hosts = remote::of(point);
         let folder = hosts.as_ref().map(|hosts| hosts.folder(point)).or_else(|| storage.path.clone());
@@ -66,7 +66,7 @@ impl References {
     }
 
     /// Keeps `result` for the points above it, if it is a floor.
-    pub(super) fn remember(&mut self, point: &Point, result: &PointResult) {
+    pub(crate) fn remember(&mut self, point: &Point, result: &PointResult) {
         let protocol = point.cluster.protocol;
         if protocol.is_floor() {
             let alike = self.floors.entry((protocol, result.repetition, without_protocol(point))).or_default();
@@ -76,7 +76,7 @@ impl References {
 
     /// Adds the ratios to its floors to `result`, with a warning for each slower floor. Keeps `result` if it is a
     /// floor itself.
-    pub(super) fn compare(&mut self, point: &Point, result: &mut PointResult) {
+    pub(crate) fn compare(&mut self, point: &Point, result: &mut PointResult) {
         self.remember(point, result);
         let (protocol, shared, own) = (point.cluster.protocol, without_protocol(point), Figures::of(result));
         let floor = |name: ProtocolName| {
@@ -149,7 +149,7 @@ fn noise(commands: u64) -> f64 {
 
 /// Returns the coordinates that a point shares with its floors, the baselines `echo` and `star`: all but the protocol
 /// and those that only some protocols have.
-pub(super) fn without_protocol(point: &Point) -> String {
+pub(crate) fn without_protocol(point: &Point) -> String {
     let mut axes = point.axes();
     axes.remove("protocol");
     for key in Spec::keys().iter().filter(|key| key.asks_the_protocol()) {

@@ -4,8 +4,8 @@ use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
 use super::finished::Finished;
+use super::observer::Observer;
 use super::references::References;
-use crate::progress::Observer;
 use crate::results::RunDir;
 use crate::spec::{Point, Spec};
 

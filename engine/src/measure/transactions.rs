@@ -17,10 +17,10 @@ use crate::measure::{Window, add, histogram};
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct TransactionRecording {
     pub(crate) counts: TransactionCounts,
-    pub(super) calls: CallCounts,
+    pub(crate) calls: CallCounts,
     /// The calls of transactions that were old enough for recovery, which `calls` leaves out.
     shared_fates: BTreeMap<TxnId, CallFates>,
-    pub(super) backlog: Backlog,
+    pub(crate) backlog: Backlog,
     /// Times from a user's intended start until the last change of a balance by the last attempt.
     #[serde(with = "crate::measure::v2")]
     pub(crate) settled: Histogram<u64>,
@@ -30,7 +30,7 @@ pub struct TransactionRecording {
     /// Transactions that another client found undecided after `recheck`, each with the highest age at which it was not settled.
     pub(crate) in_doubt: BTreeMap<TxnId, u64>,
     /// The outcomes that recoveries saw.
-    pub(super) recovered: BTreeMap<TxnId, Outcome>,
+    pub(crate) recovered: BTreeMap<TxnId, Outcome>,
     /// Transactions that committed at one participant and aborted at another.
     pub(crate) split: BTreeSet<TxnId>,
     /// Transactions that were not settled when the run ended.
@@ -81,31 +81,31 @@ pub struct TransactionCounts {
 /// Counts of calls, over the transactions that were to begin in the window.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, FromBytes, IntoBytes, Immutable)]
 #[repr(C)]
-pub(super) struct CallCounts {
-    pub(super) compensated: u64,
-    pub(super) repeated: u64,
-    pub(super) manual: u64,
-    pub(super) given_up: u64,
-    pub(super) reconciled: u64,
-    pub(super) lost: u64,
+pub(crate) struct CallCounts {
+    pub(crate) compensated: u64,
+    pub(crate) repeated: u64,
+    pub(crate) manual: u64,
+    pub(crate) given_up: u64,
+    pub(crate) reconciled: u64,
+    pub(crate) lost: u64,
 }
 
 /// The participants of one transaction, by what became of the calls to them. Several clients may work on an old transaction,
 /// and the union of their sets counts each call once.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, FromBytes, IntoBytes, Immutable)]
 #[repr(C)]
-pub(super) struct CallFates {
-    pub(super) manual: u64,
-    pub(super) given_up: u64,
-    pub(super) reconciled: u64,
+pub(crate) struct CallFates {
+    pub(crate) manual: u64,
+    pub(crate) given_up: u64,
+    pub(crate) reconciled: u64,
     /// Given up for good, by one client. Another may still deliver.
-    pub(super) dropped: u64,
-    pub(super) delivered: u64,
+    pub(crate) dropped: u64,
+    pub(crate) delivered: u64,
 }
 
 /// The change in the number of rows, in each of some equal parts of the window. Unlike their peaks, those of clients add up.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(super) struct Backlog(Vec<i64>);
+pub(crate) struct Backlog(Vec<i64>);
 
 const BACKLOG_PARTS: usize = 1024;
 
@@ -118,7 +118,7 @@ impl TransactionRecording {
 
     /// Counts the calls of a transaction that this client is done with. Others may work on it if it `is_shared`.
     #[inline]
-    pub(super) fn add_fates(&mut self, txn: TxnId, fates: CallFates, is_shared: bool) {
+    pub(crate) fn add_fates(&mut self, txn: TxnId, fates: CallFates, is_shared: bool) {
         if is_shared && fates != CallFates::default() {
             let known = self.shared_fates.entry(txn).or_default();
             *known = combine(*known, &fates, |a, b| a | b);
@@ -128,7 +128,7 @@ impl TransactionRecording {
     }
 
     /// Returns the counts of all calls.
-    pub(super) fn call_counts(&self) -> CallCounts {
+    pub(crate) fn call_counts(&self) -> CallCounts {
         let mut counts = self.calls;
         self.shared_fates.values().for_each(|&fates| counts.add(fates));
         counts
@@ -180,7 +180,7 @@ impl CallCounts {
 impl Backlog {
     /// Counts a row that was opened (1) or closed (-1). One before the window counts in its first part.
     #[inline]
-    pub(super) fn add(&mut self, now: Nanos, window: Window, rows: i64) {
+    pub(crate) fn add(&mut self, now: Nanos, window: Window, rows: i64) {
         self.0.resize(BACKLOG_PARTS, 0);
         let part = now.saturating_since(window.from) / window.length_ns().div_ceil(BACKLOG_PARTS as u64).max(1);
         if let Some(change) = self.0.get_mut(part as usize) {
@@ -188,7 +188,7 @@ impl Backlog {
         }
     }
 
-    pub(super) fn peak(&self) -> u64 {
+    pub(crate) fn peak(&self) -> u64 {
         let levels = self.0.iter().scan(0, |rows, change| {
             *rows += change;
             Some(*rows)

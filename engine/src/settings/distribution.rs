@@ -54,7 +54,7 @@ pub(crate) enum KeyPattern {
 
 impl KeyPattern {
     /// Parses a distribution. The error completes "cannot be ...: ".
-    pub(super) fn parse(text: &str) -> Result<Self, BadKeys> {
+    pub(crate) fn parse(text: &str) -> Result<Self, BadKeys> {
         let text = text.to_lowercase();
         let mut parts = text.split(':').map(str::trim);
         let name = parts.next().unwrap_or_default();
@@ -110,7 +110,7 @@ impl fmt::Display for Keys {
 
 /// Errors in a distribution of keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum BadKeys {
+pub(crate) enum BadKeys {
     #[error("no such distribution")]
     Name,
     #[error("the number of keys must be a whole number from 1 to {}", whole_text(MAX_KEYS))]
@@ -154,7 +154,7 @@ fn whole_text(number: u64) -> String {
 }
 
 /// The defaults of YCSB.
-pub(super) const EXPONENT: f64 = 0.99;
+pub(crate) const EXPONENT: f64 = 0.99;
 const HOT_KEYS: f64 = 0.2;
 const HOT_COMMANDS: f64 = 0.8;
 
@@ -162,7 +162,7 @@ const HOT_COMMANDS: f64 = 0.8;
 const EXPONENTS: std::ops::RangeInclusive<f64> = 0.01..=10.0;
 
 /// Ids of 32 bits suffice for so many keys.
-pub(super) const MAX_KEYS: u64 = 1_000_000_000;
+pub(crate) const MAX_KEYS: u64 = 1_000_000_000;
 
 #[cfg(test)]
 mod tests {

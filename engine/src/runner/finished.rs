@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 
+use super::observer::is_same_cause;
 use crate::check::witness::WitnessViolation;
 use crate::cluster::DriveError;
-use crate::progress::is_same_cause;
 use crate::results::{ConvergenceResult, DetectionResult, EpidemicResult, PointResult, StoreError, read_lines};
 use crate::text::prefix;
 
@@ -47,7 +47,7 @@ pub struct FailedPoint {
 }
 
 impl Finished {
-    pub(super) fn new(dir: &Path, planned: usize) -> Self {
+    pub(crate) fn new(dir: &Path, planned: usize) -> Self {
         Self { dir: dir.to_owned(), planned, ..Self::default() }
     }
 
@@ -76,7 +76,7 @@ impl Finished {
     }
 
     /// Returns the reason why points are missing.
-    pub(super) fn error(&self) -> Option<String> {
+    pub(crate) fn error(&self) -> Option<String> {
         let failure = self.failure.as_ref()?;
         Some(if failure.is_of_a_point() { self.causes().join("; ") } else { failure.to_string() })
     }
@@ -104,7 +104,7 @@ impl Finished {
         causes.into_iter().map(text).collect()
     }
 
-    pub(super) fn add_failed(&mut self, label: String, repetition: usize, error: String) {
+    pub(crate) fn add_failed(&mut self, label: String, repetition: usize, error: String) {
         match self.failed.iter_mut().find(|failed| failed.label == label && is_same_cause(&failed.error, &error)) {
             Some(failed) => failed.repetitions.push(repetition),
             None => self.failed.push(FailedPoint { label, repetitions: vec![repetition], error }),
@@ -112,7 +112,7 @@ impl Finished {
     }
 
     /// Returns true if a point has failed too often to be tried again, and then adds the repetition to its failures.
-    pub(super) fn gives_up(&mut self, label: &str, repetition: usize) -> bool {
+    pub(crate) fn gives_up(&mut self, label: &str, repetition: usize) -> bool {
         let failures = self.failed.iter().filter(|failed| failed.label == label);
         let gives_up = failures.map(|failed| failed.repetitions.len()).sum::<usize>() >= MAX_FAILURES;
         if gives_up && let Some(last) = self.failed.iter_mut().rfind(|failed| failed.label == label) {
@@ -161,12 +161,12 @@ impl RunError {
     }
 
     /// Returns true if the error concerns one point, so that other points can still be measured.
-    pub(super) fn is_of_a_point(&self) -> bool {
+    pub(crate) fn is_of_a_point(&self) -> bool {
         matches!(self, Self::Drive { .. } | Self::Disk { .. })
     }
 
     /// Returns the message without the point's label.
-    pub(super) fn cause(&self) -> String {
+    pub(crate) fn cause(&self) -> String {
         match self {
             Self::Drive { source, .. } => source.to_string(),
             error => error.to_string(),

@@ -13,24 +13,24 @@ use crate::text::thousands;
 pub(crate) struct Trouble {
     /// The code of the warning, or the name of the harm's figure.
     pub(crate) code: &'static str,
-    pub(in crate::analysis) source: Source,
+    pub(crate) source: Source,
     pub(super) meaning: &'static str,
     pub(super) remedy: &'static str,
     pub(crate) severity: Severity,
     /// A few words for the figures that it reaches.
     pub(crate) mark: &'static str,
     /// True if rivals still compare when each has at least half as much of it.
-    pub(in crate::analysis) compares_if_shared: bool,
+    pub(crate) compares_if_shared: bool,
     /// The figures that measure it. It does not reach them, and a limit on one of them allows it.
     pub(crate) measured_by: &'static [&'static str],
     pub(super) reaches: fn(&Json, Figure) -> bool,
-    pub(in crate::analysis) telling: Telling,
+    pub(crate) telling: Telling,
     /// True if overload brings it about, so that it is no news past the top of a curve.
-    pub(in crate::analysis) is_of_overload: bool,
+    pub(crate) is_of_overload: bool,
     /// True if the load could not be offered, so that the run says nothing about the cluster's limit.
     pub(crate) is_of_generator: bool,
     /// Tells whether a fault brings it about, so that it is no news below a table.
-    pub(in crate::analysis) follows_from: fn(&FaultLine) -> bool,
+    pub(crate) follows_from: fn(&FaultLine) -> bool,
 }
 
 /// The place where a trouble shows.
@@ -62,7 +62,7 @@ pub(crate) enum Severity {
 
 /// The sentence of a trouble in an answer.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(in crate::analysis) enum Telling {
+pub(crate) enum Telling {
     Never,
     /// At the beginning, after these words.
     First(&'static str),
@@ -147,7 +147,7 @@ impl Trouble {
     }
 
     /// Finds the trouble in a line. The text of a warning is that after its code.
-    pub(in crate::analysis) fn find(&self, line: &Json) -> Option<Found> {
+    pub(crate) fn find(&self, line: &Json) -> Option<Found> {
         let warned = |size| Some(Found { size, text: warning_of(line, self.code)?.into() });
         match self.source {
             Source::Warning => warned(None),
@@ -160,7 +160,7 @@ impl Trouble {
     }
 
     /// Returns the sum of a harm in these lines.
-    pub(in crate::analysis) fn counted(&self, lines: &[Json]) -> Option<Found> {
+    pub(crate) fn counted(&self, lines: &[Json]) -> Option<Found> {
         let Source::Harm(whole) = self.source else { return None };
         let figure = Figure::known(self.code);
         let size = Some(lines.iter().filter_map(|line| figure.of(line)).sum::<f64>()).filter(|&sum| sum > 0.0)?;
@@ -171,11 +171,11 @@ impl Trouble {
 }
 
 impl Found {
-    pub(in crate::analysis) fn weight(&self) -> f64 {
+    pub(crate) fn weight(&self) -> f64 {
         self.size.unwrap_or_default()
     }
 }
 
-pub(in crate::analysis) fn stored_stall(line: &Json, cause: StallCause) -> Option<Stall> {
+pub(crate) fn stored_stall(line: &Json, cause: StallCause) -> Option<Stall> {
     Vec::<Stall>::deserialize(&line["stalls"]).ok()?.into_iter().find(|stall| stall.cause == cause)
 }

@@ -6,12 +6,12 @@ use quorumbench_protocols::commit::{
     Access, Call, Command, Members, Outcome, Part, Reason, Reply, Row, Scope, Side, TxnId,
 };
 
-use crate::spec::Transactions;
+use super::{MAX_COMMAND_BYTES, MAX_RESULT_BYTES};
 
 /// Appends a [`BankCommand::Call`](super::BankCommand::Call).
 #[inline(always)]
 pub(super) fn write_call(call: &Call, out: &mut BytesMut) {
-    let mut encoder = Encoder::new::<{ Transactions::MAX_COMMAND_BYTES }>(out);
+    let mut encoder = Encoder::new::<MAX_COMMAND_BYTES>(out);
     encoder.byte(CALL).txn(call.txn).unsigned(call.settled);
     match call.command {
         Command::Ask(part) => encoder.byte(0).part(part),
@@ -63,7 +63,7 @@ pub(crate) fn read_call(bytes: &[u8]) -> Option<Call> {
 /// Appends a [`BankResult::Reply`](super::BankResult::Reply).
 #[inline(always)]
 pub(crate) fn write_reply(txn: TxnId, reply: Reply, out: &mut BytesMut) {
-    let mut encoder = Encoder::new::<{ Transactions::MAX_RESULT_BYTES }>(out);
+    let mut encoder = Encoder::new::<MAX_RESULT_BYTES>(out);
     encoder.byte(REPLY).txn(txn);
     match reply {
         Reply::Able => encoder.byte(0),

@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::error::brief;
+use super::quoting::brief;
 use super::units::{size_bytes, size_text};
 
 /// A mix of sizes, written `99% 200B + 1% 1MB`. The smallest comes first.
@@ -23,7 +23,7 @@ impl Payloads {
     }
 
     /// Parses a mix whose sizes are at most `max_bytes`. The error completes "cannot be ...: ".
-    pub(super) fn parse(text: &str, max_bytes: u64) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str, max_bytes: u64) -> Result<Self, String> {
         let text = text.to_lowercase().replace(" and ", "+");
         let parts = text.split([',', '+', ';']).map(str::trim).filter(|part| !part.is_empty());
         let mut parts: Vec<Part> = parts.map(|part| Part::parse(part, max_bytes)).collect::<Result<_, _>>()?;
