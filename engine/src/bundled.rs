@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use crate::registry;
+use crate::sorting::SharedSort;
 use crate::spec::{
     ArrivalName, Emulation, MachineName, ProtocolName, Spec, SpecError, TRANSPORTS, nearest, question, read_text,
 };
@@ -102,7 +103,7 @@ fn suggestion(path: &Path) -> String {
     let word = path.file_stem().unwrap_or_default().to_string_lossy();
     let names = || CONFIGS.iter().map(BundledConfig::name);
     let mut related: Vec<_> = names().filter(|name| word.len() >= 3 && name.contains(&*word)).collect();
-    related.sort_by_key(|name| !name.starts_with(&*word));
+    related.shared_sort_by_key(|name| !name.starts_with(&*word));
     related.truncate(MAX_NAMES);
     let similar = if related.is_empty() { nearest(&word, names()).into_iter().collect() } else { related };
     let all = "`quorumbench list` names the bundled configs";

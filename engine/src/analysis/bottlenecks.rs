@@ -7,6 +7,7 @@ use super::lists::grouped;
 use super::points::Point;
 use crate::cluster::Stages;
 use crate::results::{Bottleneck, Resource};
+use crate::sorting::SharedSort;
 
 impl Point {
     /// Returns the commonest bottleneck, if at least half of the repetitions have any.
@@ -22,7 +23,7 @@ impl Point {
     pub(super) fn stages(&self) -> Option<Stages> {
         let mut all: Vec<Stages> =
             self.lines.iter().filter_map(|line| Stages::deserialize(&line["stages"]).ok()).collect();
-        all.sort_by(|a, b| a.mean.sum().total_cmp(&b.mean.sum()));
+        all.shared_sort_by(|a, b| a.mean.sum().total_cmp(&b.mean.sum()));
         all.get(all.len() / 2).copied().filter(|stages| stages.samples > 0)
     }
 }

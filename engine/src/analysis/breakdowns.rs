@@ -5,6 +5,7 @@ use serde::Deserialize;
 use super::points::Point;
 use crate::figures::Figure;
 use crate::results::ByRegion;
+use crate::sorting::SharedSort;
 use crate::spec::OperationKind;
 
 /// A division of commands.
@@ -59,7 +60,7 @@ impl Point {
     pub(super) fn client_regions(&self) -> Vec<String> {
         let Ok(regions) = ByRegion::deserialize(&self.lines[0]["regions"]) else { return Vec::new() };
         let mut all: Vec<_> = regions.each.into_values().collect();
-        all.sort_by_key(|region| region.clients.first().copied());
+        all.shared_sort_by_key(|region| region.clients.first().copied());
         all.into_iter().map(|region| region.name).collect()
     }
 

@@ -8,6 +8,7 @@ use super::lists::{grouped, median};
 use super::points::{Group, LED_BY, Point, RATE, value_text};
 use crate::figures::Figure;
 use crate::results::{Coordinates, PointResult, Shortfall, setting_of};
+use crate::sorting::SharedSort;
 
 /// A ratio of rates that two steps of the ladder exceed, and one does not.
 pub(super) const TWO_STEPS: f64 = 1.2;
@@ -43,7 +44,8 @@ impl Group {
         let places = grouped(rated, |(_, point)| curve_of(&point.at));
         let mut curves: Vec<_> = places.into_iter().map(|(at, points)| Curve::of(at, points)).collect();
         let axes = self.axes_but(&[RATE, LED_BY]);
-        curves.sort_by_cached_key(|curve| axes.iter().map(|axis| axis.rank(curve.lightest())).collect::<Vec<_>>());
+        curves
+            .shared_sort_by_cached_key(|curve| axes.iter().map(|axis| axis.rank(curve.lightest())).collect::<Vec<_>>());
         curves
     }
 }
@@ -57,7 +59,7 @@ pub(super) fn curve_of(point: &Coordinates) -> Coordinates {
 
 impl<'a> Curve<'a> {
     fn of(at: Coordinates, mut points: Vec<(f64, &'a Point)>) -> Self {
-        points.sort_by(|a, b| a.0.total_cmp(&b.0).then(b.1.lines.len().cmp(&a.1.lines.len())));
+        points.shared_sort_by(|a, b| a.0.total_cmp(&b.0).then(b.1.lines.len().cmp(&a.1.lines.len())));
         let mut steps: Vec<Step<'a>> = Vec::new();
         for alike in points.chunk_by(|a, b| a.0.total_cmp(&b.0).is_eq()) {
             let points = alike.iter().map(|&(_, point)| point).collect();

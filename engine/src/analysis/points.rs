@@ -11,6 +11,7 @@ use crate::figures::{COMMANDS, RESULT_KINDS, ResultKind};
 use crate::measure::Effect;
 use crate::results::scouted::{Probe, ScoutedCurve};
 use crate::results::{Coordinates, PointResult, StoredRun, WORLD, warnings_of};
+use crate::sorting::SharedSort;
 use crate::spec::value::AUTO;
 use crate::spec::{ProtocolName, Spec, SyncTimes, curve_id, duration_ns, fault_values, size_bytes};
 use crate::text::{json_text, shortened, thousands};
@@ -113,7 +114,7 @@ impl Group {
         }
         name_choices(&mut points, runs);
         let axes = varied(&points, runs);
-        points.sort_by_cached_key(|point| axes.iter().map(|axis| axis.rank(point)).collect::<Vec<_>>());
+        points.shared_sort_by_cached_key(|point| axes.iter().map(|axis| axis.rank(point)).collect::<Vec<_>>());
         Ok(Self { family, axes, points })
     }
 
@@ -282,15 +283,15 @@ fn varied(points: &[Point], runs: &[StoredRun]) -> Vec<Varied> {
         }
         if values.iter().all(|value| amount(value).is_some()) {
             // The bits of a positive number are ordered like the number.
-            values.sort_by_cached_key(|value| amount(value).map(f64::to_bits));
+            values.shared_sort_by_cached_key(|value| amount(value).map(f64::to_bits));
         } else {
             // A value that the config does not list is one that the program chose for its default, as for `tcp`.
-            values.sort_by_key(|value| configured.get(value).or(configured.get("tcp")).unwrap_or(&usize::MAX));
+            values.shared_sort_by_key(|value| configured.get(value).or(configured.get("tcp")).unwrap_or(&usize::MAX));
         }
         let ranks = values.iter().cloned().zip(0..).collect();
         axes.push(Varied { name: name.to_owned(), values, ranks });
     }
-    axes.sort_by_key(|axis| order.iter().position(|name| *name == axis.name).unwrap_or(usize::MAX));
+    axes.shared_sort_by_key(|axis| order.iter().position(|name| *name == axis.name).unwrap_or(usize::MAX));
     axes
 }
 

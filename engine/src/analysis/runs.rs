@@ -1,10 +1,10 @@
 //! Finds and reads the runs in the folders that `compare`, `history` and `report` are given.
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use crate::results::{SIDES, StoredRun, may_be_run, read_manifest};
+use crate::sorting::SharedSort;
 use crate::text::console::Failure;
 use crate::text::files::is_absent;
 
@@ -42,7 +42,7 @@ pub(super) fn find(path: &Path, notes: &mut Vec<String>) -> io::Result<Vec<PathB
 }
 
 pub(super) fn read_found(mut folders: Vec<PathBuf>, notes: &mut Vec<String>) -> Vec<StoredRun> {
-    folders.sort();
+    folders.shared_sort();
     let mut all = Vec::new();
     for path in folders {
         match StoredRun::read(&path) {
@@ -52,7 +52,7 @@ pub(super) fn read_found(mut folders: Vec<PathBuf>, notes: &mut Vec<String>) -> 
         }
     }
     // Folders of the same second end with a rising number.
-    all.sort_by_cached_key(|run| (run.started().to_owned(), run.path.as_os_str().len(), run.path.clone()));
+    all.shared_sort_by_cached_key(|run| (run.started().to_owned(), run.path.as_os_str().len(), run.path.clone()));
     let mut runs: Vec<StoredRun> = Vec::new();
     let mut copies = 0;
     for run in all {

@@ -7,6 +7,7 @@ use serde_json::Value as Json;
 
 use super::lists::{distinct, grouped};
 use crate::results::{Coordinates, StoredRun};
+use crate::sorting::SharedSort;
 use crate::spec::Placement;
 use crate::spec::value::AUTO;
 use crate::text::terminal::visible;
@@ -30,7 +31,7 @@ impl<'a> Subject<'a> {
     /// Returns the versions that its members told, as one text; `None` if none did.
     pub(super) fn versions(&self) -> Option<String> {
         let mut versions = listed_in(&self.lines, "versions");
-        versions.sort();
+        versions.shared_sort();
         (!versions.is_empty()).then(|| joined(&versions, "and"))
     }
 

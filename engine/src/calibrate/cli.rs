@@ -11,6 +11,7 @@ use super::disk::{DiskCosts, HELD_OUT_BYTES};
 use super::fit::{Costs, NAMES, Sample, fit};
 use super::runs::{self, FITTED, HELD_OUT, REPETITIONS, Shape};
 use crate::host;
+use crate::sorting::SharedSort;
 use crate::spec::{Point, Spec, duration_text, rounded, size_text};
 use crate::text::console::{Failure, exit, note, print, say, stop_on_signals};
 use crate::text::terminal::visible;
@@ -139,7 +140,7 @@ fn typical(loops: &[Loop], costs: &Costs) -> Vec<Sample> {
 
 fn median(repetitions: &[Sample], costs: &Costs) -> Option<Sample> {
     let mut sorted = repetitions.to_vec();
-    sorted.sort_by(|a, b| a.ratio(costs).total_cmp(&b.ratio(costs)));
+    sorted.shared_sort_by(|a, b| a.ratio(costs).total_cmp(&b.ratio(costs)));
     sorted.get(sorted.len() / 2).copied()
 }
 

@@ -13,6 +13,7 @@ use crate::check::witness::ReplicaTrace;
 use crate::client::Client;
 use crate::measure::live::{Live, Slot};
 use crate::measure::{Answers, Past, Wait, Window};
+use crate::sorting::SharedSort;
 
 /// Phase of a point.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -284,7 +285,7 @@ impl Control {
         let from = self.window().map_or(0, |window| window.from.0.cast_signed());
         let mut events = [&self.shared.events.lock()[..], more].concat();
         // Events from other processes may arrive out of order.
-        events.sort_by_key(|&(at, ..)| at);
+        events.shared_sort_by_key(|&(at, ..)| at);
         events.into_iter().map(|(at, kind, node)| Event { at_ns: at.0.cast_signed() - from, kind, node }).collect()
     }
 }

@@ -26,6 +26,7 @@ use super::turns::{RunningClient, RunningNode, RunningReplica};
 use crate::host;
 use crate::process::error::DriveError;
 use crate::replica::node::NodeStats;
+use crate::sorting::SharedSort;
 use crate::spec::{Point, ProtocolName};
 
 /// The thread of one core, which returns the reports of its nodes.
@@ -42,7 +43,7 @@ pub(super) struct NodeParts {
 
 /// Starts a thread on each core, and divides the nodes among them.
 pub(super) fn start(point: &Arc<Point>, run: u64, mut nodes: Vec<NodeParts>, control: &Control) -> Vec<CoreThread> {
-    nodes.sort_by_key(|node| rank(point, node.setup.id()));
+    nodes.shared_sort_by_key(|node| rank(point, node.setup.id()));
     let cores = host::core_ids();
     let sizes = sizes(nodes.len(), cores.len());
     let start = |(core, size)| {
@@ -243,7 +244,7 @@ mod tests {
             let set = ["replicas=3", "clients=2", set].map(String::from);
             let point = Spec::parse("name = 'x'", "x.toml", &set).expect("a config").points().remove(0);
             let mut ids = [0, 1, 2, 3, 4];
-            ids.sort_by_key(|&id| rank(&point, NodeId(id)));
+            ids.shared_sort_by_key(|&id| rank(&point, NodeId(id)));
             assert_eq!(ids, expected, "{set:?}");
         }
     }

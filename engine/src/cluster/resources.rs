@@ -4,6 +4,7 @@ use quorumbench_protocols::Head;
 
 use super::work::Prices;
 use crate::client::Resource;
+use crate::sorting::SharedSort;
 use crate::spec::{Batch, Point, ProtocolName};
 use crate::virtual_time::cards::{OVERHEAD_BYTES, PACKET_BYTES};
 
@@ -24,14 +25,14 @@ pub(super) fn resources_of(point: &Point, client: usize) -> Vec<Resource> {
     let mut resources = vec![resource(lanes, 0.0, byte_ns(point.way(client, leader).bandwidth), 0.0)];
     let followers = followers(point, leader);
     let mut links: Vec<f64> = followers.iter().map(|&id| byte_ns(point.way(leader, id).bandwidth)).collect();
-    links.sort_by(f64::total_cmp);
+    links.shared_sort_by(f64::total_cmp);
     let slowest_of_quorum = point.quorums().phase2().checked_sub(2).and_then(|last| links.get(last));
     resources.extend(slowest_of_quorum.map(|&byte_ns| resource(sharers, 0.0, byte_ns, 0.0)));
     if point.is_virtual() {
         let Prices { turn, frame, kib, send, slot, command } = Prices::of(point);
         let logs = groups * point.copies() as f64 / point.cluster.replicas as f64;
         let mut disks: Vec<_> = point.voters_of(0).iter().map(|id| point.disk_of(id.0 as usize)).collect();
-        disks.sort_by_key(|disk| (std::cmp::Reverse(disk.bandwidth.unwrap_or(usize::MAX)), disk.sync.median()));
+        disks.shared_sort_by_key(|disk| (std::cmp::Reverse(disk.bandwidth.unwrap_or(usize::MAX)), disk.sync.median()));
         let disk = &disks[point.quorums().phase2().clamp(1, disks.len()) - 1];
         let sync_ns = disk.sync.median().as_nanos() as f64;
         resources.push(resource(logs * point.load.clients as f64, 0.0, byte_ns(disk.bandwidth), sync_ns));

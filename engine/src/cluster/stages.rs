@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::node_report::NodeReport;
 use crate::measure::{ClientTimes, Recording};
 use crate::replica::node::LeaderTimes;
+use crate::sorting::SharedSort;
 
 /// The stages of the commands that were due in the window.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
@@ -66,7 +67,7 @@ impl Stages {
         let scale = service_ns / mean[1..].iter().sum::<f64>().max(1.0);
         mean = mean.map(|ns| ns * scale);
         mean[0] = client_ns;
-        batches.sort_by_key(|batch| std::cmp::Reverse(batch.stages.iter().sum::<u64>()));
+        batches.shared_sort_by_key(|batch| std::cmp::Reverse(batch.stages.iter().sum::<u64>()));
         Some(Self { samples: batches.len(), mean: mean.into(), slowest: Some(means(&batches, 0.01).into()) })
     }
 }

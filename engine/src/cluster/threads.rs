@@ -25,6 +25,7 @@ use crate::packets::{LinkLoss, Network};
 use crate::process::error::DriveError;
 use crate::process::ports::{ReservedPort, bind_again};
 use crate::replica::node::StorageMode;
+use crate::sorting::SharedSort;
 use crate::spec::{Durability, FaultKind, Point};
 
 /// A cluster with its clients, with a thread for each node or for each core.
@@ -197,7 +198,7 @@ impl Cluster for Threads {
         for core in cores {
             sharing.extend(core?);
         }
-        sharing.sort_by_key(|&(id, _)| id);
+        sharing.shared_sort_by_key(|&(id, _)| id);
         nodes.extend(sharing.into_iter().map(|(_, report)| report));
         Ok(ClusterReport { nodes, packets: self.network.end()?, ..ClusterReport::default() })
     }

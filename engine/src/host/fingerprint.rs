@@ -6,6 +6,7 @@ use std::num::NonZeroU8;
 use serde::Deserialize as _;
 use serde_json::{Value as Json, json};
 
+use crate::sorting::SharedSort;
 use crate::text::{json_text, time_text};
 
 /// Properties in a manifest that must be equal, as JSON pointers (RFC 6901). The host's name is not among them: cloud
@@ -116,7 +117,7 @@ fn are_alike<'a, R: Ord>(
 ) -> bool {
     let [one, other] = [one, other].map(|text| {
         let mut values = of_each_host(text).unwrap_or_else(|| vec![text]);
-        values.sort_by_key(|value| rank(value));
+        values.shared_sort_by_key(|value| rank(value));
         values
     });
     let pairs = one.iter().cycle().zip(other.iter().cycle());

@@ -5,6 +5,8 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
+use crate::sorting::SharedSort;
+
 /// Prefix of every path that the checks read.
 ///
 /// File content is not trusted: a missing, unreadable or invalid file yields `None`, and text shown to people must be
@@ -78,7 +80,7 @@ impl Root {
     pub fn names(&self, path: &str) -> Vec<String> {
         let entries = fs::read_dir(self.path(path)).into_iter().flatten().flatten();
         let mut names: Vec<String> = entries.filter_map(|entry| entry.file_name().into_string().ok()).collect();
-        names.sort();
+        names.shared_sort();
         names
     }
 

@@ -10,8 +10,8 @@ use quorumbench_transports::shape::{Distribution, LinkModel};
 use quorumbench_transports::tun::Namespace;
 use serde::Deserialize;
 
-use super::mesh;
-use super::{LinkCounts, LinkLine};
+use super::{LinkCounts, LinkLine, mesh};
+use crate::sorting::SharedSort;
 use crate::spec::Point;
 
 /// Checks whether this machine and user can have such links.
@@ -110,7 +110,7 @@ pub(super) fn counted(namespaces: &[Namespace]) -> io::Result<Vec<LinkLine>> {
         let disciplines: Vec<Discipline> = serde_json::from_slice(&said)?;
         lines.extend(disciplines.iter().filter_map(|discipline| discipline.line(from)));
     }
-    lines.sort_unstable_by_key(|line| (line.from, line.to));
+    lines.shared_sort_by_key(|line| (line.from, line.to));
     Ok(lines)
 }
 

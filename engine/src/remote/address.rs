@@ -4,6 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, ToSocketAddrs as _, UdpSocket};
 
 use super::list::Subnet;
 use super::message::Hello;
+use crate::sorting::SharedSort;
 
 /// Returns one of a host's addresses: the one in `network` if that is given, or else where ssh reached it, its only one, or
 /// the first that `preferred` yields. That is asked last, because it may look up names.
@@ -32,7 +33,7 @@ pub(super) fn choose(
 /// Returns the addresses of a name on this machine. Those of IPv4 are first, so that hosts with both kinds agree on one.
 pub(super) fn look_up(name: &str) -> Vec<IpAddr> {
     let mut addresses: Vec<_> = (name, 0).to_socket_addrs().into_iter().flatten().map(|found| found.ip()).collect();
-    addresses.sort_by_key(IpAddr::is_ipv6);
+    addresses.shared_sort_by_key(IpAddr::is_ipv6);
     addresses
 }
 

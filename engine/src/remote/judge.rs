@@ -10,11 +10,11 @@ use serde_json::Value as Json;
 
 use super::clock::LOOSE_NS;
 use super::descriptions::description;
-use super::echo;
 use super::message::{Link, Question};
 use super::places::{UNLISTED, ports_of};
-use super::{Host, Hosts, HostsError, in_parallel};
+use super::{Host, Hosts, HostsError, echo, in_parallel};
 use crate::host::doctor::{Finding, OTHER_FOLDER, Touches};
+use crate::sorting::SharedSort;
 use crate::spec::{Point, TransportName};
 use crate::text::{joined, json_text, thousands, time_text};
 
@@ -154,7 +154,7 @@ impl Hosts {
             // Each host begins with the next one, so that not all ask the same at once.
             let mut targets = echoes.clone();
             targets.retain(|&(to, .., is_for_conductor)| to != from && is_for_conductor == (from == UNLISTED));
-            targets.sort_by_key(|(to, ..)| (*to < from, *to));
+            targets.shared_sort_by_key(|(to, ..)| (*to < from, *to));
             let ask = |to| match self.all.get(from) {
                 Some(host) => host.connection.ask_unnamed(Question::Try { to, datagrams, throughput }),
                 None => echo::measure(to, datagrams, throughput),
@@ -165,7 +165,7 @@ impl Hosts {
         // Links that are filled at the same time would share the hosts' network cards.
         let tried = if throughput { sources.iter().map(try_from).collect() } else { in_parallel(&sources, try_from) };
         let mut tried: Vec<_> = tried.into_iter().flatten().collect();
-        tried.sort_by_key(|&(from, _, id, ..)| (from, id));
+        tried.shared_sort_by_key(|&(from, _, id, ..)| (from, id));
         let mut links = Vec::new();
         for (from, to, id, address, link) in tried {
             let [source, target] = [from, to].map(|place| self.name(place));

@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 
 use super::places::{UNLISTED, ports_of};
 use super::{Hosts, HostsError, in_parallel};
+use crate::sorting::SharedSort;
 use crate::spec::{Point, TransportName};
 use crate::text::{joined, time_text};
 
@@ -27,7 +28,7 @@ impl Hosts {
         let points = &points.iter().map(|point| self.as_cluster(point)).collect::<Vec<_>>();
         let mut line = format!("hosts: {}", self.list.roles_text(&self.roles_for(points), points));
         let mut needs: Vec<_> = points.iter().map(|point| (self.needs(point), point)).collect();
-        needs.sort_by_key(|(needs, _)| std::cmp::Reverse(needs.len()));
+        needs.shared_sort_by_key(|(needs, _)| std::cmp::Reverse(needs.len()));
         let (mut tried, mut times) = (BTreeSet::new(), Vec::new());
         for (needs, point) in needs {
             if needs.is_subset(&tried) {

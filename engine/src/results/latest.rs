@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::stored::{read_manifest, runs_in};
+use crate::sorting::SharedSort;
 
 /// The folder in which runs are stored by default.
 pub(crate) const RESULTS: &str = "results";
@@ -20,7 +21,7 @@ pub(crate) struct LatestRun {
 pub(crate) fn latest_runs(folder: &Path) -> impl Iterator<Item = LatestRun> {
     let mut stamped: Vec<_> =
         fs::read_dir(folder).into_iter().flatten().flatten().filter_map(|entry| start(&entry)).collect();
-    stamped.sort();
+    stamped.shared_sort();
     stamped.into_iter().rev().filter_map(|(.., path)| {
         let runs = runs_in(std::slice::from_ref(&path));
         let name = read_manifest(&runs[0]).ok()?["name"].as_str()?.to_owned();

@@ -8,6 +8,7 @@ use serde_json::{Map, Value as Json};
 
 use crate::figures::{POINT_SCHEMA, RESULT_KINDS};
 use crate::host::fingerprint::{KERNEL, differences, fingerprint_of};
+use crate::sorting::SharedSort;
 use crate::spec::{Spec, ThreadsName};
 use crate::text::files::{MAX_RECORD, is_absent, open_regular};
 use crate::text::{json_text, shortened};
@@ -67,7 +68,7 @@ impl StoredRun {
             points.entry(coordinates(&line).map_err(at)?).or_default().push(line);
         }
         // In a resumed run, repetitions that had failed at first are stored behind later ones.
-        points.values_mut().for_each(|lines| lines.sort_by_key(|line| line["repetition"].as_u64()));
+        points.values_mut().for_each(|lines| lines.shared_sort_by_key(|line| line["repetition"].as_u64()));
         let mut fingerprint = fingerprint_of(&manifest);
         if !manifest.pointer("/spec/storage/path").is_some_and(Json::is_array) {
             points = without_folder(points);

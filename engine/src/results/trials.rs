@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::percentiles::{Percentiles, number_or_nan};
 use crate::host::Interference;
+use crate::sorting::SharedSort;
 use crate::spec::Key;
 use crate::text::time_text;
 
@@ -131,7 +132,7 @@ impl Spread {
     /// Computes the spread of `values`; `None` if there are none.
     pub fn of(mut values: Vec<f64>) -> Option<Self> {
         // Sorting makes the sum independent of the input's order.
-        values.sort_by(f64::total_cmp);
+        values.shared_sort_by(f64::total_cmp);
         let count = values.len() as f64;
         let (least, max) = (*values.first()?, *values.last()?);
         // Equal values have no spread, even if their sum was rounded.

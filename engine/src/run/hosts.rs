@@ -6,6 +6,7 @@ use serde_json::Value as Json;
 use crate::cluster;
 use crate::host::doctor::cli::DoctorArgs;
 use crate::remote::{self, Connected, HostList};
+use crate::sorting::SharedSort;
 use crate::spec::{Placement, Point, Spec, TransportName};
 use crate::text::console::{Failure, note, print};
 
@@ -42,7 +43,7 @@ impl HostsArgs {
             return Ok((spec, None));
         }
         let mut reasons: Vec<String> = unfit.iter().map(|&index| obstacle(&points[index])).collect();
-        reasons.sort();
+        reasons.shared_sort();
         reasons.dedup();
         let (name, reasons) = (spec.name(), reasons.join(" and "));
         if fit.is_empty() {

@@ -7,6 +7,7 @@ use quorumbench_protocols::Prng;
 
 use crate::runner::job::PointRun;
 use crate::runner::references::without_protocol;
+use crate::sorting::SharedSort;
 use crate::spec::{Point, ProtocolName, Run, Spec};
 
 /// Returns the order of a run: repetition by repetition, so that compared points are interleaved. Within a
@@ -31,7 +32,7 @@ pub(super) fn plan(points: &[Point], spec: &Spec, is_scouted: bool) -> Vec<Point
         order.shuffle(&mut groups);
         for mut group in groups {
             order.shuffle(&mut group);
-            group.sort_by_key(|&index| match points[index].cluster.protocol {
+            group.shared_sort_by_key(|&index| match points[index].cluster.protocol {
                 ProtocolName::Echo => 0,
                 protocol => 1 + u8::from(!protocol.is_floor()),
             });

@@ -7,6 +7,7 @@ use serde_json::{Map, Value as Json};
 use crate::cluster::{EventKind, Outcome};
 use crate::remote::{HostsReport, LOOSE_NS, UNLISTED};
 use crate::results::HostsLine;
+use crate::sorting::SharedSort;
 use crate::spec::liar::LiarName;
 use crate::spec::{FaultKind, Point, ProtocolName};
 use crate::text::{thousands, time_text};
@@ -123,7 +124,7 @@ pub(super) fn replica_behind(point: &Point, outcome: &Outcome, hosts: Option<&Ho
         let alike = members.clone().filter(|&other| groups[other].iter().all(|group| groups[id].contains(group)));
         // A replica that the quorum needs is behind the leader, and still a part of the cluster.
         let mut counts: Vec<u64> = alike.map(|other| outcome.totals[other].commands).collect();
-        counts.sort_unstable_by(|a, b| b.cmp(a));
+        counts.shared_sort_by(|a, b| b.cmp(a));
         let needed = if has_one_log && !protocol.is_floor() { point.quorums().phase2().min(counts.len()) } else { 1 };
         let most = *counts.get(needed.checked_sub(1)?)? as f64;
         let own = outcome.totals[id].commands as f64;

@@ -9,6 +9,7 @@ use super::scalar::described;
 use super::tables::{self, List, Written};
 use super::{disks, fault, links};
 use crate::settings::quoting::brief;
+use crate::sorting::SharedSort;
 
 /// Settings of a document in their order, and its lists of tables.
 pub(super) struct Document<'a> {
@@ -23,7 +24,7 @@ pub(super) fn read_document<'a>(source: &'a Source<'a>, mistakes: &mut Mistakes)
     let mut read = Vec::new();
     let mut lists = LISTS.map(|_| Vec::new());
     let mut entries: Vec<_> = table.into_iter().collect();
-    entries.sort_by_key(|(name, _)| name.span().start);
+    entries.shared_sort_by_key(|(name, _)| name.span().start);
     for (name, value) in entries {
         let (name_at, value_at) = (name.span(), value.span());
         let (name, value) = (name.into_inner(), value.into_inner());
@@ -43,7 +44,7 @@ pub(super) fn read_document<'a>(source: &'a Source<'a>, mistakes: &mut Mistakes)
             continue;
         };
         let mut entries: Vec<_> = section.into_iter().collect();
-        entries.sort_by_key(|(name, _)| name.span().start);
+        entries.shared_sort_by_key(|(name, _)| name.span().start);
         for (last, value) in entries {
             let full = || format!("{name}.{}", brief(last.get_ref()));
             let unknown = || source.error(&last.span(), Some(full()), unknown_key(&name, last.get_ref()));

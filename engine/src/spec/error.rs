@@ -5,6 +5,7 @@ use std::fmt;
 use std::ops::Range;
 
 use crate::settings::quoting::{WORD_CHARS, kind_of_invisible, printable};
+use crate::sorting::SharedSort;
 
 /// A mistake in a config or an override, with its place and a suggested correction.
 ///
@@ -78,7 +79,8 @@ impl Mistakes {
     pub(super) fn into_error(mut self, file: &str) -> SpecError {
         let further: Vec<_> = self.0.iter_mut().flat_map(|error| std::mem::take(&mut error.details.further)).collect();
         self.0.extend(further);
-        self.0.sort_by_key(|error| if error.file == file { (error.line, error.column) } else { (usize::MAX, 0) });
+        self.0
+            .shared_sort_by_key(|error| if error.file == file { (error.line, error.column) } else { (usize::MAX, 0) });
         let mut first = self.0.remove(0);
         first.details.further = self.0;
         first

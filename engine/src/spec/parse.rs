@@ -3,32 +3,22 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use super::Spec;
-use super::auto_rate;
 use super::conflict::Conflict;
-use super::disks;
 use super::document::{Document, read_document};
-use super::environment;
 use super::error::{Complaint, Mistakes, Source, SpecError};
-use super::expand;
-use super::fault;
-use super::files;
 use super::key::{Draft, Key, MAX_POINTS};
 use super::keys::{self, point_keys};
-use super::links;
-use super::load;
 use super::names::CounterName;
-use super::overrides;
-use super::placing;
 use super::point::Point;
 use super::question::Question;
-use super::systems;
 use super::tables::{self, Written};
-use super::threads;
-use super::tune;
 use super::value::Value;
-use super::workloads;
 use super::ycsb::YcsbWorkload;
+use super::{
+    Spec, auto_rate, disks, environment, expand, fault, files, links, load, overrides, placing, systems, threads, tune,
+    workloads,
+};
+use crate::sorting::SharedSort;
 
 /// Valid values of a key, with the place of each.
 #[derive(Debug)]
@@ -151,7 +141,7 @@ fn read_overrides<'a>(written: &[Written<'_>], sources: &'a [Source<'a>]) -> Vec
         point_keys().iter().map(|key| key.default_value().into_iter().collect()).collect();
     written.iter().for_each(|written| note(written, &mut settings));
     let mut sources: Vec<_> = sources.iter().enumerate().collect();
-    sources.sort_by_cached_key(|(_, source)| overrides::namesakes(source).len() > 1);
+    sources.shared_sort_by_cached_key(|(_, source)| overrides::namesakes(source).len() > 1);
     let read = |(index, source)| {
         let read = overrides::read(source, &|key| expand::has_effect(key, &settings));
         read.iter().for_each(|written| note(written, &mut settings));

@@ -16,6 +16,7 @@ use super::ycsb::YcsbWorkload;
 use super::{files, fio};
 use crate::settings::SyncTimes;
 use crate::settings::quoting::brief;
+use crate::sorting::SharedSort;
 
 /// Value of a key as written: a scalar, or a list of scalars.
 #[derive(Debug)]
@@ -261,7 +262,7 @@ impl List {
         at: Range<usize>,
     ) -> Result<Given<'a>, SpecError> {
         let mut entries: Vec<_> = table.into_iter().collect();
-        entries.sort_by_key(|(name, _)| name.span().start);
+        entries.shared_sort_by_key(|(name, _)| name.span().start);
         let mut row = Row { list: self, values: vec![Vec::new(); self.keys.len()] };
         self.assumed.iter().for_each(|key| row.set(key, Vec::from_iter(key.default_value())));
         let mut given = Given { header: (source, at), places: Vec::new(), row };

@@ -10,6 +10,7 @@ use super::properties::{self, Property};
 use crate::settings::distribution::{EXPONENT, MAX_KEYS};
 use crate::settings::quoting::brief;
 use crate::settings::{KeyPattern, Keys};
+use crate::sorting::SharedSort;
 
 /// The properties that decide a load. It is written as the nearest built-in workload, and the properties that differ from it:
 /// `workloada recordcount=5000`.
@@ -116,7 +117,7 @@ impl YcsbWorkload {
         let last: BTreeMap<String, Property> =
             properties::parse(file).into_iter().chain(further).map(|it| (it.name.clone(), it)).collect();
         let mut given: Vec<Property> = last.into_values().collect();
-        given.sort_by_key(|property| property.line);
+        given.shared_sort_by_key(|property| property.line);
         let mut workload =
             Self(RULES.iter().filter_map(|&(name, rule)| Some((name, rule.default()?.into()))).collect());
         for property in &given {

@@ -107,6 +107,7 @@ pub(crate) fn tls_of(point: &Point) -> Result<Option<Arc<ClientConfig>>, String>
     if roots.is_empty() {
         return Err(format!("`{table}.ca` has no valid certificate"));
     }
+    #[allow(deprecated, reason = "ring lacks post-quantum key exchange, but aws-lc-rs takes minutes to build")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let versions = ClientConfig::builder_with_provider(provider.clone()).with_safe_default_protocol_versions();
     let builder = versions.expect("ring has the usual versions").with_root_certificates(roots);

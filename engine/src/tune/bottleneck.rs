@@ -5,6 +5,7 @@ use std::path::Path;
 use super::journal::Step;
 use super::{Contender, TrialLoad, TuneConclusion, TuneOutcome};
 use crate::results::{Bottleneck, Resource, StoredRun, runs_in};
+use crate::sorting::SharedSort;
 use crate::text::rate_text;
 use crate::tune::slo::SloVerdict;
 
@@ -17,7 +18,7 @@ pub(super) fn sentence(outcome: &TuneOutcome, steps: &[Step], dir: &Path) -> Opt
     let rate = |step: &Step| if let TrialLoad::Open { rate } = step.trial.load { rate } else { f64::INFINITY };
     let mut higher: Vec<&Step> =
         steps.iter().filter(|step| step.trial.settings == *settings && rate(step) >= beyond).collect();
-    higher.sort_by(|a, b| rate(a).total_cmp(&rate(b)));
+    higher.shared_sort_by(|a, b| rate(a).total_cmp(&rate(b)));
     let named = higher.into_iter().find_map(|step| {
         let run = StoredRun::read(runs_in(&[dir.join(&step.run)]).first()?).ok()?;
         let found = Bottleneck::in_line(run.points.values().next()?.first()?)?;

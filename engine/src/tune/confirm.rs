@@ -10,6 +10,7 @@ use super::slo::SloVerdict;
 use super::{Bench, Goal, Observation, Plan, SearchPhase, Settings, TrialLoad};
 use crate::analysis::compare::statistics::median;
 use crate::analysis::compare::{self, Design, Judged, Metric, judge};
+use crate::sorting::SharedSort;
 
 /// A finalist with the results of its confirming runs.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -209,7 +210,7 @@ fn against_the_default<B: Bench>(search: &mut Search<'_, B>, contenders: &mut [C
         .filter_map(|index| Some((index, contenders[index].level()?.clone())))
         .collect();
     let rate = |level: &LoadLevel| level.rate.unwrap_or_default();
-    challengers.sort_by(|(_, a), (_, b)| rate(a).total_cmp(&rate(b)));
+    challengers.shared_sort_by(|(_, a), (_, b)| rate(a).total_cmp(&rate(b)));
     let samples: Vec<_> =
         challengers.iter().map(|(_, level)| (metric, base.values.as_slice(), level.values.as_slice())).collect();
     let judged = judge(Design::Samples, &samples, plan.least_gain(search.objective));

@@ -5,6 +5,7 @@ use super::rates::How;
 use super::search::{FINALISTS, Search};
 use super::slo::SloVerdict;
 use super::{Bench, Goal, Plan, SearchPhase, Settings};
+use crate::sorting::SharedSort;
 
 /// Returns the length of the first runs, in seconds or epidemics.
 pub(super) fn first(plan: &Plan, objective: Objective) -> f64 {
@@ -51,7 +52,7 @@ pub(super) fn by_rate<B: Bench>(
             }
             ranked.push((rate.unwrap_or(0.0), known));
         }
-        ranked.sort_by(|(a, _), (b, _)| b.total_cmp(a));
+        ranked.shared_sort_by(|(a, _), (b, _)| b.total_cmp(a));
         ranked.truncate(half(ranked.len()));
         left = ranked.into_iter().map(|(_, known)| known).collect();
         seconds = (2.0 * seconds).min(plan.full);
@@ -73,7 +74,7 @@ pub(super) fn by_value<B: Bench>(search: &mut Search<'_, B>) -> Result<Vec<Setti
     let mut fallen = Vec::new();
     // The order of a key's values is known without any run.
     if let Aim::Key(key) = objective.aim {
-        left.sort_by_key(|settings| settings.number(key).map(f64::to_bits));
+        left.shared_sort_by_key(|settings| settings.number(key).map(f64::to_bits));
         fallen = std::mem::take(&mut left);
     }
     while left.len() > FINALISTS {
@@ -110,7 +111,9 @@ fn rank<B: Bench>(search: &mut Search<'_, B>, candidates: &[Settings], length: f
         let excess = if verdict == SloVerdict::Held { 0.0 } else { slo.excess(&seen).max(f64::MIN_POSITIVE) };
         ranked.push(((excess, search.objective.value_and_delay(&seen).0), settings.clone()));
     }
-    ranked.sort_by(|((excess, value), _), ((more, others), _)| excess.total_cmp(more).then(value.total_cmp(others)));
+    ranked.shared_sort_by(|((excess, value), _), ((more, others), _)| {
+        excess.total_cmp(more).then(value.total_cmp(others))
+    });
     Ok(ranked.into_iter().map(|(_, settings)| settings).collect())
 }
 

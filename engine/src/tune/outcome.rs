@@ -12,6 +12,7 @@ use super::slo::SloVerdict;
 use super::{Plan, Settings, TrialLoad};
 use crate::analysis::compare::statistics::median;
 use crate::host::Interference;
+use crate::sorting::SharedSort;
 use crate::text::thousands;
 
 /// Outcome of a search.
@@ -250,7 +251,7 @@ fn front(objective: Objective, whole: &[Whole]) -> Vec<Tradeoff> {
     };
     let unbeaten = |each: &&Tradeoff| !all.iter().any(|other| beats(other, each));
     let mut front: Vec<Tradeoff> = all.iter().filter(unbeaten).cloned().collect();
-    front.sort_by(|a, b| worth(b).total_cmp(&worth(a)).then_with(|| a.settings.cmp(&b.settings)));
+    front.shared_sort_by(|a, b| worth(b).total_cmp(&worth(a)).then_with(|| a.settings.cmp(&b.settings)));
     front
 }
 

@@ -12,6 +12,7 @@ use crate::analysis::report::document::{
     Axis, Cell, Chart, ChartSeries, Column, Dot, LegendEntry, ReportUnit, Section, Table, TableRow,
 };
 use crate::analysis::report::{Charts, Report, SEARCH};
+use crate::sorting::SharedSort;
 use crate::text::thousands;
 
 /// A search as far as it has come.
@@ -94,7 +95,7 @@ impl Searched<'_> {
     /// Returns the steps of each candidate, those that came furthest first.
     fn tried(&self) -> Vec<(&Settings, Vec<&Step>)> {
         let mut tried = grouped(self.steps, |step| &step.trial.settings);
-        tried.sort_by_key(|(_, steps)| std::cmp::Reverse(steps[steps.len() - 1].step));
+        tried.shared_sort_by_key(|(_, steps)| std::cmp::Reverse(steps[steps.len() - 1].step));
         tried
     }
 
@@ -162,7 +163,7 @@ impl Searched<'_> {
         let open = steps.iter().filter(|step| step.trial.load != TrialLoad::Closed);
         let rate = |step: &Step| if let TrialLoad::Open { rate } = step.trial.load { rate.to_bits() } else { 0 };
         let mut loads = grouped(open, |step| rate(step));
-        loads.sort_by_key(|(rate, _)| *rate);
+        loads.shared_sort_by_key(|(rate, _)| *rate);
         let dot = |(_, mut steps): (u64, Vec<&&Step>)| {
             let longest = steps.iter().map(|step| length(step)).fold(0.0, f64::max);
             steps.retain(|step| length(step) >= longest);

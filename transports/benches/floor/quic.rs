@@ -189,6 +189,7 @@ impl BareEnd for QuicEnd {
 /// Returns the TLS settings of a client that offers only the default cipher of `quic`.
 fn client_crypto(roots: RootCertStore) -> quinn_proto::crypto::rustls::QuicClientConfig {
     let cipher_suites = vec![rustls::crypto::ring::cipher_suite::TLS13_AES_128_GCM_SHA256];
+    #[allow(deprecated, reason = "the transport has the same provider")]
     let provider = rustls::crypto::CryptoProvider { cipher_suites, ..rustls::crypto::ring::default_provider() };
     let builder = rustls::ClientConfig::builder_with_provider(Arc::new(provider));
     let builder = builder.with_protocol_versions(&[&rustls::version::TLS13]).expect("a supported version");

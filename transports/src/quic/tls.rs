@@ -8,7 +8,7 @@ use quinn_proto::{ClientConfig, ServerConfig};
 use quorumbench_protocols::NodeId;
 use rustls::client::{Resumption, WebPkiServerVerifier, verify_server_name};
 use rustls::crypto::CryptoProvider;
-use rustls::crypto::ring::{cipher_suite, default_provider};
+use rustls::crypto::ring::{self, cipher_suite, kx_group};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer, ServerName};
 use rustls::quic::Suite;
 use rustls::server::{NoServerSessionStorage, ParsedCertificate, WebPkiClientVerifier};
@@ -101,12 +101,14 @@ pub(super) fn is(id: NodeId, identity: Option<Box<dyn std::any::Any>>) -> bool {
 /// It is *ring*'s. Measured against aws-lc-rs (AES-128-GCM, the best of 40 rounds on an AMD EPYC with VAES), to seal
 /// 128 B takes 109 against 130 ns, 1452 B 282 against 291, 16 KiB 1680 against 1438; `ChaCha20` takes the same. Most
 /// packets of a protocol are short, and aws-lc-rs takes minutes to build.
+#[allow(deprecated, reason = "ring lacks post-quantum key exchange, which changes no packet after the handshake")]
 fn provider(cipher: Cipher) -> CryptoProvider {
     let suite = match cipher {
         Cipher::Aes128Gcm => cipher_suite::TLS13_AES_128_GCM_SHA256,
         Cipher::ChaCha20 => cipher_suite::TLS13_CHACHA20_POLY1305_SHA256,
     };
-    CryptoProvider { cipher_suites: vec![suite], ..default_provider() }
+    // Releases of rustls differ in the group that they prefer, and so in the time of a handshake.
+    CryptoProvider { cipher_suites: vec![suite], kx_groups: vec![kx_group::X25519], ..ring::default_provider() }
 }
 
 /// Returns the suite in the form that QUIC uses.

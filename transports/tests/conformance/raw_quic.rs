@@ -16,7 +16,6 @@ use quinn_udp::{RecvMeta, UdpSocketState};
 use quorumbench_protocols::{Head, NodeId};
 use quorumbench_transports::quic::Credentials;
 use rustls::RootCertStore;
-use rustls::crypto::ring::default_provider;
 use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer};
 use zerocopy::IntoBytes;
 
@@ -216,7 +215,9 @@ fn config(credentials: Option<Credentials>, alpn: &[u8]) -> ClientConfig {
     let mut roots = RootCertStore::empty();
     let trusted = authority().admit(NodeId(0)).expect("there is randomness").authority;
     roots.add(CertificateDer::from(trusted)).expect("an authority");
-    let builder = rustls::ClientConfig::builder_with_provider(Arc::new(default_provider()))
+    #[allow(deprecated, reason = "the transport has the same provider")]
+    let provider = rustls::crypto::ring::default_provider();
+    let builder = rustls::ClientConfig::builder_with_provider(Arc::new(provider))
         .with_protocol_versions(&[&rustls::version::TLS13])
         .expect("TLS 1.3")
         .with_root_certificates(roots);

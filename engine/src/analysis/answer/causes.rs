@@ -7,6 +7,7 @@ use crate::analysis::lists::grouped;
 use crate::analysis::points::{Group, Point, Varied, contenders};
 use crate::cluster::StageTimes;
 use crate::results::{Bottleneck, Coordinates, WORLD};
+use crate::sorting::SharedSort;
 use crate::text::{joined, time_text};
 
 /// Returns the bottlenecks of the open or of the closed loops that are on none of the `curves`.
@@ -30,7 +31,7 @@ pub(super) fn of_curves(curves: &Curves<'_>) -> Vec<Told> {
 /// Returns a sentence for each of the commonest bottlenecks, with the evidence of its last place.
 fn sentences(found: Vec<(&Coordinates, Bottleneck)>, all: &[&Coordinates], axes: &[&Varied], noun: &str) -> Vec<Told> {
     let mut kinds = grouped(found, |(_, bottleneck)| bottleneck.name.clone());
-    kinds.sort_by_key(|(_, alike)| std::cmp::Reverse(alike.len()));
+    kinds.shared_sort_by_key(|(_, alike)| std::cmp::Reverse(alike.len()));
     let sentence = |(_, alike): &(String, Vec<(&Coordinates, Bottleneck)>)| {
         let some: Vec<&Coordinates> = alike.iter().map(|(place, _)| *place).collect();
         let (last, bottleneck) = &alike[alike.len() - 1];
@@ -76,7 +77,7 @@ fn sentence(whose: &str, stages: StageTimes) -> Option<String> {
 fn longest(stages: StageTimes) -> Vec<(&'static str, f64)> {
     let mut all = stages.named();
     all.retain(|&(_, ns)| ns > stages.sum() / 10.0);
-    all.sort_by(|a, b| b.1.total_cmp(&a.1));
+    all.shared_sort_by(|a, b| b.1.total_cmp(&a.1));
     all
 }
 

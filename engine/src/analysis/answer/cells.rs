@@ -11,6 +11,7 @@ use crate::figures::{Figure, ResultKind};
 use crate::registry;
 use crate::results::doubts::{Doubt, LOWER_BOUNDS, Severity};
 use crate::results::{Coordinates, WORLD};
+use crate::sorting::SharedSort;
 use crate::spec::{MAX_FIGURES, Question};
 use crate::text::joined;
 
@@ -63,7 +64,7 @@ impl<'a> Cells<'a> {
             let [low, high] = row.bounds();
             high - low
         };
-        rows.sort_by(|a, b| spread(a).max(0.0).total_cmp(&spread(b).max(0.0)));
+        rows.shared_sort_by(|a, b| spread(a).max(0.0).total_cmp(&spread(b).max(0.0)));
         rows.reverse();
         rows
     }
@@ -235,7 +236,9 @@ impl<'a> Layout<'a> {
                 |shape: &Vec<bool>| shape.iter().zip(setting).map(|(has, &rank)| has.then_some(rank)).collect();
             let lists = shapes.iter().filter_map(|shape| by_ranks.get::<Vec<_>>(&masked(shape)));
             let mut points: Vec<&Point> = lists.flatten().copied().collect();
-            points.sort_by_cached_key(|point| self.compared.iter().map(|axis| axis.rank(point)).collect::<Vec<_>>());
+            points.shared_sort_by_cached_key(|point| {
+                self.compared.iter().map(|axis| axis.rank(point)).collect::<Vec<_>>()
+            });
             points
         };
         let is_measured =
@@ -308,7 +311,7 @@ fn usual_axes<'a>(axes: &[&'a Varied], points: &[&Point]) -> Vec<&'a Varied> {
         axes.iter().copied().filter(|axis| axis.name != LED_BY && axis.varies(points)).collect()
     };
     let mut usual = Some(varying(&rivals)).filter(|axes| !axes.is_empty()).unwrap_or_else(|| varying(points));
-    usual.sort_by_key(|axis| (LOAD.contains(&axis.name.as_str()), axis.is_quantity()));
+    usual.shared_sort_by_key(|axis| (LOAD.contains(&axis.name.as_str()), axis.is_quantity()));
     let mut cells = 1;
     let fitting = usual.iter().take_while(|axis| {
         cells *= axis.values.len();

@@ -11,6 +11,7 @@ use crate::analysis::points::{Group, LED_BY, Point, RATE, Varied, contenders, va
 use crate::figures::Figure;
 use crate::results::doubts::Severity;
 use crate::results::{Coordinates, Shortfall, WORLD, setting_of};
+use crate::sorting::SharedSort;
 use crate::spec::Question;
 use crate::text::rate_text;
 
@@ -141,7 +142,7 @@ impl<'a> Curves<'a> {
     /// Names the curve whose top is two steps above all others in every repetition, with its lead, or says why there is none.
     fn winner(&self, curves: &[&Curve<'_>]) -> Option<[String; 2]> {
         let mut others = contenders(curves, |curve| curve.lightest());
-        others.sort_by(|a, b| a.highest_rate().total_cmp(&b.highest_rate()));
+        others.shared_sort_by(|a, b| a.highest_rate().total_cmp(&b.highest_rate()));
         let best = others.pop().filter(|_| !others.is_empty())?;
         let is_behind = |other: &&&Curve<'_>| {
             best.highest_rates().into_iter().zip(other.highest_rates()).all(|(own, theirs)| own > TWO_STEPS * theirs)

@@ -7,6 +7,7 @@ use super::winner::{Ranked, Ranking};
 use crate::analysis::lists::distinct;
 use crate::analysis::points::value_text;
 use crate::results::doubts::Severity;
+use crate::sorting::SharedSort;
 use crate::spec::is_ycsb_property;
 use crate::text::terminal::{Column, fits, table, visible, wrap};
 use crate::text::{NONE, joined};
@@ -23,7 +24,7 @@ pub(super) fn lines<'a>(part: &'a [Cells<'a>]) -> Vec<Line<'a>> {
             cells.by_spread().into_iter().filter(|row| row.cells.len() > 1).map(|row| (cells, row)).enumerate(),
         );
     }
-    lines.sort_by_key(|&(place, (_, row))| (!row.differs(), place));
+    lines.shared_sort_by_key(|&(place, (_, row))| (!row.differs(), place));
     let has_conditions = lines.iter().any(|&(place, _)| place > 0);
     let has_ratios =
         part[0].quantity().is_none() && lines.iter().map(|(_, (_, row))| row.cells.len()).sum::<usize>() > 2;

@@ -7,6 +7,7 @@ use crate::analysis::lists::{distinct, grouped};
 use crate::analysis::points::contenders;
 use crate::figures::{Figure, Unit};
 use crate::results::doubts::Severity;
+use crate::sorting::SharedSort;
 use crate::text::joined;
 
 /// The result of a row.
@@ -42,7 +43,7 @@ pub(super) fn sentence(cells: &Cells<'_>) -> Option<String> {
     }
     let all: Vec<_> = ranked.iter().map(|(_, row)| &row.conditions).collect();
     let mut kinds = grouped(&ranked, |(ranked, _)| &ranked.ranking);
-    kinds.sort_by_key(|(_, alike)| std::cmp::Reverse(alike.len()));
+    kinds.shared_sort_by_key(|(_, alike)| std::cmp::Reverse(alike.len()));
     let others = kinds.split_off(kinds.len().min(MAX_CLAUSES)).iter().map(|(_, alike)| alike.len()).sum::<usize>();
     let clause = |(_, alike): &(&Ranking, Vec<&(Ranked<'_>, &Row<'_>)>)| {
         let some: Vec<_> = alike.iter().map(|(_, row)| &row.conditions).collect();
@@ -75,7 +76,7 @@ impl<'a> Ranked<'a> {
         let mut rivals = contenders(row.cells.iter().filter(|cell| cell.estimate.is_some()), |cell| cell.point);
         rivals.get(1)?;
         let worth = |cell: &Cell<'_>| if figure.more_is_better { -cell.value() } else { cell.value() };
-        rivals.sort_by(|a, b| worth(a).total_cmp(&worth(b)));
+        rivals.shared_sort_by(|a, b| worth(a).total_cmp(&worth(b)));
         let (failed, sound): (Vec<_>, Vec<_>) =
             rivals.iter().copied().partition(|cell| cell.handicap(Severity::Failing, &rivals).is_some());
         let ranked = |ranking, next| Some(Self { ranking, best: sound.first().copied(), next, failed: failed.clone() });

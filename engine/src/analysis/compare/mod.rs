@@ -32,6 +32,7 @@ use crate::analysis::lists::{bounds, listed};
 use crate::analysis::points::amount;
 use crate::analysis::tops::Tops;
 use crate::results::{Coordinates, StoredRun, THREADS, WORLD};
+use crate::sorting::SharedSort;
 
 pub mod cli;
 mod curves;
@@ -253,7 +254,7 @@ impl Comparison {
         let mut pairs = pairs(base, new, &axes, &mut notes);
         // The bits of a positive number are ordered like the number.
         let order = |(axis, value): (String, String)| (axis, amount(&value).map(f64::to_bits), value);
-        pairs.sort_by_cached_key(|pair| only(pair.point, &shown).into_iter().map(order).collect::<Vec<_>>());
+        pairs.shared_sort_by_cached_key(|pair| only(pair.point, &shown).into_iter().map(order).collect::<Vec<_>>());
         notes.extend(voids(&pairs));
         notes.extend(other_leaders(&pairs));
         let lost = lost(base, new, &pairs, metrics);

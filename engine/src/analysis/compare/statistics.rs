@@ -3,6 +3,8 @@
 //! An observation is a run, not a request: a run's percentile is one number. Observations are few, often five or ten,
 //! and not normally distributed, so all methods use ranks or resampling.
 
+use crate::sorting::SharedSort;
+
 /// Returns the two-sided p-value of the Mann-Whitney test (Mann and Whitney, *On a test of whether one of two random
 /// variables is stochastically larger than the other*, 1947): the chance that the ranks of two samples from one
 /// distribution are at least as far apart. Equal values share the mean of their ranks, and all ways to distribute
@@ -177,7 +179,7 @@ fn ratios(base: &[f64], new: &[f64]) -> impl Iterator<Item = f64> {
 /// the tests with a corrected value below q, at most a share of q is false, on average.
 pub fn benjamini_hochberg(ps: &[f64]) -> Vec<f64> {
     let mut order: Vec<usize> = (0..ps.len()).collect();
-    order.sort_by(|&a, &b| ps[a].total_cmp(&ps[b]));
+    order.shared_sort_by(|&a, &b| ps[a].total_cmp(&ps[b]));
     let (mut corrected, mut least) = (vec![1.0; ps.len()], 1.0_f64);
     for (rank, &index) in order.iter().enumerate().rev() {
         least = least.min(ps[index] * ps.len() as f64 / (rank + 1) as f64);

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::{Comparison, ComparisonRow, ComparisonVerdict, Judged};
 use crate::analysis::lists::grouped;
 use crate::results::StoredRun;
+use crate::sorting::SharedSort;
 use crate::text::NONE;
 
 /// Returns a line with the repetitions that would decide the inconclusive rows.
@@ -24,7 +25,7 @@ pub(crate) fn needs(comparison: &Comparison) -> Option<String> {
 /// Returns the rows, the most important first.
 pub(crate) fn by_importance(comparison: &Comparison) -> Vec<&ComparisonRow> {
     let mut rows: Vec<&ComparisonRow> = comparison.rows.iter().collect();
-    rows.sort_by_key(|row| match (row.verdict(), row.judged.verdict) {
+    rows.shared_sort_by_key(|row| match (row.verdict(), row.judged.verdict) {
         (Some(ComparisonVerdict::Worse), _) => 0,
         (None, ComparisonVerdict::Worse) => 1,
         (Some(ComparisonVerdict::Inconclusive { .. }), _) => 2,

@@ -12,6 +12,7 @@ use super::{Format, export_of, notes};
 use crate::analysis::compare::cli::metric;
 use crate::figures::Figure;
 use crate::results::{self, StoredRun, replace};
+use crate::sorting::SharedSort;
 use crate::text::console::{Failure, note, print_data};
 
 /// Writes a run in the format of another tool.
@@ -66,7 +67,7 @@ impl ExportArgs {
             paths.drain(..paths.len() - 1);
         }
         let mut runs = StoredRun::read_all(&paths)?;
-        runs.sort_by(|one, other| one.started().cmp(other.started()));
+        runs.shared_sort_by(|one, other| one.started().cmp(other.started()));
         if self.format == Format::Otava {
             // Links to a run and copies of it are skipped.
             runs.dedup_by(|one, other| one.manifest == other.manifest && one.points == other.points);

@@ -16,6 +16,7 @@ use crate::analysis::lists::grouped;
 use crate::analysis::tops::{HIGHEST_RATE, Tops};
 use crate::results::scouted::SCOUTED;
 use crate::results::{Coordinates, StoredRun, counter_of};
+use crate::sorting::SharedSort;
 
 /// Metrics to track, and the strictness of the verdicts.
 #[derive(Clone, Debug)]
@@ -85,8 +86,9 @@ impl Tracking {
     /// Returns the series of the newest runs with their verdicts, the most important first.
     pub(crate) fn judged(&self) -> Vec<(&Tracked, Verdict)> {
         let mut judged: Vec<_> = self.series.iter().filter_map(|each| Some((each, each.verdict?))).collect();
-        judged
-            .sort_by_key(|(each, verdict)| (!verdict.is_worse(), !verdict.is_inconclusive(), each.changes.is_empty()));
+        judged.shared_sort_by_key(|(each, verdict)| {
+            (!verdict.is_worse(), !verdict.is_inconclusive(), each.changes.is_empty())
+        });
         judged
     }
 

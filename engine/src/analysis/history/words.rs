@@ -4,6 +4,7 @@ use super::series::{RunValue, Series};
 use super::tracking::Tracking;
 use super::verdict::{Change, Tracked, Verdict};
 use crate::analysis::lists::{grouped, listed};
+use crate::sorting::SharedSort;
 
 impl Tracking {
     /// Summarises the verdicts on the newest run.
@@ -58,7 +59,7 @@ impl Tracking {
     pub(crate) fn subject(&self) -> String {
         let text = |(name, all): (&String, Vec<&Tracked>)| {
             let mut runs: Vec<_> = all.iter().flat_map(|each| &each.series.values).collect();
-            runs.sort_by_key(|run| (&run.started, &run.commit));
+            runs.shared_sort_by_key(|run| (&run.started, &run.commit));
             runs.dedup_by_key(|run| (run.started.clone(), run.commit.clone()));
             let count = all.iter().map(|each| each.series.values.len()).fold(runs.len(), usize::max);
             format!("{name}: {count} runs, {} to {}", runs[0].started, runs[runs.len() - 1].started)

@@ -3,6 +3,7 @@
 use super::document::{Axis, ReportUnit};
 use crate::analysis::lists::bounds;
 use crate::figures::{Figure, Scale};
+use crate::sorting::SharedSort;
 use crate::text::{digits, short_time_text, thousands, time_text, trimmed};
 
 /// Ratio of the largest value to the lower quartile from which an axis is logarithmic.
@@ -69,7 +70,7 @@ impl Axis {
     /// Creates an axis that is logarithmic if a linear one would flatten a quarter of the values.
     pub(super) fn fitting(label: &str, unit: ReportUnit, values: &[f64]) -> Self {
         let mut positive: Vec<f64> = values.iter().copied().filter(|&value| value > 0.0).collect();
-        positive.sort_by(f64::total_cmp);
+        positive.shared_sort_by(f64::total_cmp);
         if positive.last().is_some_and(|&most| most > WIDE * positive[(positive.len() - 1) / 4]) {
             Self::log(label, unit, positive).with_zero_of(values)
         } else {
@@ -104,7 +105,7 @@ impl Axis {
 
     /// Creates an axis through the values of a config, on the scale that spaces them more evenly.
     pub(super) fn through(label: &str, unit: ReportUnit, mut values: Vec<f64>) -> Self {
-        values.sort_by(f64::total_cmp);
+        values.shared_sort_by(f64::total_cmp);
         let [first, last] = bounds(values.iter().copied());
         let [least, _] = bounds(values.iter().copied().filter(|&value| value > 0.0));
         let linear = Self::linear(label, unit, [last]);

@@ -11,6 +11,7 @@ use super::quantity::Quantity;
 use crate::analysis::curves::Curve;
 use crate::analysis::points::{Group, LED_BY, LOAD, RATE};
 use crate::results::{Coordinates, Shortfall};
+use crate::sorting::SharedSort;
 
 /// Curves by the coordinates of their lightest points.
 type Curves<'a> = BTreeMap<&'a Coordinates, Curve<'a>>;
@@ -20,7 +21,7 @@ pub(super) fn section(group: &Group, layout: &mut PageLayout) -> Option<Section>
     let curves: Curves<'_> = group.curves().into_iter().map(|curve| (&curve.lightest().at, curve)).collect();
     curves.values().find_map(Curve::limit)?;
     let mut quantities: Vec<Quantity<'_>> = group.axes_but(&LOAD).into_iter().filter_map(Quantity::of).collect();
-    quantities.sort_by_key(|quantity| quantity.name != REPLICAS);
+    quantities.shared_sort_by_key(|quantity| quantity.name != REPLICAS);
     let mut drawn = Vec::new();
     for quantity in &quantities {
         for arrangement in quantity.arrange(group, &[RATE, LED_BY]) {

@@ -9,6 +9,7 @@ use crate::analysis::history::cli::TrackingArgs;
 use crate::analysis::lists::{distinct, listed};
 use crate::analysis::runs;
 use crate::results::{StoredRun, runs_in};
+use crate::sorting::SharedSort;
 use crate::text::console::Failure;
 
 /// Returns the page of the runs in some folders. Runs that neither compare nor form a series stand side by side.
@@ -18,7 +19,7 @@ pub(super) fn report(paths: &[PathBuf], request: &Request, options: &TrackingArg
     let runs = if has_folder { runs::read(paths, &mut notes)? } else { StoredRun::read_all(&runs_in(paths))? };
     if runs.len() > 2 && (has_folder || distinct(runs.iter().map(StoredRun::name)).len() == 1) {
         let mut sorted = runs.clone();
-        sorted.sort_by(|one, other| one.started().cmp(other.started()));
+        sorted.shared_sort_by(|one, other| one.started().cmp(other.started()));
         let criteria = options.criteria(&sorted, &request.metrics, request.threshold, request.across_hosts)?;
         let tracking = Tracking::of(sorted, &criteria, notes.clone());
         if !tracking.series.is_empty() {

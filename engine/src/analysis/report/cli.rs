@@ -1,9 +1,8 @@
 //! Command `quorumbench report`: draws stored runs.
 
 use std::fmt::Write as _;
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use clap::Args;
 use serde_json::json;
@@ -14,6 +13,7 @@ use crate::analysis::compare::cli::{metric, percent};
 use crate::analysis::compare::judgement::{AcrossSettings, Request};
 use crate::analysis::history::cli::TrackingArgs;
 use crate::results::{self, RESULTS, StoredRun, latest_runs, runs_in};
+use crate::sorting::SharedSort;
 use crate::text::console::{Failure, note, print};
 
 /// The version of `report --json`.
@@ -152,7 +152,7 @@ fn remove_stale(charts: &[PathBuf], folder: &Path) -> Result<Vec<PathBuf>, Failu
             stale.push(path);
         }
     }
-    stale.sort();
+    stale.shared_sort();
     Ok(stale)
 }
 

@@ -6,6 +6,7 @@ use crate::analysis::lists::bounds;
 use crate::analysis::points::{Group, Point, Varied};
 use crate::figures::{COMMANDS, Figure};
 use crate::results::WORLD;
+use crate::sorting::SharedSort;
 
 /// Open loops are compared by response time, since they answer the offered rate; closed loops by throughput first.
 const OPEN: [&str; 2] = ["p50", "p99"];
@@ -81,7 +82,7 @@ pub(super) fn heatmaps(groups: &[Group]) -> Option<Section> {
 fn of_group(group: &Group, figures: &[&str], is: &dyn Fn(&Point) -> bool) -> Vec<Table> {
     let mut quantities: Vec<&Varied> = group.axes_but(&[WORLD]).into_iter().filter(|axis| axis.is_quantity()).collect();
     // Takes the two axes with the most values; of equals, the first.
-    quantities.sort_by_key(|axis| std::cmp::Reverse(axis.values.len()));
+    quantities.shared_sort_by_key(|axis| std::cmp::Reverse(axis.values.len()));
     let [down, across, ..] = quantities[..] else { return Vec::new() };
     let mut tables = Vec::new();
     for Facet { title: name, points } in group.apart(&group.axes_but(&[&down.name, &across.name])) {

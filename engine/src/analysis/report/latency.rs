@@ -10,6 +10,7 @@ use crate::analysis::curves::curve_of;
 use crate::analysis::lists::{grouped, median};
 use crate::analysis::points::{Group, LED_BY, LOAD, Point};
 use crate::figures::Figure;
+use crate::sorting::SharedSort;
 
 /// Figures on the vertical axes.
 pub(super) const RESPONSE: [&str; 2] = ["p50", "p99"];
@@ -52,7 +53,7 @@ fn content(panel: &Panel<'_>, legend: &[LegendEntry], measure: Figure, overloads
     let mut content = Content::default();
     for line in &panel.lines {
         let mut points = line.points.clone();
-        points.sort_by(|a, b| load(a).total_cmp(&load(b)));
+        points.shared_sort_by(|a, b| load(a).total_cmp(&load(b)));
         let dots = points.iter().filter_map(|point| dot(point, measure, overloads)).collect();
         content.series.push(ChartSeries { key: line.key, dense: false, dots });
         for point in points.iter().filter(|point| point.each(Figure::known(RESPONSE[0])).is_empty()) {

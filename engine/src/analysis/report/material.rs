@@ -11,6 +11,7 @@ use crate::analysis::lists::grouped;
 use crate::analysis::points::{Group, LED_BY, LOAD, Point, RUN, Varied, value_text};
 use crate::figures::Figure;
 use crate::results::WORLD;
+use crate::sorting::SharedSort;
 
 /// Points with the same values on some axes.
 pub(super) struct Facet<'a> {
@@ -80,7 +81,7 @@ impl Group {
     /// Arranges the points for charts whose lines run `along` some axes. Open and closed loops have separate charts.
     pub(super) fn arrange(&self, along: &[&str], direction: Direction) -> Vec<Arrangement<'_>> {
         let mut loops = grouped(&self.points, |point| point.is_closed());
-        loops.sort_by_key(|(is_closed, _)| *is_closed);
+        loops.shared_sort_by_key(|(is_closed, _)| *is_closed);
         let axes = self.axes_but(along);
         let overloads = Overloads::of(self);
         loops.iter().flat_map(|(_, points)| Roles::new(&axes, points, direction).arrange(points, &overloads)).collect()

@@ -11,6 +11,7 @@ use super::plot::{Content, Plot, dots};
 use crate::analysis::points::Group;
 use crate::results::decode_histogram;
 use crate::results::warnings::{MIN_TAIL, PERCENTILES, commands_beyond};
+use crate::sorting::SharedSort;
 
 /// Returns the section, if any point answered commands.
 pub(super) fn section(group: &Group, layout: &mut PageLayout) -> Option<Section> {
@@ -48,7 +49,7 @@ fn quantiles(count: u64) -> Vec<f64> {
     let mut quantiles: Vec<f64> = steps.chain(named).collect();
     // Stops at one sample beyond the quantile, with a tolerance for rounding.
     quantiles.retain(|quantile| (1.0 - quantile) * count as f64 > 0.999_999);
-    quantiles.sort_by(f64::total_cmp);
+    quantiles.shared_sort_by(f64::total_cmp);
     quantiles
 }
 

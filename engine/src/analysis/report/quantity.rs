@@ -5,6 +5,7 @@ use super::material::{Arrangement, ChartCoordinate, Direction, Line};
 use super::plot::Content;
 use crate::analysis::lists::grouped;
 use crate::analysis::points::{Group, LED_BY, Point, RUN, Varied, amount};
+use crate::sorting::SharedSort;
 use crate::spec::duration_ns;
 use crate::spec::value::AUTO;
 
@@ -52,7 +53,7 @@ impl<'a> Quantity<'a> {
                 dots.extend(ends.map(|dot| Dot { label: format!("no value of {}", self.name), ..dot }));
             }
         }
-        dots.sort_by(|a, b| a.x.total_cmp(&b.x));
+        dots.shared_sort_by(|a, b| a.x.total_cmp(&b.x));
         if !dots.is_empty() {
             content.series.push(ChartSeries { key: line.key, dense: self.at(line.points[0]).is_none(), dots });
         }

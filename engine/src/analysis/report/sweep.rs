@@ -13,6 +13,7 @@ use crate::analysis::answer::{Cells, parts};
 use crate::analysis::points::{Group, LED_BY, LOAD, Point};
 use crate::figures::Figure;
 use crate::results::Coordinates;
+use crate::sorting::SharedSort;
 use crate::spec::Question;
 
 /// Axis for the number of nodes.
@@ -50,7 +51,7 @@ impl<'a> Sweep<'a> {
     pub(super) fn new(group: &'a Group, question: &Question) -> Self {
         let asked = question.by.concat();
         let mut axes = group.axes_but(&[LED_BY]);
-        axes.sort_by_key(|axis| {
+        axes.shared_sort_by_key(|axis| {
             let rank = asked.iter().position(|name| *name == axis.name).unwrap_or(usize::MAX);
             (rank, LOAD.contains(&axis.name.as_str()), axis.is_quantity())
         });

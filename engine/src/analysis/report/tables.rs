@@ -5,6 +5,7 @@ use crate::analysis::points::{Group, Point};
 use crate::analysis::rows::{self, columns, rows};
 use crate::figures::{self, Figure, IN_REPORTS};
 use crate::registry;
+use crate::sorting::SharedSort;
 use crate::text::joined;
 
 /// Section that the tables of faults name. The charts over time have this id, so the tables get one of their own.
@@ -29,7 +30,7 @@ impl Precedence {
 pub(super) fn sections(groups: &[Group], precedence: &Precedence) -> Vec<Section> {
     let mut tables: Vec<(&Group, &figures::Table)> =
         groups.iter().flat_map(|group| group.family.tables.iter().map(move |table| (group, table))).collect();
-    tables.sort_by_key(|(_, table)| precedence.rank(table));
+    tables.shared_sort_by_key(|(_, table)| precedence.rank(table));
     let filled = tables
         .into_iter()
         .filter_map(|(group, table)| Some((heading(group, table), filled(group, precedence, table)?)));
@@ -66,7 +67,7 @@ fn filled(group: &Group, precedence: &Precedence, table: &figures::Table) -> Opt
         asked.contains(figure) || !rows.iter().all(|row| figure.repeats_any(&Figure::ALL, &row.point.lines[0]))
     });
     figures.first()?;
-    figures.sort_by_key(|figure| asked.iter().position(|each| each == figure).unwrap_or(usize::MAX));
+    figures.shared_sort_by_key(|figure| asked.iter().position(|each| each == figure).unwrap_or(usize::MAX));
     let figures: Vec<(Figure, bool)> = figures
         .into_iter()
         .flat_map(|figure| [(figure, false), (figure, true)])

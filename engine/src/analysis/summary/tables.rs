@@ -9,6 +9,7 @@ use crate::analysis::points::{Group, LED_BY, Point, Varied, value_text};
 use crate::analysis::rows::{Row, columns, rows};
 use crate::figures::{Figure, IN_REPORTS, Needs, Scale, Table};
 use crate::results::{Leaders, WORLD};
+use crate::sorting::SharedSort;
 use crate::text::terminal::{self, Column, wrap};
 use crate::text::{NONE, two_digits};
 
@@ -27,7 +28,7 @@ impl<'a> Tables<'a> {
         let axes = naming(group);
         // A floor stands with the first value of an axis that does not apply to it.
         let rank = |axis: &Varied, point: &Point| axis.rank(point) % axis.values.len();
-        points.sort_by_cached_key(|point| axes.iter().map(|axis| rank(axis, point)).collect::<Vec<_>>());
+        points.shared_sort_by_cached_key(|point| axes.iter().map(|axis| rank(axis, point)).collect::<Vec<_>>());
         Self { group, points, asked, width }
     }
 
@@ -173,7 +174,7 @@ const MIN_SET: usize = 3;
 /// Returns the axes that name a group's rows, with the protocol and the leader last.
 fn naming(group: &Group) -> Vec<&Varied> {
     let mut axes = group.axes_but(&[WORLD]);
-    axes.sort_by_key(|axis| ["protocol", LED_BY].iter().position(|last| *last == axis.name));
+    axes.shared_sort_by_key(|axis| ["protocol", LED_BY].iter().position(|last| *last == axis.name));
     axes
 }
 

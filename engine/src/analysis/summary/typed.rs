@@ -11,6 +11,7 @@ use crate::analysis::answer::Answer;
 use crate::analysis::lists::{grouped, listed, median};
 use crate::analysis::points::{Group, groups};
 use crate::results::{ConvergenceResult, EpidemicResult, PointResult, StoredRun, code_of, named};
+use crate::sorting::SharedSort;
 use crate::spec::Spec;
 
 /// Point with all of its repetitions, or those with the same leader if figures depend on the leader.
@@ -39,7 +40,7 @@ pub fn rows<'a>(points: &'a [PointResult], spec: &Spec) -> Vec<SummaryRow<'a>> {
     let Some(group) = group(points, &spec.resolved()) else { return Vec::new() };
     let mut row = |result: &PointResult| {
         let mut runs = alike.remove(&place(result))?;
-        runs.sort_by_key(|run| run.repetition);
+        runs.shared_sort_by_key(|run| run.repetition);
         Some(SummaryRow { runs })
     };
     whole(&group).points().iter().filter_map(|point| row(&point.results[0])).collect()

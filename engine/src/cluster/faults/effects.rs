@@ -17,6 +17,7 @@ use super::report::{FaultReport, gap_ns};
 use crate::cluster::event::{Event, EventKind, voters_up};
 use crate::measure::{BIN_NS, Effect, MIN_WAIT_NS, Outage, SLICE_NS, Stream, Timeline, Window};
 use crate::registry::usual_wait_ns;
+use crate::sorting::SharedSort;
 use crate::spec::{Arrival, Fault, FaultKind, Point};
 
 /// The measurements from which effects are found.
@@ -92,7 +93,7 @@ impl Evidence<'_> {
                 lost: self.lost(index),
             }
         };
-        others.sort_by_key(|wait| wait.during.start);
+        others.shared_sort_by_key(|wait| wait.during.start);
         let together = others.chunk_by(|a, b| b.during.start < a.during.end);
         ((0..self.faults.len()).map(effect).collect(), together.filter_map(|waits| self.outage(waits)).collect())
     }
@@ -152,7 +153,7 @@ impl Evidence<'_> {
             let has_election = elections.range(wait.during.clone()).next().is_some();
             wait.length_ns() > 2 * usual || has_election || wait.during.end == length && wait.length_ns() > usual
         });
-        waits.sort_by_key(|wait| wait.during.start);
+        waits.shared_sort_by_key(|wait| wait.during.start);
         (waits, early)
     }
 

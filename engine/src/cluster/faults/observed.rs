@@ -5,6 +5,7 @@ use quorumbench_protocols::{Nanos, NodeId};
 use super::report::{FaultReport, gap_ns};
 use crate::cluster::system::report::SystemReport;
 use crate::measure::{Effect, Outage, Timeline, Window};
+use crate::sorting::SharedSort;
 use crate::spec::FaultKind;
 
 /// The kind of such a fault in results.
@@ -28,7 +29,7 @@ pub(in crate::cluster) fn of(system: &SystemReport, window: Window, timeline: &m
         .iter()
         .filter_map(|absence| sighting(absence.from, Some((absence.endpoint, absence.until.unwrap_or(Nanos::NEVER)))));
     let mut sightings: Vec<Sighting> = elections.chain(losses).collect();
-    sightings.sort_by_key(|sighting| sighting.at_ns);
+    sightings.shared_sort_by_key(|sighting| sighting.at_ns);
     let outages = std::mem::take(&mut timeline.other_outages);
     let outage_of = |sighting: &Sighting| {
         let near = outages.iter().filter(|outage| sighting.is_within(outage, LATE_NS));

@@ -14,6 +14,7 @@ use crate::measure::Window;
 use crate::packets::LinkLoss;
 use crate::process::error::DriveError;
 use crate::replica::reconfiguration::{Reconfiguration, WantedVoters};
+use crate::sorting::SharedSort;
 use crate::spec::{Fault, FaultKind, Nodes, Point, Target};
 
 /// A cluster that faults can be injected into. Replicas are numbered by their ids.
@@ -82,7 +83,7 @@ impl FaultPlan {
     pub(crate) fn new(faults: &[Fault], point: &Point, window: Window, seed: u64) -> Self {
         let begin = |(index, fault): (usize, &Fault)| (window.from + fault.at.as_nanos() as u64, index);
         let mut begins: Vec<_> = faults.iter().enumerate().map(begin).collect();
-        begins.sort_by_key(|&begin| Reverse(begin));
+        begins.shared_sort_by_key(|&begin| Reverse(begin));
         Self {
             faults: faults.to_vec(),
             begins,
@@ -193,7 +194,7 @@ impl FaultPlan {
         }
         if let Some(lasts) = lasts {
             self.ends.push((now + lasts.as_nanos() as u64, index));
-            self.ends.sort_by_key(|&end| Reverse(end));
+            self.ends.shared_sort_by_key(|&end| Reverse(end));
         }
         if kind == FaultKind::Restart { self.end(now, index, cluster) } else { Ok(()) }
     }
@@ -262,7 +263,7 @@ impl FaultPlan {
     /// Returns the loss of each of these links: that of its latest fault in progress, or else its own.
     fn losses(&self, links: Links) -> Vec<LinkLoss> {
         let mut in_progress: Vec<_> = self.records().filter(|(_, done)| done.is_in_progress()).collect();
-        in_progress.sort_by_key(|(_, done)| done.began);
+        in_progress.shared_sort_by_key(|(_, done)| done.began);
         let nodes = (0..self.point.nodes() as u32).map(NodeId);
         let pairs = nodes.clone().flat_map(|from| nodes.clone().map(move |to| (from, to)));
         let loss = |(from, to): (NodeId, NodeId)| {
@@ -299,7 +300,7 @@ impl FaultPlan {
         cluster.restart(id.0 as usize)?;
         self.roster.down = self.roster.down.without(id);
         let mut records: Vec<_> = self.records().collect();
-        records.sort_by_key(|(_, done)| done.began);
+        records.shared_sort_by_key(|(_, done)| done.began);
         for (fault, done) in records {
             let going_on = match fault.kind {
                 FaultKind::Split { .. } => done.sides.map(Order::Split),

@@ -13,6 +13,7 @@ use super::done::{Done, Sample};
 use crate::cluster::event::{Event, EventKind, VotersUp, voters_up};
 use crate::cluster::orders::Sides;
 use crate::measure::{BIN_NS, Fate, MIN_WAIT_NS, Timeline, Window};
+use crate::sorting::SharedSort;
 use crate::spec::{Fault, FaultKind, Point};
 
 /// Effects of one fault. Fields that do not apply, or that did not happen within the window, are `None`.
@@ -125,9 +126,9 @@ impl Times {
     /// carry out several orders at once, so each event is matched with one fault only.
     fn of_all(faults: &[(Fault, Done)], window: Window, events: &[Event], clock_error_ns: u64) -> Vec<Self> {
         let mut order: Vec<usize> = (0..faults.len()).collect();
-        order.sort_by_key(|&index| (faults[index].1.began, faults[index].0.at, index));
+        order.shared_sort_by_key(|&index| (faults[index].1.began, faults[index].0.at, index));
         let mut rest = events.to_vec();
-        rest.sort_by_key(|event| event.at_ns);
+        rest.shared_sort_by_key(|event| event.at_ns);
         let mut times = vec![Self::default(); faults.len()];
         for index in order {
             let (fault, done) = &faults[index];

@@ -9,6 +9,7 @@ use std::io::{self, ErrorKind};
 use quorumbench_protocols::Nanos;
 
 use super::report::{Absence, Election};
+use crate::sorting::SharedSort;
 use crate::systems::MemberStatus;
 
 /// The news of all endpoints.
@@ -121,7 +122,7 @@ impl StatusBoard {
     pub(super) fn absences(&self, now: Nanos) -> Vec<Absence> {
         let silent = (0..self.members.len()).filter_map(|endpoint| self.silence(now, endpoint));
         let mut absences: Vec<Absence> = self.absences.iter().cloned().chain(silent).collect();
-        absences.sort_by_key(|absence| absence.from);
+        absences.shared_sort_by_key(|absence| absence.from);
         absences
     }
 

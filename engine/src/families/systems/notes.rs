@@ -3,6 +3,7 @@
 use std::env;
 
 use super::etcd;
+use crate::sorting::SharedSort;
 use crate::spec::{OperationKind, Point, Spec, size_text};
 use crate::systems::growth::{GUESSED_BYTES, Growth};
 use crate::text::{bytes_text, thousands};
@@ -10,7 +11,7 @@ use crate::text::{bytes_text, thousands};
 pub(super) fn notes(spec: &Spec) -> Vec<String> {
     let points = spec.points();
     let mut systems: Vec<&Point> = points.iter().filter(|point| point.is_attached()).collect();
-    systems.sort_by_key(|point| point.cluster.protocol);
+    systems.shared_sort_by_key(|point| point.cluster.protocol);
     let growths = systems.chunk_by(|one, next| one.cluster.protocol == next.cluster.protocol);
     growths.filter_map(|points| growth(spec, points)).chain(unused_variable(&points)).collect()
 }

@@ -4,6 +4,7 @@ use std::process::{Command, Stdio};
 
 use super::{Finding, Touches};
 use crate::host::{Root, word};
+use crate::sorting::SharedSort;
 
 const NET: &str = "/sys/class/net";
 
@@ -59,7 +60,7 @@ fn interrupts(root: &Root, card: &str) -> Finding {
     let numbers: Vec<u32> = text.lines().filter(is_of_card).filter_map(number).collect();
     let cores = |number: &u32| root.word(&format!("/proc/irq/{number}/smp_affinity_list"));
     let mut bound: Vec<String> = numbers.iter().filter_map(cores).collect();
-    bound.sort();
+    bound.shared_sort();
     bound.dedup();
     match &bound[..] {
         [] => Finding::unknown(check, format!("{card}: the kernel does not report which cores handle its interrupts")),

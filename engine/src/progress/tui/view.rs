@@ -12,6 +12,7 @@ use ratatui::widgets::{Axis, Block, Chart, Dataset, Gauge, GraphType, LegendPosi
 
 use crate::progress::Status;
 use crate::results::PointResult;
+use crate::sorting::SharedSort;
 use crate::text::{thousands, time_text};
 
 /// State of the display.
@@ -61,7 +62,7 @@ impl TuiView {
             p50_ns: times.p50 as f64,
             p99_ns: times.p99 as f64,
         });
-        dots.sort_by(|a, b| a.load.total_cmp(&b.load));
+        dots.shared_sort_by(|a, b| a.load.total_cmp(&b.load));
     }
 
     /// Sets the status of the run.

@@ -42,6 +42,7 @@ use crate::cluster::{Measured, NodeRole, NodeUse};
 use crate::host::disk::Disk;
 use crate::results::point::PointResult;
 use crate::results::shortfall::Shortfall;
+use crate::sorting::SharedSort;
 use crate::spec::{Batch, OperationKind, Point, ProtocolName};
 use crate::text::{thousands, time_text};
 
@@ -184,7 +185,7 @@ impl<'a> Evidence<'a> {
     fn needed(&self, group: u16, utilisation: impl Fn(usize, &NodeUse) -> f64) -> Option<(usize, f64)> {
         let voters = self.point.voters_of(group).iter().map(|id| id.0 as usize);
         let mut all: Vec<_> = voters.map(|id| (id, utilisation(id, &self.measured.nodes.each[id]))).collect();
-        all.sort_by(|a, b| a.1.total_cmp(&b.1));
+        all.shared_sort_by(|a, b| a.1.total_cmp(&b.1));
         let quorum =
             if self.point.cluster.protocol == ProtocolName::Echo { all.len() } else { self.point.quorums().phase2() };
         all.get(quorum.checked_sub(1)?).copied()

@@ -8,6 +8,7 @@ use crate::cluster::OBSERVED;
 use crate::figures::Figure;
 use crate::measure::{Effect, MIN_WAIT_NS, Outage};
 use crate::results::{FaultLine, PointResult};
+use crate::sorting::SharedSort;
 use crate::spec::FaultName;
 use crate::text::{joined, rate_text, time_text};
 
@@ -123,7 +124,7 @@ fn longest(
 ) -> Option<Found> {
     const MAX_OTHERS: usize = 4;
     let mut outages = Vec::from_iter(outages);
-    outages.sort_by_key(|(_, outage)| std::cmp::Reverse(outage.length_ns));
+    outages.shared_sort_by_key(|(_, outage)| std::cmp::Reverse(outage.length_ns));
     let ((index, worst), others) = outages.split_first()?;
     let length = |outage: &Outage| time_text(outage.length_ns as f64);
     let said =

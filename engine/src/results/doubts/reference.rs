@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use super::table::troubles;
 use super::trouble::{Severity, Source, Trouble};
 use crate::figures::Figure;
+use crate::sorting::SharedSort;
 use crate::text::{joined, table_cell};
 
 /// Lists all warnings with their meanings.
@@ -52,7 +53,7 @@ pub(crate) fn page() -> String {
 
 fn warnings() -> Vec<&'static Trouble> {
     let mut warnings: Vec<_> = troubles().filter(|trouble| trouble.is_warning()).collect();
-    warnings.sort_by_key(|trouble| trouble.code);
+    warnings.shared_sort_by_key(|trouble| trouble.code);
     warnings
 }
 

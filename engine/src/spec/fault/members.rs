@@ -3,6 +3,7 @@
 use quorumbench_protocols::PeerSet;
 
 use super::setting::{KIND, REPLICAS, Setting, Wrong};
+use crate::sorting::SharedSort;
 use crate::spec::error::Complaint;
 use crate::spec::fault_kinds::{Fault, FaultKind, Nodes, Target};
 use crate::spec::keys;
@@ -72,7 +73,7 @@ fn too_many(kind: FaultKind, voters: usize) -> Option<Wrong> {
 /// Lists the faults in order of time, each with the number of voters before it.
 fn voters_before(point: &Point, faults: &[Fault]) -> impl Iterator<Item = (Fault, usize)> + use<> {
     let mut faults = faults.to_vec();
-    faults.sort_by_key(|fault| fault.at);
+    faults.shared_sort_by_key(|fault| fault.at);
     faults.into_iter().scan(point.voters(), |voters, fault| {
         let before = std::mem::replace(voters, voters_after(&fault, *voters));
         Some((fault, before))

@@ -16,6 +16,7 @@ use super::message::{FromHost, HostSummary, Plan, Record, ToHost};
 use super::trial::{ConductedTrial, lead_ns};
 use crate::cluster::{DriveError, PATIENCE};
 use crate::remote::PointHosts;
+use crate::sorting::SharedSort;
 use crate::spec::Point;
 use crate::text::joined;
 
@@ -86,7 +87,7 @@ impl<'a, F: Hosted> TrialConductor<'a, F> {
                 summaries.push((host, summary));
             }
         }
-        summaries.sort_by_key(|(host, _)| *host);
+        summaries.shared_sort_by_key(|(host, _)| *host);
         Ok(summaries.into_iter().map(|(_, summary)| summary).collect())
     }
 

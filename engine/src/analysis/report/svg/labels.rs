@@ -3,6 +3,7 @@
 use super::sheet::SMALL;
 use crate::analysis::lists::{bounds, distinct};
 use crate::analysis::report::document::{Axis, Chart};
+use crate::sorting::SharedSort;
 
 /// Label of an event, or of the values beyond the axis.
 pub(super) struct Label {
@@ -34,7 +35,7 @@ pub(super) fn above(chart: &Chart, width: f64) -> Vec<Label> {
         wanted.push((left.midpoint(right), None, distinct(ends).join(" to ")));
     }
     // From the right, so that an earlier label passes over the lines of later events.
-    wanted.sort_by(|a, b| b.0.total_cmp(&a.0));
+    wanted.shared_sort_by(|a, b| b.0.total_cmp(&a.0));
     let mut labels: Vec<Label> = Vec::new();
     for (x, event, text) in wanted {
         let length = SMALL.width(&text) + 6.0;

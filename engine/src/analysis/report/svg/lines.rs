@@ -4,6 +4,7 @@ use super::labels::{self, LANE_HEIGHT};
 use super::sheet::{PALETTE, PAPER, Pen, Place, SMALL, SOFT, Sheet};
 use crate::analysis::report::document::{Chart, ChartSeries, Dot, LegendEntry};
 use crate::analysis::report::style::Style;
+use crate::sorting::SharedSort;
 
 /// A chart, and the area between its axes.
 pub(super) struct Plane<'a> {
@@ -21,7 +22,7 @@ impl Plane<'_> {
         self.draw_minor_ticks(sheet);
         self.draw_events(sheet);
         let mut lines: Vec<&ChartSeries> = self.chart.series.iter().collect();
-        lines.sort_by_key(|series| self.styles[series.key].marker.is_some());
+        lines.shared_sort_by_key(|series| self.styles[series.key].marker.is_some());
         for series in lines {
             self.draw_ranges(sheet, series);
             self.draw_line(sheet, series);
