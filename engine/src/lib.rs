@@ -70,39 +70,61 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
+#[path = "../harness/src/sorting.rs"]
 mod sorting;
+#[path = "../harness/src/text/mod.rs"]
 mod text;
 
+#[path = "../harness/src/figures/mod.rs"]
 mod figures;
 
+#[path = "../node/src/settings/mod.rs"]
 mod settings;
 
+#[path = "../harness/src/spec/mod.rs"]
 pub mod spec;
 
+#[path = "../harness/src/bundled.rs"]
 pub mod bundled;
+#[path = "../node/src/load/mod.rs"]
 pub mod load;
+#[path = "../node/src/replica/mod.rs"]
 pub mod replica;
 
+#[path = "../node/src/measure/mod.rs"]
 pub mod measure;
 
+#[path = "../harness/src/check/mod.rs"]
 pub mod check;
+#[path = "../node/src/client/mod.rs"]
 pub mod client;
 
+#[path = "../harness/src/host/mod.rs"]
 pub mod host;
+#[path = "../node/src/virtual_time/mod.rs"]
 mod virtual_time;
 
+#[path = "../harness/src/packets/mod.rs"]
 mod packets;
+#[path = "../harness/src/process/mod.rs"]
 mod process;
+#[path = "../harness/src/remote/mod.rs"]
 pub mod remote;
+#[path = "../harness/src/systems/mod.rs"]
 pub mod systems;
 
+#[path = "../harness/src/cluster/mod.rs"]
 pub mod cluster;
+#[path = "../harness/src/results/mod.rs"]
 pub mod results;
 
 pub mod progress;
+#[path = "../harness/src/runner/mod.rs"]
 mod runner;
 
+#[path = "../harness/src/sim/mod.rs"]
 pub mod sim;
+#[path = "../harness/src/trials/mod.rs"]
 mod trials;
 
 pub mod analysis;
@@ -111,8 +133,11 @@ pub mod tune;
 
 mod calibrate;
 
+#[path = "../harness/src/families/mod.rs"]
 mod families;
+#[path = "../harness/src/registry/mod.rs"]
 mod registry;
+#[path = "../harness/src/released.rs"]
 mod released;
 
 pub mod cli;
